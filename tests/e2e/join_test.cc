@@ -15,16 +15,11 @@ class Join : public DaemonTest {
   void KillAndRestart(int victim) {
     const int64_t boot = lab_->StatusNumber(victim, "incarnation.boot_number");
     ASSERT_GT(boot, 0);
+    const auto before = NextEvents();
     lab_->Kill(victim);
     std::vector<int> others = All();
     std::erase(others, victim);
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-      for (const int other : others) {
-        auto states = lab_->StatesAt(other);
-        if (states[lab_->name(victim)] != "dead") return false;
-      }
-      return true;
-    })) << Views();
+    ASSERT_TRUE(WaitDead(others, victim, before, Seconds(20))) << Views();
     const auto since = NextEvents();
     ASSERT_TRUE(lab_->Start(victim).ok());
     ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(5))) << Views();

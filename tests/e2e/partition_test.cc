@@ -53,13 +53,9 @@ TEST_F(Partition, OneDirectionOfOnePairKillsNobody) {
 }
 
 TEST_F(Partition, OneThatHearsAndIsNotHeardComesBack) {
+  const auto before = NextEvents();
   for (const int other : {0, 1, 2, 3}) lab_->relay()->CutOneWay(4, other);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-    for (const int other : {0, 1, 2, 3}) {
-      if (lab_->StatesAt(other)["n5"] != "dead") return false;
-    }
-    return true;
-  })) << Views();
+  ASSERT_TRUE(WaitDead({0, 1, 2, 3}, 4, before, Seconds(30))) << Views();
   // It must not have taken the others with it.
   EXPECT_TRUE(lab_->AllAgree({0, 1, 2, 3}, {0, 1, 2, 3})) << Views();
   const auto since = NextEvents();

@@ -14,12 +14,7 @@ TEST_F(Pause, TwentySecondsAreADeathAndAReturn) {
   const auto since = NextEvents();
   lab_->process(2)->Signal(SIGSTOP);
   const auto begin = Lab::Clock::now();
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(18), [&] {
-    for (const int other : {0, 1, 3, 4}) {
-      if (lab_->StatesAt(other)["n3"] != "dead") return false;
-    }
-    return true;
-  })) << Views();
+  ASSERT_TRUE(WaitDead({0, 1, 3, 4}, 2, since, Seconds(18))) << Views();
   lab_->WaitUntil(Millis(20'000), [&] { return Lab::Clock::now() - begin >= Millis(20'000); });
   lab_->process(2)->Signal(SIGCONT);
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(10))) << Views();

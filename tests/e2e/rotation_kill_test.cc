@@ -231,8 +231,8 @@ class KilledLeader : public RotationKillTest {
     SOTTO_CHECK(key.ok());
     return *key;
   }
-  size_t LeaderSaid(const std::string& event) const {
-    const std::string log = lab_->LogOf(kLeader);
+  size_t LinesWith(const std::string& event, int node = kLeader) const {
+    const std::string log = lab_->LogOf(node);
     size_t count = 0;
     for (size_t at = log.find(event); at != std::string::npos; at = log.find(event, at + 1)) {
       ++count;
@@ -240,7 +240,7 @@ class KilledLeader : public RotationKillTest {
     return count;
   }
   bool AwaitSaid(const std::string& event, size_t before) const {
-    return lab_->WaitUntil(Seconds(20), [&] { return LeaderSaid(event) > before; });
+    return lab_->WaitUntil(Seconds(20), [&] { return LinesWith(event) > before; });
   }
   // The rotation waits for n4 alone, which all believe to live.
   void AwaitWaiting() {
@@ -266,7 +266,7 @@ class KilledLeader : public RotationKillTest {
     EXPECT_EQ(Newest(), newest);
   }
   void RightAfterItPrepared() {
-    const size_t before = LeaderSaid("key_written_by_hand");
+    const size_t before = LinesWith("key_written_by_hand");
     WriteForTheLeader([&] { Write(FreshKey()); });
     EXPECT_TRUE(AwaitSaid("key_written_by_hand", before));
     lab_->Kill(kLeader);
@@ -283,11 +283,13 @@ class KilledLeader : public RotationKillTest {
   // first.
   void WhileItWaitsToActivate() {
     AwaitWaiting();
+    // It reads the key itself, or a member that has read it passes it on.
     const std::string held = absl::StrCat(" held=", Newest(), ",");
+    const size_t taken = LinesWith("key_taken", kLate);
     const RowLock lock = Lock();
     Signal({kLate}, SIGCONT);
     EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-      return lab_->LogOf(kLate).find(held) != std::string::npos;
+      return LinesWith(held, kLate) > 0 || LinesWith("key_taken", kLate) > taken;
     })) << held;
     EXPECT_TRUE(AwaitStanding(kLeader));
     lab_->Kill(kLeader);
@@ -295,7 +297,7 @@ class KilledLeader : public RotationKillTest {
   }
   // No other is the leader as long as it lives.
   void RightAfterItActivated() {
-    const size_t before = LeaderSaid("key_activated");
+    const size_t before = LinesWith("key_activated");
     Write(FreshKey());
     EXPECT_TRUE(AwaitSaid("key_activated", before));
     lab_->Kill(kLeader);

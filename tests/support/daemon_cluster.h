@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <iostream>
@@ -108,6 +109,20 @@ class DaemonTest : public testing::Test {
       }
     }
     return out;
+  }
+
+  // All of `observers` call `victim` dead and have said so: an event comes a moment after the state.
+  // `since` is from before the fault.
+  bool WaitDead(const std::vector<int>& observers, int victim, const std::vector<int64_t>& since,
+                Millis limit) const {
+    return lab_->WaitUntil(limit, [&] {
+      const std::vector<std::string> said = Said("died", since);
+      return std::all_of(observers.begin(), observers.end(), [&](int observer) {
+        const std::string event = absl::StrCat(lab_->name(observer), ":", lab_->name(victim));
+        return lab_->StatesAt(observer)[lab_->name(victim)] == "dead" &&
+               std::find(said.begin(), said.end(), event) != said.end();
+      });
+    });
   }
 
   // Holds for all of `duration`, or fails at once.
