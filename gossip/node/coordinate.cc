@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <vector>
 
 namespace sotto {
 namespace {
@@ -14,7 +13,6 @@ constexpr double kPositionGain = 0.25;
 constexpr double kHeightMin = 10e-6;
 constexpr double kGravityRho = 150.0;
 constexpr double kZero = 1e-6;
-constexpr size_t kLatencyFilter = 3;
 constexpr double kRttMax = 10.0;
 // Ours. A claimed error of nothing must not pull with full weight; and whoever claims to be far
 // away while it answers at once moves us no further than the round trip could be wrong.
@@ -121,7 +119,6 @@ bool CoordinateTable::Learn(Instant now, std::string_view member, std::string_vi
   if (it == members_.end()) it = members_.emplace(std::string(member), Member{}).first;
   it->second.coordinate = *coordinate;
   it->second.told = now;
-  it->second.known = true;
   return true;
 }
 
@@ -129,14 +126,13 @@ bool CoordinateTable::Observe(Instant now, std::string_view member, Duration mea
   const double rtt = static_cast<double>(measured.nanos()) / 1e9;
   if (!(rtt >= 0) || rtt > kRttMax) return false;
   const auto it = members_.find(member);
-  if (it == members_.end() || !it->second.known || now - it->second.told > kFresh) return true;
+  if (it == members_.end() || now - it->second.told > kFresh) return true;
   // One late answer says nothing: the median of the last three.
-  std::deque<double>& rtts = it->second.rtts;
-  rtts.push_back(rtt);
-  if (rtts.size() > kLatencyFilter) rtts.pop_front();
-  std::vector<double> sorted(rtts.begin(), rtts.end());
-  std::sort(sorted.begin(), sorted.end());
-  const double median = std::max(sorted[sorted.size() / 2], kZero);
+  auto& rtts = it->second.rtts;
+  rtts[it->second.measured++ % rtts.size()] = rtt;
+  const auto [low, high] = std::minmax(rtts[0], rtts[1]);
+  const bool is_full = it->second.measured >= rtts.size();
+  const double median = std::max(is_full ? std::clamp(rtts[2], low, high) : high, kZero);
 
   Coordinate other = it->second.coordinate;
   other.error = std::max(other.error, kErrorMin);
@@ -190,7 +186,7 @@ void CoordinateTable::PullToOrigin() {
 
 const Coordinate* CoordinateTable::Find(std::string_view member) const {
   const auto it = members_.find(member);
-  return it != members_.end() && it->second.known ? &it->second.coordinate : nullptr;
+  return it != members_.end() ? &it->second.coordinate : nullptr;
 }
 
 // xorshift64*: only to leave a place where two coordinates coincide.

@@ -13,7 +13,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -70,8 +69,8 @@ class CoordinateTable {
   struct Member {
     Coordinate coordinate;
     Instant told;
-    bool known = false;
-    std::deque<double> rtts;  // the last three
+    std::array<double, 3> rtts{};  // the last ones, as a ring
+    size_t measured = 0;
   };
 
   void Step(const Coordinate& other, double rtt);
