@@ -3,10 +3,8 @@
 #include <time.h>
 
 #include <algorithm>
-#include <bit>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
-#include <boost/asio/strand.hpp>
 #include <utility>
 
 #include "crypto/secure_random.h"
@@ -16,6 +14,7 @@
 #include "gossip/network/stream_channel.h"
 #include "gossip/node/fork_watch.h"
 #include "gossip/node/tls_material.h"
+#include "gossip/node/wake_time.h"
 
 namespace sotto {
 
@@ -29,11 +28,6 @@ constexpr Duration kClockJump = Duration::Seconds(1);        // beyond it a new 
 constexpr Duration kHousekeepEvery = Duration::Seconds(1);
 constexpr Duration kEarly = Duration::Millis(100);
 constexpr Duration kBusy = Duration::Millis(5);  // a timer that comes later tells of it
-// A deadline may be met later by this part of the wait for it and of what the protocol takes for
-// late, and by no more than kGridMax ns.
-constexpr int64_t kLatePart = 8;
-constexpr int64_t kLatePartOfMax = 4;
-constexpr uint64_t kGridMax = uint64_t{1} << 26;  // 67 ms
 constexpr int kTurnsPerTidying = 10;
 constexpr int kTurnsPerWallClock = 60;
 // What an unchanged table's picture says of round trips and agreement may be as old as this.
@@ -51,16 +45,6 @@ absl::Status Invalid(std::string_view code, std::string_view message) {
   return CodedError(absl::StatusCode::kInvalidArgument, code, message);
 }
 
-// When to wake for `deadline`: at an instant that all nodes of this host share, so that one wake-up
-// serves the timers of many, and the datagrams that they send are read together.
-Instant WakeFor(Instant now, Instant deadline, Duration late_max) {
-  const int64_t late = std::min((deadline - now) / kLatePart, late_max / kLatePartOfMax).nanos();
-  if (late <= 0 || deadline == Instant::Never()) return deadline;
-  const auto grid = std::min(kGridMax, std::bit_floor(static_cast<uint64_t>(late)));
-  const auto at = static_cast<uint64_t>(deadline.nanos());
-  return Instant::FromNanos(static_cast<int64_t>((at + grid - 1) / grid * grid));
-}
-
 }  // namespace
 
 // ---- making -------------------------------------------------------------------------------------
@@ -68,7 +52,7 @@ Instant WakeFor(Instant now, Instant deadline, Duration late_max) {
 NodeCore::NodeCore(NodeOptions options, asio::io_context& io,
                    std::shared_ptr<CallbackRunner> runner)
     : options_(std::move(options)),
-      executor_(TurnExecutor(asio::make_strand(io), turn_)),
+      executor_(TurnExecutor<>(io, turn_)),
       runner_(std::move(runner)),
       timer_(executor_),
       housekeeping_(executor_),
@@ -228,21 +212,19 @@ int64_t NodeCore::UnixSeconds() const { return sotto::UnixSeconds(); }
 // ---- time ---------------------------------------------------------------------------------------
 
 void NodeCore::ArmTimer() {
-  // One that fires a little early costs less than setting it anew with every datagram.
-  const Instant deadline = protocol_->NextDeadline();
   const Instant now = Now();
-  // What has come in since may be due at once, and does not wait with it.
-  const bool is_overdue = deadline <= now && wakes_at_ > now;
-  if (!is_overdue && deadline >= armed_for_ && deadline - armed_for_ < kEarly) return;
-  armed_for_ = deadline;
-  const Instant wake = WakeFor(now, deadline, options_.protocol.late_max());
+  if (wakes_at_ <= now) return;  // it is about to fire
+  const Instant wake = WakeTime(now, {protocol_->NextDeadline(), protocol_->NextUrgentDeadline()},
+                                options_.protocol);
+  // One that fires a little early costs less than setting it anew with every datagram.
+  if (wake >= wakes_at_ && wake - wakes_at_ < kEarly) return;
   wakes_at_ = wake;
   timer_.expires_at(std::chrono::steady_clock::time_point(
       std::chrono::nanoseconds(std::max<int64_t>(wake.nanos(), 0))));
   timer_.async_wait([weak = weak_from_this(), wake](const error_code& ec) {
     const auto self = weak.lock();
     if (ec || !self || self->stopped_) return;
-    self->armed_for_ = Instant::Never();
+    self->wakes_at_ = Instant::Never();
     self->CheckClocks();
     self->OnTimer(wake);
   });

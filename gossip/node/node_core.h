@@ -283,8 +283,7 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
   bool pump_again_ = false;
   // Read by View() without the turn: at worst it hands out a picture that is being replaced.
   std::atomic<bool> view_dirty_{true};
-  Instant armed_for_ = Instant::Never();  // the deadline that timer_ waits for
-  Instant wakes_at_ = Instant::Never();   // … a little later
+  Instant wakes_at_ = Instant::Never();  // what timer_ waits for
   Instant housekept_;
   Instant last_key_drop_;
   Instant unknown_key_after_;  // the courier is told of no further one before

@@ -5,64 +5,71 @@
 // the one thread of it itself). Holding the mutex is as good as being on the strand, and every
 // thread can.
 //
+// Asio copies an executor some ten times for each operation, and any_io_executor allocates for
+// every copy of one that is larger than a shared_ptr: so this is no more than that.
+//
 // Threads: any. The mutex is recursive: a handler may run another inline.
 #ifndef SOTTO_GOSSIP_NODE_NODE_TURN_H_
 #define SOTTO_GOSSIP_NODE_NODE_TURN_H_
 
-#include <boost/asio/prefer.hpp>
-#include <boost/asio/query.hpp>
+#include <boost/asio/execution/blocking.hpp>
+#include <boost/asio/execution/context.hpp>
+#include <boost/asio/io_context.hpp>
 #include <boost/asio/require.hpp>
+#include <boost/asio/strand.hpp>
 #include <memory>
 #include <mutex>
-#include <type_traits>
 #include <utility>
 
 namespace sotto {
 
 using Turn = std::shared_ptr<std::recursive_mutex>;
 
-template <typename Inner>
-class TurnExecutor {
- public:
-  TurnExecutor(Inner inner, Turn turn) noexcept
-      : inner_(std::move(inner)), turn_(std::move(turn)) {}
+// What all copies of one node's executor share.
+struct TurnStrand {
+  boost::asio::strand<boost::asio::io_context::executor_type> strand;
+  Turn turn;
+};
 
-  template <typename Property>
-  auto query(const Property& property) const
-      -> decltype(std::declval<const Inner&>().query(property)) {
-    return inner_.query(property);
+// It counts no outstanding work: until a node stops, its sockets and timers keep the io_context
+// running.
+template <typename Blocking = boost::asio::execution::blocking_t::possibly_t>
+class TurnExecutor {
+  using Never = boost::asio::execution::blocking_t::never_t;
+  using Possibly = boost::asio::execution::blocking_t::possibly_t;
+
+ public:
+  TurnExecutor(boost::asio::io_context& io, Turn turn)
+      : shared_(std::make_shared<const TurnStrand>(
+            TurnStrand{boost::asio::make_strand(io), std::move(turn)})) {}
+  explicit TurnExecutor(std::shared_ptr<const TurnStrand> shared) noexcept
+      : shared_(std::move(shared)) {}
+
+  boost::asio::io_context& query(boost::asio::execution::context_t) const noexcept {
+    return shared_->strand.query(boost::asio::execution::context);
   }
-  template <typename Property>
-  auto require(const Property& property) const
-      -> TurnExecutor<std::decay_t<decltype(std::declval<const Inner&>().require(property))>> {
-    return {inner_.require(property), turn_};
+  static constexpr boost::asio::execution::blocking_t query(
+      boost::asio::execution::blocking_t) noexcept {
+    return Blocking();
   }
-  template <typename Property>
-  auto prefer(const Property& property) const
-      -> TurnExecutor<std::decay_t<decltype(std::declval<const Inner&>().prefer(property))>> {
-    return {inner_.prefer(property), turn_};
-  }
+  TurnExecutor<Never> require(Never) const { return TurnExecutor<Never>(shared_); }
+  TurnExecutor<Possibly> require(Possibly) const { return TurnExecutor<Possibly>(shared_); }
 
   template <typename Function>
   void execute(Function function) const {
-    inner_.execute([turn = turn_, function = std::move(function)]() mutable {
-      const std::lock_guard lock(*turn);
-      // Moved out, so that what it owns goes while the turn is held.
-      Function run(std::move(function));
-      std::move(run)();
-    });
+    boost::asio::require(shared_->strand, Blocking())
+        .execute([turn = shared_->turn, function = std::move(function)]() mutable {
+          const std::lock_guard lock(*turn);
+          // Moved out, so that what it owns goes while the turn is held.
+          Function run(std::move(function));
+          std::move(run)();
+        });
   }
 
-  friend bool operator==(const TurnExecutor& a, const TurnExecutor& b) noexcept {
-    return a.inner_ == b.inner_;
-  }
-  friend bool operator!=(const TurnExecutor& a, const TurnExecutor& b) noexcept {
-    return !(a == b);
-  }
+  friend bool operator==(const TurnExecutor&, const TurnExecutor&) noexcept = default;
 
  private:
-  Inner inner_;
-  Turn turn_;
+  std::shared_ptr<const TurnStrand> shared_;
 };
 
 }  // namespace sotto

@@ -207,6 +207,8 @@ class Protocol {
   // ---- outputs ----------------------------------------------------------------------------------
   std::vector<Action> TakeActions();
   Instant NextDeadline() const { return timers_.Next(); }
+  // Those ahead of it are routine, which may wait for a small part of a probe interval.
+  Instant NextUrgentDeadline() const { return timers_.NextUrgent(); }
 
   // ---- views ------------------------------------------------------------------------------------
   // Sorted by name. Without `all`, only what is still shown.

@@ -41,6 +41,12 @@ enum class TimerKind : uint8_t {
   kAnswers,
 };
 
+// What comes round by itself in a cluster at rest: nobody waits for it.
+constexpr bool IsRoutine(TimerKind kind) {
+  return kind == TimerKind::kWatchTick || kind == TimerKind::kProbeTick ||
+         kind == TimerKind::kRoutineSync || kind == TimerKind::kIsolation;
+}
+
 struct TimerId {
   TimerKind kind = TimerKind::kProbeTimeout;
   uint64_t id = 0;
@@ -65,6 +71,13 @@ class Timers {
   bool IsArmed(TimerId timer) const { return at_.contains(timer); }
 
   Instant Next() const { return order_.empty() ? Instant::Never() : order_.begin()->first; }
+
+  Instant NextUrgent() const {
+    for (const auto& [at, timer] : order_) {
+      if (!IsRoutine(timer.kind)) return at;
+    }
+    return Instant::Never();
+  }
 
   // Takes out the first timer that is due.
   std::optional<TimerId> TakeDue(Instant now) {
