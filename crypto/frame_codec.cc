@@ -144,6 +144,8 @@ void FrameCodec::Rebind(ProcessIdentityRef self, Instant keep_until) {
   impl_->Rebind(std::move(self), keep_until);
 }
 
+void FrameCodec::ExpectHello() { impl_->ExpectHello(); }
+
 void FrameCodec::ForgetPeer(const BootId& boot_id) { impl_->ForgetPeer(boot_id); }
 
 void FrameCodec::ForgetKey(KeyId id) { impl_->ForgetKey(id); }

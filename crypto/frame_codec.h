@@ -157,6 +157,9 @@ class FrameCodec {
   // former opens the frame or knows better than kBadTag. Only one former life is kept.
   void Rebind(ProcessIdentityRef self, Instant keep_until);
 
+  // Room for one hello more, up to kHellosBurst: a newcomer's, whose stream has cost far more.
+  void ExpectHello();
+
   // Forgets the sessions of a boot id (its member runs another one now, or its tombstone went).
   void ForgetPeer(const BootId& boot_id);
   // Wipes the subkeys of a key that left the ring. Their replay windows stay while memory allows (a

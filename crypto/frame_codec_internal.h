@@ -71,6 +71,7 @@ class FrameCodec::Impl {
                                    std::span<uint8_t> out);
   OpenedFrame Open(Instant now, std::span<const uint8_t> datagram, std::span<uint8_t> out);
   void Rebind(ProcessIdentityRef self, Instant keep_until);
+  void ExpectHello() { hellos_.Return(kHellos); }
   void ForgetPeer(const BootId& boot_id);
   void ForgetKey(KeyId id);
 

@@ -56,6 +56,8 @@ class SyncHost {
   virtual const ProcessIdentityRef& identity() const = 0;
   virtual TlsContextRef tls() const = 0;
   virtual uint32_t NextStreamSequence() = 0;
+  // A joiner asks for the table, and will say hello next.
+  virtual void ExpectHello() = 0;
   virtual NodeStats& stats() = 0;
   // Every stream, so that it can be cut when the node stops or its other end loses its trust.
   virtual void Track(std::weak_ptr<StreamChannel> channel) = 0;

@@ -118,6 +118,7 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
   const ProcessIdentityRef& identity() const override { return identity_; }
   TlsContextRef tls() const override { return tls_; }
   uint32_t NextStreamSequence() override { return stream_sequences_.Next(); }
+  void ExpectHello() override { codec_->ExpectHello(); }
   NodeStats& stats() override { return stats_; }
   MessageInbox& inbox() override { return inbox_; }
   void Track(std::weak_ptr<StreamChannel> channel) override;

@@ -191,7 +191,10 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
   SyncHost& host = talk->host();
   Protocol& protocol = host.protocol();
   if (const auto* request = std::get_if<SyncRequest>(&message)) {
-    if (!*sync_place) *sync_place = co_await AwaitSync(talk, admission);
+    if (!*sync_place) {
+      *sync_place = co_await AwaitSync(talk, admission);
+      if (*sync_place && request->reason == SyncReason::kJoin) host.ExpectHello();
+    }
     if (!*sync_place) {
       StreamMessage busy = StreamBusy{kBusyRetryMs};
       co_return co_await talk->Send(std::move(busy));

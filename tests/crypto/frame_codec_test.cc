@@ -396,6 +396,18 @@ TEST(FrameCodecTest, GoodHellosAreRateLimited) {
       << "datagrams have a budget of their own";
 }
 
+TEST(FrameCodecTest, ExpectedHellosPassTheLimitAndCannotBeSavedUp) {
+  Pair pair;
+  const Frame hello = pair.a.HelloFor(pair.b, "x");
+  for (int i = 0; i < 1'000; ++i) pair.b.codec().ExpectHello();
+  int good = 0;
+  for (int i = 0; i < 300; ++i) good += pair.b.Drop(hello, At(5)) == DropReason::kNone ? 1 : 0;
+  EXPECT_EQ(good, kHellosBurst);
+  pair.b.codec().ExpectHello();
+  EXPECT_EQ(pair.b.Drop(hello, At(5)), DropReason::kNone);
+  EXPECT_EQ(pair.b.Drop(hello, At(5)), DropReason::kRateLimited);
+}
+
 TEST(FrameCodecTest, BadHellosSpendTriesAndNotTheBudgetOfGoodOnes) {
   Pair pair;
   const Frame hello = pair.a.HelloFor(pair.b, "x");
