@@ -8,13 +8,20 @@ namespace sotto {
 void Joining::Begin(Instant now) {
   latest_ = now + settle_max_;
   syncs_ = fruitless_ = still_ = unanswered_ = 0;
-  moved_ = 0;
+  begun_ = now;
+  moved_ = members_ = 0;
   is_under_way_ = is_contact_asked_ = true;
 }
 
 void Joining::End() {
-  is_under_way_ = is_contact_asked_ = false;
+  is_under_way_ = is_contact_asked_ = is_contact_lost_ = is_untold_ = false;
   contacts_.clear();
+}
+
+bool Joining::HasMissedCrowd(bool ack_agrees) {
+  const bool has_missed = !ack_agrees && !is_under_way_ && strangers_ >= kStrangers;
+  if (ack_agrees || has_missed) strangers_ = 0;
+  return has_missed;
 }
 
 void Joining::AddContact(uint32_t member) {
@@ -25,8 +32,23 @@ void Joining::AddContact(uint32_t member) {
 
 bool Joining::AsksContact(Instant now, bool unanswered) {
   unanswered_ = unanswered ? unanswered_ + 1 : 0;
-  if (now >= latest_ || unanswered_ >= kUnansweredMax) is_contact_asked_ = false;
+  if (is_contact_asked_ && unanswered_ >= kUnansweredMax) LoseContact();
+  if (now >= latest_ || syncs_ >= kContactSyncsMax) is_contact_asked_ = false;
   return is_contact_asked_;
+}
+
+void Joining::LoseContact() {
+  is_contact_asked_ = false;
+  is_contact_lost_ = true;
+}
+
+bool Joining::TakeUntold() { return is_contact_lost_ && std::exchange(is_untold_, false); }
+
+void Joining::NoteMembers(Instant now, size_t members) {
+  if (is_contact_asked_ && members_ > 0 && members > members_) {
+    latest_ = std::min(now + settle_max_, begun_ + settle_max_ * kGrowingMax);
+  }
+  members_ = std::max(members_, members);
 }
 
 Instant Joining::CompareAt(Instant changed) const { return std::min(changed + settle_, latest_); }

@@ -38,6 +38,11 @@ class Joining {
   void End();
   bool is_under_way() const { return is_under_way_; }
 
+  // Who has joined long ago may miss a crowd too. It has if several newcomers said hello before
+  // anybody had told of them, and an ack then shows another table: it begins again.
+  void MeetStranger() { ++strangers_; }
+  bool HasMissedCrowd(bool ack_agrees);
+
   // So many members are a crowd.
   static constexpr size_t kCrowd = 32;
   // By number; those that have answered.
@@ -45,6 +50,18 @@ class Joining {
   const std::vector<uint32_t>& contacts() const { return contacts_; }
   // Whether a contact is asked next. `unanswered`: the last question was.
   bool AsksContact(Instant now, bool unanswered);
+  bool GoesByContact() const { return is_contact_asked_ && !contacts_.empty(); }
+  // None of them lives.
+  void LoseContact();
+  // Others join by this node, and leave news of themselves to it.
+  void ServeJoiner() { has_served_ = true; }
+  bool has_served() const { return has_served_; }
+  // Our Alive was told to contacts alone. TakeUntold: true once, if they have fallen silent since.
+  void LeaveUntold() { is_untold_ = true; }
+  bool TakeUntold();
+  // So many members live now. While they become more, the contact's table has reason to move, and
+  // is waited for longer: members, unlike hashes, can't be made up.
+  void NoteMembers(Instant now, size_t members);
   // When a table that last changed at `changed` is compared.
   Instant CompareAt(Instant changed) const;
 
@@ -75,10 +92,14 @@ class Joining {
   std::optional<Duration> SyncEnded(bool has_learned);
 
  private:
+  static constexpr size_t kStrangers = 2;
   static constexpr int kSyncsMax = 8;
+  static constexpr int kContactSyncsMax = kSyncsMax - 2;  // the rest are left for others
   // An agreement with a contact that has been still for so many answers is the last.
   static constexpr int kStill = 3;
-  static constexpr int kUnansweredMax = 2;
+  static constexpr int kUnansweredMax = 3;
+  // A growing cluster's contact is waited for up to so many times `settle_max`.
+  static constexpr int kGrowingMax = 3;
   // For each so many members the pause may grow by another `settle`, up to the limit.
   static constexpr size_t kPauseMembers = 250;
   static constexpr size_t kPauseMax = 5;
@@ -87,9 +108,15 @@ class Joining {
 
   Duration settle_, settle_max_;
   Instant latest_;  // then tables are compared although they still change
+  Instant begun_;
+  size_t members_ = 0;  // the most that were noted
   bool is_under_way_ = false;
   std::vector<uint32_t> contacts_;
   bool is_contact_asked_ = false;
+  size_t strangers_ = 0;  // since the last ack that agreed
+  bool has_served_ = false;
+  bool is_untold_ = false;
+  bool is_contact_lost_ = false;
   int unanswered_ = 0;         // questions to the contact, in a row
   uint64_t contact_hash_ = 0;  // in its last answer
   int still_ = 0;              // so many answers in a row had no other

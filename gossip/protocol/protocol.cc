@@ -179,10 +179,12 @@ void Protocol::HandlePacket(Instant now, const Source& from, const Packet& packe
 
 void Protocol::HandleStatement(Instant now, const StatementRef& statement) {
   Enter(now);
+  const size_t known = members_.size();
   Learn(statement, nullptr, false);
   if (!statement || !statement->alive || statement->subject == self_.name) return;
   MemberEntry* member = FindMember(statement->subject);
   if (!member || !member->row.owner()) return;
+  if (members_.size() > known) joining_.MeetStranger();
   // A process that starts below what is known of its name cannot be heard until it knows: it must
   // raise its boot number above that.
   if (Supersedes(*member->row.owner(), *statement) && member->alive &&

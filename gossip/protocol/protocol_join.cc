@@ -32,11 +32,15 @@ void Protocol::OnJoinTimer() {
     contact_answered_ = false;  // the contact was starting as well: we have not joined yet
     return joining_.End();
   }
+  if (IsJoiningCrowd()) joining_.NoteMembers(now_, LivingCount());
   if (IsJoiningCrowd() && joining_.AsksContact(now_, agreed.has_value())) {
     if (MemberEntry* contact = PickContact()) {
+      if (agreed) contact->hello_after = now_;  // the last one may be lost
       return CompareAfterJoin(Joining::With::kContact, {contact});
     }
+    joining_.LoseContact();
   }
+  if (joining_.TakeUntold()) Broadcast(BroadcastClass::kJoin, own_alive_);
   const Instant still = joining_.CompareAt(hash_changed_at_);
   if (now_ < still) return SettleAfter(still - now_);
   if (!agreed) {
@@ -70,7 +74,7 @@ void Protocol::CompareAfterJoin(Joining::With with, const std::vector<MemberEntr
     joining_.Ask(nonce, member->number);
     SendMessages(*member, {Ping{nonce}});
   }
-  Arm(TimerKind::kJoinAgain, now_ + options_.probe_timeout);
+  Arm(TimerKind::kJoinAgain, now_ + options_.probe_timeout * HealthFactor());
 }
 
 bool Protocol::OnJoinAck(MemberEntry& from, const Ack& ack) {

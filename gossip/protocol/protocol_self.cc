@@ -307,6 +307,7 @@ void Protocol::OnOwnAliveSigned(const StatementRef& statement) {
   sign_pending_ = false;
   if (ReduceTags(*statement)) return;
   const bool first = !standing_.announced;
+  const bool is_newcomer = first && !own_->row.owner();
   standing_.announced = true;
   own_alive_ = statement;
   own_->alive = statement;
@@ -315,7 +316,11 @@ void Protocol::OnOwnAliveSigned(const StatementRef& statement) {
   if (std::exchange(tell_announced_, false)) Emit(EventKind::kAnnounced, *own_);
   if (first && contact_answered_) BeginSettling();
   if (first) TellContacts();
-  Broadcast(sign_class_, statement);
+  if (is_newcomer && IsJoiningCrowd() && joining_.GoesByContact()) {
+    joining_.LeaveUntold();
+  } else {
+    Broadcast(sign_class_, statement);
+  }
   TellAccusers();
   // One made in advance for this incarnation has effect now.
   for (const StatementRef& accusation : own_->row.accusations()) {

@@ -58,8 +58,11 @@ bool Protocol::HandleSyncTable(Instant now, const Source& from, const SyncTable&
   Heard();
   Answered();
   MemberEntry* source = FindMember(from.name);
-  // A joiner learns what its contact's cluster knows already.
-  const bool quiet = !standing_.announced;
+  // A joiner learns what its contact's cluster knows already. So it is where its first dial failed:
+  // whoever knows nobody could only tell the table to those in it.
+  const bool quiet = !standing_.announced || (members_.size() == 1 && !contacts_.empty());
+  // Who has not announced itself names itself last (MakeSyncTable).
+  if (!table.dead_names.empty() && table.dead_names.back() == from.name) joining_.ServeJoiner();
   bool changed = false;
   for (const StatementRef& statement : table.statements) {
     // A source that has said nothing of itself may have to make room for another meanwhile.
@@ -308,6 +311,7 @@ void Protocol::NoteView(MemberEntry& from, uint64_t hash) {
   std::erase_if(views_, [&from](const auto& view) { return view.first == from.number; });
   views_.emplace_back(from.number, hash);
   if (views_.size() > kViewsMax) views_.erase(views_.begin());
+  if (joining_.HasMissedCrowd(hash == set_hash().low)) BeginSettling();
   // In a crowd of joiners they do, and each compares its own.
   if (hash != set_hash().low && !IsJoiningCrowd()) HurryRandomProbe();
   ConsiderHashSync();
@@ -328,6 +332,7 @@ void Protocol::ConsiderHashSync() {
   differ_since_ = std::min(differ_since_, now_);
   if (hash_sync_in_flight_ || now_ < hash_sync_after_ || !IsActive() || standing_.leaving) return;
   if (now_ < hash_changed_at_ + options_.sync_settle) return;
+  if (IsJoiningCrowd() && joining_.GoesByContact()) return;
   const bool busy = !broadcasts_.empty() || suspicions_ > 0;
   if (busy && now_ < differ_since_ + options_.sync_settle_max) return;
   std::erase_if(differing, [&](const auto& view) {

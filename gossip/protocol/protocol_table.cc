@@ -102,11 +102,14 @@ bool Protocol::Learn(const StatementRef& statement, const MemberEntry* source, b
   return result != MergeResult::kUnchanged;
 }
 
-// A newcomer tells its contact and a few others, who pass it on. In a crowd the joiners leave it at
-// that: hundreds would tell each other of each other without end.
+// In a crowd, joiners leave news of newcomers to the contact and to those who have joined: hundreds
+// would tell each other of each other without end. Who is a contact itself, or no longer goes by
+// one, passes on what it has first hand.
 bool Protocol::IsLeftToOthers(const MemberEntry& member, const StatementRef& previous,
                               const MemberEntry* source) const {
-  return !previous && IsJoiningCrowd() && source && source->number != member.number;
+  if (previous || !IsJoiningCrowd()) return false;
+  if (source && source->number != member.number) return true;
+  return joining_.GoesByContact() && !joining_.has_served();
 }
 
 // ---- the owner's statements ---------------------------------------------------------------------

@@ -38,5 +38,43 @@ TEST(Joining, AsksAContactAtRestAsSoonInAClusterOfAnySize) {
   EXPECT_EQ(Pauses(60'000, still), Pauses(40, still));
 }
 
+// In seconds: how long a contact is asked while so many members more are known in each.
+int Patience(size_t growth) {
+  Joining joining(kSettle, Duration::Seconds(8));
+  joining.Begin(Instant());
+  int seconds = 0;
+  for (size_t members = 40; seconds < 100; members += growth, ++seconds) {
+    const Instant now = Instant() + Duration::Seconds(seconds);
+    joining.NoteMembers(now, members);
+    if (!joining.AsksContact(now, false)) break;
+  }
+  return seconds;
+}
+
+TEST(Joining, WaitsLongerForTheContactOfAGrowingClusterButNotForEver) {
+  EXPECT_EQ(Patience(0), 8);
+  EXPECT_EQ(Patience(1), 24);
+}
+
+TEST(Joining, LeavesSomeSyncsForOthersThanTheContact) {
+  Joining joining(kSettle, Duration::Seconds(8));
+  joining.Begin(Instant());
+  while (joining.AsksContact(Instant(), false)) {
+    joining.SyncBegins(Instant());
+    ASSERT_TRUE(joining.SyncEnded(true));
+  }
+}
+
+TEST(Joining, HasMissedACrowdAfterTwoStrangersAndAnAckThatDiffers) {
+  Joining joining(kSettle, Duration::Seconds(8));
+  joining.MeetStranger();
+  EXPECT_FALSE(joining.HasMissedCrowd(true));
+  joining.MeetStranger();
+  EXPECT_FALSE(joining.HasMissedCrowd(false)) << "an ack has agreed since the first";
+  joining.MeetStranger();
+  EXPECT_TRUE(joining.HasMissedCrowd(false));
+  EXPECT_FALSE(joining.HasMissedCrowd(false)) << "made-up hashes alone begin nothing";
+}
+
 }  // namespace
 }  // namespace sotto

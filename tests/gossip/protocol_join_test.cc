@@ -224,11 +224,35 @@ TEST_F(JoinerAmongMany, DoesNotTakeItsContactsWordAlone) {
 }
 
 TEST_F(JoinerAmongMany, SyncsWithAnotherIfItsContactIsSilent) {
-  d.RunFor(d.options.probe_timeout * 4);
+  d.RunFor(d.options.probe_timeout * 5);
   EXPECT_EQ(SyncsAgain(), 1u);
 }
 
-TEST_F(JoinerAmongMany, PassesOnWhatItHasFirstHand) {
+TEST_F(JoinerAmongMany, LeavesNewsOfItselfAndOfOtherNewcomersToItsContact) {
+  d.core.HandleStatement(d.now, d.AliveOf("met", Inc(1)));  // its hello
+  d.Settle();
+  d.RunFor(Duration::Seconds(1));
+  EXPECT_TRUE(d.SentStatements(StatementKind::kAlive, "met").empty());
+  EXPECT_EQ(d.SentStatements(StatementKind::kAlive, d.core.own_alive()->subject).size(), 1u);
+}
+
+TEST_F(JoinerAmongMany, TellsOfItselfIfItsContactIsSilent) {
+  d.Forget();
+  d.RunFor(d.options.probe_timeout * 4);
+  EXPECT_GE(d.SentStatements(StatementKind::kAlive, d.core.own_alive()->subject).size(), 3u);
+}
+
+TEST_F(JoinerAmongMany, PassesOnThoseWhoJoinByIt) {
+  const StatementRef alive = d.AliveOf("next", Inc(1));
+  d.core.HandleSyncTable(d.now, SourceOf("next"), {{}, {"next"}});
+  d.core.HandleStatement(d.now, alive);  // its hello
+  d.Settle();
+  d.RunFor(Duration::Millis(300));
+  EXPECT_FALSE(d.SentStatements(StatementKind::kAlive, "next").empty());
+}
+
+TEST_F(JoinerAmongMany, PassesOnWhatItHasFirstHandIfItsContactIsSilent) {
+  d.RunFor(d.options.probe_timeout * 4);
   EXPECT_FALSE(PassesOn("heard-of", "m1"));
   d.core.HandleStatement(d.now, d.AliveOf("met", Inc(1)));  // its hello
   d.Settle();
@@ -244,6 +268,18 @@ TEST_F(JoinerAmongMany, DoesNotWaitForAContactForEver) {
   EXPECT_GE(d.now, latest - Duration::Seconds(1));
   for (int i = 0; i < 3'000 && SyncsAgain() == 0; ++i) d.RunFor(Duration::Millis(1));
   EXPECT_EQ(SyncsAgain(), 1u);
+}
+
+TEST(JoinerWhoseFirstDialFailed, DoesNotTellTheClusterItsOwnTable) {
+  CoreDriver d({.contacts = 1});
+  d.FinishSync(SyncReason::kJoin, SyncOutcome::kUnreachable, nullptr);
+  ASSERT_TRUE(d.core.standing().announced);
+  const SyncTable table{{d.AliveOf("a", Inc(1)), d.AliveOf("b", Inc(1))}, {}};
+  d.core.HandleSyncTable(d.now, {"a", d.Peer("a").boot_id}, table);
+  d.Settle();
+  d.RunFor(Duration::Seconds(1));
+  EXPECT_TRUE(d.SentStatements(StatementKind::kAlive, "b").empty());
+  EXPECT_FALSE(d.SentStatements(StatementKind::kAlive, d.core.own_alive()->subject).empty());
 }
 
 // Who has joined nobody yet takes part in gossip as others do.

@@ -36,6 +36,29 @@ void JoinAtOnce(World& world) {
   world.Expect(world.Agreed(), "still agreed: " + world.WhyNotAgreed());
 }
 
+// Each by the one before it, who is still joining itself.
+void JoinInAChain(World& world) {
+  world.ForbidFalseDeaths(true);
+  world.Start(0, {});
+  for (uint32_t i = 1; i < world.size(); ++i) {
+    world.RunFor(Duration::Millis(50));
+    world.Start(i, {i - 1});
+  }
+  world.ExpectAgreement(kJoinBound, "join in a chain");
+}
+
+// A tenth have long been a cluster when the others come, within a second.
+void CrowdJoinsCluster(World& world) {
+  world.ForbidFalseDeaths(true);
+  world.Start(0, {});
+  for (uint32_t i = 1; i < world.size(); ++i) {
+    const bool is_first_of_crowd = i == world.size() / 10 + 1;
+    world.RunFor(is_first_of_crowd ? Duration::Seconds(30) : Duration::Seconds(1) / world.size());
+    world.Start(i, {0});
+  }
+  world.ExpectAgreement(kJoinBound, "a crowd joins a cluster");
+}
+
 // All start at the same instant with one contact, which is one of them: its first answers come from
 // a table that is as empty as theirs.
 void OneContactForAll(World& world) {
@@ -223,6 +246,8 @@ const std::vector<Scenario>& MembershipScenarios() {
   static const std::vector<Scenario> kScenarios = {
       {"quiet", "without faults nobody is ever suspected", 16, 1, Quiet},
       {"join", "64 join one contact at once, and nobody dies of it", 64, 2, JoinAtOnce},
+      {"join_chain", "each joins by one that is joining", 64, 2, JoinInAChain},
+      {"join_crowd", "old members miss nobody of a crowd", 100, 2, CrowdJoinsCluster},
       {"pair", "two that start at once with one contact meet at once", 2, 2, OneContactForAll},
       {"trio", "three that start at once with one contact meet at once", 3, 2, OneContactForAll},
       {"late_contact", "contacts are retried for ever", 8, 2, ContactComesLate},
