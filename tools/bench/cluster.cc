@@ -35,7 +35,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr seconds kJoinLimit{600};
+constexpr seconds kJoinLimit{300};
 constexpr seconds kDeathLimit{60};
 constexpr seconds kMessageLimit{10};
 constexpr size_t kMessages = 10;

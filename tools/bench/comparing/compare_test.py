@@ -131,6 +131,15 @@ class Page(unittest.TestCase):
         self.assertIn("| living members called dead | 1000 | 0 | 0 | reached |", text)
         self.assertNotIn("| 500 |", text)
 
+    def test_who_did_not_become_one_cluster_is_not_tried_with_more_nodes(self) -> None:
+        plan = {"nodes": [], "large": {500: 2, 1000: 10}, "steady_s": 1, "rest_s": {}}
+        with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.object(
+                inprocess, "measure", lambda command, _: {"join_timeout": command[0] == "theirs"}):
+            results = common.Results(folder, False)
+            inprocess.compare(results, "ours", "theirs", plan, lambda _: None)
+            self.assertEqual(sorted(results.load("process-")), [
+                "process-memberlist-500-0", "process-sotto-1000-0", "process-sotto-500-0"])
+
     def test_figures_of_a_busy_machine_are_marked(self):
         for load, marked in ((0.4, False), (3.5, True)):
             with tempfile.TemporaryDirectory() as folder:

@@ -19,6 +19,8 @@ EVENTS = 10
 MEASURES = [
     ("join_s", "s", 1, "One runs, all others start at once: until each sees all"),
     ("rss_bytes_per_node", "MB", 1e-6, "Resident memory of a daemon (median)"),
+    ("own_bytes_per_node", "MB", 1e-6, "Of that its own: not mapped from files (median)"),
+    ("threads_per_node", "", 1, "Threads of a resting daemon (median)"),
     ("cpu_ms_per_node_s", "ms/s", 1, "CPU time of a resting daemon"),
     ("bytes_per_node_s", "B/s", 1, "Bytes on the wire of a resting daemon, headers included"),
     ("event_median_s", "s", 1, "A user event reaches a node (median)"),
@@ -107,9 +109,10 @@ def cpu_seconds(pid):
     return total / 1e9
 
 
-def resident_bytes(pid):
-    with open(f"/proc/{pid}/statm", encoding="ascii") as file:
-        return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")
+def status_number(pid: int, field: str) -> int:
+    """Of the kernel's status of a process; sizes are in KiB."""
+    with open(f"/proc/{pid}/status", encoding="utf-8") as file:
+        return next(int(line.split()[1]) for line in file if line.startswith(field + ":"))
 
 
 def start_all(peer):
@@ -146,7 +149,9 @@ def at_rest(peer, rest_s):
     node_seconds = (time.monotonic() - begun) * len(pids)
     return {"cpu_ms_per_node_s": (sum(map(cpu_seconds, pids)) - cpu) * 1000 / node_seconds,
             "bytes_per_node_s": (peer.network.bytes() - octets) / node_seconds,
-            "rss_bytes_per_node": median([resident_bytes(pid) for pid in pids])}
+            "rss_bytes_per_node": median([status_number(pid, "VmRSS") * 1024 for pid in pids]),
+            "own_bytes_per_node": median([status_number(pid, "RssAnon") * 1024 for pid in pids]),
+            "threads_per_node": median([status_number(pid, "Threads") for pid in pids])}
 
 
 def events(peer, ears):

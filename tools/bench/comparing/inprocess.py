@@ -66,12 +66,16 @@ def measure(command, timeout):
 
 
 def compare(results, ours, theirs, plan, say):
-    """Runs both in turn: sotto, memberlist, sotto, … at each size."""
+    """Runs both in turn: sotto, memberlist, sotto, … at each size. Who did not become one cluster
+    is not tried with more nodes."""
+    failed_at = {}
     runs = [(nodes, turn, plan["kill"]) for nodes in plan["nodes"] for turn in range(plan["runs"])]
     runs += [(nodes, 0, kill) for nodes, kill in plan["large"].items()]
     turns = [(peer, binary, *run) for run in runs
              for peer, binary in (("sotto", ours), ("memberlist", theirs))]
     for done, (peer, binary, nodes, turn, kill) in enumerate(turns, 1):
+        if nodes > failed_at.get(peer, nodes):
+            continue
         dash = "--" if peer == "sotto" else "-"
         command = [binary, f"{dash}nodes", str(nodes), f"{dash}kill", str(kill),
                    f"{dash}steady", f"{plan['steady_s']}s",
@@ -79,5 +83,7 @@ def compare(results, ours, theirs, plan, say):
         if peer == "sotto":
             command.append("--json")
         say(f"in one process, {done} of {len(turns)}: {peer}, {nodes} nodes, run {turn + 1}")
-        results.get(f"process-{peer}-{nodes}-{turn}",
-                    lambda command=command: measure(command, 1200))
+        result = results.get(f"process-{peer}-{nodes}-{turn}",
+                             lambda command=command: measure(command, 1200))
+        if result.get("join_timeout"):
+            failed_at[peer] = nodes

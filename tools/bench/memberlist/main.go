@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	joinLimit    = 600 * time.Second
+	joinLimit    = 300 * time.Second
 	messageCount = 10
 	messageLimit = 10 * time.Second
 	deathLimit   = 60 * time.Second
@@ -332,10 +332,15 @@ func main() {
 		b.nodes = append(b.nodes, n)
 	}
 	b.join()
-	time.Sleep(*rest)
-	b.steady(*steady, before)
-	b.messages()
-	b.falseDeaths(b.kills(*kill))
+	var killed map[string]bool
+	// Of a cluster that never was whole only the false deaths say anything.
+	if b.out["join_timeout"] == nil {
+		time.Sleep(*rest)
+		b.steady(*steady, before)
+		b.messages()
+		killed = b.kills(*kill)
+	}
+	b.falseDeaths(killed)
 	text, _ := json.Marshal(b.out)
 	fmt.Println(string(text))
 }
