@@ -111,7 +111,7 @@ class DaemonTest : public testing::Test {
     return out;
   }
 
-  // All of `observers` call `victim` dead and have said so: an event comes a moment after the state.
+  // All of `observers` call `victim` dead and have said so: the event comes after the state.
   // `since` is from before the fault.
   bool WaitDead(const std::vector<int>& observers, int victim, const std::vector<int64_t>& since,
                 Millis limit) const {
