@@ -149,8 +149,11 @@ TEST_P(OwnServers, TheKeyPassesFromOneToTheOther) {
   AddNode(server_->TcpUrl(other, "localhost", server_->TlsParameters()), "500ms", due);
   ASSERT_TRUE(lab_->Start(1).ok());
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
-  ASSERT_TRUE(lab_->WaitUntil(
-      Seconds(10), [&] { return std::filesystem::exists(lab_->File(0, "state/apart")); }));
+  // Each finds out by itself that its database is its own.
+  for (const int node : All()) {
+    ASSERT_TRUE(lab_->WaitUntil(
+        Seconds(10), [&] { return std::filesystem::exists(lab_->File(node, "state/apart")); }));
+  }
 
   lab_->Kill(1);
   ASSERT_TRUE(lab_->WaitAgree({0}, {0}, Seconds(30))) << Views();

@@ -7,7 +7,10 @@ namespace sotto::sim {
 namespace {
 
 TEST(Regress, TwoLeavesOfOneNodeEnd) {
-  World world({.scenario = "leave_rebroadcast_for_ever", .seed = 1, .nodes = 8});
+  WorldOptions options{.scenario = "leave_rebroadcast_for_ever", .seed = 1, .nodes = 8};
+  // No sync tells which Leave of one that has left is the highest: gossip must miss nobody.
+  options.protocol.retransmit_mult = 12;
+  World world(options);
   world.StartAll();
   ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(15), "start")) << world.Report();
   const uint32_t leaver = 7;
