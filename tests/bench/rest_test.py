@@ -3,8 +3,8 @@
 
   tests/bench/rest_test.py       needs bazel-bin/tools/bench/cluster, strace and valgrind
 
-The limits lie some fifth above what was counted when they were set, with a build that is not
-optimised.
+The limits lie a seventh or more above what was counted when they were set, with a build that is
+not optimised.
 """
 
 import json
@@ -20,10 +20,10 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 CLUSTER = os.environ.get("SOTTO_CLUSTER", f"{ROOT}/bazel-bin/tools/bench/cluster")
 MEASURED_S = 10
 
-CALLS_PER_DATAGRAM = 4.2
-ALLOCATIONS_PER_DATAGRAM = 37
+CALLS_PER_DATAGRAM = 3.9
+ALLOCATIONS_PER_DATAGRAM = 31
 BYTES_PER_NODE_S = 145
-INSTRUCTIONS_PER_NODE_S = 385_000
+INSTRUCTIONS_PER_NODE_S = 350_000
 
 
 class Bench:
