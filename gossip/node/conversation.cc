@@ -6,7 +6,9 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <chrono>
+#include <numeric>
 #include <set>
+#include <utility>
 #include <variant>
 
 #include "absl/strings/str_cat.h"
@@ -355,43 +357,59 @@ awaitable<absl::Status> Conversation::SendTable(SyncTable table, std::vector<uin
   co_return absl::OkStatus();
 }
 
-awaitable<absl::Status> Conversation::FetchCertificates(std::vector<Hash256> hashes) {
+namespace {
+
+// Gives the statements that have waited for these certificates, verified.
+awaitable<absl::StatusOr<std::vector<StatementRef>>> FetchIntoCache(Conversation* talk,
+                                                                    std::vector<Hash256> hashes) {
+  std::vector<StatementRef> released;
   for (size_t at = 0; at < hashes.size(); at += kStreamCertificatesMax) {
     const size_t end = std::min(hashes.size(), at + kStreamCertificatesMax);
     StreamMessage want =
         WantCertificates{std::vector<Hash256>(hashes.begin() + static_cast<std::ptrdiff_t>(at),
                                               hashes.begin() + static_cast<std::ptrdiff_t>(end))};
-    const absl::Status sent = co_await Send(std::move(want));
+    const absl::Status sent = co_await talk->Send(std::move(want));
     if (!sent.ok()) co_return sent;
-    const absl::StatusOr<CertificateBundle> bundle = co_await NextBundle();
+    const absl::StatusOr<CertificateBundle> bundle = co_await talk->NextBundle();
     if (!bundle.ok()) co_return bundle.status();
     size_t turn = 0;
     for (const std::string& der : bundle->ders) {
-      const auto released = host_->cache().AddCertificate(der, host_->UnixSeconds());
-      if (released.ok()) host_->Release(*released);
+      const auto more = talk->host().cache().AddCertificate(der, talk->host().UnixSeconds());
+      if (more.ok()) released.insert(released.end(), more->begin(), more->end());
       if (++turn % kStatementsPerTurn == 0) {
         co_await asio::post(co_await asio::this_coro::executor, use_awaitable);
       }
     }
   }
-  co_return absl::OkStatus();
+  co_return released;
+}
+
+}  // namespace
+
+awaitable<absl::Status> Conversation::FetchCertificates(std::vector<Hash256> hashes) {
+  const auto released = co_await FetchIntoCache(this, std::move(hashes));
+  if (released.ok()) host_->Release(*released);
+  co_return released.status();
 }
 
 awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
     std::vector<std::string> raw) {
-  std::vector<StatementRef> verified;
+  std::vector<StatementRef> verified(raw.size());
+  std::vector<size_t> waiting(raw.size());
+  std::iota(waiting.begin(), waiting.end(), 0);
+  std::vector<StatementRef> released;
   for (const bool again : {false, true}) {
-    std::vector<std::string> waiting;
+    const std::vector<size_t> open = std::exchange(waiting, {});
     std::set<Hash256> wanted;
     size_t turn = 0;
     Instant turn_began = host_->Now();
-    for (std::string& bytes : raw) {
-      const StatementResult result = host_->cache().Resolve(bytes, host_->UnixSeconds());
+    for (const size_t at : open) {
+      const StatementResult result = host_->cache().Resolve(raw[at], host_->UnixSeconds());
       if (const auto* ok = std::get_if<StatementVerified>(&result)) {
-        verified.push_back(ok->statement);
+        verified[at] = ok->statement;
       } else if (const auto* needs = std::get_if<StatementNeedsCertificate>(&result)) {
         wanted.insert(needs->certificate);
-        waiting.push_back(std::move(bytes));
+        waiting.push_back(at);
       } else {
         const auto& dropped = std::get<StatementDropped>(result);
         ++host_->stats().drops[static_cast<size_t>(dropped.reason)];
@@ -413,10 +431,17 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
       break;
     }
     std::vector<Hash256> hashes(wanted.begin(), wanted.end());
-    const absl::Status fetched = co_await FetchCertificates(std::move(hashes));
-    if (!fetched.ok()) co_return fetched;
-    raw = std::move(waiting);
+    auto fetched = co_await FetchIntoCache(this, std::move(hashes));
+    if (!fetched.ok()) co_return fetched.status();
+    released = *std::move(fetched);
   }
+  if (!released.empty()) {
+    // What came by gossip is news. Rows of a table would be told to all as if they were.
+    const std::set<std::string_view> ours(raw.begin(), raw.end());
+    std::erase_if(released, [&ours](const StatementRef& one) { return ours.contains(one->bytes); });
+    host_->Release(released);
+  }
+  std::erase(verified, nullptr);
   co_return verified;
 }
 
