@@ -16,6 +16,7 @@ void Joining::Begin(Instant now) {
 void Joining::End() {
   is_under_way_ = is_contact_asked_ = is_contact_lost_ = is_untold_ = false;
   contacts_.clear();
+  strangers_ = 0;
 }
 
 bool Joining::HasMissedCrowd(bool ack_agrees) {
@@ -32,7 +33,8 @@ void Joining::AddContact(uint32_t member) {
 
 bool Joining::AsksContact(Instant now, bool unanswered) {
   unanswered_ = unanswered ? unanswered_ + 1 : 0;
-  if (is_contact_asked_ && unanswered_ >= kUnansweredMax) LoseContact();
+  const bool is_silent = unanswered_ >= kUnansweredMax || (unanswered_ > 1 && now >= latest_);
+  if (is_contact_asked_ && is_silent) LoseContact();
   if (now >= latest_ || syncs_ >= kContactSyncsMax) is_contact_asked_ = false;
   return is_contact_asked_;
 }

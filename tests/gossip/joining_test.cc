@@ -76,5 +76,24 @@ TEST(Joining, HasMissedACrowdAfterTwoStrangersAndAnAckThatDiffers) {
   EXPECT_FALSE(joining.HasMissedCrowd(false)) << "made-up hashes alone begin nothing";
 }
 
+TEST(Joining, StrangersOfAJoinThatHasEndedBeginNoOther) {
+  Joining joining(kSettle, Duration::Seconds(8));
+  joining.Begin(Instant());
+  joining.MeetStranger();
+  joining.MeetStranger();
+  joining.End();
+  EXPECT_FALSE(joining.HasMissedCrowd(false));
+}
+
+TEST(Joining, TellsOfItselfIfTimeRunsOutBeforeTheThirdQuestion) {
+  Joining joining(kSettle, Duration::Seconds(8));
+  joining.Begin(Instant());
+  joining.LeaveUntold();
+  EXPECT_TRUE(joining.AsksContact(Instant() + Duration::Seconds(4), /*unanswered=*/true));
+  EXPECT_FALSE(joining.TakeUntold());
+  EXPECT_FALSE(joining.AsksContact(Instant() + Duration::Seconds(9), /*unanswered=*/true));
+  EXPECT_TRUE(joining.TakeUntold());
+}
+
 }  // namespace
 }  // namespace sotto
