@@ -157,15 +157,17 @@ TEST(Streams, WhatDaemonsTellEachOtherIsSaidInWords) {
   const std::string evicted = ToldByDaemon(2, "sotto:evicted", "gw-4");
   std::string events = kEventsJson;
   const size_t begin = events.find("\"data\":[") + 8;
-  events.replace(begin, events.rfind(']') - begin, admitted + "," + evicted);
+  events.replace(begin, events.rfind(']') - begin,
+                 admitted + "," + evicted + "," + ToldByDaemon(3, "sotto:other", "x"));
   daemon.Answer("GET /v1/events?limit=50", events);
   const RunResult table = RunSotto({"--target", dir.File("s"), "events", "-o", "wide"});
-  EXPECT_TRUE(Has(table.out, "  let gw-4 in, with the certificate 0a1b\n")) << table.out;
-  EXPECT_TRUE(Has(table.out, "  evicted gw-4\n")) << table.out;
+  EXPECT_TRUE(Has(table.out, "  says it let gw-4 in, with the certificate 0a1b\n")) << table.out;
+  EXPECT_TRUE(Has(table.out, "  says it evicted gw-4\n")) << table.out;
   const RunResult lines = RunSotto({"--target", dir.File("s"), "events", "-f"});
   EXPECT_EQ(lines.out,
-            "14:03:00.000  gw-1 let gw-4 in, with the certificate 0a1b\n"
-            "14:03:00.000  gw-1 evicted gw-4\n");
+            "14:03:00.000  gw-1 says it let gw-4 in, with the certificate 0a1b\n"
+            "14:03:00.000  gw-1 says it evicted gw-4\n"
+            "14:03:00.000  gw-1 user_event sotto:other \"x\"\n");
 }
 
 }  // namespace

@@ -192,7 +192,8 @@ class PageTest(unittest.TestCase):
             return self.driver.execute_script(
                 "return changeText({member: 'gw-1', event: 'user_event', name: arguments[0], "
                 "payload: 'gw-4 0a1b'})", name)
-        self.assertEqual(shown("sotto:admitted"), "gw-1 let gw-4 in, with the certificate 0a1b")
+        self.assertEqual(shown("sotto:admitted"),
+                         "gw-1 says it let gw-4 in, with the certificate 0a1b")
         self.assertEqual(shown("constructor"), "gw-1 user event constructor gw-4 0a1b")
 
     def test_4_a_killed_member_turns_as_soon_as_its_node_knows(self):

@@ -55,14 +55,26 @@ std::string ShownPayload(const json::value& said) {
   return text.empty() ? "" : " \"" + text + "\"";
 }
 
-std::string SaidText(const json::value& event) {
+namespace {
+
+// Any program at a member can send an event of these names: it is that member's word, no more.
+std::string DaemonsWords(const json::value& event) {
   const std::string name = TextOf(Member(event, "name"));
   const std::string payload = TextOf(Member(event, "payload"));
-  if (name == "sotto:evicted") return "evicted " + payload;
+  if (name == "sotto:evicted") return "says it evicted " + payload;
   const size_t end = payload.find(' ');
   if (name == "sotto:admitted" && end != std::string::npos) {
-    return "let " + payload.substr(0, end) + " in, with the certificate " + payload.substr(end + 1);
+    return "says it let " + payload.substr(0, end) + " in, with the certificate " +
+           payload.substr(end + 1);
   }
+  return "";
+}
+
+}  // namespace
+
+std::string SaidText(const json::value& event) {
+  if (std::string words = DaemonsWords(event); !words.empty()) return words;
+  const std::string name = TextOf(Member(event, "name"));
   return name.empty() ? "" : name + ShownPayload(event);
 }
 
@@ -71,9 +83,7 @@ std::string EventLine(const json::value& event) {
   std::string line = time.size() > 23 ? time.substr(11, 12) : time;
   line += "  " + TextOf(Member(event, "member"));
   const std::string said = SaidText(event);
-  if (!TextOf(Member(event, "name")).starts_with("sotto:")) {
-    line += " " + TextOf(Member(event, "event"));
-  }
+  if (DaemonsWords(event).empty()) line += " " + TextOf(Member(event, "event"));
   std::string by;
   for (const json::value& name : ArrayOf(Member(event, "by"))) {
     by += (by.empty() ? " by " : ", ") + TextOf(name);

@@ -279,8 +279,9 @@ function showHealth() {
 
 // What a daemon has told the others in an event of its own.
 const DAEMONS_WORDS = new Map([
-  ["sotto:admitted", (payload) => " let " + payload.replace(" ", " in, with the certificate ")],
-  ["sotto:evicted", (payload) => " evicted " + payload],
+  ["sotto:admitted", (payload) =>
+    " says it let " + payload.replace(" ", " in, with the certificate ")],
+  ["sotto:evicted", (payload) => " says it evicted " + payload],
 ]);
 
 function changeText(change) {
