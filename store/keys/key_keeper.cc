@@ -287,7 +287,10 @@ absl::Status KeyKeeper::NoteMade(const ClusterKey& key) {
 
 void KeyKeeper::NoteSharing(const KeyRows& rows) {
   absl::Status status = sharing_.Note(*node_->View(), rows, UnixMillis());
-  if (sharing_.WantsAnswers(UnixMillis())) {
+  // If all asked at each join, every member would answer every other. So a node asks ahead of a
+  // change of the key only where rows don't tell who shares its store.
+  const bool rows_tell = options_.sharing.one_machine && sharing_.Get().unsure.empty();
+  if (!rows_tell && sharing_.WantsAnswers(UnixMillis())) {
     Ask(nullptr, 0);
     status = sharing_.Note(*node_->View(), rows, UnixMillis());
   }
@@ -301,6 +304,7 @@ void KeyKeeper::NoteSharing(const KeyRows& rows) {
 absl::Status KeyKeeper::CheckReach(const KeyRows& rows, const std::vector<std::string>& skip) {
   // Somebody may have been reached since the last look. If the disk refuses, the next look tells.
   sharing_.Note(*node_->View(), rows, UnixMillis()).IgnoreError();
+  if (options_.sharing.one_machine && sharing_.WantsAnswers(UnixMillis())) Ask(nullptr, 0);
   return CheckShared(rows, Living(rows), sharing_.GetForOrder(), skip);
 }
 
@@ -459,9 +463,10 @@ void KeyKeeper::Lead(const KeyRows& rows, KeyTable& table) {
       options_.frames_max != 0 && node_->Stats().frames_sealed >= options_.frames_max;
   std::vector<LivingMember> living = Living(rows);
   RotationPlan plan = Plan(rows, living, table, usage_due);
-  // Who has no row may be a program that keeps no keys: its answer tells.
+  // Who has no row may take keys from members, or be a program that keeps none: its answer tells.
   const bool is_new_company =
-      ErrorCode(plan.blocked) == "STORE_NOT_SHARED" && blocked_code_ != "STORE_NOT_SHARED";
+      ErrorCode(plan.blocked) == "STORE_NOT_SHARED" &&
+      (sharing_.WantsAnswers(UnixMillis()) || blocked_code_ != "STORE_NOT_SHARED");
   if (!plan.waits_for.empty() || is_new_company || plan.asks) {
     Ask(&table, plan.waits_for.empty() ? 0 : rows.newest());
     living = Living(rows);

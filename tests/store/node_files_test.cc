@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include <chrono>
+#include <fstream>
 #include <map>
 #include <memory>
 #include <string>
@@ -18,6 +19,7 @@
 #include "store/node_state.h"
 #include "store/open_store.h"
 #include "store/schema.h"
+#include "tests/gossip/node_fixture.h"
 #include "tests/support/raw_sqlite.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -76,6 +78,38 @@ TEST_F(NodeFilesTest, OptionsThatStartANode) {
   auto node = Node::Start(std::move(options));
   ASSERT_THAT(node, IsOk());
   EXPECT_EQ("gw-1", (*node)->View()->members.front().name);
+}
+
+// Each would be answered by all: a join would cost the square of the cluster's size.
+TEST_F(NodeFilesTest, HostsWithAFileEachAskNobodyForKeysWhenOneJoins) {
+  std::vector<std::unique_ptr<Node>> nodes;
+  for (const std::string name : {"a-1", "a-2", "a-3"}) {
+    for (const char* sub : {"/pki", "/state"}) {
+      ASSERT_THAT(MakeFolders(folder_.File(name + sub), 0700), IsOk());
+    }
+    const PemPair pair = pki_.Issue(name);
+    Write(name + "/pki/ca.crt", pki_.ca_pem(), 0644);
+    Write(name + "/pki/node.crt", pair.certificate_pem, 0644);
+    Write(name + "/pki/node.key", pair.key_pem, 0600);
+    const NodeFiles files = NodeFiles::In(folder_.File(name));
+    const auto table = OpenSystemsTable(files.store, StoreOptions{.create = true});
+    ASSERT_THAT(table, IsOk());
+    ASSERT_THAT((*table)->InsertIfAbsent(kClusterKeyRow, kPlainKey), IsOk());
+    NodeOptions options = NodeOptions::Local();
+    options.bind = {"127.0.0.1:0"};
+    if (!nodes.empty()) options.join = {ToString(nodes[0]->View()->bound.front())};
+    ASSERT_THAT(LoadNodeFiles(files, &options), IsOk());
+    auto node = Node::Start(std::move(options));
+    ASSERT_THAT(node, IsOk());
+    nodes.push_back(*std::move(node));
+    const auto is_noted = [&] {
+      std::string apart;
+      std::getline(std::ifstream(folder_.File("a-1/state/apart")), apart, '\0');
+      return apart.find(name) != std::string::npos;
+    };
+    ASSERT_TRUE(nodes.size() == 1 || Eventually(is_noted, seconds(30))) << name;
+  }
+  for (const auto& node : nodes) EXPECT_EQ(node->Stats().protocol.queries_sent, 0u);
 }
 
 TEST_F(NodeFilesTest, EachLifeHasAHigherNumber) {
