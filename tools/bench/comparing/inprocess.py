@@ -16,7 +16,7 @@ MEASURES = [
     ("steady_bytes_per_node_s", "B/s", 1, "Bytes on the wire of a resting node, headers included"),
     ("steady_packets_per_node_s", "1/s", 1, "Packets of a resting node"),
     ("rss_bytes_per_node", "KB", 1e-3, "Resident memory for each node"),
-    ("broadcast_p99_s", "s", 1, "A user message reaches 99 of 100 nodes"),
+    ("broadcast_p99_s", "s", 1, "A user message reaches 99 % of the nodes"),
     ("crash_first_dead_median_s", "s", 1, "A crash is known to the first"),
     ("crash_all_dead_median_s", "s", 1, "A crash is known to all"),
     ("return_all_s", "s", 1, "All that were killed are started at once: until each counts all"),
@@ -33,7 +33,7 @@ TARGETS = [
     ("join_converge_s", "s", 1, "all join one contact at once", 500, 5, None),
     ("join_converge_s", "s", 1, "all join one contact at once", 1000, 15, None),
     ("join_cpu_s", "", 1, "CPU time of a join, beside half as many nodes", 500, 2.5, 250),
-    ("broadcast_p99_s", "s", 1, "a user message reaches 99 of 100 nodes", 100, 0.2, None),
+    ("broadcast_p99_s", "s", 1, "a user message reaches 99 % of the nodes", 100, 0.2, None),
     ("false_dead_events", "", 1, "living members called dead", 1000, 0, None),
 ]
 
