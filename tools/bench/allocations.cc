@@ -40,6 +40,10 @@ bool CountsOpenSsl() { return replaced == 1; }
   if (memory == nullptr) throw std::bad_alloc();
   return memory;
 }
+// A sanitizer brings its own, which would not call the one above.
+[[gnu::noinline]] void* operator new(size_t size, const std::nothrow_t& /*tag*/) noexcept {
+  return sotto::bench::Counted(size);
+}
 [[gnu::noinline]] void operator delete(void* memory) noexcept { std::free(memory); }
 [[gnu::noinline]] void operator delete(void* memory, size_t /*size*/) noexcept {
   std::free(memory);
