@@ -42,6 +42,9 @@ const int replaced = CRYPTO_set_mem_functions(OpenSslMalloc, OpenSslRealloc, Ope
   if (memory == nullptr) throw std::bad_alloc();
   return memory;
 }
+[[gnu::noinline]] void* operator new(size_t size, const std::nothrow_t& /*tag*/) noexcept {
+  return Counted(size, cpp_allocations);
+}
 [[gnu::noinline]] void operator delete(void* memory) noexcept { std::free(memory); }
 [[gnu::noinline]] void operator delete(void* memory, size_t /*size*/) noexcept {
   std::free(memory);
