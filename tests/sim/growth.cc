@@ -3,7 +3,7 @@
 //
 //   growth [--nodes 100,300,1000] [--seed N]
 //
-// Every node holds a row for each other: 3,000 nodes take some 6 GB and half an hour.
+// Every node holds a row for each other: 3,000 nodes take some 4 GB and a minute.
 // Exit 0: all came to agree, and nobody was wrongly called dead; 1: not so; 2: not understood.
 #include <CLI/CLI.hpp>
 #include <cstdint>
