@@ -18,7 +18,7 @@ std::span<const EventWord> EventWords();
 // ` "v7"` of something with a payload; ` (base64) AP8=` where it is no text; empty if it is empty.
 std::string ShownPayload(const boost::json::value& said);
 
-// `deploy "v7"` of a program's event, `evicted gw-3` of a daemon's; empty of any other.
+// `deploy "v7"` of a program's event, `says it evicted gw-3` of a daemon's; empty of any other.
 std::string SaidText(const boost::json::value& event);
 
 // "13:58:02.114  gw-3 suspected by gw-2", fit for a terminal.
