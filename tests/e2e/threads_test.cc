@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/base/config.h"
 #include "absl/strings/str_cat.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/unix_http.h"
@@ -68,8 +69,10 @@ TEST_F(Threads, AreFourAtRest) {
   Manager manager(folder_.File("notify"));
   MakeLab({.env = {{"NOTIFY_SOCKET", manager.path()}}});
   StartNodes(3);
-  const std::multiset<std::string> wanted = {"sottod", "sotto-http", "sotto-keys",
-                                             "sotto-protocol"};
+  std::multiset<std::string> wanted = {"sottod", "sotto-http", "sotto-keys", "sotto-protocol"};
+#ifdef ABSL_HAVE_THREAD_SANITIZER
+  wanted.insert("sottod");  // the sanitizer's own thread, which has the name of the program
+#endif
   for (const int node : All()) {
     // What has nothing to do any more ends after 10 s.
     EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
