@@ -3,12 +3,16 @@
 #define SOTTO_GOSSIP_PROTOCOL_PROBE_TIMES_H_
 
 #include <algorithm>
+#include <cstddef>
 #include <optional>
 
 #include "gossip/base/time.h"
 #include "gossip/protocol/options.h"
 
 namespace sotto {
+
+// Among so many others, everybody who hears an accusation asks the accused at once.
+inline constexpr size_t kCheckersMax = 100;
 
 // How long a member that was asked to ping another waits before it says that it hears nothing: a
 // share of the probe timeout, or of what is left of the prober's interval where that is shorter.

@@ -15,8 +15,7 @@
 namespace sotto {
 namespace {
 
-// So many of a large cluster ask at once, the others when two have concluded.
-constexpr size_t kCheckersMax = 100;
+// So many of more than kCheckersMax ask at once, the others when two have concluded.
 constexpr uint64_t kCheckersOfMany = 16;
 // Who doubts itself this much takes silence for its own fault.
 constexpr int kSickScore = 2;

@@ -223,7 +223,7 @@ void Protocol::LearnRival(const Statement& statement) {
 //
 // Who is not believed here is hardly believed elsewhere. It is answered as well, for all to hear,
 // since others may judge it otherwise; but only as often as no suspicion can run out in between.
-// One that a refusing host shortens can, where two accuse who are both not believed.
+// Two accusers can end one sooner (EarlyEndOf), so two are answered like one who is believed.
 void Protocol::OnAccused(const Statement& accusation, const MemberEntry* source) {
   if (!IsActive() || standing_.leaving || accused_by_.contains(accusation.signer)) return;
   const bool believed = !signers_.IsDiscredited(now_, accusation.signer) &&
@@ -258,7 +258,8 @@ void Protocol::AnswerAccuser(const std::string& name, bool believed) {
   accused_by_.emplace(name, believed);
   const bool any = std::any_of(accused_by_.begin(), accused_by_.end(),
                                [](const auto& accuser) { return accuser.second; });
-  const Instant at = any ? refute_after_ : std::max(refute_after_, refute_doubted_after_);
+  const bool is_urgent = any || own_->row.Effective().size() >= 2;
+  const Instant at = is_urgent ? refute_after_ : std::max(refute_after_, refute_doubted_after_);
   if (now_ < at) {
     Arm(TimerKind::kRefute, at);
     return;
@@ -280,7 +281,11 @@ void Protocol::Refute() {
   refute_doubted_after_ = now_ + SuspicionBounds::For(options_, LivingCount()).min / 2;
   ++counters_.refutations;
   answer_to_ = by;
-  if (!told_by_.empty() && !accused_by_.contains(told_by_)) answer_to_.push_back(told_by_);
+  // First to who brought it: that way is open, while those to the accusers may all be cut.
+  if (!told_by_.empty()) {
+    std::erase(answer_to_, told_by_);
+    answer_to_.insert(answer_to_.begin(), told_by_);
+  }
   told_by_.clear();
   RaiseIncarnation(BroadcastClass::kRefutation);
   if (believed) health_.Worsen(1);

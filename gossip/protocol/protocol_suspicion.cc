@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gossip/protocol/probe_times.h"
 #include "gossip/protocol/protocol.h"
 
 namespace sotto {
@@ -55,6 +56,9 @@ void Protocol::OnEffective(MemberEntry& member, const StatementRef& accusation,
     if (in_rate && !believed && source && source->name == signer) {
       SendStatement(member, accusation);
       CheckAccused(member);
+    } else if (in_rate && !believed && tell_on && member.row.Effective().size() >= 2) {
+      // Two may end a suspicion early elsewhere, and this node may be the only way to the accused.
+      SendStatement(member, accusation);
     }
     if (!in_rate || !believed) {
       ++counters_.accusations_ignored;
@@ -64,6 +68,10 @@ void Protocol::OnEffective(MemberEntry& member, const StatementRef& accusation,
   Suspect(member, signer);
   if (signer != self_.name) {
     CheckAccused(member);
+    // Where no ping carries it there: who has just heard the accused may be its only way to know.
+    const bool is_pinged = member.limits->check_after == now_ + options_.probe_interval;
+    const bool is_heard = member.knows_us && now_ < member.heard + member.suspicion->bounds().min;
+    if (options_.quick_checks && is_heard && !is_pinged) SendStatement(member, accusation);
     if (accusation->kind == StatementKind::kDead) CheckConcluded(member);
   }
   note();
@@ -82,7 +90,12 @@ bool Protocol::Suspect(MemberEntry& member, std::string_view accuser) {
   ++suspicions_;
   SetState(member, MemberState::kSuspect);
   Emit(EventKind::kSuspected, member, {std::string(accuser)});
-  Arm(TimerKind::kWarn, member.suspicion->NextWarning(), member.number);
+  Instant warning = member.suspicion->NextWarning();
+  // An answer that gossip has not brought is asked for before a silent host ends the suspicion.
+  if (options_.quick_checks && living_.size() <= kCheckersMax) {
+    warning = std::min(warning, now_ + SilentPatience(options_) * 2 / 3);
+  }
+  Arm(TimerKind::kWarn, warning, member.number);
   // Many at once: is it they, or we?
   if (suspicions_ >= 2 && suspicions_ * 4 >= living_.size()) ConsiderCensus();
   return true;

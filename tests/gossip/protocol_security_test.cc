@@ -478,6 +478,20 @@ TEST(Security, AnAccuserWithoutEndIsAnsweredLessAndLess) {
   EXPECT_FALSE(d.SentStatements(StatementKind::kAlive, "me", "b").empty());
 }
 
+TEST(Security, TwoAccusersWithoutEndAreAnsweredOnceInAGossipInterval) {
+  CoreDriver d;
+  d.Meet({"a", "eve", "mallory"});
+  d.Answer({"a", "eve", "mallory"});
+  const Instant start = d.now;
+  while (d.now < start + Duration::Seconds(20)) {
+    d.Accuse("mallory", "me", d.core.incarnation());
+    d.Accuse("eve", "me", d.core.incarnation());
+    d.RunFor(Duration::Millis(50));
+  }
+  EXPECT_GE(d.core.counters().refutations, 90u) << "two can end a suspicion early";
+  EXPECT_LE(d.core.counters().refutations, 101u);
+}
+
 TEST(Security, AnAliveThatNoDatagramHoldsIsNotTold) {
   DriverSetup setup;
   setup.options.packet_bytes_max = 1'024;
