@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/probe_times.h"
 #include "gossip/protocol/protocol.h"
 
 namespace sotto {
@@ -223,7 +224,7 @@ void Protocol::LearnRival(const Statement& statement) {
 //
 // Who is not believed here is hardly believed elsewhere. It is answered as well, for all to hear,
 // since others may judge it otherwise; but only as often as no suspicion can run out in between.
-// Two accusers can end one sooner (EarlyEndOf), so two are answered like one who is believed.
+// Two accusers can end one sooner (EarlyEndOf), and are answered so much sooner.
 void Protocol::OnAccused(const Statement& accusation, const MemberEntry* source) {
   if (!IsActive() || standing_.leaving || accused_by_.contains(accusation.signer)) return;
   const bool believed = !signers_.IsDiscredited(now_, accusation.signer) &&
@@ -258,8 +259,13 @@ void Protocol::AnswerAccuser(const std::string& name, bool believed) {
   accused_by_.emplace(name, believed);
   const bool any = std::any_of(accused_by_.begin(), accused_by_.end(),
                                [](const auto& accuser) { return accuser.second; });
-  const bool is_urgent = any || own_->row.Effective().size() >= 2;
-  const Instant at = is_urgent ? refute_after_ : std::max(refute_after_, refute_doubted_after_);
+  Instant doubted_after = refute_doubted_after_;
+  if (options_.quick_checks && own_->row.Effective().size() >= 2) {
+    const Instant last = refute_after_ - options_.gossip_interval;
+    const Duration soonest_end = std::min(SilentPatience(options_), RefusedPatience(options_));
+    doubted_after = std::min(doubted_after, last + soonest_end / 2);
+  }
+  const Instant at = any ? refute_after_ : std::max(refute_after_, doubted_after);
   if (now_ < at) {
     Arm(TimerKind::kRefute, at);
     return;

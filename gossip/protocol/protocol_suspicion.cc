@@ -47,31 +47,36 @@ void Protocol::OnEffective(MemberEntry& member, const StatementRef& accusation,
     if ((counts || is_news) && tell_on) Broadcast(ClassOf(accusation->kind), accusation);
     return;
   }
-  if (signer != self_.name) {
-    const bool in_rate = signers_.TakeToken(now_, signer);
-    const bool believed = !signers_.IsDiscredited(now_, signer);
+  // This node may be the only one that reaches the accused before a suspicion ends early elsewhere.
+  const bool tells_accused = options_.quick_checks && options_.lifeguard.buddy;
+  if (signer != self_.name && signers_.IsDiscredited(now_, signer)) {
+    ++counters_.accusations_ignored;
     // Who is not believed may still be mistaken in good faith, on a bad link, or right this time:
     // what it says to us itself goes to the accused alone, whose answer then reaches it, and whose
-    // silence this node goes by.
-    if (in_rate && !believed && source && source->name == signer) {
-      SendStatement(member, accusation);
-      CheckAccused(member);
-    } else if (in_rate && !believed && tell_on && member.row.Effective().size() >= 2) {
-      // Two may end a suspicion early elsewhere, and this node may be the only way to the accused.
+    // silence this node goes by. What others bring goes there once two accuse.
+    const bool is_first_hand = source && source->name == signer;
+    const std::vector<StatementRef> all = member.row.Effective();
+    const bool is_seconded = tells_accused && tell_on && all.size() >= 2;
+    if ((!is_first_hand && !is_seconded) || !signers_.TakeToken(now_, signer)) return;
+    if (is_seconded && all.size() == 2) {
+      for (const StatementRef& each : all) SendStatement(member, each);
+    } else {
       SendStatement(member, accusation);
     }
-    if (!in_rate || !believed) {
-      ++counters_.accusations_ignored;
-      return;
-    }
+    if (is_first_hand) CheckAccused(member);
+    return;
+  }
+  if (signer != self_.name && !signers_.TakeToken(now_, signer)) {
+    ++counters_.accusations_ignored;
+    return;
   }
   Suspect(member, signer);
   if (signer != self_.name) {
+    const uint64_t checks = counters_.checks;
     CheckAccused(member);
-    // Where no ping carries it there: who has just heard the accused may be its only way to know.
-    const bool is_pinged = member.limits->check_after == now_ + options_.probe_interval;
+    const bool is_pinged = counters_.checks != checks;  // the ping carries it
     const bool is_heard = member.knows_us && now_ < member.heard + member.suspicion->bounds().min;
-    if (options_.quick_checks && is_heard && !is_pinged) SendStatement(member, accusation);
+    if (tells_accused && is_heard && !is_pinged) SendStatement(member, accusation);
     if (accusation->kind == StatementKind::kDead) CheckConcluded(member);
   }
   note();

@@ -79,6 +79,30 @@ TEST(Security, WhoIsNotBelievedIsPassedOnToTheAccusedAlone) {
   EXPECT_EQ(d.StateOf("n9"), MemberState::kSuspect);
 }
 
+TEST(Security, TwoWhoAreNotBelievedAreBothPassedOnHoweverOftenOneIsReplayed) {
+  CoreDriver d;
+  const auto names = Names(17);
+  d.Meet(names);
+  d.Meet({"eve", "mallory", "b"});
+  d.Answer(names);
+  d.Answer({"eve", "mallory", "b"});
+  for (size_t i = 0; i < 16; ++i) {
+    d.Accuse(i < 8 ? "eve" : "mallory", names[i], Inc(1));
+    d.Tell("b", d.AliveOf(names[i], Inc(1, 1)));
+  }
+  d.RunFor(Duration::Seconds(20));
+  d.Forget();
+  for (int i = 0; i < 50; ++i) {
+    d.Tell("b", FakeAccusation(StatementKind::kSuspect, "n0", Inc(1, 1), "mallory"));
+  }
+  for (const char* by : {"eve", "mallory", "eve", "mallory"}) {
+    d.Tell("b", FakeAccusation(StatementKind::kSuspect, "n16", Inc(1), by));
+  }
+  EXPECT_EQ(d.StateOf("n16"), MemberState::kAlive);
+  EXPECT_EQ(d.SentStatements(StatementKind::kSuspect, "n16", "n16").size(), 2u);
+  EXPECT_EQ(d.sent.size(), 2u);
+}
+
 TEST(Security, AnAccusationAtTheTopOfTheRangeMovesNothing) {
   CoreDriver d;
   d.Meet({"a", "b"});
@@ -478,7 +502,7 @@ TEST(Security, AnAccuserWithoutEndIsAnsweredLessAndLess) {
   EXPECT_FALSE(d.SentStatements(StatementKind::kAlive, "me", "b").empty());
 }
 
-TEST(Security, TwoAccusersWithoutEndAreAnsweredOnceInAGossipInterval) {
+TEST(Security, TwoAccusersWithoutEndAreAnsweredOnceASecond) {
   CoreDriver d;
   d.Meet({"a", "eve", "mallory"});
   d.Answer({"a", "eve", "mallory"});
@@ -488,8 +512,8 @@ TEST(Security, TwoAccusersWithoutEndAreAnsweredOnceInAGossipInterval) {
     d.Accuse("eve", "me", d.core.incarnation());
     d.RunFor(Duration::Millis(50));
   }
-  EXPECT_GE(d.core.counters().refutations, 90u) << "two can end a suspicion early";
-  EXPECT_LE(d.core.counters().refutations, 101u);
+  EXPECT_GE(d.core.counters().refutations, 8u + 17u) << "two can end a suspicion early";
+  EXPECT_LE(d.core.counters().refutations, 8u + 22u);
 }
 
 TEST(Security, AnAliveThatNoDatagramHoldsIsNotTold) {
