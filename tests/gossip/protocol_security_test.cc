@@ -516,6 +516,19 @@ TEST(Security, TwoAccusersWithoutEndAreAnsweredOnceASecond) {
   EXPECT_LE(d.core.counters().refutations, 8u + 22u);
 }
 
+TEST(Security, AnAnswerIsAskedForBeforeASilentHostEndsTheSuspicion) {
+  CoreDriver d;
+  const auto names = Names(60);
+  d.Meet(names);
+  d.Answer(names);
+  d.Accuse("n1", "n0", Inc(1));
+  d.Forget();
+  d.RunFor(Duration::Millis(1'400));
+  size_t asked = 0;
+  for (const auto& name : names) asked += d.SentMessages<WantOwner>(name);
+  EXPECT_GT(asked, 0u);
+}
+
 TEST(Security, AnAliveThatNoDatagramHoldsIsNotTold) {
   DriverSetup setup;
   setup.options.packet_bytes_max = 1'024;

@@ -259,6 +259,15 @@ TEST(Unproven, CostsNobodyItsGoodNameAndThisNodeLittle) {
   EXPECT_EQ(d.StateOf("b"), MemberState::kSuspect);
 }
 
+TEST(Refutation, GoesFirstToWhoBroughtTheAccusation) {
+  CoreDriver d;
+  d.Meet({"a", "b", "z"});
+  d.Forget();
+  d.Tell("z", FakeAccusation(StatementKind::kSuspect, "me", d.core.incarnation(), "a"));
+  ASSERT_FALSE(d.SentStatements(StatementKind::kAlive, "me", "z").empty());
+  EXPECT_EQ(d.sent[0].to, "z");
+}
+
 TEST(Tags, AreSignedAnewUnderAHigherCounter) {
   CoreDriver d;
   d.core.SetTags(d.now, {{"role", "db"}});
