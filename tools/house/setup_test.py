@@ -2,6 +2,7 @@
 
 import os
 import pty
+import re
 import shutil
 import subprocess
 import tempfile
@@ -95,6 +96,14 @@ class Setup(unittest.TestCase):
         self.assertIn("libpq-dev", sets[0])
         self.assertFalse(sets[0] & {"postgresql", "mariadb-server", "tcpdump", "clang-16"})
         self.assertEqual(set(self.run_setup("--list")[1].split()), sets[2])
+
+    def test_the_check_set_has_every_compiler_that_the_examples_use(self) -> None:
+        examples = os.path.join(os.path.dirname(SETUP), "../tests/examples/out_of_tree.py")
+        with open(examples, encoding="utf-8") as file:
+            versions = set(re.findall(r'"clang\+\+-(\d+)"', file.read()))
+        self.assertTrue(versions)
+        self.assertLessEqual({f"clang-{version}" for version in versions},
+                             set(self.run_setup("check", "--list")[1].split()))
 
     def test_what_is_missing_is_told_of_the_set_alone(self) -> None:
         self.assertEqual(self.run_setup("build", "--missing"), (1, "libabsl-dev\nlibpq-dev\n"))
