@@ -12,7 +12,7 @@ _DEFINITION = re.compile(
 
 
 def defined_names(text: str) -> set[str]:
-    """A good guess: one that is missed costs time, since its batch is then read file by file."""
+    """A good guess: one that is missed costs time, since its batch is then split and read again."""
     return set(_DEFINITION.findall(text))
 
 

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -31,7 +32,12 @@ class Together(unittest.TestCase):
     def test_a_clash_that_was_not_foreseen_is_no_fault(self) -> None:
         done = lint(first="enum A { kOne };\n", second="enum B { kOne };\n")
         self.assertEqual(done.returncode, 0, done.stdout)
-        self.assertIn("read one by one", done.stdout)
+        self.assertIn("splitting the batch", done.stdout)
+
+    def test_a_finding_in_either_half_of_a_batch_is_reported(self) -> None:
+        done = lint(a="bool A(int a) { return a == a; }\n", b="int B();\n", c="int C();\n",
+                    d="int D();\n", e="bool E(int a) { return a == a; }\n")
+        self.assertEqual(re.findall(r"(\w)\.cc:1:.*misc-redundant", done.stdout), ["a", "e"])
 
     def test_folders_and_shared_names_keep_sources_apart(self) -> None:
         texts = {"a/1.cc": "constexpr int kMax = 1;\n", "a/2.cc": "constexpr int kMax{2};\n",
