@@ -5,120 +5,140 @@ namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kPages[] = {
-    {"KEK_ACTIVE_MISSING", "encryption.kek_active names no key-encryption key that is there.",
-     "A mistyped file name, a file that was not copied yet, or encryption.kek is no folder.",
-     "ls FOLDER; then set encryption.kek_active to the name of one of its files, or take it out"},
-    {"KEK_AMBIGUOUS", "The folder holds several key-encryption keys, and none is said to wrap.",
-     "A new key was put there beside the old one.",
-     "encryption.kek_active = \"FILE NAME\" in the configuration of every node"},
-    {"KEK_BACKUP_INVALID", "The file is no backup of wrapped values of this cluster.",
-     "It was cut or edited, it is another cluster's, or another kind of file.",
-     "Name the file that sotto kek rekey --backup FILE has written for this cluster"},
-    {"KEK_BACKUP_PLAIN", "A backup of wrapped values would hold a key unwrapped.",
-     "The store has plain values beside wrapped ones, or plain ones only.",
-     "Rekey without --backup, once; from then on all values are wrapped"},
-    {"KEK_BAD_BASE64", "The text of a key-encryption key is not strict base64.",
-     "Raw bytes, the line ends of another system, white space, the URL-safe alphabet.",
-     "Make one: sotto kek generate --to FILE; or head -c32 /dev/urandom | base64 -w0"},
-    {"KEK_BAD_LENGTH", "A key-encryption key does not have 32 bytes.",
-     "A truncated paste, a hex text, a key of the cluster in its place.",
-     "Make one: sotto kek generate --to FILE; or head -c32 /dev/urandom | base64 -w0"},
-    {"KEK_BESIDE_STORE", "The key-encryption key lies in the folder of the database.",
-     "It was made where there was a folder already. A backup of that folder, or a thief of it, has "
-     "both, and the wrapping is worth nothing.",
-     "Move it to a folder of its own, outside the backup of the database: mv PATH /etc/sotto/kek"},
-    {"KEK_EMPTY", "The text of a key-encryption key is empty.",
-     "The file or variable was made, and nothing was written to it.",
-     "Copy the key-encryption key of the other nodes there; for a new cluster: sotto kek generate "
-     "--to FILE"},
-    {"KEK_FOLDER_EMPTY", "The folder of key-encryption keys holds no file.",
-     "Nothing was copied there yet, or the secret is not mounted. Names that begin with a dot do "
-     "not count.",
-     "Copy the key-encryption key of the other nodes there; for a new cluster: sotto kek generate "
-     "--to FOLDER/NAME"},
-    {"KEK_ID_COLLISION", "Two different key-encryption keys have the same 8-byte id.",
-     "It does not happen by chance.", "Make another one: sotto kek generate --to FILE"},
+    {"KEK_ACTIVE_MISSING",
+     "The key-encryption key (KEK) named in encryption.kek_active does not exist.",
+     "The file name is misspelled, the file has not been copied yet, or encryption.kek is not a "
+     "folder:PATH source.",
+     "Set encryption.kek_active to the name of a file in the KEK directory, or remove the "
+     "setting."},
+    {"KEK_AMBIGUOUS",
+     "The directory contains several key-encryption keys (KEKs), but none is selected for "
+     "encryption.",
+     "A new KEK was added next to the old one, and encryption.kek_active is not set.",
+     "Set encryption.kek_active to the file name of one KEK on every node."},
+    {"KEK_BACKUP_INVALID", "The file is not a backup of this cluster's encrypted keys.",
+     "The file was truncated or edited, belongs to another cluster, or is not a backup.",
+     "Use the file that `sotto kek rekey --backup FILE` wrote for this cluster."},
+    {"KEK_BACKUP_PLAIN", "The backup was not written because it would contain an unencrypted key.",
+     "At least one key in the database is not encrypted with a key-encryption key (KEK).",
+     "Run `sotto kek rekey` once without --backup. After that, all keys are encrypted and "
+     "--backup works."},
+    {"KEK_BAD_BASE64", "The key-encryption key (KEK) is not valid base64.",
+     "It contains raw bytes, whitespace, unexpected line endings or URL-safe base64 characters.",
+     "Copy the KEK from another node again. For a new cluster, create one with `sotto kek "
+     "generate --to FILE`."},
+    {"KEK_BAD_LENGTH", "The key-encryption key (KEK) is not 32 bytes long.",
+     "The value was truncated, is hex instead of base64, or is a cluster key instead of a KEK.",
+     "Copy the KEK from another node again. For a new cluster, create one with `sotto kek "
+     "generate --to FILE`."},
+    {"KEK_BESIDE_STORE", "The key-encryption key (KEK) is in the same directory as the database.",
+     "Any copy or backup of that directory contains both, so the encryption gives no protection.",
+     "Move the KEK out of the directory and its backups, for example with `mv PATH "
+     "/etc/sotto/kek`, and update encryption.kek."},
+    {"KEK_EMPTY", "The key-encryption key (KEK) is empty.",
+     "The file or environment variable exists but has no content.",
+     "Copy the KEK from another node. For a new cluster, create one with `sotto kek generate --to "
+     "FILE`."},
+    {"KEK_FOLDER_EMPTY", "The directory of key-encryption keys (KEKs) is empty.",
+     "No KEK has been copied there, or the secret volume is not mounted. Files whose names start "
+     "with a dot are ignored.",
+     "Copy the KEK from another node. For a new cluster, create one with `sotto kek generate --to "
+     "DIR/NAME`."},
+    {"KEK_ID_COLLISION", "Two different key-encryption keys (KEKs) have the same 8-byte ID.",
+     "This is too unlikely to be an accident, so one of them may have been crafted.",
+     "Replace one of them with a new KEK from `sotto kek generate --to FILE`."},
     {"KEK_MISMATCH",
-     "A value names a key-encryption key of this node, and was not sealed under it.",
-     "The value was damaged or edited, or somebody wrote the id of one key-encryption key over a "
-     "value of another.",
-     "Write the key again from its file: sotto keys import --from FILE; or bring back the row from "
-     "a backup"},
-    {"KEK_MISSING", "A key is wrapped under a key-encryption key that this node does not have.",
-     "encryption.kek is not set here, or names another key than on the node that wrote the value.",
-     "Copy the key-encryption key that the message names to this node (mode 0600), and set "
-     "encryption.kek = \"file:PATH\""},
-    {"KEK_NONE", "No key-encryption key is given.",
-     "encryption.kek is not set in this configuration, and --kek was not named.",
-     "encryption.kek = \"file:/etc/sotto/kek\"; or add --kek file:/etc/sotto/kek"},
-    {"KEK_NOT_LOADED", "Living members have not loaded the key-encryption key that is to wrap.",
-     "The new one was not put on every node yet, a node was not reloaded, or one does not answer. "
-     "It could not open the cluster's keys any more, and would miss the next rotation.",
-     "sotto kek check names them; put the key beside their old one and systemctl reload sottod "
-     "there, or go on without: sotto kek rekey --skip NAME"},
-    {"KEK_NO_CREDENTIALS", "systemd gave this process no credentials.",
-     "The unit has no LoadCredential=, or the program was started by hand.",
-     "In the unit: LoadCredential=NAME:/etc/sotto/kek; by hand: --set encryption.kek=file:PATH"},
-    {"KEK_SOURCE_INVALID", "encryption.kek names no source of a key-encryption key.",
-     "A typing error, or the key itself was written there.",
-     "encryption.kek = \"file:/etc/sotto/kek\"; or folder:PATH, credential:NAME, env:NAME"},
-    {"KEK_TOO_MANY", "There are more than 32 key-encryption keys.",
-     "Old ones were never removed, or encryption.kek names a folder of other files.",
-     "ls FOLDER; move away what no value is wrapped under any more"},
-    {"KEK_TWO_SOURCES", "Two sources of the key-encryption key are named at once.",
-     "One in the configuration file and another in a drop-in file, the environment or --set: "
-     "whichever won in silence might be the wrong one.",
-     "sotto config show --origin; leave one. For several keys at once: folder:PATH"},
-    {"KEK_VARIABLE_MISSING", "The variable that holds the key-encryption key is not set.",
-     "The environment of the service lacks it, or it was taken out by an earlier read.",
-     "Set it for the daemon alone; a file or a systemd credential is safer"},
-    {"KEK_WEAK", "A key-encryption key's bytes are not random.",
-     "A password or a pattern was encoded instead of random bytes.",
-     "Make one: sotto kek generate --to FILE. For tests only: encryption.allow_weak_key = true"},
-    {"KEY_CACHE_CORRUPT", "The key cache in the state folder is damaged, and was not used.",
-     "A failing disk, or a hand that edited it.",
-     "Nothing has to be done once the database answers: it is written anew. dmesg | tail"},
-    {"KEY_CACHE_MISSING", "There is no key cache in the state folder.",
-     "This node never read a key while a key-encryption key was configured; with plain keys "
-     "nothing is kept.",
-     "Bring the database back, and start again: sotto config check"},
-    {"KEY_CACHE_OTHER_NODE", "The key cache belongs to another node or cluster, and was not used.",
-     "The state folder was copied, or node.name or node.cluster was changed.",
-     "rm NODE.STATE_DIR/key.cache; it is written anew once the database answers"},
-    {"KEY_CACHE_TOO_OLD", "The key cache is older than 7 days, and was not used.",
-     "The database was not read for that long, or this machine's clock is wrong.",
-     "Bring the database back, and start again; date"},
-    {"KEY_CACHE_UNWRITABLE", "The key cache can't be kept in the state folder.",
-     "The folder is full, read-only, or belongs to another user. The node runs all the same, but "
-     "its next start needs the database.",
-     "df -h NODE.STATE_DIR; ls -ld NODE.STATE_DIR"},
-    {"KEY_CORRUPT", "The wrapped key is damaged, or it stands where it does not belong.",
-     "The row was edited or cut, or it was copied from another cluster or generation. A table that "
-     "several clusters share needs a row ClusterEncryptionKey:CLUSTER for each.",
-     "Write the key again from its file: sotto keys import --from FILE; or bring back the row from "
-     "a backup"},
+     "A stored key cannot be decrypted with the key-encryption key (KEK) that it refers to.",
+     "The stored value is corrupt, or its KEK ID was edited.",
+     "Import the cluster key again with `sotto keys import --from FILE`, or restore the row from "
+     "a backup."},
+    {"KEK_MISSING",
+     "A key is encrypted with a key-encryption key (KEK) that this node does not have.",
+     "encryption.kek is not set on this node, or it refers to a different KEK than on the node "
+     "that stored the key.",
+     "Copy that KEK to this host with mode 0600, and set encryption.kek = \"file:PATH\"."},
+    {"KEK_NONE", "No key-encryption key (KEK) is configured.",
+     "encryption.kek is not set, and the --kek option was not given.",
+     "Set encryption.kek = \"file:/etc/sotto/kek\", or add --kek file:/etc/sotto/kek."},
+    {"KEK_NOT_LOADED", "Some live members have not loaded the new key-encryption key (KEK).",
+     "The new KEK was not copied to them, they were not reloaded, or they are not responding. "
+     "Without it they cannot decrypt the cluster keys and would miss the next rotation.",
+     "List the members with `sotto kek check`. On each, add the new KEK next to the old one and "
+     "run `systemctl reload sottod`. To continue without a member, use `sotto kek rekey --skip "
+     "NAME`."},
+    {"KEK_NO_CREDENTIALS",
+     "encryption.kek refers to a systemd credential, but this process received no credentials.",
+     "The unit has no LoadCredential= line, or the program was not started by systemd.",
+     "Add LoadCredential=NAME:/etc/sotto/kek to the unit. Outside systemd, set encryption.kek = "
+     "\"file:PATH\"."},
+    {"KEK_SOURCE_INVALID", "encryption.kek is not a valid source for a key-encryption key (KEK).",
+     "The value is misspelled, or it contains the key itself instead of its location.",
+     "Set encryption.kek to file:PATH, folder:PATH, credential:NAME or env:NAME."},
+    {"KEK_TOO_MANY", "More than 32 key-encryption keys (KEKs) are configured.",
+     "Old KEKs were never removed, or encryption.kek refers to a directory with unrelated files.",
+     "Move unrelated files and unused KEKs out of the directory."},
+    {"KEK_TWO_SOURCES", "encryption.kek is set twice with different values.",
+     "It is set in the configuration file and again in a drop-in file, the environment or --set. "
+     "sottod does not guess which one is correct.",
+     "Find both with `sotto config show --origin` and remove one. To load several keys, use "
+     "folder:PATH."},
+    {"KEK_VARIABLE_MISSING",
+     "The environment variable for the key-encryption key (KEK) is not set.",
+     "The service's environment does not define it, or sottod has already read and cleared it.",
+     "Set the variable for sottod only. A file or a systemd credential is safer."},
+    {"KEK_WEAK", "The key-encryption key (KEK) does not look random.",
+     "It was made from a password or a pattern instead of random bytes.",
+     "Create a random KEK with `sotto kek generate --to FILE`. For tests only, set "
+     "encryption.allow_weak_key = true."},
+    {"KEY_CACHE_CORRUPT", "The key cache in the state directory is corrupt and was ignored.",
+     "A disk fault or a manual edit damaged the file.",
+     "sottod rewrites the cache once the database is reachable. Check `dmesg` for disk errors."},
+    {"KEY_CACHE_MISSING", "The state directory has no key cache to use while the database is down.",
+     "sottod caches keys only if a key-encryption key (KEK) is configured, and only after it has "
+     "read the database once.",
+     "Restore access to the database, verify it with `sotto config check`, and start sottod "
+     "again."},
+    {"KEY_CACHE_OTHER_NODE", "The key cache belongs to another node or cluster and was ignored.",
+     "The state directory was copied, or node.name or node.cluster was changed.",
+     "Delete key.cache in the state directory. sottod recreates it once the database is "
+     "reachable."},
+    {"KEY_CACHE_TOO_OLD", "The key cache is more than 7 days old and was ignored.",
+     "This node has not read the database for that long, or its clock is wrong.",
+     "Check the clock, restore access to the database, and start sottod again."},
+    {"KEY_CACHE_UNWRITABLE", "sottod cannot write the key cache in the state directory.",
+     "The disk is full, or the directory is read-only or owned by another user. sottod keeps "
+     "running, but its next start needs the database.",
+     "Check `df -h /var/lib/sotto` and `ls -ld /var/lib/sotto`."},
+    {"KEY_CORRUPT", "The encrypted cluster key in the database is corrupt or in the wrong row.",
+     "The row was edited or truncated, or it was copied from another cluster or key generation. "
+     "Clusters that share a table each need their own row, named ClusterEncryptionKey:CLUSTER.",
+     "Import the cluster key again with `sotto keys import --from FILE`, or restore the row from "
+     "a backup."},
     {"KEY_FROM_CACHE",
-     "This node runs with the keys of its cache: the database was down at its "
-     "start.",
-     "The database is away. The node takes part as ever; a newer key comes from another member, "
-     "over "
-     "TLS.",
-     "Bring the database back; the note goes by itself. To start only with a database: "
-     "store.when_down = \"refuse\""},
-    {"KEY_PLAIN", "The row holds the key unwrapped, although this node has a key-encryption key.",
-     "encryption.accept_plain_update = true lets it pass: whoever reads the database has the key.",
-     "Wrap it where it stands: sotto kek rekey --accept-plain; then take "
-     "encryption.accept_plain_update out"},
-    {"KEY_PLAIN_REFUSED", "The row holds a plain key, and this node has a key-encryption key.",
-     "Somebody wrote the row, or the key was never wrapped since encryption.kek was set. Whoever "
-     "can write the database must not choose the key.",
-     "Compare its id in the message with sotto keys ls. Where it is the cluster's, wrap it as it "
-     "stands: sotto kek rekey --accept-plain. To take plain values from now on: "
-     "encryption.accept_plain_update = true"},
-    {"KEY_ROLLBACK", "The row holds an older key than this node has used.",
-     "The database was set back to an old backup, or somebody put an old value there.",
-     "Where a node still runs: sotto keys verify --repair gives the database what it holds. If "
-     "none does, and the backup is meant: start each node once with sottod --accept-rollback"},
+     "This node is using cached keys because the database was unavailable when it started.",
+     "The database is down or unreachable. The node works normally and gets newer keys from other "
+     "members over TLS.",
+     "Restore access to the database, and this warning clears automatically. To require the "
+     "database at startup, set store.when_down = \"refuse\"."},
+    {"KEY_PLAIN",
+     "The cluster key is stored unencrypted although this node has a key-encryption key (KEK).",
+     "encryption.accept_plain_update = true allows this. Anyone who can read the database can "
+     "read the cluster key.",
+     "Encrypt the stored key with `sotto kek rekey --accept-plain`, then remove "
+     "encryption.accept_plain_update."},
+    {"KEY_PLAIN_REFUSED",
+     "This node has a key-encryption key (KEK), so it rejected the unencrypted cluster key in the "
+     "database.",
+     "The key was not encrypted after encryption.kek was set, or someone overwrote the row. "
+     "Accepting it would let anyone with write access to the database choose the cluster key.",
+     "Check with `sotto keys ls` that the stored key is the cluster's key. If it is, encrypt it "
+     "with `sotto kek rekey --accept-plain`. To always accept unencrypted keys, set "
+     "encryption.accept_plain_update = true."},
+    {"KEY_ROLLBACK", "The database holds an older cluster key than this node has already used.",
+     "The database was restored from an old backup, or someone wrote an old value to it.",
+     "If a node is still running, run `sotto keys verify --repair` there to write its keys back. "
+     "If none is running and the restore was intended, start each node once with `sottod "
+     "--accept-rollback`."},
 };
 
 }  // namespace

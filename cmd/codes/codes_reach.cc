@@ -5,27 +5,24 @@ namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kPages[] = {
-    {"ADVERTISE_UNREACHED",
-     "Other members don't reach this node at the address that it advertises.",
-     "gossip.advertise is missing or wrong, so that a container or a host behind address "
-     "translation tells its inner address; or a firewall lets answers in and nothing else. What "
-     "this node sends arrives, so it sees everybody alive, while the others call it dead.",
-     "Set gossip.advertise to HOST:7950 as the others reach it, then restart; from another host: "
-     "nc "
-     "-vz HOST 7950, and UDP on the same port"},
-    {"CONTACTS_UNREACHED", "This node has not reached any address of gossip.join since its start.",
-     "The contacts are not started yet, as with the first node of a new cluster; or they have "
-     "moved, "
-     "the port is wrong, or a firewall drops it. They are tried on for ever, and the note goes "
-     "once "
-     "one has answered.",
-     "nc -vz HOST 7950; sotto config show --origin | grep join; sotto join HOST:7950 tries "
-     "another"},
-    {"MEMBER_FLAPS", "A member dies and returns again and again.",
-     "Others do not reach the address that it advertises, its machine is overloaded, or its "
-     "process "
-     "crashes and is started anew. Events and handlers hear of its return after 30 s of answers.",
-     "sotto members show NAME says who got no answer; sotto status on that member"},
+    {"ADVERTISE_UNREACHED", "Other members cannot reach this node at its advertised address.",
+     "A firewall blocks inbound traffic, or the node is behind NAT or in a container and "
+     "advertises its internal address. Outbound traffic works, so this node sees the others as "
+     "alive while they see it as dead.",
+     "Set gossip.advertise to the HOST:PORT that the other nodes can reach, and restart sottod. "
+     "Test it from another host with `nc -vz HOST 7950`. UDP must be open on the same port."},
+    {"CONTACTS_UNREACHED",
+     "This node has not reached any seed node in gossip.join since it started.",
+     "The seed nodes are not running yet, their addresses are wrong, or a firewall blocks the "
+     "port. sottod keeps retrying, and this warning clears when one responds.",
+     "Check gossip.join, and test each address with `nc -vz HOST 7950`. To try another member, "
+     "run `sotto join HOST:7950`."},
+    {"MEMBER_FLAPS", "A member keeps switching between dead and alive.",
+     "Its advertised address is unreachable, its host is overloaded, or its daemon keeps "
+     "crashing. Its return is reported to event streams and handlers only after it has responded "
+     "for 30 seconds.",
+     "`sotto members show NAME` shows which nodes cannot reach it. Also run `sotto status` on "
+     "that member."},
 };
 
 }  // namespace

@@ -5,86 +5,99 @@ namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kPages[] = {
-    {"INTERRUPTED", "The command was stopped by hand before it was through.",
-     "Ctrl-C, or SIGTERM. What was done until then stays done.",
-     "Run the same command again: it goes on where it stopped"},
-    {"KEY_AHEAD", "A member hands over a key that is far newer than all in the store.",
-     "This node's database was away for many rotations, or somebody made the key by himself.",
-     "Bring the database back: the node reads the keys there; see who offers it in the log"},
-    {"KEY_NOT_ACTIVATED", "A rotation is due, and a key that was prepared by hand is in its way.",
-     "Somebody ran sotto keys prepare, or stopped sotto keys rotate, and did not come back.",
-     "sotto keys rotate goes on with it; or give it up: sotto keys remove GEN"},
-    {"KEY_NOT_IN_STORE", "A member hands over a key that this node's store does not know.",
-     "This node has another database than that member, or somebody made the key by himself.",
-     "Name the same store on all nodes, or import the key here: sotto keys import --prepared"},
-    {"KEY_NOT_SPREAD", "A key cannot be activated yet: living members do not hold it.",
-     "They have not looked at the database since, cannot reach it, or cannot open the key; the "
-     "message names them.",
-     "Look at what is in their way: sotto keys status. Then again: sotto keys rotate. Where hosts "
-     "have a store each, on those that lack it: sotto keys import --prepared --from FILE. To go on "
-     "without one: --skip NAME"},
-    {"KEY_OF_TWO_CLUSTERS", "Two clusters of one database have the same key.",
-     "Both read the row ClusterEncryptionKey, since neither has one of its own; or a key was "
-     "copied.",
-     "Give each a row of its own, with what stands there: INSERT INTO Systems SELECT "
-     "'ClusterEncryptionKey:NAME', Value FROM Systems WHERE Name = 'ClusterEncryptionKey'; then, "
-     "in "
-     "one of them: sotto keys rotate"},
-    {"KEY_RETURNS", "An old key was put back, and is refused: a removed key never returns.",
-     "The row of Systems or ClusterKeys was set by hand or from a backup to a key that is retired "
-     "or removed already.",
-     "To give the row what the cluster uses: sotto keys verify --repair. For another key: sotto "
-     "keys rotate. Where this node is alone and the others use the old one: sotto keys import "
-     "--from "
-     "FILE --replace"},
-    {"KEY_SEAL_STALLED", "The new key is active, and a living member still seals with an old one.",
-     "It cannot reach its database, is overloaded, or has gone meanwhile. The old key still opens "
-     "its frames until it is removed.",
-     "sotto keys status names it; look at sottod's log there, then sotto keys status --wait"},
-    {"KEY_SELF_TEST", "A key does not open what it seals.",
-     "A broken build of OpenSSL, or damaged memory: the key itself cannot cause it.",
-     "Restart the node; if it stays, look at the machine and its OpenSSL: openssl version -a"},
-    {"KEY_SPREAD_STALLED", "A new key is ready, and a living member does not take it.",
-     "Its key-encryption key is older, it cannot reach its database, or it does not answer. "
-     "Nothing "
-     "was activated.",
-     "sotto keys status says what is in its way. Then sotto keys rotate again: it goes on where it "
-     "stopped; or without that member: sotto keys rotate --skip NAME"},
-    {"KEY_STATE", "A key's state does not allow that step.",
-     "Keys go from PREPARED to ACTIVE to RETIRED to REMOVED, and never back; exactly one is "
-     "ACTIVE.",
-     "sotto keys ls --removed shows the states; sotto keys verify checks the table"},
+    {"INTERRUPTED", "The command was interrupted before it finished.",
+     "It received Ctrl-C or SIGTERM. Completed steps are not undone.",
+     "Run the same command again to resume."},
+    {"KEY_AHEAD",
+     "A member offered a key whose generation is far ahead of every key that this node knows.",
+     "This node's database was unreachable for many rotations, or the key was not created by a "
+     "normal rotation.",
+     "Restore access to the database so that this node can read the keys from it. The log shows "
+     "which member offered the key."},
+    {"KEY_NOT_ACTIVATED",
+     "A scheduled key rotation is blocked by a key that was prepared but never activated.",
+     "Someone ran `sotto keys prepare`, or interrupted `sotto keys rotate`, and did not finish "
+     "the rotation.",
+     "Finish the rotation with `sotto keys rotate`, or discard the prepared key with `sotto keys "
+     "remove GEN`."},
+    {"KEY_NOT_IN_STORE", "A member offered a key that is not in this node's database.",
+     "The two nodes use different databases, or the key was not created by a normal rotation.",
+     "Use the same store.url on all nodes, or import the key here with `sotto keys import "
+     "--prepared --from FILE`."},
+    {"KEY_NOT_SPREAD", "The key cannot be activated because some live members do not have it yet.",
+     "Those members have not polled the database yet, cannot reach it, or cannot decrypt the key.",
+     "Check `sotto keys status`, fix the blocked members, and run `sotto keys rotate` again. Add "
+     "--skip NAME to continue without a member. With per-node databases, you can also run `sotto "
+     "keys import --prepared --from FILE` on those members."},
+    {"KEY_OF_TWO_CLUSTERS", "Two clusters that share a database use the same cluster key.",
+     "Neither cluster has its own key row, so both read the row ClusterEncryptionKey, or the key "
+     "was copied.",
+     "Give each cluster its own row: `INSERT INTO Systems SELECT 'ClusterEncryptionKey:NAME', "
+     "Value FROM Systems WHERE Name = 'ClusterEncryptionKey'`. Then run `sotto keys rotate` in "
+     "one of the clusters."},
+    {"KEY_RETURNS", "A retired or removed key cannot be made active again.",
+     "A manual edit or a restored backup put an old key back into the Systems or ClusterKeys "
+     "table.",
+     "Write the current key back with `sotto keys verify --repair`, or create a new key with "
+     "`sotto keys rotate`. If all other nodes really use the old key, run `sotto keys import "
+     "--from FILE --replace` on this node."},
+    {"KEY_SEAL_STALLED", "The new key is active, but a live member still encrypts with an old key.",
+     "The member cannot reach its database, is overloaded, or has just gone down. Its packets are "
+     "accepted until the old key is removed.",
+     "Find the member with `sotto keys status` and check its log. Then wait for it with `sotto "
+     "keys status --wait`."},
+    {"KEY_SELF_TEST", "A key failed its encrypt-and-decrypt self-test.",
+     "The OpenSSL library is broken, or the host's memory is faulty. The key's value cannot cause "
+     "this.",
+     "Restart sottod. If the error persists, test the hardware and check `openssl version -a`."},
+    {"KEY_SPREAD_STALLED",
+     "The rotation stalled because a live member has not installed the new key.",
+     "The member has an outdated key-encryption key (KEK), cannot reach its database, or is not "
+     "responding. The new key has not been activated.",
+     "Check `sotto keys status`, fix the member, and resume with `sotto keys rotate`. To continue "
+     "without the member, use `sotto keys rotate --skip NAME`."},
+    {"KEY_STATE", "The operation is not allowed in the key's current state.",
+     "A key moves from PREPARED to ACTIVE to RETIRED to REMOVED, and never back. Exactly one key "
+     "is ACTIVE.",
+     "Show the states with `sotto keys ls --removed`, and check the key table with `sotto keys "
+     "verify`."},
     {"KEY_STILL_NEEDED",
-     "A key cannot be removed: members do not seal with a newer one, as far as their records say.",
-     "They were away during the rotation. Without this key nobody understands them until they "
-     "reach the database or another member over TLS.",
-     "Bring them back, or sotto forget NAME, or lock them out: --yes-lock-out NAME"},
-    {"KEY_TABLE_EMPTY", "The table of keys has no row of this cluster yet.",
-     "No node with these tables has been started on this database since they were made.",
-     "Start a node; it takes over the key of Systems"},
-    {"KEY_TABLE_MALFORMED", "A table of sotto's own has a row that sotto has not written so.",
-     "Somebody edited ClusterKeys or ClusterMembers by hand, or restored half of a backup.",
-     "Compare with a good backup: SELECT Generation, KeyId, State FROM ClusterKeys; nothing is "
-     "changed before it is mended"},
-    {"PEERS_NOT_REACHED", "This node may be cut off, and does not change the key by itself.",
-     "Its store is its own, and it sees half of the members or fewer; or it was started a moment "
-     "ago. The others go on, and hand it their key when they are reached.",
-     "Nothing has to be done where that is meant. sotto keys rotate changes the key all the same. "
-     "Else start the others, or look at why they are not reached: sotto status. Who is gone for "
-     "good: sotto forget NAME"},
-    {"STORE_NOT_SHARED", "A new key would not reach some member, so none is made.",
-     "It has another store, and takes no keys from members: it runs an earlier release, or uses a "
-     "database server that this node does not; or it is a program that embeds sotto and keeps its "
-     "keys itself.",
-     "Upgrade it; or change the key on a node that uses the server; or go on without the program: "
-     "sotto keys rotate --skip NAME. By hand: sotto keys generate --to FILE; on each host sotto "
-     "keys import --prepared --from FILE; then, on one of them, sotto keys activate FINGERPRINT"},
-    {"SYSTEMS_SHARED", "The table Systems is another program's as well.",
-     "It has rows that are not sotto's, as a Mattermost server's has. Such a program reads the key "
-     "at its start alone, and would be cut off from its peers.",
-     "Nothing has to be done: the schedule leaves the key as it is. To change it, stop what else "
-     "reads it, sotto keys rotate, and start that again; or give the cluster a row of its own in a "
-     "database of its own: sotto store copy"},
+     "The key cannot be removed because some members have not switched to a newer key.",
+     "Those members were down during the rotation. Without this key, they cannot gossip until "
+     "they get a newer key from the database or from another member.",
+     "Start those members, remove them with `sotto forget NAME`, or lock them out with "
+     "--yes-lock-out NAME."},
+    {"KEY_TABLE_EMPTY", "The ClusterKeys table has no rows for this cluster yet.",
+     "No node has started with this database since the table was created.",
+     "Start sottod on one node. It copies the key from the Systems table."},
+    {"KEY_TABLE_MALFORMED", "The ClusterKeys or ClusterMembers table contains an invalid row.",
+     "The table was edited manually or only partly restored from a backup. sotto does not change "
+     "keys until the row is fixed.",
+     "Compare the result of `SELECT Generation, KeyId, State FROM ClusterKeys` with a good "
+     "backup, and correct the row."},
+    {"PEERS_NOT_REACHED",
+     "This node is postponing automatic key rotation because it may be partitioned from the "
+     "cluster.",
+     "It has a per-node database and reaches at most half of the members, or it has only just "
+     "started. It gets any newer key from the other members when it reconnects.",
+     "Start the missing members, or check `sotto status` for network problems. Remove permanently "
+     "lost members with `sotto forget NAME`. To rotate anyway, run `sotto keys rotate`."},
+    {"STORE_NOT_SHARED", "The key was not rotated because a member would not receive the new key.",
+     "That member uses a different database and does not accept keys from peers. It runs an older "
+     "version, uses a database server that this node does not, or is an application that manages "
+     "its own keys.",
+     "Upgrade the member, rotate from a node that uses the database server, or skip the member "
+     "with `sotto keys rotate --skip NAME`. To rotate manually, run `sotto keys generate --to "
+     "FILE`, then `sotto keys import --prepared --from FILE` on every host, then `sotto keys "
+     "activate FINGERPRINT` on one host."},
+    {"SYSTEMS_SHARED",
+     "Automatic key rotation is disabled because another application also uses the Systems table.",
+     "The table has rows that sotto did not write, for example from a Mattermost server. Such an "
+     "application reads the key only at startup, so a rotation would disconnect it from its "
+     "peers.",
+     "To rotate the key, stop the other application, run `sotto keys rotate`, and start the "
+     "application again. To rotate automatically, move the cluster to its own database with "
+     "`sotto store copy`."},
 };
 
 }  // namespace

@@ -5,33 +5,37 @@ namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kPages[] = {
-    {"ANSWER_TOO_LARGE", "The answer to a query is longer than 1024 bytes or one datagram.",
-     "An application that sends data as an answer; a member's long name leaves less room.",
-     "Answer with a place to fetch it from, or send it as a direct message"},
-    {"EVENT_INVALID", "A user event has a name that can't be.",
-     "Names are 1 to 64 bytes of letters, digits and .:/_-, the first a letter or a digit.",
-     "Choose another name, such as deploy:web"},
-    {"EVENT_RATE_LIMITED", "This node has said as many events and queries as it may for now.",
-     "Events and queries reach every member, so each node's rate is bounded.",
-     "Wait as long as the message says; join several events into one"},
-    {"EVENT_TOO_LARGE", "The user event or query is larger than one datagram may carry.",
-     "Name and payload take at most 1024 bytes together; a member's long name, a filter and a "
-     "small datagram size leave less room.",
-     "The message says how long the payload may be; send a reference in place of the data"},
-    {"NODE_NOT_READY", "The node can't say anything to the cluster now.",
-     "It has not announced itself yet, is leaving, or has left, or another runs under its name.",
-     "Wait for the event announced; sotto status says where it stands"},
-    {"QUERY_INVALID", "A query has a name, filter, timeout or number of relays that can't be.",
-     "Filters are globs over names and tag=glob, 512 bytes in all; timeouts last up to 5 minutes; "
-     "at most 5 relays.",
-     "Correct what the message names"},
-    {"QUERY_LIMIT", "As many queries of this node are open as may be.",
-     "64 queries wait for their answers or their timeout.", "Wait for one to end"},
-    {"QUERY_UNKNOWN", "There is no such query to answer here.",
-     "It was answered already, its deadline has passed, or it was never heard.",
-     "Answer once, within the query's deadline"},
-    {"SAID_NAME_RESERVED", "Names that begin with _sotto/ belong to the nodes themselves.",
-     "A user event or query was given such a name.", "Choose another name"},
+    {"ANSWER_TOO_LARGE", "The response to a query is too large.",
+     "A response is limited to 1024 bytes and must fit in one packet. A long node name reduces "
+     "the space available.",
+     "Respond with a reference to the data, or send the data as a direct message."},
+    {"EVENT_INVALID", "The name of the user event is invalid.",
+     "A name has 1 to 64 letters, digits or the characters .:/_- and starts with a letter or "
+     "digit.",
+     "Choose a valid name, such as deploy:web."},
+    {"EVENT_RATE_LIMITED", "This node has exceeded its rate limit for events and queries.",
+     "Events and queries are broadcast to all members, so each node's rate is limited.",
+     "Retry after a delay, or combine several events into one."},
+    {"EVENT_TOO_LARGE", "The user event or query does not fit in one packet.",
+     "The name and payload are limited to 1024 bytes together. A long node name, a filter or a "
+     "smaller packet size reduces the limit.",
+     "Shorten the payload, or send a reference to the data instead."},
+    {"NODE_NOT_READY", "This node cannot send to the cluster right now.",
+     "It has not announced itself yet, it is leaving or has left, or another process uses its "
+     "name.",
+     "Check `sotto status`. If the node has just started, retry after its \"announced\" event."},
+    {"QUERY_INVALID", "The query's name, filter, timeout or relay count is invalid.",
+     "Filters are name globs or tag=glob pairs of at most 512 bytes in total. The timeout is "
+     "limited to 5 minutes and the relay count to 5.",
+     "Correct the query. See `sotto query --help`."},
+    {"QUERY_LIMIT", "This node has too many queries in progress.",
+     "At most 64 queries can wait for responses at the same time.",
+     "Retry after an earlier query has finished."},
+    {"QUERY_UNKNOWN", "This node has no pending query with that ID.",
+     "The query was already answered, has expired, or was never received.",
+     "Respond to each query only once, before its deadline."},
+    {"SAID_NAME_RESERVED", "Event and query names that start with _sotto/ are reserved.",
+     "sotto uses this prefix for its internal events and queries.", "Choose another name."},
 };
 
 }  // namespace

@@ -5,26 +5,29 @@ namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kPages[] = {
-    {"PASSWORD_INVALID", "That can't be a password.",
-     "It is empty, longer than 72 bytes (bcrypt reads no more), or was typed differently twice.",
-     "sotto mkpasswd NAME again; or sotto mkpasswd NAME --generate"},
-    {"VIEW_SOCKET_CLOSED", "sotto-web can't read this node.",
-     "admin.view_socket could not be opened, or its group can't reach it.",
-     "Give it a folder of its own, of this daemon's user; then restart sottod"},
-    {"WEB_CONFIG_INVALID", "sotto-web does not understand its settings.",
-     "A typing error in web.toml, at the line that is named, or in a variable SOTTO_WEB_...",
-     "Mend that line; /usr/share/doc/sotto/docs/web.md has every setting"},
-    {"WEB_OPEN_TO_ALL", "sotto-web would show the cluster to everybody on the network.",
-     "bind is an address beyond this machine, and there is no user and no token.",
-     "sotto mkpasswd NAME, and its line below [users] in /etc/sotto-web/web.toml; or bind = "
-     "\"127.0.0.1:7980\""},
-    {"WEB_SECRET_INVALID", "The cookie secret of sotto-web is not one.",
-     "It has to be 32 random bytes in Base64; a file that is missing is made.",
-     "Remove that file, or: openssl rand -base64 32"},
-    {"WEB_TLS_INVALID", "sotto-web can't use its certificate.",
-     "certificate or key holds something else, or the two don't belong together.",
-     "openssl x509 -noout -pubkey -in CERTIFICATE; openssl pkey -pubout -in KEY: both print the "
-     "same"},
+    {"PASSWORD_INVALID", "The password was rejected.",
+     "It is empty, it exceeds bcrypt's limit of 72 bytes, or the two entries did not match.",
+     "Run `sotto mkpasswd NAME` again, or generate a password with `sotto mkpasswd NAME "
+     "--generate`."},
+    {"VIEW_SOCKET_CLOSED", "sotto-web cannot read data from this node.",
+     "sottod could not create admin.view_socket, or the group in admin.view_group cannot access "
+     "it.",
+     "Put admin.view_socket in a separate directory owned by sottod's user, then restart sottod."},
+    {"WEB_CONFIG_INVALID", "The configuration of sotto-web is invalid.",
+     "web.toml or a SOTTO_WEB_* environment variable has an unknown setting or an invalid value.",
+     "Correct the setting. /usr/share/doc/sotto/docs/web-ui.md describes all settings."},
+    {"WEB_OPEN_TO_ALL", "sotto-web refuses to listen on a network address without authentication.",
+     "The bind address is reachable from other hosts, but no user or token is configured.",
+     "Run `sotto mkpasswd NAME` and add its output to the [users] section of "
+     "/etc/sotto-web/web.toml. For local access only, set bind = \"127.0.0.1:7980\"."},
+    {"WEB_SECRET_INVALID", "The cookie secret of sotto-web is invalid.",
+     "The secret must be 32 random bytes in base64.",
+     "Delete the file so that sotto-web generates a new secret, or create one with `openssl rand "
+     "-base64 32`."},
+    {"WEB_TLS_INVALID", "sotto-web cannot use its TLS certificate.",
+     "The certificate or key file is not valid PEM, or the key does not match the certificate.",
+     "Check that `openssl x509 -noout -pubkey -in CERTIFICATE` and `openssl pkey -pubout -in KEY` "
+     "print the same public key."},
 };
 
 }  // namespace

@@ -32,6 +32,18 @@ TEST(Codes, SayWhatWhyAndWhatToDo) {
   }
 }
 
+// A page is also read on its own, in `sotto explain` and in the docs.
+TEST(Codes, DoNotDeferToTheErrorMessage) {
+  for (const CodeInfo& info : AllCodes()) {
+    for (const std::string_view text : {info.what, info.why, info.fix}) {
+      for (const std::string_view phrase : {"in the message", "he message has", "he message names",
+                                            "he message says", "ee the message"}) {
+        EXPECT_EQ(text.find(phrase), std::string_view::npos) << info.code << ": " << text;
+      }
+    }
+  }
+}
+
 TEST(Codes, HoldEveryReasonOfADrop) {
   for (size_t reason = 1; reason < kDropReasons; ++reason) {
     const std::string_view word = ToString(static_cast<DropReason>(reason));

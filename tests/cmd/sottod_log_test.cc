@@ -196,7 +196,8 @@ TEST_F(LogTest, AHintHasTheValuesOfThisNode) {
   config.gossip.bind = {"127.0.0.1:7952"};
   config.admin.socket = "/srv/a/admin.sock";
   const RealValues values = RealValuesOf(config);
-  EXPECT_EQ(Advise(FindCode("ADDRESS_IN_USE")->fix, values), "ss -lntup sport = :7952");
+  EXPECT_EQ(Advise(FindCode("ADDRESS_IN_USE")->fix, values),
+            "Find the process with `ss -lntup sport = :7952`.");
   EXPECT_THAT(Advise(FindCode("DAEMON_UNREACHABLE")->fix, values),
               HasSubstr("unix:/srv/a/admin.sock"));
   EXPECT_THAT(Advise(FindCode("ADMIN_FOLDER_UNSAFE")->fix, values), HasSubstr(" /srv/a"));
