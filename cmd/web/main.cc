@@ -1,4 +1,4 @@
-// sotto-web: the page of a cluster, for browsers and programs (docs/web.md).
+// sotto-web: the page of a cluster, for browsers and programs (docs/web-ui.md).
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -82,7 +82,7 @@ int main(int argc, char** argv) {
   CLI::App app("sotto-web: a cluster's page for browsers. It only shows, and holds no key of it.");
   std::string config = sotto::kDefaultWebConfig;
   app.add_option("--config", config, "its settings")->capture_default_str();
-  app.footer("SIGHUP takes over users, tokens and the certificate.\nManual: docs/web.md");
+  app.footer("SIGHUP takes over users, tokens and the certificate.\nManual: docs/web-ui.md");
   CLI11_PARSE(app, argc, argv);
   return sotto::Run(config);
 }

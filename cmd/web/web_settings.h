@@ -1,4 +1,4 @@
-// What sotto-web is told: web.toml, and variables of the same names (docs/web.md).
+// What sotto-web is told: web.toml, and variables of the same names (docs/web-ui.md).
 #ifndef SOTTO_CMD_WEB_WEB_SETTINGS_H_
 #define SOTTO_CMD_WEB_WEB_SETTINGS_H_
 

@@ -60,8 +60,8 @@ TEST(Manual, TellsOfEveryVerb) {
   EXPECT_GT(verbs, 50);
 }
 
-TEST(Manual, TellsTheSameExitCodesAsOperations) {
-  const std::string operations = absl::StrReplaceAll(ReadFile("docs/operations.md"), {{"\n", " "}});
+TEST(Manual, TellsTheSameExitCodesAsTheDocs) {
+  const std::string docs = ReadFile("docs/scripting.md");
   const std::string page = ToolPage();
   std::istringstream exits(page.substr(page.find(".SH \"EXIT STATUS\"")));
   int codes = 0;
@@ -69,7 +69,7 @@ TEST(Manual, TellsTheSameExitCodesAsOperations) {
     if (!line.starts_with(".B \"")) continue;
     std::string meaning;
     std::getline(exits, meaning);
-    EXPECT_THAT(operations, HasSubstr(line.substr(4, line.size() - 5) + " " + meaning));
+    EXPECT_THAT(docs, HasSubstr("| " + line.substr(4, line.size() - 5) + " | " + meaning + " |"));
     ++codes;
   }
   EXPECT_EQ(codes, 10);

@@ -1,10 +1,11 @@
-// The systemd unit: systemd understands every line of it, and the manual shows this very file.
+// The systemd unit: systemd understands every line of it, and the manual quotes it correctly.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
 #include <cstdlib>
 #include <fstream>
+#include <regex>
 #include <string>
 
 #include "tests/support/read_file.h"
@@ -34,8 +35,18 @@ TEST(SottodService, SystemdHasNothingToSayAgainstIt) {
   EXPECT_EQ(ReadFile(folder.File("out")), "");
 }
 
-TEST(SottodService, TheManualShowsIt) {
-  EXPECT_THAT(ReadFile("docs/operations.md"), HasSubstr("```ini\n" + ReadFile(kUnit) + "```\n"));
+TEST(SottodService, HasEverySettingThatTheManualQuotes) {
+  const std::string page = ReadFile("docs/systemd.md");
+  const size_t start = page.find("| Setting in the unit |");
+  ASSERT_NE(start, std::string::npos);
+  const std::string table = page.substr(start, page.find("\n\n", start) - start);
+  const std::regex setting("`(\\w+=[^`]*)`");
+  int settings = 0;
+  for (std::sregex_iterator it(table.begin(), table.end(), setting), end; it != end; ++it) {
+    EXPECT_THAT(ReadFile(kUnit), HasSubstr("\n" + it->str(1) + "\n"));
+    ++settings;
+  }
+  EXPECT_GE(settings, 10);
 }
 
 }  // namespace

@@ -273,7 +273,7 @@ class PageTest(unittest.TestCase):
             one.close()
 
     def test_8_behind_nginx(self):
-        with open(f"{ROOT}/docs/web.md", encoding="utf-8") as file:
+        with open(f"{ROOT}/docs/web-ui.md", encoding="utf-8") as file:
             server = re.search(r"```nginx\n(.*?)```", file.read(), re.S)[1]
         port = free_port()
         self.make_certificate("tls")
