@@ -5,6 +5,8 @@
 import os
 import re
 
+from house import doc_links
+
 LINE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 900
@@ -168,7 +170,7 @@ def _upward(path, text):
         if name.startswith(("tests/", "tools/", "gossip/testing/")):
             yield number, f"<{name}>: the product includes nothing of tests and tools"
         elif (_room(name) or 0) > here:
-            yield number, f"<{name}> is above {ROOMS[here]} (ARCHITECTURE.md, Rooms)"
+            yield number, f"<{name}> is above {ROOMS[here]} (ARCHITECTURE.md, Modules)"
 
 
 def _includes(path, text):
@@ -220,17 +222,6 @@ def check_core(path, text):
     if path in _CORE_PRINTS:
         return
     yield from _match_lines(strip_code(text), _CORE_WORDS, "{} in the core")
-
-
-def _links(path, text, exists):
-    body = re.sub(r"```.*?```", lambda m: "\n" * m.group(0).count("\n"), text, flags=re.S)
-    for number, line in enumerate(body.split("\n"), 1):
-        for target in re.findall(r"\]\(([^)\s]+)\)", line):
-            if re.match(r"[a-z]+:|#", target):
-                continue
-            place = os.path.normpath(os.path.join(os.path.dirname(path), target.split("#")[0]))
-            if not exists(place):
-                yield number, f"a link to {target}, which is not there"
 
 
 _MAP_ROW = re.compile(r"^\|[^|]*\|((?: *`[\w./]+`,?)+) *\|([^|]*)\| *$")
@@ -299,8 +290,9 @@ def check(path, text, core=frozenset(), exists=os.path.exists, read=_read):
         findings += _sources(path, text)
     if path in core:
         findings += check_core(path, text)
+    if not path.endswith("_test.py"):  # these name made-up pages
+        findings += doc_links.check(path, text, exists, read)
     if path.endswith(".md"):
-        findings += _links(path, text, exists)
         if path == "ARCHITECTURE.md":
             findings += _map(text, read)
         if path.startswith("docs/decisions/"):
