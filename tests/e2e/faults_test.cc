@@ -1,7 +1,7 @@
 // Daemons as shipped (the lan profile), on six hosts whose network fails as networks do: nobody who
 // can be reached is called dead, by anybody, and what is wrong is said where it is wrong.
 //
-// tools/bench/faults plays the same faults against serf; docs/faults.md has the figures of both.
+// tools/bench/faults plays the same faults against serf; docs/benchmarks.md has the figures.
 #include <algorithm>
 #include <chrono>
 #include <functional>

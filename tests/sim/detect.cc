@@ -1,5 +1,5 @@
 // Measures detection with the production core in virtual time, and prints it as the tables of
-// docs/performance.md: how soon all know of a fault, and who is wrongly called dead while others
+// docs/benchmarks.md: how soon all know of a fault, and who is wrongly called dead while others
 // are ill.
 //
 //   detect [faults] [lifeguard] [rapid] [--whole] [--results FILE] [--threads N]

@@ -144,6 +144,26 @@ def note_machine(results, say):
     results.put("machine", seen)
 
 
+def revision():
+    done = subprocess.run(["git", "rev-parse", "--short=12", "HEAD"], check=False, text=True,
+                          cwd=os.path.dirname(os.path.abspath(__file__)), stdout=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL)
+    return done.stdout.strip() or "unknown"
+
+
+def write_section(path, begin, end, lines):
+    """Replaces the text between two markers of a page, or appends it if they are missing."""
+    old = "# Benchmarks\n"
+    if os.path.exists(path):
+        with open(path, encoding="utf-8") as file:
+            old = file.read()
+    before, after = old + "\n", "\n"
+    if begin in old and end in old:
+        before, after = old.split(begin, 1)[0], old.split(end, 1)[1]
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(before + "\n".join([begin, "", *lines, "", end]) + after)
+
+
 def machine():
     """What the figures were measured on, without its name."""
     model = "unknown processor"
@@ -156,4 +176,4 @@ def machine():
         memory = int(file.readline().split()[1]) / 1024 / 1024
     return {"cpu": model, "cores": os.cpu_count(), "memory_gib": round(memory, 1),
             "kernel": os.uname().release, "load_at_start": round(os.getloadavg()[0], 2),
-            "date": time.strftime("%Y-%m-%d", time.gmtime())}
+            "date": time.strftime("%Y-%m-%d", time.gmtime()), "commit": revision()}

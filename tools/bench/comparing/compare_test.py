@@ -75,12 +75,13 @@ class Page(unittest.TestCase):
 
     def test_a_row_has_both_medians_and_their_ratio(self):
         with tempfile.TemporaryDirectory() as folder:
-            path = os.path.join(folder, "performance.md")
+            path = os.path.join(folder, "benchmarks.md")
             page.write(path, self.results(os.path.join(folder, "raw")), quick=False)
             with open(path, encoding="utf-8") as file:
                 text = file.read()
             self.assertIn("| 100 | 2.5 s | 4 s | 0.625 × |", text)
-            self.assertNotIn("A user message", text, "nobody has measured it")
+            self.assertNotIn("Broadcast", text, "nobody has measured it")
+            self.assertIn(f"at commit {common.revision()}:", text)
             chart = os.path.join(folder, "performance", "process_join_converge_s.svg")
             ElementTree.parse(chart)
 
@@ -90,7 +91,7 @@ class Page(unittest.TestCase):
                                        "false_dead_events": 9}]},
                  1000: {"sotto": [{"join_converge_s": 90.0, "false_dead_events": 0}]}}
         text = "\n".join(page.table(found, "sotto", "memberlist", inprocess.MEASURES))
-        self.assertIn("| 500 | 30 s | not reached | – |", text)
+        self.assertIn("| 500 | 30 s | no convergence | – |", text)
         self.assertIn("| 1000 | 90 s | – | – |", text, "nobody has measured it")
         self.assertIn("| 500 | 0 | 9 | 0 × |", text)
         found = {8: {"sotto": [{"return_all_s": 1.0}], "memberlist": [{}]}}
@@ -99,7 +100,7 @@ class Page(unittest.TestCase):
 
     def test_what_stands_outside_the_markers_stays(self):
         with tempfile.TemporaryDirectory() as folder:
-            path = os.path.join(folder, "performance.md")
+            path = os.path.join(folder, "benchmarks.md")
             with open(path, "w", encoding="utf-8") as file:
                 file.write(f"# Ours\n\nbefore\n{page.BEGIN}\nold\n{page.END}\nafter\n")
             page.write(path, self.results(os.path.join(folder, "raw")), quick=True)
@@ -120,17 +121,6 @@ class Page(unittest.TestCase):
             with self.assertRaises(common.Trouble):
                 page.write(os.path.join(folder, "page.md"), common.Results(folder, False), False)
 
-    def test_targets_are_judged_and_what_was_not_measured_is_left_out(self):
-        runs = {100: {"sotto": [{"steady_cpu_ms_per_node_s": 0.3, "rss_bytes_per_node": 9e4}],
-                      "memberlist": [{"steady_cpu_ms_per_node_s": 0.6}]},
-                1000: {"sotto": [{"join_converge_s": 20.0, "false_dead_events": 0}]}}
-        text = "\n".join(page.targets(runs))
-        self.assertIn("| 100 | 0.4 × | 0.5 × | missed |", text)
-        self.assertIn("| memory of a node | 100 | 100 KB | 90 KB | reached |", text)
-        self.assertIn("| 1000 | 15 s | 20 s | missed |", text)
-        self.assertIn("| living members called dead | 1000 | 0 | 0 | reached |", text)
-        self.assertNotIn("| 500 |", text)
-
     def test_who_did_not_become_one_cluster_is_not_tried_with_more_nodes(self) -> None:
         plan = {"nodes": [], "large": {500: 2, 1000: 10}, "steady_s": 1, "rest_s": {}}
         with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.object(
@@ -145,7 +135,7 @@ class Page(unittest.TestCase):
             with tempfile.TemporaryDirectory() as folder:
                 results = self.results(os.path.join(folder, "raw"))
                 results.put("machine", dict(common.machine(), load_at_start=load))
-                path = os.path.join(folder, "performance.md")
+                path = os.path.join(folder, "benchmarks.md")
                 page.write(path, results, quick=False)
                 with open(path, encoding="utf-8") as file:
                     self.assertEqual("**The machine was busy" in file.read(), marked)

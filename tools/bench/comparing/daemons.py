@@ -17,19 +17,19 @@ DEATH_LIMIT_S = 90
 EVENTS = 10
 
 MEASURES = [
-    ("join_s", "s", 1, "One runs, all others start at once: until each sees all"),
-    ("rss_bytes_per_node", "MB", 1e-6, "Resident memory of a daemon (median)"),
-    ("own_bytes_per_node", "MB", 1e-6, "Of that its own: not mapped from files (median)"),
-    ("threads_per_node", "", 1, "Threads of a resting daemon (median)"),
-    ("cpu_ms_per_node_s", "ms/s", 1, "CPU time of a resting daemon"),
-    ("bytes_per_node_s", "B/s", 1, "Bytes on the wire of a resting daemon, headers included"),
-    ("event_median_s", "s", 1, "A user event reaches a node (median)"),
-    ("event_all_s", "s", 1, "A user event reaches all (median of ten)"),
-    ("kill_first_s", "s", 1, "kill -9 is known to the first"),
-    ("kill_all_s", "s", 1, "kill -9 is known to all"),
-    ("split_all_s", "s", 1, "Split in halves: until each side sees only itself"),
-    ("heal_all_s", "s", 1, "Healed: until all see all again"),
-    ("false_deaths", "", 1, "Living, reachable members called dead"),
+    ("join_s", "s", 1, "Time for all daemons to join at once"),
+    ("rss_bytes_per_node", "MB", 1e-6, "Resident memory (median)"),
+    ("own_bytes_per_node", "MB", 1e-6, "Private memory (median)"),
+    ("threads_per_node", "", 1, "Idle threads (median)"),
+    ("cpu_ms_per_node_s", "ms/s", 1, "Idle CPU"),
+    ("bytes_per_node_s", "B/s", 1, "Idle traffic, with headers"),
+    ("event_median_s", "s", 1, "User event reaches a node (median)"),
+    ("event_all_s", "s", 1, "User event reaches all (median of ten)"),
+    ("kill_first_s", "s", 1, "kill -9 detected by the first node"),
+    ("kill_all_s", "s", 1, "kill -9 detected by all nodes"),
+    ("split_all_s", "s", 1, "Partition detected by both halves"),
+    ("heal_all_s", "s", 1, "Recovery after the partition"),
+    ("false_deaths", "", 1, "False deaths"),
 ]
 
 

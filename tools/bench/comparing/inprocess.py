@@ -10,31 +10,17 @@ PACKAGES = ["golang-go", "golang-github-hashicorp-memberlist-dev"]
 
 # (field, unit, factor, what it is)
 MEASURES = [
-    ("join_converge_s", "s", 1, "Everybody joins one contact at once: until each counts all"),
-    ("join_cpu_s", "s", 1, "CPU time of that join, all nodes together"),
-    ("steady_cpu_ms_per_node_s", "ms/s", 1, "CPU time of a resting node"),
-    ("steady_bytes_per_node_s", "B/s", 1, "Bytes on the wire of a resting node, headers included"),
-    ("steady_packets_per_node_s", "1/s", 1, "Packets of a resting node"),
-    ("rss_bytes_per_node", "KB", 1e-3, "Resident memory for each node"),
-    ("broadcast_p99_s", "s", 1, "A user message reaches 99 % of the nodes"),
-    ("crash_first_dead_median_s", "s", 1, "A crash is known to the first"),
-    ("crash_all_dead_median_s", "s", 1, "A crash is known to all"),
-    ("return_all_s", "s", 1, "All that were killed are started at once: until each counts all"),
-    ("false_dead_events", "", 1, "Living members called dead"),
-]
-
-# (field, unit, factor, what is wanted, nodes, most; "of": times memberlist's, or that of so many
-# nodes of ours)
-TARGETS = [
-    ("steady_cpu_ms_per_node_s", "", 1, "CPU time at rest, beside memberlist", 100, 0.4,
-     "memberlist"),
-    ("rss_bytes_per_node", "KB", 1e-3, "memory of a node", 100, 100, None),
-    ("rss_bytes_per_node", "KB", 1e-3, "memory of a node", 500, 200, None),
-    ("join_converge_s", "s", 1, "all join one contact at once", 500, 5, None),
-    ("join_converge_s", "s", 1, "all join one contact at once", 1000, 15, None),
-    ("join_cpu_s", "", 1, "CPU time of a join, beside half as many nodes", 500, 2.5, 250),
-    ("broadcast_p99_s", "s", 1, "a user message reaches 99 % of the nodes", 100, 0.2, None),
-    ("false_dead_events", "", 1, "living members called dead", 1000, 0, None),
+    ("join_converge_s", "s", 1, "Time for all nodes to join at once"),
+    ("join_cpu_s", "s", 1, "Total CPU time of the join"),
+    ("steady_cpu_ms_per_node_s", "ms/s", 1, "Idle CPU per node"),
+    ("steady_bytes_per_node_s", "B/s", 1, "Idle traffic per node, with headers"),
+    ("steady_packets_per_node_s", "1/s", 1, "Idle packets per node"),
+    ("rss_bytes_per_node", "KB", 1e-3, "Resident memory per node"),
+    ("broadcast_p99_s", "s", 1, "Broadcast to 99% of nodes"),
+    ("crash_first_dead_median_s", "s", 1, "Crash detected by the first node"),
+    ("crash_all_dead_median_s", "s", 1, "Crash detected by all nodes"),
+    ("return_all_s", "s", 1, "Time for killed nodes to rejoin"),
+    ("false_dead_events", "", 1, "False deaths"),
 ]
 
 

@@ -1,10 +1,9 @@
-"""docs/performance.md and its charts, from the results in a folder. What stands outside the two
-markers in the page is left as it is."""
+"""Writes the comparison in docs/benchmarks.md, and its charts, from a directory of results."""
 
 import os
 
 from comparing import chart, daemons, inprocess
-from comparing.common import REST_LOAD, Trouble, median
+from comparing.common import REST_LOAD, Trouble, median, write_section
 
 BEGIN, END = "<!-- compare: begin -->", "<!-- compare: end -->"
 
@@ -40,7 +39,7 @@ def cell(figure, unit, runs, field):
     if figure is not None:
         return f"{chart.short(figure)} {unit}".rstrip()
     tried = any(run.get("join_timeout") or run.get(field) is not None for run in runs)
-    return "not reached" if tried else "–"
+    return "no convergence" if tried else "–"
 
 
 def table(found, ours, theirs, measures):
@@ -70,38 +69,16 @@ def charts(found, half, ours, theirs, measures, folder):
         name = f"{half}_{field}.svg"
         with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
             file.write(chart.bar_chart(what, unit, groups, [ours, theirs]))
-        lines += ["", f"![{what}: {ours} beside {theirs}](performance/{name})"]
-    return lines
-
-
-def targets(found):
-    """What was wanted, what came out, and whether that is enough."""
-    def figure(nodes, peer, field, factor):
-        return median(values(found.get(nodes, {}).get(peer, []), field, factor))
-
-    lines = ["", "### Targets", "",
-             "| wanted | nodes | at most | measured | |", "|---|---|---|---|---|"]
-    for field, unit, factor, what, nodes, most, beside in inprocess.TARGETS:
-        measured = figure(nodes, "sotto", field, factor)
-        if beside is not None:
-            other = (figure(nodes, beside, field, factor) if isinstance(beside, str)
-                     else figure(beside, "sotto", field, factor))
-            measured = measured / other if measured is not None and other else None
-            unit = "×"
-        if measured is None:
-            continue
-        verdict = "reached" if measured <= most else "missed"
-        lines.append(f"| {what} | {nodes} | {chart.short(most)} {unit} | "
-                     f"{chart.short(measured)} {unit} | {verdict} |".replace("  |", " |"))
-    return lines if len(lines) > 5 else []
+        lines += ["", f"![{what}: {ours} and {theirs}](performance/{name})"]
+    return ["", "<details><summary>Charts</summary>", *lines, "", "</details>"] if lines else []
 
 
 def frames(rows):
     lines = ["", "### One frame", "",
-             "Seal and open of one frame, beside OpenSSL's AES-GCM alone on a kept context, with "
-             "the same additional data, in the same run. *Pooled*: the pair's contexts are keyed. "
-             "*Re-keyed*: every frame takes over a context of the pool.", "",
-             "| session | key | bytes | seal + open | OpenSSL | ratio | allocations |",
+             "Time to encrypt and decrypt one frame, compared with bare OpenSSL AES-GCM on a"
+             " reused context. *Pooled*: the pair's contexts already have their keys. "
+             "*Rekeyed*: every frame sets the key of a context.", "",
+             "| session | key | bytes | encrypt + decrypt | OpenSSL | ratio | allocations |",
              "|---|---|---|---|---|---|---|"]
     for row in rows:
         ours = row["seal_ns"] + row["open_ns"]
@@ -116,52 +93,41 @@ def generated(results, folder, quick):
     machine = results.load("machine").get("machine")
     if machine is None:
         raise Trouble("there are no results yet; run without --render")
-    lines = [BEGIN, "",
-             f"Measured on {machine['date']}: {machine['cores']} cores of {machine['cpu']}, "
+    lines = ["## Hardware", "",
+             f"Measured on {machine['date']} at commit {machine.get('commit', 'unknown')}: "
+             f"{machine['cores']} cores of {machine['cpu']}, "
              f"{machine['memory_gib']} GiB, Linux {machine['kernel']}; load average at the start "
              f"{machine['load_at_start']}."]
     if machine["load_at_start"] >= REST_LOAD:
-        lines += ["", "**The machine was busy with other work: times are too long, and ratios "
-                  "rough.**"]
+        lines += ["", "**The machine was busy. Times are too high and ratios are approximate.**"]
     if quick:
         lines += ["", "**A quick run: too small to quote.**"]
     found = collect(results, "process")
     if found:
         runs = max(len(r) for peers in found.values() for r in peers.values())
-        lines += ["", "## Beside memberlist: many nodes in one process", "",
-                  "The same steps for both, in turn, each alone in a network namespace; "
+        lines += ["", "## Compared with memberlist: many nodes in one process", "",
+                  "Each program runs the same steps alone in a network namespace; "
                   + ("one run of each size. " if runs == 1 else
-                     f"medians of {runs} runs, the whiskers are the lowest and the highest. ")
-                  + "sotto's nodes "
-                  "share one cache of certificates and verified statements "
-                  "(`NodeOptions::shared_cache`) and one `io_context` with one thread; "
-                  "memberlist's share Go's scheduler on both cores, collector and heap.", ""]
+                     f"medians of {runs} runs, with whiskers for the range. ")
+                  + "sotto's nodes share one cache (`NodeOptions::shared_cache`) and one "
+                    "thread. memberlist's nodes share the Go runtime on all cores.", ""]
         lines += table(found, "sotto", "memberlist", inprocess.MEASURES)
-        lines += targets(found)
         lines += charts(found, "process", "sotto", "memberlist", inprocess.MEASURES, folder)
     rows = results.load("frames").get("frames")
     if rows:
         lines += frames(rows)
     found = collect(results, "daemons")
     if found:
-        lines += ["", "## Beside serf: daemons", "",
-                  "`sottod` with the configuration that `sotto config init` writes, Debian's "
-                  "`serf` with `-encrypt` and its LAN profile; half of the daemons in each of two "
-                  "network namespaces, which a cable joins. One run.", ""]
+        lines += ["", "## Compared with serf: daemons", "",
+                  "`sottod` uses the configuration from `sotto config init`. Debian's `serf`"
+                  " uses `-encrypt` and its LAN profile. The daemons are split between two "
+                  "linked network namespaces. One run.", ""]
         lines += table(found, "sottod", "serf", daemons.MEASURES)
         lines += charts(found, "daemons", "sottod", "serf", daemons.MEASURES, folder)
-    return lines + ["", END]
+    return lines
 
 
 def write(path, results, quick):
     folder = os.path.join(os.path.dirname(os.path.abspath(path)), "performance")
     os.makedirs(folder, exist_ok=True)
-    middle = "\n".join(generated(results, folder, quick))
-    before, after = "# Performance\n\n", "\n"
-    if os.path.exists(path):
-        with open(path, encoding="utf-8") as file:
-            old = file.read()
-        if BEGIN in old and END in old:
-            before, after = old.split(BEGIN, 1)[0], old.split(END, 1)[1]
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(before + middle + after)
+    write_section(path, BEGIN, END, generated(results, folder, quick))

@@ -84,9 +84,9 @@ class TroubleFigures(unittest.TestCase):
                 troubles.Run(4.0, 2, 1, True),
                 troubles.Run(None, 1, 0, True)]
         self.assertEqual(troubles.cell(runs, False),
-                         "3.5 / 4.0, 1 of 3 not by all; 1 healthy ones called dead")
+                         "3.5 / 4.0, 1 of 3 not detected by all; 1 false deaths")
         self.assertEqual(troubles.cell(runs[:1], True), "dead in 1 of 1")
-        self.assertIn("| process killed | `kill -9`; started again once all know | 5 | not run | "
+        self.assertIn("| process killed | `kill -9` | 5 | not run | "
                       "3.0 / 3.0 |",
                       troubles.section({"killed/5/sotto": runs[:1]}, [5]))
 

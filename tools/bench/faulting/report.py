@@ -1,36 +1,35 @@
-"""What the faults did, as figures and as the page docs/faults.md. Pure: events in, text out."""
+"""Computes the figures of the fault benchmark, and their section of docs/benchmarks.md."""
+
+BEGIN, END = "<!-- faults: begin -->", "<!-- faults: end -->"
 
 SENTENCES = {
     "innocents": (
-        "Healthy nodes that healthy nodes called dead",
-        "Times that a node with a working network said of another such node that it is dead. "
-        "The right number is 0."),
+        "False deaths among healthy nodes",
+        "How often a healthy node declared another healthy node dead. It should be 0."),
     "victim": (
-        "What the others said of the faulty node",
-        "Times that it was called dead, and times that it came back, while the fault lasted, "
-        "summed over the five others. Of a node that cannot be reached at all, 5 and 0 are right: "
-        "once each. A node that some can still reach flaps where there is more."),
+        "Deaths and returns of the faulty node",
+        "How often the five other nodes declared the faulty node dead / saw it return. 5 / 0"
+        " is correct for an unreachable node. More means flapping."),
     "by_victim": (
-        "What the faulty node said of the others",
-        "Times that it called one of the five dead, which is its own view and nobody else's. A "
-        "node of sotto's that hears nobody says ISOLATED first, and tells nobody what it concludes "
-        "then."),
+        "Deaths declared by the faulty node",
+        "How often the faulty node marked another node dead in its own list. An isolated "
+        "sotto node reports ISOLATED first and does not broadcast these deaths."),
     "dropped": (
-        "Until all others had dropped a node that nobody can reach",
-        "Seconds from the fault to the last of the others; in the split, until both halves see "
-        "only themselves."),
+        "Time to detect an unreachable node",
+        "Seconds until the last other node declared it dead. For the partition, until both "
+        "halves list only themselves."),
     "alone": (
-        "Until the faulty node knew that it is alone",
-        "Seconds from the fault. serf has no such notion: it is when the last of the others is "
-        "failed in its own table (or never, within the fault). sotto says ISOLATED in its status, "
-        "health and events; in brackets, when the last of the others was dead in its table."),
+        "Time for a node to detect its own isolation",
+        "Seconds until sotto reports ISOLATED, and in parentheses until it lists all others "
+        "as dead. serf has no isolated state, so its figure is the time until it lists all "
+        "others as failed."),
     "healed": (
-        "Until all saw all again",
-        "Seconds from the end of the fault; 0.0 where nothing had to heal."),
+        "Recovery time",
+        "Seconds from the end of the fault until all nodes list each other. 0.0 means that "
+        "there was nothing to recover."),
     "refuted": (
         "Refutations",
-        "Times that a node answered to an accusation while the fault lasted, at all nodes "
-        "together: how often somebody was doubted who could answer."),
+        "How often any node refuted an accusation during the fault."),
 }
 
 
@@ -103,17 +102,16 @@ def _cell(measure, kind, run):
 def page(faults, results, about, troubles=()):
     """results: {"key of the fault/serf" or "…/sotto": [figures of each run]}; about: lines;
     troubles: the lines of their part."""
-    lines = ["# Faults: sotto beside serf", "",
-             "Nodes in a network namespace each, on one machine and one switch; encrypted, "
-             "both with the lan profile as", "shipped. The same is done to both. "
-             "This page is written by `tools/bench/faults`;",
-             "`tests/e2e/faults_test.cc` holds sotto to it.", ""]
+    lines = ["## Faults compared with serf", "",
+             "Each node runs in its own network namespace on one machine. Both programs use "
+             "encryption and their default LAN profile, and get the same faults. "
+             "`tests/e2e/faults_test.cc` checks sotto's behaviour under these faults.", ""]
     lines += [f"- {line}" for line in about] + ["", *troubles]
-    lines += ["", "## Faults of the network, six nodes", "",
-              "| fault | what is done |", "|---|---|"]
+    lines += ["", "### Network faults among six nodes", "",
+              "| fault | method |", "|---|---|"]
     lines += [f"| {fault.title} | {fault.what}, {fault.seconds} s |" for fault in faults]
     for measure, (title, sentence) in SENTENCES.items():
-        lines += ["", f"## {title}", "", sentence, "", "| fault | serf | sotto |", "|---|---|---|"]
+        lines += ["", f"### {title}", "", sentence, "", "| fault | serf | sotto |", "|---|---|---|"]
         for fault in faults:
             if measure not in fault.measures:
                 continue

@@ -87,22 +87,22 @@ def _silence(network: Hosts, node: int) -> None:
 
 
 TROUBLES = [
-    Trouble("killed", "process killed", "`kill -9`; started again once all know",
+    Trouble("killed", "process killed", "`kill -9`",
             lambda cluster, _network, node: cluster.kill(node),
             lambda cluster, _network, node: cluster.start_node(node)),
-    Trouble("unplugged", "cable pulled", "the switch port of its host goes down",
+    Trouble("unplugged", "cable pulled", "the host's switch port goes down",
             lambda _cluster, network, node: network.plug(node, False),
             lambda _cluster, network, node: network.plug(node, True)),
-    Trouble("silenced", "firewall, silent", "its host drops all that comes in and goes out",
+    Trouble("silenced", "firewall drops", "the host drops all traffic",
             _rules(_silence), _heal),
-    Trouble("deaf", "deaf", "its host drops what comes in",
+    Trouble("deaf", "inbound loss", "the host drops inbound traffic",
             _rules(lambda network, node: network.drop_all(node, arriving=True)), _heal),
-    Trouble("mute", "mute", "what its host sends is lost",
+    Trouble("mute", "outbound loss", "the host's outbound traffic is lost",
             _rules(lambda network, node: network.drop_all(node, arriving=False)), _heal),
-    Trouble("refusing", "firewall that refuses", "its host answers streams with a reset, and "
-            "datagrams with \"port unreachable\", as if no process were there",
+    Trouble("refusing", "firewall rejects", "the host answers with TCP resets and ICMP port "
+            "unreachable",
             _rules(lambda network, node: network.refuse_arriving(node)), _heal),
-    Trouble("stopped", "process stopped", "SIGSTOP, until all know",
+    Trouble("stopped", "process stopped", "SIGSTOP",
             _send(signal.SIGSTOP), _send(signal.SIGCONT)),
     Trouble("paused", "process stopped for 4 s", "SIGSTOP, and SIGCONT after 4 s",
             _send(signal.SIGSTOP), _send(signal.SIGCONT), seconds=4),
@@ -159,21 +159,21 @@ def cell(runs: Sequence[Run], is_passing: bool) -> str:
         known = sorted(run.known for run in runs if run.known is not None)
         text = "never" if not known else f"{statistics.median(known):.1f} / {known[-1]:.1f}"
         if known and len(known) < len(runs):
-            text += f", {len(runs) - len(known)} of {len(runs)} not by all"
+            text += f", {len(runs) - len(known)} of {len(runs)} not detected by all"
     innocents = sum(run.innocents for run in runs)
-    text += f"; {innocents} healthy ones called dead" if innocents else ""
+    text += f"; {innocents} false deaths" if innocents else ""
     split = sum(not run.healed for run in runs)
-    return text + (f"; {split} times not whole again after {HEAL_S_MAX} s" if split else "")
+    return text + (f"; {split} not recovered after {HEAL_S_MAX} s" if split else "")
 
 
 def section(results: dict[str, list[Run]], sizes: Iterable[int]) -> list[str]:
     """The part of the page. results: {"key/nodes/program": runs}."""
     times = max((len(runs) for runs in results.values()), default=0)
-    lines = ["## Until all others know of a trouble at one node", "",
-             f"{times} times each, at one node after the other, with both programs at the same "
-             "time. Seconds, median and longest, until the last of the others called it dead; "
-             f"given up after {KNOWN_S_MAX} s.", "",
-             "| trouble | what is done | nodes | serf | sotto |", "|---|---|---|---|---|"]
+    lines = ["### Time to detect a failed node", "",
+             f"Median / maximum seconds until all other nodes declared the node dead, over {times} "
+             "trials. The fault moves from node to node, and both programs run at the same time. "
+             f"A trial is abandoned after {KNOWN_S_MAX} s.", "",
+             "| fault | method | nodes | serf | sotto |", "|---|---|---|---|---|"]
     for trouble in TROUBLES:
         for nodes in sizes:
             cells = [cell(results.get(f"{trouble.key}/{nodes}/{program}", []),
