@@ -1,5 +1,5 @@
 // What members say to all: Lamport times, each event once, the rate of each, and finding those that
-// were missed (docs/protocol.md, What members say).
+// were missed (docs/protocol.md, Events and queries).
 #include <algorithm>
 #include <string>
 #include <utility>

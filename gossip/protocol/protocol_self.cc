@@ -1,5 +1,5 @@
 // What this process says of itself: when it may speak at all, under which incarnation, and the
-// answers to those who accuse it (docs/protocol.md, A member's life).
+// answers to those who accuse it (docs/protocol.md, Member lifecycle).
 #include <algorithm>
 #include <utility>
 

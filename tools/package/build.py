@@ -36,7 +36,7 @@ def build(config: str, targets: Iterable[str]) -> str:
     done = subprocess.run(bazel("build", *flags, *quiet, *targets), cwd=ROOT, check=False,
                           stdin=subprocess.DEVNULL)
     if done.returncode != 0:
-        raise prefix.PrefixError("INSTALL_BUILD_FAILED", f"bazel ended with {done.returncode}",
+        raise prefix.PrefixError("INSTALL_BUILD_FAILED", f"bazel exited with {done.returncode}",
                                  "see its messages above; nothing was installed")
     told = subprocess.run(bazel("info", *flags, "bazel-bin"), cwd=ROOT, check=True, text=True,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

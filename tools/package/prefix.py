@@ -55,7 +55,7 @@ def read_manifest(root):
         return dict(files)
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise PrefixError("INSTALL_MANIFEST_BAD", f"{root}/{MANIFEST} can't be read: {error}",
-                          "remove it together with what it belonged to, then install again")
+                          "remove it and the old installation, then install again")
 
 
 def _manifest(files, version):
@@ -70,8 +70,8 @@ def _locked(root):
         try:
             fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise PrefixError("INSTALL_BUSY", f"another installation is at work in {root}",
-                              "wait for it") from None
+            raise PrefixError("INSTALL_BUSY", f"another installation is running in {root}",
+                              "wait for it to finish") from None
         yield
     finally:
         os.close(handle)
@@ -170,7 +170,7 @@ def _refuse_foreign(root, entries, mine):
         if os.path.isfile(place) and _read(place) == entry.data:
             continue
         raise PrefixError("INSTALL_FOREIGN_FILE",
-                          f"{place} is there, and no installation of sotto put it there",
+                          f"{place} exists and was not installed by sotto",
                           "move it away, or choose another --prefix")
 
 
@@ -211,7 +211,7 @@ def install(root, entries, version, fault=lambda: None):
             return gone
     except OSError as error:
         raise PrefixError("INSTALL_FAILED", f"{error.filename or root}: {error.strerror}",
-                          "nothing was changed; mend that and run it again") from error
+                          "nothing was changed; fix the cause and run the command again") from error
 
 
 def _rewrite(root, data):
@@ -258,4 +258,4 @@ def uninstall(root):
         return removed, kept
     except OSError as error:
         raise PrefixError("INSTALL_FAILED", f"{error.filename or root}: {error.strerror}",
-                          "mend that and run it again") from error
+                          "fix the cause and run the command again") from error

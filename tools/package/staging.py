@@ -38,14 +38,14 @@ def version(root: str) -> str:
     release = ".".join(map(str, contents.version(root)))
     try:
         if _told("git", "rev-parse", "--is-shallow-repository", cwd=root) == "true":
-            raise prefix.PrefixError("PACKAGE_SHALLOW_CLONE", "this clone lacks older commits, "
-                                     "whose number makes the version",
+            raise prefix.PrefixError("PACKAGE_SHALLOW_CLONE", "the version needs the commit "
+                                     "count, but this clone is shallow",
                                      "git fetch --unshallow, or give --version")
         count = _told("git", "rev-list", "--count", "HEAD", cwd=root)
         commit = _told("git", "rev-parse", "--short=7", "HEAD", cwd=root)
         changed = _told("git", "status", "--porcelain", cwd=root)
     except (OSError, subprocess.CalledProcessError) as error:
-        raise prefix.PrefixError("PACKAGE_NO_COMMIT", f"git does not tell the commit: {error}",
+        raise prefix.PrefixError("PACKAGE_NO_COMMIT", f"git could not identify the commit: {error}",
                                  f"give --version, {release}+1 for instance") from error
     built = time.strftime("%Y%m%d%H%M%S", time.gmtime())
     return f"{release}+git{count}.{built}.{commit}{'.changed' if changed else ''}"
@@ -116,7 +116,7 @@ def _write_debian(folder: str, number: str, maintainer: str, libraries: list[str
     _write(f"{folder}/changelog", f"""\
 sotto ({number}) stable; urgency=medium
 
-  * What is new stands in CHANGELOG.md, in the same folder.
+  * See CHANGELOG.md in this directory.
 
  -- {maintainer}  {formatdate()}
 """.encode())
