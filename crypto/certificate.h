@@ -15,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "crypto/cluster_record.h"
 #include "crypto/eviction.h"
 #include "gossip/base/member.h"
 
@@ -121,7 +122,7 @@ class TrustStore {
  public:
   // CA_UNREADABLE: no certificate in `ca_pem`, a damaged one, or one that is not a CA.
   // CRL_UNREADABLE: not a list, or a damaged or forged one. No system roots, ever.
-  // `issuers` null: a pool of its own. `evicted`: lines of eviction.h.
+  // `issuers` null: a pool of its own. `evicted`: lines of cluster_record.h.
   static absl::StatusOr<std::shared_ptr<const TrustStore>> Create(
       std::string_view ca_pem, std::string_view crl_pem, std::string_view cluster,
       uint64_t generation, std::shared_ptr<IssuerPool> issuers = nullptr,
@@ -155,7 +156,8 @@ class TrustStore {
   const std::string& cluster() const { return cluster_; }
   const std::vector<CertificateRef>& authorities() const { return authorities_; }
   std::vector<RevocationListInfo> RevocationLists() const;
-  const Evictions& evictions() const { return evictions_; }
+  const Evictions& evictions() const { return record_.evictions(); }
+  const ClusterRecord& record() const { return record_; }
 
   struct Native;
   const Native& native() const { return *native_; }
@@ -166,7 +168,7 @@ class TrustStore {
   std::vector<CertificateRef> authorities_;
   std::shared_ptr<IssuerPool> issuers_;
   std::string cluster_;
-  Evictions evictions_;
+  ClusterRecord record_;
   Hash256 fingerprint_;
   uint64_t generation_ = 0;
 };

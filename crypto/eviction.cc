@@ -118,11 +118,15 @@ std::vector<std::string> Evictions::Names() const {
   return names;
 }
 
+std::string Evictions::LineOf(std::string_view name) const {
+  const auto line = lines_.find(name);
+  if (line == lines_.end()) return {};
+  return absl::StrCat(line->first, " ", line->second.until_ms, " ", line->second.signature, "\n");
+}
+
 std::string Evictions::Text() const {
   std::string text;
-  for (const auto& [name, line] : lines_) {
-    absl::StrAppend(&text, name, " ", line.until_ms, " ", line.signature, "\n");
-  }
+  for (const auto& [name, line] : lines_) text += LineOf(name);
   return text;
 }
 

@@ -50,6 +50,8 @@ class Evictions {
   bool Covers(std::string_view text) const;
   size_t size() const { return lines_.size(); }
   std::vector<std::string> Names() const;
+  // The signed line for this name; empty if it is not evicted.
+  std::string LineOf(std::string_view name) const;
   // A line each, sorted by name.
   std::string Text() const;
   // Of the names and their moments; never 0.

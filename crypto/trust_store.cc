@@ -305,10 +305,10 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
   if (!crl_pem.empty()) {
     SOTTO_RETURN_IF_ERROR(trust->native_->revoked.Read(crl_pem, trust->authorities_));
   }
-  trust->evictions_.Add(evicted, cluster, trust->authorities_);
+  trust->record_.Merge(evicted, cluster, trust->authorities_);
   // The lengths in front: the parts have one reading.
   trust->fingerprint_ =
-      Sha256(absl::StrCat(trust->evictions_.Digest(), " ", cluster.size(), " ", ca_pem.size(), " ",
+      Sha256(absl::StrCat(trust->record_.Digest(), " ", cluster.size(), " ", ca_pem.size(), " ",
                           std::string(cluster), std::string(ca_pem), std::string(crl_pem)));
   return TrustStoreRef(std::move(trust));
 }

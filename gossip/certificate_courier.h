@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "absl/status/status.h"
 #include "crypto/certificate.h"
 
 namespace sotto {
@@ -18,7 +19,7 @@ struct TlsMaterial {
   std::string crl_pem;  // empty: no revocation list
   // Where each comes from, for messages about it; empty: unknown.
   std::string ca_file{}, cert_file{}, key_file{}, crl_file{};
-  // Who was thrown out for good: lines of crypto/eviction.h. What a node knows of that only grows.
+  // The cluster record, with the evictions: lines of crypto/cluster_record.h. A reload adds to it.
   std::string evicted{};
 };
 
@@ -39,6 +40,12 @@ class CertificateCourier {
   // All that the node knows of TlsMaterial::evicted, each time that this has grown: to be there at
   // its next start. Called as other callbacks are.
   virtual void KeepEvicted(const std::string& /*evicted*/) {}
+  // The same with a result. The node confirms the record to members only after OK, and calls this
+  // again every second after a failure.
+  virtual absl::Status StoreRecord(const std::string& record) {
+    KeepEvicted(record);
+    return absl::OkStatus();
+  }
 };
 
 }  // namespace sotto

@@ -21,7 +21,9 @@
 
 namespace sotto {
 
+class ClusterRecord;
 class Node;
+struct ReceivedQuery;
 
 // No claim is longer.
 inline constexpr size_t kKeyClaimBytesMax = 640;
@@ -80,6 +82,20 @@ class KeyCourier {
   virtual bool OnKeyTold(KeyId /*id*/, std::string_view /*member*/) { return false; }
   // A member says that an operator has removed this key: it is to open nothing here either.
   virtual void OnKeyRemoved(KeyId /*id*/, std::string_view /*member*/) {}
+
+  // ---- the cluster record and the key history (decision 0028) -----------------------------------
+
+  // The node's cluster record: before its first stream, and after each change before any key passes.
+  virtual void OnRecord(const ClusterRecord& /*record*/) {}
+  // A hash of the key history. 0: this courier keeps none, and the next two are not called.
+  virtual uint64_t HistoryDigest() { return 0; }
+  // The history for a member whose own has `digest`. It travels encrypted under the cluster key.
+  virtual std::string HistoryFor(uint64_t /*digest*/) { return {}; }
+  // The history of a member that has proved that it holds a key of the ring.
+  virtual void MergeHistory(std::string_view /*history*/) {}
+  // Called for each `_sotto/keys` query after the calls above for its words. True: the courier
+  // answers by Node::Answer later, and Claim is not called.
+  virtual bool AnswersLater(const ReceivedQuery& /*query*/) { return false; }
 
   // The answer, at most kKeyClaimBytesMax. `sealing`: what the node really seals with, at times a
   // moment behind Keys(). `key_drops`: frames dropped for a key reason so far.

@@ -232,6 +232,21 @@ TlsMaterial Node::Tls() const {
   return impl_->Run([](NodeCore& core) { return core.TlsInUse(); });
 }
 
+TrustStoreRef Node::Trust() const {
+  return impl_->Run([](NodeCore& core) { return core.trust(); });
+}
+
+absl::Status Node::MergeRecord(std::string_view lines) {
+  const bool is_merged = impl_->Run([lines](NodeCore& core) {
+    core.LearnEvicted(lines);
+    return core.trust()->record().Covers(lines);
+  });
+  if (is_merged) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kInvalidArgument, "RECORD_INVALID",
+                    "the change to the cluster record was rejected: no trusted CA signed it, the "
+                    "record is full, or it would revoke this node");
+}
+
 std::map<std::string, CertificateRef> Node::MemberCertificates() const {
   return impl_->Run([](NodeCore& core) { return core.MemberCertificates(); });
 }
@@ -255,6 +270,10 @@ absl::Status Node::RefreshKeys() {
 
 void Node::SeekKeys() {
   impl_->Run([](NodeCore& core) { core.SeekKeys(); });
+}
+
+void Node::SeekKeys(std::string_view member) {
+  impl_->Run([member](NodeCore& core) { core.SeekKeys(member); });
 }
 
 absl::Status Node::Send(std::string_view member, std::string_view payload,

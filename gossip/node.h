@@ -123,6 +123,11 @@ struct NodeOptions {
   // close the descriptor. Null: such connections are refused.
   std::function<void(int fd)> on_guest;
   uint64_t seed = 0;  // 0: from the system's generator
+  // The version that members see: at most 32 letters, digits and ".+-~". Empty: the library's.
+  std::string software;
+  // Answers the `_sotto/agent` queries that daemons send to each other. Runs as a callback. Null:
+  // the answer is empty.
+  std::function<std::string(const ReceivedQuery&)> on_agent_query;
 };
 
 // What the node has counted since it started.
@@ -178,6 +183,7 @@ struct NodeView {
   // The greatest part of living members whose last ack had our set hash: "views agree: a of b".
   size_t views_agree = 0, views_known = 0;
   std::vector<ContactInfo> contacts;  // in the order in which they were given
+  absl::Status record_status;         // of the last attempt to store the cluster record
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.
@@ -296,6 +302,12 @@ class Node {
   std::vector<SuspicionCase> CasesOf(std::string_view member) const;
   // The certificates in use, without the private key.
   TlsMaterial Tls() const;
+  // The CAs, revocations and cluster record in use. Never null.
+  TrustStoreRef Trust() const;
+  // Adds signed lines (crypto/cluster_record.h) to this node's record, which applies them at once
+  // and stores them soon. Members get them at their next TLS connection with this node.
+  // INVALID_ARGUMENT RECORD_INVALID: no trusted CA signed one of the lines.
+  absl::Status MergeRecord(std::string_view lines);
   // What each member has signed its last word with; nobody who is known by hearsay alone.
   std::map<std::string, CertificateRef> MemberCertificates() const;
   // INVALID_ARGUMENT TAGS_INVALID: keys twice, not of the alphabet, or more than kTagsBytesMax.
@@ -311,6 +323,8 @@ class Node {
   absl::Status RefreshKeys();
   // Opens a stream to some member soon, so that a wrapped key that we lack may come over it.
   void SeekKeys();
+  // The same with this member, if it is alive.
+  void SeekKeys(std::string_view member);
   // Says something to one member, over TLS, and waits until its application has taken it. Payload
   // up to 1 MiB; those to one member arrive in order. At most once: nothing is sent again by
   // itself. Begun only: OK, and nothing is learned of the outcome. Takes 30 s at most, whatever

@@ -93,6 +93,9 @@ constexpr CodeInfo kPages[] = {
      "The cluster key is stored on a database server, and join tokens do not contain passwords.",
      "Run the same `sotto join` command with --password-file FILE. The token is still valid for "
      "this host."},
+    {"RECORD_INVALID", "A change to the cluster record was rejected.",
+     "The record accepts only entries that are within its limits and signed by a trusted CA.",
+     "Run the command on an issuer whose CA the members trust. sotto certs lists the issuers."},
     {"TOKEN_ENDED", "The join token has expired or was revoked.",
      "Tokens expire after one hour unless `sotto invite --valid` sets another period. `sotto "
      "invite --end` and `sotto evict` revoke tokens.",

@@ -160,6 +160,13 @@ class Daemon {
       if (keeper != nullptr) keeper->ApplyBy(nullptr);
     }
   } renewal_stop_;
+  // Handlers of agent queries use the parts above.
+  struct AgentQueriesStop {
+    AgentQueries* queries = nullptr;
+    ~AgentQueriesStop() {
+      if (queries != nullptr) queries->Clear();
+    }
+  } agent_queries_stop_;
   std::unique_ptr<EventGate> gate_;
   std::unique_ptr<Node::Subscription> subscription_;
   std::unique_ptr<AdminServer> server_;
@@ -262,6 +269,7 @@ void Daemon::BeginDiscovery() {
 
 // Renews certificates, and lets hosts in that have a token.
 void Daemon::ServeMembers() {
+  agent_queries_stop_.queries = parts_.agent_queries.get();
   guest_stop_.server = parts_.join_server.get();
   parts_.join_server->Begin(parts_.node.get());
   renewal_stop_.keeper = parts_.certificate_keeper.get();

@@ -338,6 +338,9 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
       JoinServer::Options{config.node.cluster, config.node.state_dir,
                           [config, agent = parts.agent] { return GiftOf(config, *agent); }, log});
   options.on_guest = [server = parts.join_server](int fd) { server->Receive(fd); };
+  options.on_agent_query = [queries = parts.agent_queries](const ReceivedQuery& query) {
+    return queries->Answer(query);
+  };
   options.boot_number = parts.boot_number;
   options.persist_boot = [state = parts.state](uint32_t boot) { return state->RaiseTo(boot); };
   options.log = log;

@@ -12,6 +12,7 @@
 #include "cmd/config/config.h"
 #include "cmd/invite/join_server.h"
 #include "cmd/sottod/admin_backend.h"
+#include "cmd/sottod/agent_queries.h"
 #include "cmd/sottod/callback_thread.h"
 #include "gossip/base/log.h"
 #include "gossip/node.h"
@@ -56,6 +57,7 @@ struct RunningParts {
   std::shared_ptr<KeyKeeper> keeper;
   std::shared_ptr<CertificateKeeper> certificate_keeper;
   std::shared_ptr<JoinServer> join_server;  // begun by the daemon
+  std::shared_ptr<AgentQueries> agent_queries = std::make_shared<AgentQueries>();
   uint32_t boot_number = 0;
   // The log needs no thread beside it: writing to it never blocks.
   std::unique_ptr<CallbackThread> callbacks;

@@ -84,6 +84,12 @@ bool Lists(const Preamble& preamble, KeyId id) {
   return std::find(preamble.keys.begin(), preamble.keys.end(), id) != preamble.keys.end();
 }
 
+// Release de741cc knows evictions only, and release 4a81758 has no record.
+bool HasOtherRecord(const Preamble& theirs, const ClusterRecord& record) {
+  if (theirs.record_digest != 0) return theirs.record_digest != record.Digest();
+  return theirs.evicted_digest != 0 && theirs.evicted_digest != record.evictions().Digest();
+}
+
 // Whole lines off the front, of no more than `bytes_max` in all.
 std::string TakeLines(std::string* text, size_t bytes_max) {
   const size_t end =
@@ -111,6 +117,7 @@ Preamble Conversation::MakePreamble(const Preamble& theirs) const {
   if (const ClusterKeyRef key = StreamKey(theirs)) preamble.sealing_key = key->id();
   host_->DescribeKeys(&preamble);
   preamble.evicted_digest = host_->cache().trust()->evictions().Digest();
+  preamble.record_digest = host_->cache().trust()->record().Digest();
   return preamble;
 }
 
@@ -200,7 +207,10 @@ awaitable<absl::Status> Conversation::TellEvicted(Preamble* theirs) {
     co_return CodedError(absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
                          absl::StrCat(peer_.name, " tells evictions without an end"));
   }
-  if (evicted_told_ == 1) evicted_left_ = host_->cache().trust()->evictions().Text();
+  if (evicted_told_ == 1) {
+    const ClusterRecord& record = host_->cache().trust()->record();
+    evicted_left_ = theirs->record_digest == 0 ? record.evictions().Text() : record.Text();
+  }
   Preamble own = MakePreamble(*theirs);
   own.tells_evicted = true;
   own.evicted = TakeLines(&evicted_left_, kPreambleEvictedBytesMax);
@@ -230,8 +240,7 @@ awaitable<absl::Status> Conversation::OpenAsServer(Preamble* theirs) {
 
 awaitable<absl::Status> Conversation::OpenAsClient(Preamble* theirs) {
   absl::Status status = co_await HearPreamble(theirs);
-  const bool differs = theirs->evicted_digest != 0 &&
-                       theirs->evicted_digest != host_->cache().trust()->evictions().Digest();
+  const bool differs = HasOtherRecord(*theirs, host_->cache().trust()->record());
   for (bool more = differs && !is_self(); status.ok() && more;) {
     status = co_await TellEvicted(theirs);
     if (status.ok()) status = co_await HearPreamble(theirs);
@@ -267,7 +276,15 @@ awaitable<absl::Status> Conversation::Open() {
   if (!status.ok()) co_return status;
   status = BeginSealed(theirs);
   if (status.ok() && released.ok()) host_->Release(*released);
+  if (status.ok() && !is_self()) status = co_await SendKeyHistory(theirs.history_digest);
   co_return status;
+}
+
+awaitable<absl::Status> Conversation::SendKeyHistory(uint64_t their_digest) {
+  std::string history = their_digest == 0 ? std::string() : host_->KeyHistoryFor(their_digest);
+  if (history.empty()) co_return absl::OkStatus();
+  StreamMessage message = KeyHistoryMessage{std::move(history)};
+  co_return co_await Send(std::move(message));
 }
 
 awaitable<absl::Status> Conversation::Send(StreamMessage message) {
@@ -310,6 +327,10 @@ awaitable<absl::StatusOr<StreamMessage>> Conversation::ReadMessage() {
     if (!message.ok()) {
       if (message.status().code() == absl::StatusCode::kUnimplemented) continue;
       co_return message.status();
+    }
+    if (const auto* history = std::get_if<KeyHistoryMessage>(&*message)) {
+      if (messages_ == 1) host_->MergeKeyHistory(history->history);
+      continue;
     }
     const auto* want = std::get_if<WantCertificates>(&*message);
     if (want == nullptr) co_return message;

@@ -51,6 +51,9 @@ class SyncHost {
   virtual void NoteUnknownKey(KeyId id) = 0;
   // Lines of evictions: who is out counts no more from here on, and its streams are cut.
   virtual void LearnEvicted(std::string_view lines) = 0;
+  // As in KeyCourier.
+  virtual std::string KeyHistoryFor(uint64_t /*digest*/) { return {}; }
+  virtual void MergeKeyHistory(std::string_view /*history*/) {}
   // A frame under this key has opened: we seal with it, too, if it is newer than ours.
   virtual void ConsiderSealing(KeyId id) = 0;
   virtual const ProcessIdentityRef& identity() const = 0;
@@ -151,6 +154,7 @@ class Conversation {
   bool LacksKeyOf(const Preamble& theirs) const;
   std::vector<std::string> OffersTo(const Preamble& theirs) const;
   void TakeOffers(const Preamble& theirs);
+  boost::asio::awaitable<absl::Status> SendKeyHistory(uint64_t their_digest);
   absl::Status BeginSealed(const Preamble& preamble);
   CertificateBundle Bundle(const WantCertificates& want);
 

@@ -83,6 +83,7 @@ absl::Status NodeCore::Prepare() {
 
   SOTTO_ASSIGN_OR_RETURN(identity_, ProcessIdentity::Create(options_.cluster, options_.name));
   SOTTO_RETURN_IF_ERROR(InTlsMaterial(PrepareTls(), options_.tls));
+  if (options_.courier) options_.courier->OnRecord(trust_->record());
   SOTTO_RETURN_IF_ERROR(PrepareAddresses());
   cache_ = std::make_unique<StatementCache>(trust_, StatementCacheOptions(), options_.shared_cache);
   (void)cache_->AddCertificate(credentials_->certificate(), UnixSeconds());
@@ -248,6 +249,7 @@ void NodeCore::Housekeep() {
   housekept_ = Now();
   CheckClocks();
   CheckKeys();
+  StoreRecord();
   if (++housekeeping_turns_ % kTurnsPerWallClock == 0) {
     // Our own certificate is refused while the clock is wrong, and held again once that is set.
     (void)cache_->AddCertificate(credentials_->certificate(), UnixSeconds());
@@ -386,6 +388,7 @@ void NodeCore::PublishView() {
   view->views_agree = agreement.agree;
   view->views_known = agreement.known;
   view->contacts = contact_infos_;
+  view->record_status = record_writer_.status();
   view_dirty_ = false;
   const std::lock_guard lock(view_mutex_);
   view_ = std::move(view);

@@ -46,6 +46,7 @@
 #include "gossip/node/node_watch.h"
 #include "gossip/node/one_off_joins.h"
 #include "gossip/node/outboxes.h"
+#include "gossip/node/record_writer.h"
 #include "gossip/node/sync_session.h"
 #include "gossip/protocol/protocol.h"
 #include "gossip/wire/statement_cache.h"
@@ -89,6 +90,7 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
   absl::Status ReloadTls(const TlsMaterial& tls);
   TlsMaterial TlsInUse() const;  // without the private key
   std::map<std::string, CertificateRef> MemberCertificates();
+  const TrustStoreRef& trust() const { return trust_; }
   absl::Status SetKeys(std::vector<ClusterKeyRef> keys, KeyId sealing);
   void EndKeeping() { options_.courier = nullptr; }
   absl::Status RefreshKeys();
@@ -114,6 +116,8 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
   void TakeKey(const std::string& from, const std::string& wrapped) override;
   void NoteUnknownKey(KeyId id) override;
   void LearnEvicted(std::string_view lines) override;
+  std::string KeyHistoryFor(uint64_t digest) override;
+  void MergeKeyHistory(std::string_view history) override;
   void ConsiderSealing(KeyId id) override;
   const ProcessIdentityRef& identity() const override { return identity_; }
   TlsContextRef tls() const override { return tls_; }
@@ -230,7 +234,12 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
   void CheckClocks();
   void CheckSuspended(const ClockReading& reading);
   void CheckKeys();
-  std::string AnswerKeysQuery(const ReceivedQuery& query);
+  // Nothing: the answer follows later.
+  std::optional<std::string> AnswerKeysQuery(const ReceivedQuery& query);
+  std::optional<std::string> AnswerRecordQuery(const ReceivedQuery& query);
+  std::optional<std::string> AnswerAgentQuery(const ReceivedQuery& query);
+  void StoreRecord();
+  void OnRecordStored(const absl::Status& status);
   std::string AnswerCertificateQuery(const ReceivedQuery& query);
   // Any thread: the strand does it.
   void TakeOverTls(TlsMaterial renewed);
@@ -309,6 +318,7 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
     QueryEndCallback on_end;
   };
   std::map<QueryId, OpenQuery> queries_;
+  RecordWriter record_writer_;
   WatchHub watchers_;
   MessageInbox inbox_;
   DatagramInbox datagrams_;

@@ -19,6 +19,7 @@
 #include "gossip/base/thread_name.h"
 #include "gossip/network/uninherited.h"
 #include "gossip/node/node_core.h"
+#include "gossip/version.h"
 
 namespace sotto {
 
@@ -85,6 +86,7 @@ StatementContext NodeCore::SigningContext() const {
   context.identity = identity_;
   context.addresses = advertised_;
   context.credentials = credentials_;
+  context.software = options_.software.empty() ? SOTTO_VERSION : options_.software;
   return context;
 }
 

@@ -197,7 +197,7 @@ absl::Status NodeCore::ReplaceTls(const TlsMaterial& material) {
       TrustStoreRef trust,
       TrustStore::Create(material.ca_pem, material.crl_pem, options_.cluster, trust_generation_ + 1,
                          trust_->issuers(),
-                         absl::StrCat(trust_->evictions().Text(), material.evicted)));
+                         absl::StrCat(trust_->record().Text(), material.evicted)));
   const bool renewed =
       credentials->certificate()->sha256() != credentials_->certificate()->sha256();
   // What holds today is not given up for what does not.
@@ -216,12 +216,18 @@ absl::Status NodeCore::ReplaceTls(const TlsMaterial& material) {
                                    options_.name, "\""));
   }
   // Everything has passed: nothing below fails.
+  const bool has_new_record = trust->record().Digest() != trust_->record().Digest();
   ++trust_generation_;
   credentials_ = std::move(credentials);
   trust_ = std::move(trust);
   tls_ = std::move(tls);
   options_.tls = material;
-  options_.tls.evicted = trust_->evictions().Text();
+  options_.tls.evicted = trust_->record().Text();
+  if (has_new_record) {
+    if (options_.courier) options_.courier->OnRecord(trust_->record());
+    if (options_.certificates) record_writer_.OnChanged();
+    StoreRecord();
+  }
   std::vector<Hash256> untrusted;
   for (const StatementCache::Refused& refused : cache_->SetTrust(trust_, UnixSeconds())) {
     Refuse(refused.why, refused.name);
@@ -286,7 +292,16 @@ bool NodeCore::MayPassKey(KeyId id) { return options_.courier && options_.courie
 void NodeCore::DescribeKeys(Preamble* own) {
   if (!options_.courier) return;
   own->known_keys = options_.courier->KnownKeys();
+  own->history_digest = options_.courier->HistoryDigest();
   if (own->sealing_key) own->sealing_number = options_.courier->NumberOf(*own->sealing_key);
+}
+
+std::string NodeCore::KeyHistoryFor(uint64_t digest) {
+  return options_.courier ? options_.courier->HistoryFor(digest) : std::string();
+}
+
+void NodeCore::MergeKeyHistory(std::string_view history) {
+  if (options_.courier) options_.courier->MergeHistory(history);
 }
 
 void NodeCore::NoteKeyNumber(const Preamble& theirs) {
@@ -321,8 +336,8 @@ void NodeCore::ConsiderSealing(KeyId id) {
   if (status.ok()) Log(LogLevel::kInfo, "key_sealing", {{"key", ToString(id)}});
 }
 
-std::string NodeCore::AnswerKeysQuery(const ReceivedQuery& query) {
-  if (!options_.courier) return {};
+std::optional<std::string> NodeCore::AnswerKeysQuery(const ReceivedQuery& query) {
+  if (!options_.courier) return std::string();
   // "13"; where stores count by themselves "13 41d0-77be", and "-5c9f-0132" for one that was
   // removed. What is none of these says nothing.
   const std::vector<std::string> words = absl::StrSplit(query.payload, ' ');
@@ -337,34 +352,67 @@ std::string NodeCore::AnswerKeysQuery(const ReceivedQuery& query) {
     }
   }
   if (seeks) SeekKeys(query.from);
+  if (options_.courier->AnswersLater(query)) return std::nullopt;
   return options_.courier->Claim(keyring_.sealing()->id(),
                                  stats_.drops[static_cast<size_t>(DropReason::kUnknownKey)] +
                                      stats_.drops[static_cast<size_t>(DropReason::kBadTag)]);
 }
 
 void NodeCore::LearnEvicted(std::string_view lines) {
-  Evictions known = trust_->evictions();
-  if (!known.Add(lines, options_.cluster, trust_->authorities())) return;
+  ClusterRecord known = trust_->record();
+  if (!known.Merge(lines, options_.cluster, trust_->authorities())) return;
   TlsMaterial next = options_.tls;
   next.evicted = known.Text();
-  // Fails where it is this node that is out: the others see to that.
+  // This fails if the lines evict this node. The other members enforce that.
   if (const absl::Status status = ReloadTls(next); !status.ok()) {
     Log(LogLevel::kError, "eviction_not_taken", {{"error", Describe(status)}});
     return;
   }
-  Log(LogLevel::kInfo, "evictions", {{"known", absl::StrCat(known.size())}});
-  if (!options_.certificates) return;
-  runner_->PostCall([courier = options_.certificates, evicted = options_.tls.evicted] {
-    courier->KeepEvicted(evicted);
-  });
+  Log(LogLevel::kInfo, "evictions", {{"known", absl::StrCat(known.evictions().size())}});
+}
+
+std::optional<std::string> NodeCore::AnswerRecordQuery(const ReceivedQuery& query) {
+  LearnEvicted(query.payload);
+  const ClusterRecord& record = trust_->record();
+  const size_t last_line = query.payload.rfind('\n') + 1;  // 0 if there is only one
+  const std::string_view last = std::string_view(query.payload).substr(last_line);
+  const bool is_same = last == absl::StrCat(std::string(kRecordDigestPrefix), record.Digest());
+  const bool is_covered = is_same || record.Covers(query.payload);
+  if (!is_same && last.starts_with(kRecordDigestPrefix)) SeekKeys(query.from);
+  if (!is_covered) return std::string();
+  if (record_writer_.is_durable()) return std::string(kEvictedAnswer);
+  record_writer_.Hold(query.id);
+  StoreRecord();
+  return std::nullopt;
+}
+
+void NodeCore::StoreRecord() {
+  if (!record_writer_.BeginWrite()) return;
+  runner_->PostCall(
+      [weak = weak_from_this(), courier = options_.certificates, record = options_.tls.evicted] {
+        const absl::Status status = courier->StoreRecord(record);
+        const std::shared_ptr<NodeCore> self = weak.lock();
+        if (self) asio::post(self->executor_, [self, status] { self->OnRecordStored(status); });
+      });
+}
+
+void NodeCore::OnRecordStored(const absl::Status& status) {
+  if (stopped_) return;
+  const bool is_news = status.ok() != record_writer_.status().ok();
+  record_writer_.EndWrite(status);
+  if (is_news && !status.ok()) {
+    Log(LogLevel::kWarn, "evictions_not_kept",
+        {{"code", ErrorCode(status)}, {"message", std::string(status.message())}});
+  }
+  if (is_news) PublishView();
+  for (const Hash256& query : record_writer_.TakeHeld()) {
+    Answer(query, status.ok() ? kEvictedAnswer : kRecordUnwritableAnswer).IgnoreError();
+  }
+  // After a failure, Housekeep tries again.
+  if (status.ok()) StoreRecord();
 }
 
 std::string NodeCore::AnswerCertificateQuery(const ReceivedQuery& query) {
-  if (query.name == kEvictedQueryName) {
-    LearnEvicted(query.payload);
-    const bool is_out = trust_->evictions().Covers(query.payload);
-    return is_out ? std::string(kEvictedAnswer) : std::string();
-  }
   if (!options_.certificates) return {};
   if (query.name == kCertificateDueQueryName) {
     const Certificate& used = *credentials_->certificate();

@@ -1,4 +1,5 @@
 // User events, queries and answers of a node: the application's side of them.
+#include <boost/asio/post.hpp>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -116,14 +117,32 @@ void NodeCore::Perform(const DeliverQuery& action) {
     Tell(action.query);
     return;
   }
-  std::string answer;
+  std::optional<std::string> answer = std::string();
   if (action.query.name == kKeysQueryName) {
     answer = AnswerKeysQuery(action.query);
+  } else if (action.query.name == kEvictedQueryName) {
+    answer = AnswerRecordQuery(action.query);
+  } else if (action.query.name == kAgentQueryName) {
+    answer = AnswerAgentQuery(action.query);
   } else if (!is_application) {
     answer = AnswerCertificateQuery(action.query);
   }
-  const absl::Status status = Answer(action.query.id, answer);
+  if (!answer) return;
+  const absl::Status status = Answer(action.query.id, *answer);
   if (!status.ok()) Log(LogLevel::kInfo, "answer_failed", {{"error", Describe(status)}});
+}
+
+std::optional<std::string> NodeCore::AnswerAgentQuery(const ReceivedQuery& query) {
+  if (!options_.on_agent_query) return std::string();
+  runner_->PostCall([weak = weak_from_this(), handler = options_.on_agent_query, query] {
+    std::string answer = handler(query);
+    const std::shared_ptr<NodeCore> self = weak.lock();
+    if (self == nullptr) return;
+    boost::asio::post(self->executor_, [self, id = query.id, answer = std::move(answer)] {
+      self->Answer(id, answer).IgnoreError();  // the query may be over
+    });
+  });
+  return std::nullopt;
 }
 
 void NodeCore::Perform(const QueryReplied& action) {

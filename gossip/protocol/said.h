@@ -37,16 +37,21 @@ inline constexpr uint64_t kLamportEnd = uint64_t{1} << 62;
 inline constexpr std::string_view kInternalPrefix = "_sotto/";
 // Asked of every member's shell, not of its protocol. KeyCourier answers the first, whose payload
 // is a generation, decimal; CertificateCourier the next two: an issuer asks for requests, and
-// brings the certificate that is the payload. The last brings lines of crypto/eviction.h.
+// brings the certificate that is the payload. The last brings lines of crypto/cluster_record.h.
 inline constexpr std::string_view kKeysQueryName = "_sotto/keys";
 inline constexpr std::string_view kCertificateDueQueryName = "_sotto/certificate-due";
 inline constexpr std::string_view kCertificateQueryName = "_sotto/certificate";
 inline constexpr std::string_view kEvictedQueryName = "_sotto/evicted";
-// What a member answers to it once it refuses whom the lines name.
+// Its last line may be this prefix and the digest of the sender's record, in decimal.
+inline constexpr std::string_view kRecordDigestPrefix = "?";
+// The answer once a member applies the lines and has stored them, or has failed to store them.
 inline constexpr std::string_view kEvictedAnswer = "out";
+inline constexpr std::string_view kRecordUnwritableAnswer = "unwritable";
+// Answered by NodeOptions::on_agent_query.
+inline constexpr std::string_view kAgentQueryName = "_sotto/agent";
 constexpr bool IsShellQuery(std::string_view name) {
   return name == kKeysQueryName || name == kCertificateDueQueryName ||
-         name == kCertificateQueryName || name == kEvictedQueryName;
+         name == kCertificateQueryName || name == kEvictedQueryName || name == kAgentQueryName;
 }
 
 // ---- contents of statements ---------------------------------------------------------------------

@@ -48,6 +48,7 @@ constexpr bool IsOfItself(StatementKind kind) { return IsOwnersKind(kind) || IsS
 
 inline constexpr size_t kTagsBytesMax = 512;  // keys and values together, as memberlist's metadata
 inline constexpr size_t kAddressesMax = 4;
+inline constexpr size_t kSoftwareBytesMax = 32;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {
@@ -59,6 +60,7 @@ struct AliveClaims {
   uint8_t version_min = 1;                  // frame versions that the member opens
   uint8_t version_max = 1;
   int64_t not_after_unix_s = 0;  // end of the signing certificate's validity
+  std::string software{};        // the member's version; empty for releases before 0.2.0
 
   friend bool operator==(const AliveClaims&, const AliveClaims&) = default;
 };

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
@@ -163,6 +164,8 @@ DropReason DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
   claims->version_min = static_cast<uint8_t>(body.version_min());
   claims->version_max = static_cast<uint8_t>(body.version_max());
   claims->not_after_unix_s = body.not_after();
+  // Earlier releases accept the statement whatever this field holds, so this one does too.
+  if (IsValidSoftware(body.software())) claims->software = body.software();
   return DropReason::kNone;
 }
 
@@ -268,10 +271,18 @@ wire::StatementBody EncodeBody(const UnverifiedStatement& parsed) {
   body.set_version_min(claims.version_min);
   body.set_version_max(claims.version_max);
   body.set_not_after(claims.not_after_unix_s);
+  body.set_software(claims.software);
   return body;
 }
 
 }  // namespace
+
+bool IsValidSoftware(std::string_view text) {
+  return text.size() <= kSoftwareBytesMax && std::all_of(text.begin(), text.end(), [](char c) {
+           return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '.' || c == '+' ||
+                  c == '-' || c == '~';
+         });
+}
 
 std::string_view ToString(StatementKind kind) {
   switch (kind) {
@@ -329,6 +340,7 @@ absl::StatusOr<StatementRef> SignDraft(const StatementDraft& draft,
     claims.x25519_public = context.identity->x25519_public();
     claims.version_min = context.version_min;
     claims.version_max = context.version_max;
+    if (IsValidSoftware(context.software)) claims.software = context.software;
     claims.not_after_unix_s = context.credentials->certificate()->not_after_unix_s();
   }
   if (!IsSound(made)) {

@@ -33,7 +33,11 @@ struct StatementContext {
   CredentialsRef credentials;
   uint8_t version_min = kFrameVersion;
   uint8_t version_max = kFrameVersion;
+  std::string software{};
 };
+
+// Whether `text` is at most kSoftwareBytesMax bytes of letters, digits, and ".+-~".
+bool IsValidSoftware(std::string_view text);
 
 // "alive", "leave", "suspect", "dead", "forget"; "event", "query", "answer".
 std::string_view ToString(StatementKind kind);

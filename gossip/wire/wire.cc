@@ -257,6 +257,8 @@ std::string EncodePreamble(const Preamble& preamble) {
   out.set_tells_evicted(preamble.tells_evicted);
   out.set_evicted(preamble.evicted);
   out.set_more_evicted(preamble.more_evicted);
+  out.set_record_digest(preamble.record_digest);
+  out.set_history_digest(preamble.history_digest);
   return out.SerializeAsString();
 }
 
@@ -306,6 +308,8 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   out.tells_evicted = in.tells_evicted();
   out.evicted = std::move(*in.mutable_evicted());
   out.more_evicted = in.more_evicted();
+  out.record_digest = in.record_digest();
+  out.history_digest = in.history_digest();
   if (in.has_sealing()) {
     out.sealing_key = KeyId{in.sealing_key()};
     if (std::find(out.keys.begin(), out.keys.end(), *out.sealing_key) == out.keys.end()) {
@@ -410,6 +414,10 @@ struct StreamChecker {
     }
     return CheckStatements(m.statements);
   }
+  absl::Status operator()(const KeyHistoryMessage& m) const {
+    return m.history.size() <= kKeyHistoryBytesMax ? absl::OkStatus()
+                                                   : TooLong("the key history is too long");
+  }
   template <typename T>
   absl::Status operator()(const T&) const {
     return absl::OkStatus();
@@ -474,6 +482,7 @@ struct StreamEncoder {
     rows->mutable_wanted()->Add(m.wanted.begin(), m.wanted.end());
     rows->set_clock(m.clock);
   }
+  void operator()(const KeyHistoryMessage& m) const { out->set_key_history(m.history); }
 
   static void Fill(const std::vector<std::string>& from, wire::ByteList* to) {
     for (const std::string& item : from) to->add_items(item);
@@ -547,6 +556,8 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
       return EventRows{
           Take(m->mutable_statements()), {m->wanted().begin(), m->wanted().end()}, m->clock()};
     }
+    case wire::StreamMessage::kKeyHistory:
+      return KeyHistoryMessage{std::move(*in.mutable_key_history())};
     case wire::StreamMessage::KIND_NOT_SET:
       break;
   }

@@ -52,6 +52,7 @@ inline constexpr size_t kPreambleOfferBytesMax = 1'024;
 // Lines of evictions in one preamble, and how many such preambles either end speaks.
 inline constexpr size_t kPreambleEvictedBytesMax = 2'560;
 inline constexpr int kEvictedPreamblesMax = 1'024;
+inline constexpr size_t kKeyHistoryBytesMax = 32 * 1024;
 inline constexpr size_t kStreamMessageBytesMax = 8 * 1024 * 1024;
 inline constexpr size_t kSyncStatementsMax = 65'536;  // for each message, and for a whole sync
 inline constexpr size_t kSyncDeadNamesMax = 65'536;
@@ -122,6 +123,9 @@ struct Preamble {
   bool tells_evicted = false;
   std::string evicted;
   bool more_evicted = false;
+  // ClusterRecord::Digest and KeyCourier::HistoryDigest; 0: the sender has no such thing.
+  uint64_t record_digest = 0;
+  uint64_t history_digest = 0;
   friend bool operator==(const Preamble&, const Preamble&) = default;
 };
 
@@ -235,10 +239,15 @@ struct EventRows {
   friend bool operator==(const EventRows&, const EventRows&) = default;
 };
 
+// What KeyCourier::HistoryFor returned: the first encrypted message of a stream. It has no answer.
+struct KeyHistoryMessage {
+  std::string history;
+  friend bool operator==(const KeyHistoryMessage&, const KeyHistoryMessage&) = default;
+};
 using StreamMessage =
     std::variant<SyncRequest, SyncEqual, SyncRows, SyncTombstones, SyncDone, WantCertificates,
                  CertificateBundle, StreamPing, StreamAck, StreamBusy, WantStatement,
-                 StreamStatements, AppMessage, AppReceipt, EventIds, EventRows>;
+                 StreamStatements, AppMessage, AppReceipt, EventIds, EventRows, KeyHistoryMessage>;
 
 // RESOURCE_EXHAUSTED MESSAGE_TOO_LONG: beyond a limit above.
 absl::StatusOr<std::string> EncodeStreamMessage(const StreamMessage& message);

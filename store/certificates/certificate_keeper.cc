@@ -108,12 +108,8 @@ std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificat
   return std::nullopt;
 }
 
-void CertificateKeeper::KeepEvicted(const std::string& evicted) {
-  const absl::Status kept = WriteEvicted(state_dir_, evicted);
-  if (kept.ok() || log_ == nullptr) return;
-  log_({LogLevel::kWarn,
-        "evictions_not_kept",
-        {{"code", ErrorCode(kept)}, {"message", std::string(kept.message())}}});
+absl::Status CertificateKeeper::StoreRecord(const std::string& record) {
+  return WriteEvicted(state_dir_, record);
 }
 
 CertificateKeeper::Asked::~Asked() { WipeText(&key_pem); }

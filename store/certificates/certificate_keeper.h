@@ -34,7 +34,7 @@ class CertificateKeeper final : public CertificateCourier {
 
   std::string Request(const Certificate& used, bool succeeds) override;
   std::optional<TlsMaterial> Take(const std::string& certificate, const TlsMaterial& used) override;
-  void KeepEvicted(const std::string& evicted) override;
+  absl::Status StoreRecord(const std::string& record) override;
 
  private:
   // What belongs to a request that is open.

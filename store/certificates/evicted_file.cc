@@ -1,20 +1,55 @@
 #include "store/certificates/evicted_file.h"
 
+#include "gossip/base/coded_error.h"
+#include "store/checked_file.h"
 #include "store/file_rules.h"
 
 namespace sotto {
 namespace {
 
+constexpr char kHeader[] = "sotto-record 1";
+// More than a full record needs.
+constexpr size_t kBytesMax = 16 << 20;
+
 std::string PathIn(const std::string& state_dir) { return state_dir + "/evicted"; }
+
+// Release de741cc wrote one or more lines of three printable words.
+bool IsFormat2(const std::string& text) {
+  int spaces = 0;
+  for (const char c : text) {
+    if (c == '\n') {
+      if (spaces != 2) return false;
+      spaces = 0;
+    } else if (c == ' ') {
+      ++spaces;
+    } else if (c < ' ' || c > '~') {
+      return false;
+    }
+  }
+  return text.ends_with('\n');
+}
 
 }  // namespace
 
-std::string ReadEvicted(const std::string& state_dir) {
-  return ReadPlainFile(PathIn(state_dir)).value_or("");
+std::string ReadEvicted(const std::string& state_dir, absl::Status* problem) {
+  absl::Status ignored;
+  if (problem == nullptr) problem = &ignored;
+  const absl::StatusOr<std::string> text = ReadPlainFile(PathIn(state_dir), kBytesMax);
+  if (!text.ok()) {
+    *problem = ErrorCode(text.status()) == "FILE_MISSING"
+                   ? text.status()
+                   : CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+                                std::string(text.status().message()));
+    return {};
+  }
+  const absl::StatusOr<std::string> body = CheckedBody(kHeader, *text);
+  const bool is_whole = body.ok() || IsFormat2(*text);
+  *problem = is_whole ? absl::OkStatus() : WithContext(body.status(), PathIn(state_dir));
+  return body.value_or(*text);
 }
 
 absl::Status WriteEvicted(const std::string& state_dir, const std::string& lines) {
-  return AtomicWrite(PathIn(state_dir), lines, 0644);
+  return WriteCheckedFile(PathIn(state_dir), kHeader, lines, 0644);
 }
 
 }  // namespace sotto

@@ -1,8 +1,7 @@
-// Who was thrown out of the cluster, as a node keeps it: lines of crypto/eviction.h in the file
-// `evicted` of its state folder.
+// The file `evicted` in the state directory, which stores the cluster record
+// (crypto/cluster_record.h). Release de741cc wrote the same file without a header and a checksum.
 //
-// Each line is signed, so a damaged one counts for nothing, and others tell it again. Threads: as
-// plain functions; they block on the disk.
+// Threads: as plain functions; they block on the disk.
 #ifndef SOTTO_STORE_CERTIFICATES_EVICTED_FILE_H_
 #define SOTTO_STORE_CERTIFICATES_EVICTED_FILE_H_
 
@@ -12,9 +11,10 @@
 
 namespace sotto {
 
-// Empty where there is none.
-std::string ReadEvicted(const std::string& state_dir);
-// Codes of AtomicWrite.
+// The lines of the record. A damaged file gives what is left of it, because every line has its own
+// signature. `*problem` receives FILE_MISSING or STATE_CORRUPT.
+std::string ReadEvicted(const std::string& state_dir, absl::Status* problem = nullptr);
+// Durable on return. STATE_UNWRITABLE.
 absl::Status WriteEvicted(const std::string& state_dir, const std::string& lines);
 
 }  // namespace sotto

@@ -125,6 +125,13 @@ absl::StatusOr<std::string> Issuer::EvictUntil(const CertificateIdentity& member
   return SignEviction(*pair, member.cluster, member.name, until_ms);
 }
 
+absl::StatusOr<std::string> Issuer::SignEntry(const std::string& cluster,
+                                              const RecordEntry& entry) const {
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef pair,
+                         Credentials::FromPem(authority_.certificate_pem, authority_.key_pem));
+  return SignRecordEntry(*pair, cluster, entry);
+}
+
 absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member,
                                                std::string_view request, std::string_view challenge,
                                                int64_t admitted_ms) const {

@@ -82,6 +82,9 @@ class Issuer {
   // … of all admissions up to just that moment.
   absl::StatusOr<std::string> EvictUntil(const CertificateIdentity& member, int64_t until_ms) const;
 
+  // The signed line for an entry of the cluster record. Codes of SignRecordEntry.
+  absl::StatusOr<std::string> SignEntry(const std::string& cluster, const RecordEntry& entry) const;
+
   // What was issued last to that name; null: nothing that is known here.
   CertificateRef LastIssued(const std::string& name) const;
   // Whether the list in this folder revokes it, or its host was thrown out.

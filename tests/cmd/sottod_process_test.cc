@@ -153,7 +153,7 @@ TEST_F(SottodTest, HelpOpensWithExamplesAndTellsTheExitCodes) {
   EXPECT_EQ(help.exit, 0);
   EXPECT_THAT(help.output, StartsWith("Examples:\n  sottod --config"));
   EXPECT_THAT(help.output, HasSubstr("75 busy, try again later"));
-  EXPECT_EQ(RunToEnd({"--version"}).output, "sottod 0.1.0\n");
+  EXPECT_EQ(RunToEnd({"--version"}).output, "sottod 0.2.0\n");
 }
 
 TEST_F(SottodTest, AWrongCommandLineIsExit2) {

@@ -1,0 +1,66 @@
+#include "gossip/node/spread_record.h"
+
+#include <algorithm>
+#include <map>
+#include <stop_token>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/ask_and_wait.h"
+#include "gossip/protocol/said.h"
+
+namespace sotto {
+namespace {
+
+// Leaves room in one datagram for the query's name, the names of the node and a signature.
+constexpr size_t kLinesBytesMax = 700;
+
+std::vector<std::string> LiveMembers(const Node& node) {
+  std::vector<std::string> names;
+  const std::shared_ptr<const NodeView> view = node.View();
+  const TrustStoreRef trust = node.Trust();
+  const std::map<std::string, CertificateRef> certificates = node.MemberCertificates();
+  for (const MemberInfo& member : view->members) {
+    // An evicted host stays in the member list for a moment, and this node no longer hears it.
+    const auto used = certificates.find(member.name);
+    const int64_t admitted_ms = used == certificates.end() ? 0 : AdmittedMs(*used->second);
+    const int64_t until_ms = trust->evictions().UntilMs(member.name);
+    const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
+    if (member.state <= MemberState::kSuspect && !is_evicted) names.push_back(member.name);
+  }
+  return names;
+}
+
+}  // namespace
+
+absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
+                                          std::chrono::milliseconds timeout) {
+  if (!lines.empty()) SOTTO_RETURN_IF_ERROR(node.MergeRecord(lines));
+  QueryParams ask;
+  ask.name = std::string(kEvictedQueryName);
+  if (lines.size() <= kLinesBytesMax) ask.payload = std::string(lines);
+  absl::StrAppend(&ask.payload, std::string(kRecordDigestPrefix), node.Trust()->record().Digest());
+  ask.timeout = timeout;
+  const std::vector<std::string> asked = LiveMembers(node);
+  std::map<std::string, std::string> answers;
+  std::stop_source all_answered;
+  const auto on_answer = [&](const QueryReply& reply) {
+    answers[reply.from] = reply.payload;
+    const auto has_answered = [&](const std::string& name) { return answers.contains(name); };
+    if (std::all_of(asked.begin(), asked.end(), has_answered)) all_answered.request_stop();
+  };
+  // If the query is refused, for example by the rate limit, every member counts as pending.
+  AskAndWait(node, std::move(ask), on_answer, all_answered.get_token()).IgnoreError();
+  RecordSpread spread;
+  for (std::string& name : LiveMembers(node)) {
+    const std::string answer = answers[name];
+    (answer == kEvictedAnswer            ? spread.stored
+     : answer == kRecordUnwritableAnswer ? spread.unwritable
+                                         : spread.pending)
+        .push_back(std::move(name));
+  }
+  return spread;
+}
+
+}  // namespace sotto

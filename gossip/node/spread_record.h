@@ -1,0 +1,33 @@
+// Sends lines of the cluster record to all live members, and reports which members stored them.
+//
+// A member that misses the query gets the lines at its next TLS connection with any member.
+// Threads: blocks; call it neither on the node's strand nor from one of its callbacks.
+#ifndef SOTTO_GOSSIP_NODE_SPREAD_RECORD_H_
+#define SOTTO_GOSSIP_NODE_SPREAD_RECORD_H_
+
+#include <chrono>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+// The live members, this node included, sorted by name.
+struct RecordSpread {
+  std::vector<std::string> stored;      // apply the lines and have them on disk
+  std::vector<std::string> unwritable;  // apply the lines but cannot write them
+  std::vector<std::string> pending;     // did not confirm in time
+};
+
+// Merges `lines` into this node's record, then asks the members once. Empty `lines`, or more than
+// fit a query, ask whether the members have the same record as this node; those that differ fetch
+// it. A member of release de741cc confirms eviction lines only. Codes of Node::MergeRecord.
+absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
+                                          std::chrono::milliseconds timeout);
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_SPREAD_RECORD_H_
