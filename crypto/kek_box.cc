@@ -34,6 +34,8 @@ Labels LabelsOf(KekUse use) {
   switch (use) {
     case KekUse::kClusterKey:
       return {"sotto/1 wrap", "sotto/1 commit", "sotto/1 wrap-key"};
+    case KekUse::kTransfer:
+      return {"sotto/1 transfer", "sotto/1 transfer-commit", "sotto/1 transfer-key"};
     case KekUse::kKeyCache:
       break;
   }

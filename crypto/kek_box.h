@@ -30,7 +30,7 @@ inline constexpr size_t kKekBoxOverheadBytes = 32 + 12 + 16;
 inline constexpr size_t kKekBoxPlaintextBytesMax = 64 * 1024;
 
 // Boxes of one use never open as those of another.
-enum class KekUse : uint8_t { kClusterKey, kKeyCache };
+enum class KekUse : uint8_t { kClusterKey, kKeyCache, kTransfer };
 
 // Each at most 65535 bytes.
 using BoundFields = std::initializer_list<std::string_view>;

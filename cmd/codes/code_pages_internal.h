@@ -12,6 +12,7 @@ std::span<const CodeInfo> KekPages();
 std::span<const CodeInfo> KeysPages();
 std::span<const CodeInfo> RotationPages();
 std::span<const CodeInfo> JoiningPages();
+std::span<const CodeInfo> IssuerPages();
 std::span<const CodeInfo> TrustPages();
 std::span<const CodeInfo> DaemonPages();
 std::span<const CodeInfo> HandlerPages();

@@ -23,9 +23,10 @@ std::vector<CodeInfo> Collect() {
   std::vector<CodeInfo> all;
   for (const auto pages :
        {internal::KekPages(), internal::KeysPages(), internal::RotationPages(),
-        internal::TrustPages(), internal::JoiningPages(), internal::DaemonPages(),
-        internal::HandlerPages(), internal::MessagePages(), internal::ReachPages(),
-        internal::SaidPages(), internal::WebPages(), internal::WordsPages()}) {
+        internal::TrustPages(), internal::JoiningPages(), internal::IssuerPages(),
+        internal::DaemonPages(), internal::HandlerPages(), internal::MessagePages(),
+        internal::ReachPages(), internal::SaidPages(), internal::WebPages(),
+        internal::WordsPages()}) {
     all.insert(all.end(), pages.begin(), pages.end());
   }
   std::sort(all.begin(), all.end(),
