@@ -304,11 +304,14 @@ constexpr CodeInfo kPages[] = {
     {"SECRET_SOURCE_INVALID", "The setting is not a valid location for a secret.",
      "The configuration must contain the location of a secret, never the secret itself.",
      "Use file:/path, credential:NAME for a systemd credential, or env:NAME."},
-    {"STATE_CORRUPT",
-     "The node's state file was corrupt, so sottod renamed it to node.state.corrupt.",
-     "A disk fault or a manual edit damaged the file. The node recovers its restart counter from "
-     "the other members.",
-     "Check `dmesg` for disk errors. The damaged file is in the state directory (node.state_dir)."},
+    {"STATE_CORRUPT", "A file in the node's state directory was damaged or missing.",
+     "A disk fault, a manual edit or an incomplete restore changed it. The node may have lost "
+     "evictions or orders to destroy keys. It recovers them from the other members, and warns "
+     "until "
+     "it sees every known member.",
+     "Check `dmesg` for disk errors. Start the members that are down, or run `sotto forget NAME` "
+     "for "
+     "hosts that will not return."},
     {"STATE_EXHAUSTED", "The node's restart counter (boot number) has reached its maximum.",
      "A corrupt or forged membership update raised it to the highest value.",
      "Give the node a new name and a certificate for that name with `sotto certs issue NAME`."},

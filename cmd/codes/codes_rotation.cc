@@ -5,6 +5,25 @@ namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kPages[] = {
+    {"EVICTION_UNCONFIRMED", "A live member has not confirmed an eviction.",
+     "The member cannot write to its disk, did not answer in time, or runs a release that does not "
+     "know evictions. The eviction is recorded, and the members keep spreading it.",
+     "Run `sotto status` on the named members. Free disk space there, or upgrade them."},
+    {"KEY_EXPOSED", "The cluster still uses a key that an evicted host has, or that has leaked.",
+     "The members replace such a key automatically, usually within seconds. A live member that "
+     "cannot store the new key holds up the change.",
+     "Run `sotto keys status`. It names the member and its problem."},
+    {"KEY_NOT_DESTROYED", "Some members may still accept a leaked key.",
+     "Leaked keys are destroyed only when every known host uses a newer key, because a host that "
+     "is "
+     "down would be locked out. A member of an earlier release cannot confirm the destruction.",
+     "Start or upgrade the named hosts. To lock out a host that is down, run `sotto keys rotate "
+     "--now "
+     "--yes-lock-out NAME`."},
+    {"STORE_EXPOSED", "An evicted host may still read the cluster key from the shared database.",
+     "An eviction revokes the host's certificate. It cannot revoke the host's database login.",
+     "Change the database password or block the host. Then run `sotto evict NAME --access-removed` "
+     "on an issuer, which changes the key again."},
     {"INTERRUPTED", "The command was interrupted before it finished.",
      "It received Ctrl-C or SIGTERM. Completed steps are not undone.",
      "Run the same command again to resume."},

@@ -83,6 +83,7 @@ struct DaemonSnapshot {
   std::vector<KeySummary> keys;  // in the order of installation
   std::vector<CertificateSummary> certificates;
   std::vector<HandlerStats> handlers;     // in the order of the configuration
+  std::vector<Unmet> unmet;               // each is also one of the notes below
   std::vector<HealthNote> lasting_notes;  // found at start
   std::optional<double> key_trouble_s_ago;
   std::vector<std::string> flapping;  // members that die and return again and again
@@ -109,7 +110,10 @@ struct EventParams {
 // sign one.
 struct EvictOrder {
   std::string name;
-  std::string line;
+  std::string line;             // may be followed by the line of a removal (crypto/removal.h)
+  bool rekey = false;           // the members replace every key that the host may have
+  bool access_removed = false;  // evict nobody: the host can no longer read the shared database
+  bool check = false;           // evict nobody: ask the members again about an earlier eviction
 };
 
 struct EvictOutcome {
@@ -118,6 +122,13 @@ struct EvictOutcome {
   size_t ended_invitations = 0;         // of this node, by which it had come in
   // Settings whose secrets it has, as all members do.
   std::vector<std::string> still_knows;
+  std::vector<std::string> unwritable;       // of `unheard`: refuse the host, but cannot store that
+  std::vector<std::string> down;             // known hosts that are not live
+  std::vector<std::string> earlier_release;  // live members that run one
+  bool was_issuer = false;                   // the host has the key of a trusted CA
+  bool has_store_access = false;             // it may still read the shared database
+  std::vector<std::string> admitted_hosts;   // other hosts that its join tokens admitted
+  std::vector<std::string> issuers_pending;  // issuers that have not confirmed revoking the tokens
 };
 
 class AdminBackend {

@@ -149,6 +149,13 @@ Answer PostKeyPrepare(const Call& call) {
   return KeyPrepareJson(ObserverOf(call.backend), outcome);
 }
 
+Answer PostKeyReplace(const Call& call) {
+  SOTTO_ASSIGN_OR_RETURN(ReplaceOrder order, ParseReplaceBody(call.request.body));
+  order.actor = ActorOf(call);
+  SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().ReplaceKey(order));
+  return KeyPrepareJson(ObserverOf(call.backend), outcome);
+}
+
 Answer PostKeyActivate(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(ActivateOrder order, ParseActivateBody(call.request.body));
   order.actor = ActorOf(call);
@@ -273,6 +280,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/keys/status", GetKeyStatus},
     {"GET", "/v1/keys/history", GetKeyHistory},
     {"POST", "/v1/keys/prepare", PostKeyPrepare},
+    {"POST", "/v1/keys/replace", PostKeyReplace},
     {"POST", "/v1/keys/activate", PostKeyActivate},
     {"POST", "/v1/keys/remove", PostKeyRemove},
     {"POST", "/v1/keys/verify", PostKeyVerify},

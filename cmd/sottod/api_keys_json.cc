@@ -108,6 +108,27 @@ json::object MemberJson(const KeyHolderView& member) {
           {"keks", std::move(keks)}};
 }
 
+json::array NamesJson(const std::vector<std::string>& names) {
+  json::array out;
+  for (const std::string& name : names) out.emplace_back(Text(name));
+  return out;
+}
+
+json::object SecurityJson(const KeyOverview& keys) {
+  json::array unmet;
+  for (const Unmet& one : keys.unmet) {
+    unmet.push_back(json::object{{"code", Text(one.code)},
+                                 {"message", Text(one.message)},
+                                 {"members", NamesJson(one.members)}});
+  }
+  return {{"unmet", std::move(unmet)},
+          {"exposed", NamesJson(keys.exposed)},
+          {"has_leaked_keys", keys.has_leaked_keys},
+          {"needing", NamesJson(keys.needing)},
+          {"unconfirmed", NamesJson(keys.unconfirmed)},
+          {"cannot_confirm", NamesJson(keys.cannot_confirm)}};
+}
+
 absl::StatusOr<std::vector<std::string>> NamesOf(const json::object& body, std::string_view key) {
   return JsonTexts(body, key, kNamesMax, kMemberNameBytesMax);
 }
@@ -174,7 +195,8 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
                                          {"retire_after_s", keys.retire_after_s},
                                          {"blocked", ProblemOf(keys.blocked)},
                                          {"remark", ProblemOf(keys.remark)},
-                                         {"key_agreed", agreed}},
+                                         {"key_agreed", agreed},
+                                         {"security", SecurityJson(keys)}},
                             keys.store.ok()));
 }
 
@@ -220,9 +242,19 @@ std::string KeyVerifyJson(const Observer& observer, const std::vector<KeyCheck>&
 }
 
 absl::StatusOr<PrepareOrder> ParsePrepareBody(std::string_view text) {
-  SOTTO_ASSIGN_OR_RETURN(const json::object body, JsonBody(text, {"skip"}));
+  SOTTO_ASSIGN_OR_RETURN(const json::object body, JsonBody(text, {"skip", "automatic"}));
   PrepareOrder out;
   SOTTO_ASSIGN_OR_RETURN(out.skip, NamesOf(body, "skip"));
+  SOTTO_ASSIGN_OR_RETURN(out.automatic, JsonBool(body, "automatic", false));
+  return out;
+}
+
+absl::StatusOr<ReplaceOrder> ParseReplaceBody(std::string_view text) {
+  SOTTO_ASSIGN_OR_RETURN(const json::object body, JsonBody(text, {"skip", "leaked", "lock_out"}));
+  ReplaceOrder out;
+  SOTTO_ASSIGN_OR_RETURN(out.skip, NamesOf(body, "skip"));
+  SOTTO_ASSIGN_OR_RETURN(out.leaked, JsonBool(body, "leaked", false));
+  SOTTO_ASSIGN_OR_RETURN(out.lock_out, NamesOf(body, "lock_out"));
   return out;
 }
 

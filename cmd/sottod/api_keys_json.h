@@ -22,6 +22,7 @@ std::string KeyVerifyJson(const Observer& observer, const std::vector<KeyCheck>&
 
 // Bodies; INVALID_ARGUMENT API_BAD_REQUEST. The actor is the caller's business.
 absl::StatusOr<PrepareOrder> ParsePrepareBody(std::string_view text);
+absl::StatusOr<ReplaceOrder> ParseReplaceBody(std::string_view text);
 absl::StatusOr<ActivateOrder> ParseActivateBody(std::string_view text);
 absl::StatusOr<RemoveOrder> ParseRemoveBody(std::string_view text);
 absl::StatusOr<bool> ParseVerifyBody(std::string_view text);

@@ -23,7 +23,7 @@ constexpr size_t kJsonDepthMax = 8;
 constexpr size_t kPayloadBytesMax = 16 * 1024;
 constexpr size_t kGlobsMax = 64;
 constexpr int64_t kRelaysMax = 5;
-constexpr size_t kEvictionLineBytesMax = 512;
+constexpr size_t kEvictionLineBytesMax = 2'048;
 constexpr int64_t kInviteNumberMax = 366 * 86'400;
 
 std::string Quoted(std::string_view text) {
@@ -256,8 +256,12 @@ absl::StatusOr<std::string> ParseNameBody(std::string_view text) {
 }
 
 absl::StatusOr<EvictOrder> ParseEvictBody(std::string_view text) {
-  SOTTO_ASSIGN_OR_RETURN(const json::object body, ParseObject(text, {"name", "line"}));
+  SOTTO_ASSIGN_OR_RETURN(const json::object body,
+                         ParseObject(text, {"name", "line", "rekey", "access_removed", "check"}));
   EvictOrder order;
+  SOTTO_ASSIGN_OR_RETURN(order.rekey, JsonBool(body, "rekey", false));
+  SOTTO_ASSIGN_OR_RETURN(order.access_removed, JsonBool(body, "access_removed", false));
+  SOTTO_ASSIGN_OR_RETURN(order.check, JsonBool(body, "check", false));
   if (const json::value* name = body.if_contains("name")) {
     SOTTO_ASSIGN_OR_RETURN(order.name, TextOf(*name, "name", kMemberNameBytesMax));
   }

@@ -2,104 +2,136 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <memory>
-#include <set>
-#include <stop_token>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "crypto/certificate.h"
-#include "crypto/eviction.h"
+#include "crypto/removal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/node/ask_and_wait.h"
-#include "gossip/protocol/said.h"
+#include "gossip/node/spread_record.h"
 #include "store/certificates/issuer.h"
+#include "store/certificates/issuer_list.h"
 
 namespace sotto {
 namespace {
 
-constexpr std::chrono::seconds kTellWithin{2};
-constexpr int kTellTimes = 3;
+constexpr std::chrono::milliseconds kConfirmWithin{1'500};
 
-absl::Status Check(const std::string& line, const CertificateIdentity& member,
-                   const TlsMaterial& tls, int64_t admitted_ms) {
-  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,
-                         Certificate::AllFromPem(tls.ca_pem));
-  Evictions known;
-  known.Add(tls.evicted, member.cluster, authorities);
-  if (known.size() >= Evictions::kMax && known.UntilMs(member.name) == 0) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "EVICTIONS_FULL",
-                      absl::StrCat(known.size(), " members were thrown out already"));
-  }
-  Evictions told;
-  if (!told.Add(line, member.cluster, authorities) || told.UntilMs(member.name) == 0) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "EVICTION_INVALID",
-                      "no authority of this cluster has signed that this member is out");
-  }
-  if (told.UntilMs(member.name) >= admitted_ms) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, "EVICTION_INVALID",
-                    "this member was let in later than the line says: the clock of the host that "
-                    "signed it is behind");
+absl::Status Invalid(const std::string& message) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "EVICTION_INVALID", message);
 }
 
-std::set<std::string> OthersAlive(const Node& node, const std::string& out) {
-  std::set<std::string> names;
-  const std::shared_ptr<const NodeView> view = node.View();
-  for (const MemberInfo& member : view->members) {
-    if (member.state <= MemberState::kSuspect && member.name != out) names.insert(member.name);
+absl::Status CheckLines(const std::string& lines, const std::string& name, const TrustStore& trust,
+                        int64_t admitted_ms) {
+  const Evictions& known = trust.evictions();
+  if (known.size() >= Evictions::kMax && known.UntilMs(name) == 0) {
+    return CodedError(absl::StatusCode::kResourceExhausted, "EVICTIONS_FULL",
+                      absl::StrCat(known.size(), " hosts are evicted already, which is the limit"));
   }
-  return names;
+  Evictions told;
+  if (!told.Add(lines, trust.cluster(), trust.authorities()) || told.UntilMs(name) == 0) {
+    return Invalid(absl::StrCat("no CA of this cluster signed the eviction of ", name));
+  }
+  if (told.UntilMs(name) >= admitted_ms) return absl::OkStatus();
+  return Invalid(absl::StrCat("the eviction is dated before ", name,
+                              " joined. The clock of the host that signed it is behind"));
+}
+
+// Whether the host writes to this node's key table. Without the table, a server counts as shared.
+bool SharesStore(KeyKeeper& keys, const std::string& name) {
+  const KeyContext& context = keys.reconciler().context();
+  if (context.sharing.IsApart(name)) return false;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table =
+      context.store_away ? absl::UnavailableError("") : keys.Table();
+  const absl::StatusOr<KeyRows> rows = table.ok() ? (*table)->Read() : table.status();
+  if (rows.ok() && rows->FindMember(name) != nullptr) return true;
+  // A host that was forgotten has no row, but it still has the password of a shared server.
+  return !context.sharing.is_kept();
+}
+
+absl::StatusOr<std::string> SignLines(Node& node, KeyKeeper& keys, const std::string& state_dir,
+                                      const EvictOrder& order) {
+  const TrustStoreRef trust = node.Trust();
+  const ClusterRecord& record = trust->record();
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir, node.Tls().ca_pem));
+  const Removal former = FindRemoval(record, order.name).value_or(Removal{order.name});
+  Removal removal = former;
+  std::string lines = record.evictions().LineOf(order.name);
+  if (order.access_removed) {
+    removal.has_store_access = false;
+  } else {
+    SOTTO_ASSIGN_OR_RETURN(lines,
+                           issuer.Evict({trust->cluster(), CertificateRole::kNode, order.name},
+                                        keys.AdmittedMsOf(order.name)));
+    removal.has_store_access = former.has_store_access || SharesStore(keys, order.name);
+  }
+  Evictions signed_now;
+  signed_now.Add(lines, trust->cluster(), trust->authorities());
+  const int64_t until_ms = signed_now.UntilMs(order.name);
+  if (order.rekey) removal.rekey = std::max(former.rekey + 1, until_ms);
+  if (removal == former) return lines;
+  removal.until_ms = until_ms;
+  SOTTO_ASSIGN_OR_RETURN(const std::string entry,
+                         issuer.SignEntry(trust->cluster(), EntryFor(removal, record)));
+  return lines + entry;
+}
+
+// The lines that the members must confirm.
+absl::StatusOr<std::string> LinesFor(Node& node, KeyKeeper& keys, const std::string& state_dir,
+                                     const EvictOrder& order) {
+  const TrustStoreRef trust = node.Trust();
+  const std::string eviction = trust->evictions().LineOf(order.name);
+  const bool is_new = !order.check && !order.access_removed;
+  if (!is_new && eviction.empty()) {
+    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+                      absl::StrCat("no host named ", order.name, " was evicted"));
+  }
+  if (order.check)
+    return eviction + trust->record().LineOf(ClusterRecord::kRemovalKind, order.name);
+  if (is_new && order.name == keys.reconciler().context().options.node) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "MEMBER_IS_SELF",
+                      "a node cannot evict itself. Run the command on another member");
+  }
+  std::string lines = order.line;
+  if (lines.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(lines, SignLines(node, keys, state_dir, order));
+  } else if (!is_new) {
+    lines = eviction + lines;
+  }
+  if (!lines.ends_with('\n')) lines += '\n';
+  if (is_new) {
+    SOTTO_RETURN_IF_ERROR(CheckLines(lines, order.name, *trust, keys.AdmittedMsOf(order.name)));
+  }
+  return lines;
 }
 
 }  // namespace
 
-absl::StatusOr<EvictOutcome> Evict(Node& node, const std::string& cluster,
-                                   const std::string& state_dir, const EvictOrder& order) {
-  const CertificateIdentity member{cluster, CertificateRole::kNode, order.name};
-  const TlsMaterial tls = node.Tls();
-  const std::shared_ptr<const NodeView> view = node.View();
-  for (const MemberInfo& one : view->members) {
-    if (!one.is_self || one.name != order.name) continue;
-    return CodedError(absl::StatusCode::kFailedPrecondition, "MEMBER_IS_SELF",
-                      "this node cannot throw itself out: run it on another member");
-  }
-  const std::map<std::string, CertificateRef> certificates = node.MemberCertificates();
-  const auto present = certificates.find(order.name);
-  const int64_t admitted_ms = present == certificates.end() ? 0 : AdmittedMs(*present->second);
-  std::string line = order.line;
-  if (line.empty()) {
-    SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir, tls.ca_pem));
-    SOTTO_ASSIGN_OR_RETURN(line, issuer.Evict(member, admitted_ms));
-  }
-  SOTTO_RETURN_IF_ERROR(Check(line, member, tls, admitted_ms));
-
-  std::set<std::string> refuse, answered;
-  for (int i = 0; i < kTellTimes; ++i) {
-    const std::set<std::string> others = OthersAlive(node, order.name);
-    QueryParams ask;
-    ask.name = std::string(kEvictedQueryName);
-    ask.payload = line;
-    ask.timeout = kTellWithin;
-    std::stop_source all;  // whoever is out answers no more
-    SOTTO_RETURN_IF_ERROR(AskAndWait(
-        node, std::move(ask),
-        [&](const QueryReply& reply) {
-          answered.insert(reply.from);
-          if (reply.payload == kEvictedAnswer) refuse.insert(reply.from);
-          if (std::includes(answered.begin(), answered.end(), others.begin(), others.end())) {
-            all.request_stop();
-          }
-        },
-        all.get_token()));
-    if (all.stop_requested()) break;
-  }
+absl::StatusOr<EvictOutcome> Evict(Node& node, KeyKeeper& keys, const std::string& state_dir,
+                                   const EvictOrder& order) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, LinesFor(node, keys, state_dir, order));
+  SOTTO_ASSIGN_OR_RETURN(RecordSpread spread, SpreadRecord(node, lines, kConfirmWithin));
   EvictOutcome outcome;
-  for (const std::string& name : OthersAlive(node, order.name)) {
-    (refuse.contains(name) ? outcome.refused_by : outcome.unheard).push_back(name);
+  outcome.refused_by = std::move(spread.stored);
+  outcome.unwritable = spread.unwritable;
+  std::merge(spread.pending.begin(), spread.pending.end(), spread.unwritable.begin(),
+             spread.unwritable.end(), std::back_inserter(outcome.unheard));
+  const std::shared_ptr<const NodeView> view = node.View();
+  for (const MemberInfo& member : view->members) {
+    const bool is_live = member.state <= MemberState::kSuspect && member.name != order.name;
+    if (is_live && member.claims->software.empty()) outcome.earlier_release.push_back(member.name);
   }
+  KeyContext& context = keys.reconciler().context();
+  context.UpdateRoster(*view);
+  outcome.down = context.Down(KeyRows());
+  const TrustStoreRef trust = node.Trust();
+  const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);
+  outcome.has_store_access = removal && removal->has_store_access;
+  const std::vector<std::string> issuers = EvictedIssuers(trust->record());
+  outcome.was_issuer = std::binary_search(issuers.begin(), issuers.end(), order.name);
   return outcome;
 }
 

@@ -1,6 +1,7 @@
-// Throws a member out for good: by a line that says so (crypto/eviction.h), told to all others.
+// Evicts a host: adds the signed facts to the cluster record, and reports which members have them.
 //
-// Threads: blocks for some seconds; never on the node's own threads.
+// Every member then acts on the record by itself, so the eviction finishes without the caller.
+// Threads: blocks for about two seconds at most; never call it on the node's own threads.
 #ifndef SOTTO_CMD_SOTTOD_EVICTOR_H_
 #define SOTTO_CMD_SOTTOD_EVICTOR_H_
 
@@ -10,17 +11,19 @@
 #include "absl/status/statusor.h"
 #include "cmd/sottod/admin_backend.h"
 #include "gossip/node.h"
+#include "store/keys/key_keeper.h"
 
 namespace sotto {
 
-// The event by which all members hear of it: the name.
+// The user event that announces an eviction. Its payload is the name.
 inline constexpr std::string_view kEvictedEvent = "sotto:evicted";
 
-// FAILED_PRECONDITION NO_ISSUER: there is no line, and this node cannot sign one; MEMBER_IS_SELF.
-// INVALID_ARGUMENT EVICTION_INVALID: the line is of no authority that members trust, or names
-// somebody else. RESOURCE_EXHAUSTED EVICTIONS_FULL. Codes of Node::Query.
-absl::StatusOr<EvictOutcome> Evict(Node& node, const std::string& cluster,
-                                   const std::string& state_dir, const EvictOrder& order);
+// FAILED_PRECONDITION NO_ISSUER: the order has no line, and this node cannot sign one;
+// MEMBER_IS_SELF. INVALID_ARGUMENT EVICTION_INVALID: no trusted CA signed the line, or it names
+// another host. RESOURCE_EXHAUSTED EVICTIONS_FULL. NOT_FOUND MEMBER_UNKNOWN: the order is about an
+// earlier eviction, and there is none.
+absl::StatusOr<EvictOutcome> Evict(Node& node, KeyKeeper& keys, const std::string& state_dir,
+                                   const EvictOrder& order);
 
 }  // namespace sotto
 

@@ -17,6 +17,7 @@
 #include "crypto/keyring.h"
 #include "gossip/base/member.h"
 #include "store/keys/key_rows.h"
+#include "store/keys/unmet.h"
 
 namespace sotto {
 
@@ -63,11 +64,26 @@ struct KeyOverview {
   absl::Status blocked;  // why the leader does not go on by itself: KEY_RING_FULL, …; also where
                          // nothing is due yet, and a rotation would be refused
   absl::Status remark;   // KEY_OF_TWO_CLUSTERS, SYSTEMS_SHARED: to know before a change by hand
+
+  std::vector<Unmet> unmet;
+  // Members by name:
+  std::vector<std::string> exposed;  // live, and encrypt with a key that outsiders may know
+  bool has_leaked_keys = false;      // leaked keys are still accepted, because of `needing`
+  std::vector<std::string> needing;
+  std::vector<std::string> unconfirmed;     // live, and have not confirmed that keys are destroyed
+  std::vector<std::string> cannot_confirm;  // live earlier releases, and programs with own keys
 };
 
 struct PrepareOrder {
   std::string actor;
   std::vector<std::string> skip;  // programs that keep no keys, and are restarted afterwards
+  bool automatic = false;         // the daemons activate the key once all live members hold it
+};
+struct ReplaceOrder {
+  std::string actor;
+  std::vector<std::string> skip;
+  bool leaked = false;                // first mark every key as leaked
+  std::vector<std::string> lock_out;  // hosts that may lose access when the leaked keys go
 };
 struct PrepareOutcome {
   uint64_t generation = 0;
@@ -107,6 +123,9 @@ class KeyAdmin {
   // A new key in the table, or the one that waits there already. STORE_NOT_SHARED, KEY_RING_FULL,
   // KEY_ROLLBACK, STORE_MOVED, SCHEMA_NOT_ALLOWED, DB_*.
   virtual absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) = 0;
+  // The key that replaces the exposed or leaked ones. It is made now unless it exists. As above, and
+  // STATE_UNWRITABLE.
+  virtual absl::StatusOr<PrepareOutcome> ReplaceKey(const ReplaceOrder& order) = 0;
   // Also of a key that is active already: OK. KEY_UNKNOWN, KEY_NOT_SPREAD (which living members
   // lack it), KEY_STATE (it is retired or removed), STORE_NOT_SHARED, DB_*.
   virtual absl::Status ActivateKey(const ActivateOrder& order) = 0;

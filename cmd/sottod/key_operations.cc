@@ -43,8 +43,8 @@ absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
   if (found.known != nullptr && found.known->state == KeyState::kActive) return absl::OkStatus();
   const KeyId id = found.known != nullptr ? found.known->id : found.key->id();
   return CodedError(absl::StatusCode::kFailedPrecondition, "ROW_CHANGED",
-                    absl::StrCat("it holds ", ToString(id),
-                                 ", written by hand, which is not the ACTIVE one yet"));
+                    absl::StrCat("the row holds the key ", ToString(id),
+                                 ", which was written manually and is not ACTIVE yet"));
 }
 
 bool Contains(const std::vector<std::string>& names, const std::string& name) {
@@ -54,13 +54,27 @@ bool Contains(const std::vector<std::string>& names, const std::string& name) {
 }  // namespace
 
 KeyOperations::KeyOperations(KeyKeeper* keeper, Node* node, std::string store_url)
-    : keeper_(keeper), node_(node), store_url_(std::move(store_url)) {}
+    : keeper_(keeper), keys_(keeper->reconciler()), node_(node), store_url_(std::move(store_url)) {}
 
-void KeyOperations::AskOnce(KeyTable* table, uint64_t generation) {
+void KeyOperations::Ask(KeyTable* table, bool is_news) {
   const std::lock_guard lock(ask_mutex_);
-  if (Clock::now() - asked_ < kAskAgain) return;
-  keeper_->Ask(table, generation);
-  asked_ = Clock::now();
+  const auto read = [table] {
+    absl::StatusOr<KeyRows> rows = table == nullptr ? KeyRows() : table->Read();
+    return rows.ok() ? *std::move(rows) : KeyRows();
+  };
+  if (is_news) keeper_->Wake(KeyWake::kNow);
+  if (is_news || Clock::now() - asked_ >= kAskAgain) {
+    const KeyRows rows = read();
+    KeyQuery query = keys_.survey().QueryFor(rows);
+    // A generation makes the members that share the table read it.
+    if (is_news && query.generation == 0)
+      query.generation = rows.newest_usable() ? rows.newest_usable()->generation : 0;
+    keeper_->AskAndWait(query);
+    asked_ = Clock::now();
+  } else {
+    keeper_->AwaitAnswers();
+  }
+  if (table != nullptr) keys_.survey().RecordAnswers(read(), *table);
 }
 
 // ---- what there is ------------------------------------------------------------------------------
@@ -68,40 +82,67 @@ void KeyOperations::AskOnce(KeyTable* table, uint64_t generation) {
 absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   KeyOverview out;
   const std::shared_ptr<const NodeView> view = node_->View();
+  keys_.context().UpdateRoster(*view);
   out.cluster = keeper_->agent().cluster();
   out.store_url = store_url_;
   out.leader = view->leader;
-  out.retire_after_s = keeper_->rotation().retire_after_ms / 1'000;
+  out.retire_after_s = keys_.context().options.rotation.retire_after_ms / 1'000;
   const KeyReport report = keeper_->Report();
   out.store = report.status;
   out.blocked = report.blocked;
 
-  const bool is_away = keeper_->store_away() && !report.status.ok();
+  const bool is_away = keys_.context().store_away && !report.status.ok();
   if (is_away) keeper_->Wake(KeyWake::kHint);
   absl::StatusOr<std::shared_ptr<KeyTable>> table =
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : keeper_->Table();
   absl::StatusOr<KeyRows> rows = table.ok() ? ReadShared(**table) : table.status();
   if (ask) {
-    const bool rotating = rows.ok() && rows->next() != nullptr;
-    AskOnce(rows.ok() ? table->get() : nullptr, rotating ? rows->newest() : 0);
+    Ask(rows.ok() ? table->get() : nullptr, /*is_news=*/false);
     if (table.ok()) rows = ReadShared(**table);
   }
   if (rows.ok() && rows->keys.empty()) {
     out.store = CodedError(absl::StatusCode::kNotFound, "KEY_TABLE_EMPTY",
-                           "ClusterKeys has no row of this cluster");
+                           "the table ClusterKeys has no key for this cluster");
     AddHeldKeys(&out);
     AddMembers(*rows, &out);
   } else if (rows.ok()) {
     AddKeys(*rows, removed, &out);
     AddMembers(*rows, &out);
-    out.next_rotation_ms = NextRotationAt(*rows, keeper_->rotation());
+    out.next_rotation_ms = NextRotationAt(*rows, keys_.context().options.rotation);
     AddObstacles(*rows, report, &out);
   } else {
     out.store = rows.status();
     AddHeldKeys(&out);
     AddMembers(KeyRows(), &out);
   }
+  const KeyRows none;
+  AddUnmet(rows.ok() ? *rows : none, &out);
   return out;
+}
+
+void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
+  out->unmet = keys_.FindUnmet(rows);
+  const KeyMarks marks = keys_.context().ledger.marks();
+  const KeyAnswers answers = keys_.survey().Answers();
+  const std::set<std::string> programs = keys_.context().sharing.Get().programs;
+  const std::shared_ptr<const NodeView> view = node_->View();
+  for (const MemberInfo& member : view->members) {
+    if (member.state > MemberState::kSuspect) continue;
+    const auto answer = answers.find(member.name);
+    bool is_exposed = member.is_self && marks.Of(view->sealing_key) != KeyMark::kNone;
+    if (!member.is_self && answer != answers.end()) {
+      const KeyClaim& claim = answer->second.claim;
+      is_exposed = claim.is_exposed || marks.Of(claim.sealing_id) != KeyMark::kNone;
+    }
+    if (is_exposed) out->exposed.push_back(member.name);
+    if (member.claims->software.empty() || programs.contains(member.name)) {
+      out->cannot_confirm.push_back(member.name);
+    }
+  }
+  out->has_leaked_keys = !marks.With(KeyMark::kLeaked).empty();
+  if (out->has_leaked_keys) out->needing = keys_.cleanup().Needing(rows);
+  if (!marks.With(KeyMark::kDestroyed).empty())
+    out->unconfirmed = keys_.cleanup().Unconfirmed(rows);
 }
 
 // What will be in the way of the next rotation is told before it is due.
@@ -114,7 +155,7 @@ void KeyOperations::AddObstacles(const KeyRows& rows, const KeyReport& report,
                              absl::StrCat(own_table.message(), "; ", ErrorCode(report.remark), ": ",
                                           report.remark.message()));
   }
-  absl::Status standing = keeper_->CheckReach(rows);
+  absl::Status standing = keys_.CheckReach(rows);
   if (standing.ok()) standing = own_table;
   if (standing.ok()) return;
   out->next_rotation_ms = 0;
@@ -164,7 +205,7 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
 
 // Who has another store has no row here, so its last word is kept while it is away.
 KeyAnswers KeyOperations::Heard(const NodeView& view) {
-  const KeyAnswers answers = keeper_->Answers();
+  const KeyAnswers answers = keys_.survey().Answers();
   const std::lock_guard lock(heard_mutex_);
   for (const auto& [name, answer] : answers) heard_[name] = answer;
   std::set<std::string_view> known;
@@ -174,7 +215,8 @@ KeyAnswers KeyOperations::Heard(const NodeView& view) {
 }
 
 void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
-  const KeyClaim own = keeper_->agent().Claim();
+  const KeyClaim own = keys_.gossip().OwnClaim(node_->View()->sealing_key);
+  const Roster::Census census = keys_.context().roster.Get();
   const int64_t now_ms = UnixMillis();
   std::map<std::string, KeyHolderView> holders;
   for (const KeyMember& row : rows.members) {
@@ -189,8 +231,9 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
   const std::shared_ptr<const NodeView> view = node_->View();
   const KeyAnswers heard = Heard(*view);
   for (const MemberInfo& member : view->members) {
-    const bool gone = member.state > MemberState::kDead && !holders.contains(member.name);
-    if (gone) continue;
+    const bool is_gone =
+        member.state == MemberState::kForgotten || census.gone.contains(member.name);
+    if (is_gone && !holders.contains(member.name)) continue;
     KeyHolderView& holder = holders[member.name];
     holder.state = member.state;
     const auto answer = heard.find(member.name);
@@ -214,7 +257,7 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
     if (!holder.answered) continue;
     for (const KekId& kek : claim->keks) holder.keks.push_back(ToString(kek));
   }
-  for (const std::string& name : keeper_->Apart()) holders[name];
+  for (const std::string& name : keys_.context().Down(rows)) holders[name];
   for (auto& [name, holder] : holders) {
     holder.name = name;
     out->members.push_back(std::move(holder));
@@ -223,66 +266,59 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
 
 // ---- the steps ----------------------------------------------------------------------------------
 
-// The rows, but for those that members with another store have left here.
 absl::StatusOr<KeyRows> KeyOperations::ReadShared(KeyTable& table) const {
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
-  rows.DropMembers(keeper_->Apart());
+  keys_.Adjust(&rows);
   return rows;
 }
 
-// Who has another store holds what it seals with, too, whatever its newest key is.
-std::vector<LivingMember> KeyOperations::Living(const KeyRows& rows) const {
-  const KeyAnswers answers = keeper_->Answers();
-  std::vector<LivingMember> living = keeper_->Living(rows);
-  for (LivingMember& member : living) {
-    const auto answer = answers.find(member.name);
-    if (answer == answers.end()) continue;
-    KeyHolderView said;
-    said.held = member.held;
-    AddClaim(answer->second.claim, rows, &said);
-    member.held = said.held;
+absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared& prepared,
+                                                       KeyTable& table) {
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.Read());
+  PrepareOutcome out;
+  out.generation = prepared.generation;
+  out.id = prepared.id;
+  out.resumed = prepared.resumed;
+  // The daemons may have activated the new key by now.
+  for (const KeyRow& row : rows.keys) {
+    if (row.generation >= prepared.generation || row.activated_ms == 0) continue;
+    out.active_generation = row.generation;
+    out.active_id = row.id;
   }
-  return living;
-}
-
-void KeyOperations::Tell(KeyTable* table, uint64_t generation) {
-  keeper_->Wake(KeyWake::kNow);
-  const std::lock_guard lock(ask_mutex_);
-  keeper_->Ask(table, generation);
-  asked_ = Clock::now();
+  if (const KeyRow* next = rows.Find(out.generation)) out.kek = KekText(next->value);
+  Ask(&table, /*is_news=*/true);
+  return out;
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
-  const KeyPolicy policy = keeper_->agent().policy();
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table->Read());
-  if (!keeper_->CheckReach(rows, order.skip).ok()) {
-    // Their answers tell who only embeds a node.
-    AskOnce(table.get(), 0);
-    SOTTO_RETURN_IF_ERROR(keeper_->CheckReach(rows, order.skip));
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
+  // The answers tell who cannot receive keys.
+  Ask(table.get(), /*is_news=*/false);
+  if (!keys_.CheckReach(rows, order.skip).ok()) {
+    Ask(table.get(), /*is_news=*/true);
+    SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
   }
-  const KeyTable::PrepareParams params{
-      nullptr, false, order.actor, keeper_->is_apart(),
-      [this](const ClusterKey& key) { return keeper_->NoteMade(key); }};
-  absl::StatusOr<KeyTable::Prepared> prepared = table->Prepare(policy, params);
-  if (ErrorCode(prepared.status()) == "ROW_CHANGED") {
-    // Somebody has written a key into the row: that is the one to go on with.
-    SOTTO_RETURN_IF_ERROR(table->TakeExternal(policy));
-    prepared = table->Prepare(policy, params);
+  const KeyRow* newest = rows.newest_usable();
+  const bool is_marked =
+      newest != nullptr && keys_.context().ledger.marks().Of(newest->id) != KeyMark::kNone;
+  SOTTO_ASSIGN_OR_RETURN(
+      const KeyTable::Prepared prepared,
+      is_marked ? keys_.driver().Replace(*table, order.actor, order.skip)
+                : keys_.driver().Prepare(*table, {nullptr, order.automatic, order.actor}));
+  return Describe(prepared, *table);
+}
+
+absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
+  if (order.leaked) {
+    SOTTO_RETURN_IF_ERROR(keys_.cleanup().Begin({order.lock_out.begin(), order.lock_out.end()}));
   }
-  SOTTO_RETURN_IF_ERROR(prepared.status());
-  SOTTO_ASSIGN_OR_RETURN(rows, table->Read());
-  PrepareOutcome out;
-  out.generation = prepared->generation;
-  out.id = prepared->id;
-  out.resumed = prepared->resumed;
-  if (const KeyRow* active = rows.active()) {
-    out.active_generation = active->generation;
-    out.active_id = active->id;
-  }
-  if (const KeyRow* next = rows.Find(out.generation)) out.kek = KekText(next->value);
-  Tell(table.get(), out.generation);
-  return out;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
+  // The members get the marks before the new key.
+  Ask(table.get(), /*is_news=*/true);
+  SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared,
+                         keys_.driver().Replace(*table, order.actor, order.skip));
+  return Describe(prepared, *table);
 }
 
 // Members with a store of their own have no row here; what they say counts, by the key's id.
@@ -298,9 +334,8 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
   }
   if (lacking.empty()) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_NOT_SPREAD",
-                    absl::StrCat("generation ", order.generation, " is not held by ",
-                                 absl::StrJoin(lacking, ", "), ", which ",
-                                 lacking.size() == 1 ? "has" : "have", " another store"));
+                    absl::StrCat("generation ", order.generation, " has not reached ",
+                                 absl::StrJoin(lacking, ", ")));
 }
 
 absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
@@ -308,94 +343,88 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadShared(*table));
   ActivateOrder order = asked;
   // Two were made at once, each in a store of its own: the newer one is everybody's.
-  if (const KeyRow* next = rows.next(); next != nullptr && keeper_->is_apart()) {
+  if (const KeyRow* next = rows.next(); next != nullptr && keys_.context().is_apart) {
     order.generation = std::max(order.generation, next->generation);
   }
-  std::vector<LivingMember> living = Living(rows);
+  std::vector<LivingMember> living = keys_.survey().Living(rows);
   if (!Lacking(rows, living, order.generation).empty()) {
-    AskOnce(table.get(), order.generation);
+    Ask(table.get(), /*is_news=*/false);
     SOTTO_ASSIGN_OR_RETURN(rows, ReadShared(*table));
-    living = Living(rows);
+    living = keys_.survey().Living(rows);
   }
   KeyTable::ActivateParams params;
   params.generation = order.generation;
   params.actor = order.actor;
-  params.retire_after_ms =
-      order.retire_after_s ? *order.retire_after_s * 1'000 : keeper_->rotation().retire_after_ms;
+  params.retire_after_ms = order.retire_after_s ? *order.retire_after_s * 1'000
+                                                : keys_.context().options.rotation.retire_after_ms;
   const KeyRow* row = rows.Find(order.generation);
   if (row != nullptr && row->state == KeyState::kPrepared) {
     SOTTO_RETURN_IF_ERROR(CheckUnsharedHold(rows, living, order, &params.must_hold));
   }
   params.without = order.skip;
   SOTTO_RETURN_IF_ERROR(table->Activate(keeper_->agent().policy(), params));
-  Tell(table.get(), order.generation);
+  if (row != nullptr) keys_.survey().NoteActivated(row->id);
+  Ask(table.get(), /*is_news=*/true);
   return absl::OkStatus();
 }
 
 // Known members that have no row here: they have another store, and only their own word tells what
 // they seal with.
 absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveOrder& order) const {
-  const KeyAnswers answers = keeper_->Answers();
+  const KeyAnswers answers = keys_.survey().Answers();
   std::vector<std::string> needed;
-  const std::shared_ptr<const NodeView> view = node_->View();
-  for (const MemberInfo& member : view->members) {
-    const bool gone = member.state > MemberState::kDead;
-    const bool counts = !gone && !member.is_self && rows.FindMember(member.name) == nullptr;
-    if (!counts || Contains(order.lock_out, member.name)) continue;
-    const auto answer = answers.find(member.name);
+  std::vector<std::string> known = keys_.context().Down(rows);
+  for (LivingMember& member : keys_.survey().Living(rows)) known.push_back(std::move(member.name));
+  std::sort(known.begin(), known.end());
+  for (const std::string& name : known) {
+    const bool counts = name != keys_.context().options.node && rows.FindMember(name) == nullptr;
+    if (!counts || Contains(order.lock_out, name)) continue;
+    const auto answer = answers.find(name);
     const KeyRow* sealing =
         answer == answers.end() ? nullptr : rows.FindLive(answer->second.claim.sealing_id);
-    if (sealing == nullptr || sealing->generation <= order.generation) {
-      needed.push_back(member.name);
-    }
+    if (sealing == nullptr || sealing->generation <= order.generation) needed.push_back(name);
   }
   if (needed.empty()) return absl::OkStatus();
-  return CodedError(
-      absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
-      absl::StrCat(absl::StrJoin(needed, ", "),
-                   " with another store may still seal with generation ", order.generation));
+  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
+                    absl::StrCat(absl::StrJoin(needed, ", "), " may still encrypt with generation ",
+                                 order.generation));
 }
 
 absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order) {
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadShared(table));
+  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
+  const std::set<std::string> uncounted = keys_.context().Uncounted(rows);
+  rows.DropMembers(uncounted);
   const KeyRow* row = rows.Find(order.generation);
+  const bool was_used = row != nullptr && row->activated_ms != 0;
   if (row != nullptr && row->state == KeyState::kRetired) {
     SOTTO_RETURN_IF_ERROR(CheckUnsharedNeed(rows, order));
   }
-  return table.Remove({order.generation, order.lock_out, order.actor, keeper_->Apart()});
+  SOTTO_RETURN_IF_ERROR(table.Remove({order.generation, order.lock_out, order.actor, uncounted}));
+  if (row == nullptr) return absl::OkStatus();
+  // The schedule lets a host that was down trade this key for the new one. An operator ends that.
+  keys_.survey().NoteRemoved(row->id);
+  if (was_used || row->state == KeyState::kRetired) return keys_.cleanup().Destroy({row->id});
+  keeper_->agent().ForgetSecretOf(row->id);
+  return absl::OkStatus();
 }
 
 absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
-  // A living member's row may be older than what it does.
-  AskOnce(table.get(), order.generation);
+  // A live member's row may be older than what it does.
+  Ask(table.get(), /*is_news=*/false);
   absl::Status status = TryRemove(*table, order);
   if (ErrorCode(status) == "KEY_STILL_NEEDED") {
-    Tell(table.get(), order.generation);
+    Ask(table.get(), /*is_news=*/true);
     status = TryRemove(*table, order);
   }
   SOTTO_RETURN_IF_ERROR(status);
-  Tell(table.get(), order.generation);
-  // The schedule leaves who was away a way back under this key; an operator's word ends it.
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
-  if (const KeyRow* row = rows.Find(order.generation)) {
-    keeper_->agent().ForgetSecretOf(row->id);
-    keeper_->TellRemoved(row->id);
-    keeper_->Wake(KeyWake::kNow);  // to keep that on the disk
-  }
+  Ask(table.get(), /*is_news=*/true);
   return absl::OkStatus();
 }
 
 absl::StatusOr<std::vector<KeyEvent>> KeyOperations::KeyHistory(uint64_t limit) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
   return table->History(limit);
-}
-
-absl::StatusOr<bool> KeyOperations::ForgetMember(std::string_view name) {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
-  const bool was_apart = keeper_->ForgetApart(name);
-  SOTTO_ASSIGN_OR_RETURN(const bool had_row, table->ForgetMember(name));
-  return had_row || was_apart;
 }
 
 // ---- verify -------------------------------------------------------------------------------------
@@ -433,26 +462,26 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   bool repaired = false;
   const absl::Status not_split = CheckNotSplit();
   if (repair && not_split.ok()) {
-    const absl::Status status = table->Restore(keeper_->agent().policy(), Held(),
-                                               keeper_->rotation().retire_after_ms, actor);
+    const absl::Status status = table->Restore(
+        keeper_->agent().policy(), Held(), keys_.context().options.rotation.retire_after_ms, actor);
     repaired = status.ok();
     if (!status.ok() && ErrorCode(status) != "KEY_STATE") return status;
-    if (repaired) Tell(table.get(), keeper_->agent().ring().newest());
+    if (repaired) Ask(table.get(), /*is_news=*/true);
   }
   // Whoever has another store says by the key's id what it holds.
-  AskOnce(table.get(), 0);
+  Ask(table.get(), /*is_news=*/false);
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table->Read());
   std::vector<KeyCheck> checks;
   const auto add = [&](std::string name, absl::Status status) {
     checks.push_back({std::move(name), std::move(status), false});
   };
-  add("the others have this node's key", not_split);
+  add("the other members accept this node's key", not_split);
   const KeyRow* active = rows.active();
   add("the table has exactly one ACTIVE key",
       active != nullptr ? absl::OkStatus()
                         : CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
-                                     "ClusterKeys has not exactly one ACTIVE key"));
-  add("the table is not older than this node",
+                                     "the table ClusterKeys must have exactly one ACTIVE key"));
+  add("the table is as new as this node's keys",
       IsBehind(rows, keeper_->agent().generation_seen())
           ? Rollback(rows, keeper_->agent().generation_seen())
           : absl::OkStatus());
@@ -461,18 +490,18 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
     absl::StatusOr<ClusterKeyRef> key = KeyOfRow(row, table->cluster(), keeper_->agent().policy());
     absl::Status status = key.ok() ? SelfTestKey(**key) : key.status();
     add(absl::StrCat("generation ", row.generation, " (", ToString(row.id),
-                     ") opens, seals and opens again"),
+                     ") passes an encryption test"),
         std::move(status));
   }
   add(absl::StrCat("the row ", rows.row, " holds the ACTIVE key"),
       CheckSystemsRow(rows, table->cluster(), keeper_->agent().policy()));
-  add("the keys are changed in this store", CheckNotMoved(rows));
-  const std::vector<LivingMember> living = Living(rows);
+  add("the keys were not moved to another store", CheckNotMoved(rows));
+  const std::vector<LivingMember> living = keys_.survey().Living(rows);
   // Hosts with a file each are made so.
   if (table->database().dialect() != SqlDialect::kSqlite) {
-    add("every living member shares this store", CheckShared(rows, living));
+    add("every live member shares this store", CheckShared(rows, living));
   }
-  add("every living member holds the ACTIVE key", [&]() -> absl::Status {
+  add("every live member holds the ACTIVE key", [&]() -> absl::Status {
     const std::vector<std::string> names =
         active == nullptr ? std::vector<std::string>() : Lacking(rows, living, active->generation);
     if (names.empty()) return absl::OkStatus();
@@ -482,8 +511,9 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
                      " generation ", active->generation));
   }());
   if (repaired) {
-    checks.insert(checks.begin(), {"the table and the row were set to what this node holds",
-                                   absl::OkStatus(), true});
+    checks.insert(checks.begin(),
+                  {"the table and the Systems row were restored from this node's keys",
+                   absl::OkStatus(), true});
   }
   return checks;
 }

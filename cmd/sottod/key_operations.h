@@ -22,22 +22,22 @@ class KeyOperations final : public KeyAdmin {
 
   absl::StatusOr<KeyOverview> Keys(bool ask, bool removed) override;
   absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) override;
+  absl::StatusOr<PrepareOutcome> ReplaceKey(const ReplaceOrder& order) override;
   absl::Status ActivateKey(const ActivateOrder& order) override;
   absl::Status RemoveKey(const RemoveOrder& order) override;
   absl::StatusOr<std::vector<KeyEvent>> KeyHistory(uint64_t limit) override;
   absl::StatusOr<std::vector<KeyCheck>> VerifyKeys(bool repair, const std::string& actor) override;
 
-  // The member left for good, or was forgotten: nobody waits for it any more.
-  // Whether it had a row.
-  absl::StatusOr<bool> ForgetMember(std::string_view name);
-
  private:
-  void AskOnce(KeyTable* table, uint64_t generation);
+  // Gets the members' answers, and tells them what the table holds. With `is_news` false, answers of
+  // the last second are good enough. `table` null: the database is down.
+  void Ask(KeyTable* table, bool is_news);
+  absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table);
+  void AddUnmet(const KeyRows& rows, KeyOverview* out) const;
   void AddObstacles(const KeyRows& rows, const KeyReport& report, KeyOverview* out) const;
   void AddKeys(const KeyRows& rows, bool removed, KeyOverview* out) const;
   void AddHeldKeys(KeyOverview* out) const;
   absl::StatusOr<KeyRows> ReadShared(KeyTable& table) const;
-  std::vector<LivingMember> Living(const KeyRows& rows) const;
   KeyAnswers Heard(const NodeView& view);
   void AddMembers(const KeyRows& rows, KeyOverview* out);
   absl::Status CheckUnsharedNeed(const KeyRows& rows, const RemoveOrder& order) const;
@@ -46,9 +46,9 @@ class KeyOperations final : public KeyAdmin {
                                  const ActivateOrder& order, std::vector<std::string>* must) const;
   absl::Status CheckNotSplit() const;
   std::vector<KeyTable::HeldKey> Held() const;
-  void Tell(KeyTable* table, uint64_t generation);
 
   KeyKeeper* const keeper_;
+  KeyReconciler& keys_;
   Node* const node_;
   const std::string store_url_;
   std::mutex ask_mutex_;  // one question at a time; guards what follows

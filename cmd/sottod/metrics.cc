@@ -6,6 +6,7 @@
 #include <array>
 #include <limits>
 #include <optional>
+#include <set>
 #include <sstream>
 #include <string_view>
 #include <utility>
@@ -80,6 +81,23 @@ class Families {
 
 std::string Word(MemberState state) { return std::string(ToString(state)); }
 
+void AddFindings(const std::vector<HealthNote>& notes, const std::vector<Unmet>& unmet,
+                 Families& out) {
+  constexpr size_t kMembersMax = 10;  // for each finding
+  out.Gauge("sotto_health_finding", "1 for each warning or critical finding of sotto status");
+  std::set<std::string> codes;
+  for (const HealthNote& note : notes) {
+    if (note.level == NoteLevel::kNote || !codes.insert(note.code).second) continue;
+    out.Add({{"code", note.code}, {"level", std::string(ToString(note.level))}}, 1);
+  }
+  out.Gauge("sotto_unmet_blocked_by", "1 for each host that blocks a key change or an eviction");
+  for (const Unmet& one : unmet) {
+    for (size_t i = 0; i < std::min(one.members.size(), kMembersMax); ++i) {
+      out.Add({{"code", one.code}, {"member", one.members[i]}}, 1);
+    }
+  }
+}
+
 void AddNode(const DaemonSnapshot& s, Families& out) {
   const Standing& standing = s.view->standing;
   out.Gauge("sotto_build_info", "1; the release that runs").Add({{"version", s.version}}, 1);
@@ -88,11 +106,13 @@ void AddNode(const DaemonSnapshot& s, Families& out) {
   out.Gauge("sotto_start_time_seconds", "When this node started, since 1970")
       .Add({}, static_cast<double>(s.view->epoch) / 1e9);
   std::array<size_t, 3> findings{};
-  for (const HealthNote& note : FindHealthNotes(s)) ++findings[static_cast<size_t>(note.level)];
+  const std::vector<HealthNote> notes = FindHealthNotes(s);
+  for (const HealthNote& note : notes) ++findings[static_cast<size_t>(note.level)];
   out.Gauge("sotto_health_findings", "What sotto status has to say; red ones are urgent");
   for (const NoteLevel level : {NoteLevel::kNote, NoteLevel::kYellow, NoteLevel::kRed}) {
     out.Add({{"level", std::string(ToString(level))}}, findings[static_cast<size_t>(level)]);
   }
+  AddFindings(notes, s.unmet, out);
   out.Gauge("sotto_local_health_score", "0 to 8: how far this node misses its own deadlines")
       .Add({}, standing.health_score);
   const bool reload_refused =

@@ -50,9 +50,9 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
     if (out.code.empty()) out.code = "DB_UNAVAILABLE";
     out.message = std::string(report.status.message());
   }
-  if (report.last_read != std::chrono::system_clock::time_point()) {
-    const std::chrono::duration<double> ago = std::chrono::system_clock::now() - report.last_read;
-    out.last_read_s_ago = std::max(0.0, std::round(ago.count() * 1000) / 1000);
+  if (report.last_read_ms != 0) {
+    out.last_read_s_ago =
+        std::max(0.0, static_cast<double>(UnixMillis() - report.last_read_ms) / 1e3);
   }
   if (report.read_time.count() > 0) {
     out.read_ms = std::chrono::duration<double, std::milli>(report.read_time).count();
@@ -147,6 +147,16 @@ void NodeBackend::AddKeyNotes(const KeyReport& report, DaemonSnapshot* out) cons
         {"KEY_PLAIN", NoteLevel::kYellow,
          "the row holds the key unwrapped, although this node has a key-encryption key"});
   }
+  out->unmet = report.unmet;
+  const bool has_said = std::any_of(out->unmet.begin(), out->unmet.end(), [](const Unmet& one) {
+    return one.code == "STATE_UNWRITABLE";
+  });
+  if (!out->view->record_status.ok() && !has_said) {
+    out->unmet.push_back(StateNotWritten(out->node, out->view->record_status));
+  }
+  for (const Unmet& unmet : out->unmet) {
+    out->lasting_notes.push_back({unmet.code, NoteLevel::kYellow, unmet.message});
+  }
   if (!report.blocked.ok()) {
     out->lasting_notes.push_back({ErrorCode(report.blocked),
                                   report.by_design ? NoteLevel::kNote : NoteLevel::kYellow,
@@ -197,7 +207,7 @@ absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
     return status;
   }
   // Nobody waits for a key of who is gone for good. The answer does not wait for a database.
-  const absl::Status forgotten = parts_.keeper->GiveUpRow();
+  const absl::Status forgotten = parts_.keeper->reconciler().GiveUpRow();
   if (!forgotten.ok()) {
     parts_.log->Write(
         {LogLevel::kWarn,
@@ -212,7 +222,7 @@ absl::Status NodeBackend::Forget(std::string_view name) {
   const absl::Status status = parts_.node->Forget(name);
   // One whom gossip no longer knows may still have a row that keeps a key in use.
   if (!status.ok() && ErrorCode(status) != "MEMBER_UNKNOWN") return status;
-  const absl::StatusOr<bool> had_row = parts_.key_operations->ForgetMember(name);
+  const absl::StatusOr<bool> had_row = parts_.keeper->reconciler().Forget(std::string(name));
   if (!status.ok()) return had_row.ok() && *had_row ? absl::OkStatus() : status;
   if (!had_row.ok()) {
     return WithContext(had_row.status(),
@@ -223,12 +233,13 @@ absl::Status NodeBackend::Forget(std::string_view name) {
 }
 
 absl::StatusOr<EvictOutcome> NodeBackend::Evict(const EvictOrder& order) {
-  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, sotto::Evict(*parts_.node, config_.node.cluster,
-                                                            config_.node.state_dir, order));
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
+                         sotto::Evict(*parts_.node, *parts_.keeper, config_.node.state_dir, order));
   if (!config_.encryption.kek.empty()) outcome.still_knows.emplace_back("encryption.kek");
   if (!config_.store.password.empty() || !config_.store.password_file.empty()) {
     outcome.still_knows.emplace_back("store.password");
   }
+  if (order.check || order.access_removed) return outcome;
   // What follows is left undone where it fails, and logged: the member is out.
   const auto not_done = [&](const char* what, const absl::Status& status) {
     parts_.log->Write({LogLevel::kWarn,

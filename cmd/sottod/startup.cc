@@ -261,6 +261,11 @@ void MakeKeeper(const Config& config, const LogSink& log, RunningParts* parts) {
   options.state = parts->state;
   options.cache = parts->key_cache.get();
   options.sharing = SharingOf(config, *parts->peers);
+  options.roster = {config.node.state_dir, config.gossip.protocol.keep_dead.millis(),
+                    config.gossip.protocol.keep_left.millis()};
+  for (const KnownPeer& peer : parts->peers->Peers()) {
+    options.roster.peers[peer.name] = std::min(peer.seen_unix_s, UnixSeconds()) * 1'000;
+  }
   parts->keeper = std::make_shared<KeyKeeper>(std::move(options), parts->database, parts->agent);
 }
 
@@ -329,7 +334,7 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
   options.protocol = config.gossip.protocol;
   options.tls = ToMaterial(parts.tls_files);
   options.keys = parts.agent->ring().Keys();
-  options.courier = parts.keeper;
+  options.courier = parts.keeper->courier();
   parts.certificate_keeper = std::make_shared<CertificateKeeper>(
       config.node.cluster, config.node.name, config.node.state_dir, log);
   parts.certificate_keeper->SetConfigured(parts.tls_files.configured);

@@ -297,7 +297,8 @@ void Protocol::StartRoutineSync(std::string_view with) {
 void Protocol::SeekSync(Instant now, std::string_view from) {
   Enter(now);
   if (now_ < seek_after_) return;
-  seek_after_ = now_ + Duration::Seconds(1);
+  // A named member has asked by a signed query. Otherwise a forged frame may be the cause.
+  seek_after_ = now_ + (from.empty() ? Duration::Seconds(1) : Duration::Millis(150));
   StartRoutineSync(from);
   // Who holds no key of the others may take all of them for dead.
   if (living_.empty()) ExpectReturns();

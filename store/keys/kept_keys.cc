@@ -73,6 +73,7 @@ std::shared_ptr<KeyKeeper> MakeKeeper(const KeySources& sources, std::shared_ptr
   options.sharing.local_server = IsLocalServer(sources.store);
   options.sharing.state_dir = sources.state->folder();
   options.sharing.poll = options.poll;
+  options.roster.state_dir = sources.state->folder();
   return std::make_shared<KeyKeeper>(std::move(options), std::move(database), std::move(agent));
 }
 
@@ -99,7 +100,8 @@ absl::StatusOr<KeptKeys> ReadKeptKeys(const KeySources& sources) {
   absl::Status kept = sources.state->RaiseKeyGenerationTo((*agent)->generation_seen());
   kept.Update(sources.state->AddRemovedKeys((*agent)->removed()));
   if (!kept.ok()) return WithContext(kept, "state");
-  return KeptKeys{(*agent)->ring().Keys(), MakeKeeper(sources, std::move(database), *agent)};
+  return KeptKeys{(*agent)->ring().Keys(),
+                  MakeKeeper(sources, std::move(database), *agent)->courier()};
 }
 
 }  // namespace sotto

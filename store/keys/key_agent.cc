@@ -23,6 +23,7 @@ using absl::StatusCode;
 constexpr int64_t kAckEveryMs = 60'000;
 constexpr std::string_view kClaimVersion = "keys1";
 constexpr std::string_view kTakesKeys = "takes";  // earlier releases read no seventh word
+constexpr std::string_view kExposed = "exposed";
 // Rows in use beyond this are somebody's, and would cost every node the opening of each.
 constexpr size_t kLiveRowsMax = 4 * kStoredKeysMax;
 // Looks in a row that do not find what a member has handed over.
@@ -126,11 +127,12 @@ absl::Status SelfTestKey(const ClusterKey& key) {
   };
   std::string opened;
   if (open(sealed, &opened) != DropReason::kNone || opened != kVector) {
-    return failed("what it seals does not open");
+    return failed("its test frame does not decrypt");
   }
   sealed.back() = static_cast<char>(sealed.back() ^ 1);
   std::string forged;
-  if (open(sealed, &forged) == DropReason::kNone) return failed("it opens what was changed");
+  if (open(sealed, &forged) == DropReason::kNone)
+    return failed("a modified test frame was accepted");
   return absl::OkStatus();
 }
 
@@ -141,12 +143,14 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
   for (const KekId& kek : claim.keks) {
     if (keks.size() < kClaimKeksMax) keks.push_back(ToString(kek));
   }
-  return absl::StrJoin({std::string(kClaimVersion), KeyWord(claim.held, claim.held_id),
-                        KeyWord(claim.sealing, claim.sealing_id), absl::StrCat(claim.key_drops),
-                        claim.trouble.empty() ? std::string("-") : claim.trouble,
-                        keks.empty() ? std::string("-") : absl::StrJoin(keks, ","),
-                        std::string(claim.takes_keys ? kTakesKeys : "-")},
-                       " ");
+  return absl::StrJoin(
+      {std::string(kClaimVersion), KeyWord(claim.held, claim.held_id),
+       KeyWord(claim.sealing, claim.sealing_id), absl::StrCat(claim.key_drops),
+       claim.trouble.empty() ? std::string("-") : claim.trouble,
+       keks.empty() ? std::string("-") : absl::StrJoin(keks, ","),
+       std::string(claim.takes_keys ? kTakesKeys : "-"), absl::StrCat(claim.leak_digest),
+       absl::StrCat(claim.stale_keys), std::string(claim.is_exposed ? kExposed : "-")},
+      " ");
 }
 
 std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
@@ -172,6 +176,12 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
     }
   }
   claim.takes_keys = words.size() > 6 && words[6] == kTakesKeys;
+  if (words.size() < 10) return claim;
+  if (!ParseNumber(std::string_view(words[7]), &claim.leak_digest) ||
+      !ParseNumber(std::string_view(words[8]), &claim.stale_keys)) {
+    return std::nullopt;
+  }
+  claim.is_exposed = words[9] == kExposed;
   return claim;
 }
 
@@ -308,8 +318,8 @@ absl::StatusOr<NodeKey> KeyAgent::OpenRow(const KeyRow& row) const {
   ClusterKeyRef key = *std::move(opened);
   if (held != nullptr && !(held->key->secret() == key->secret())) {
     return CodedError(StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-                      absl::StrCat("generation ", row.generation, " is another key with the id ",
-                                   ToString(row.id), " of one that this node holds"));
+                      absl::StrCat("generation ", row.generation, " has the fingerprint ",
+                                   ToString(row.id), " of a different key that this node holds"));
   }
   if (held != nullptr && held->key->generation() == row.generation) {
     key = held->key;  // the same object: nothing has changed for the node
@@ -324,18 +334,18 @@ absl::StatusOr<NodeKey> KeyAgent::OpenRow(const KeyRow& row) const {
 absl::StatusOr<const KeyRow*> KeyAgent::BaseOf(const KeyRows& rows) const {
   if (rows.keys.empty()) {
     return CodedError(StatusCode::kNotFound, "KEY_TABLE_EMPTY",
-                      "ClusterKeys has no row of this cluster");
+                      "the table ClusterKeys has no key for this cluster");
   }
   const auto live = std::count_if(rows.keys.begin(), rows.keys.end(), IsLive);
   if (static_cast<size_t>(live) > kLiveRowsMax) {
-    return CodedError(
-        StatusCode::kDataLoss, "KEY_TABLE_MALFORMED",
-        absl::StrCat("ClusterKeys has ", live, " keys in use; sotto leaves ", kStoredKeysMax));
+    return CodedError(StatusCode::kDataLoss, "KEY_TABLE_MALFORMED",
+                      absl::StrCat("ClusterKeys has ", live,
+                                   " keys in use, but sotto keeps at most ", kStoredKeysMax));
   }
   const KeyRow* active = rows.active();
   if (active == nullptr) {
     return CodedError(StatusCode::kFailedPrecondition, "KEY_STATE",
-                      "ClusterKeys has not exactly one ACTIVE key of this cluster");
+                      "the table ClusterKeys must have exactly one ACTIVE key for this cluster");
   }
   if (IsBehind(rows, generation_seen_)) return Rollback(rows, generation_seen_);
   if (active->generation >= generation_seen_) return active;
@@ -364,7 +374,7 @@ absl::StatusOr<NodeKey> KeyAgent::OpenBase(const KeyRow& base, const KeyRows& ro
 absl::Status KeyAgent::Returns(uint64_t generation, KeyId id) {
   return CodedError(StatusCode::kFailedPrecondition, "KEY_RETURNS",
                     absl::StrCat("generation ", generation, " (", ToString(id),
-                                 ") was removed: it never returns"));
+                                 ") was removed and cannot be used again"));
 }
 
 // Newest first, and no more than a ring holds: the oldest that neither seals nor waits goes.
@@ -378,8 +388,9 @@ absl::Status KeyAgent::Fit(NodeKeys* ring) {
           return key.state == KeyState::kRetired && key.key->id() != ring->sealing;
         });
     if (oldest == ring->keys.rend()) {
-      return CodedError(StatusCode::kResourceExhausted, "KEY_RING_FULL",
-                        absl::StrCat("this node holds ", Keyring::kKeysMax, " keys already"));
+      return CodedError(
+          StatusCode::kResourceExhausted, "KEY_RING_FULL",
+          absl::StrCat("this node already holds ", Keyring::kKeysMax, " keys, which is the limit"));
     }
     ring->keys.erase(std::next(oldest).base());
   }
@@ -399,7 +410,8 @@ void KeyAgent::KeepProvisional(const KeyRows& rows, NodeKeys* next) {
       next->keys.back().missed += rows.moved_to.empty() ? 1 : 0;
       continue;
     }
-    if (key.opens_only) continue;
+    // A key for this host's own store may come again, for example when the disk has room.
+    if (key.opens_only || key.wrapped.empty()) continue;
     if (refused_.size() >= kRefusedMax) refused_.clear();
     refused_.insert(key.key->id());
   }
@@ -445,7 +457,7 @@ absl::Status KeyAgent::NoteStored(const NodeKey& taken) {
 void KeyAgent::NoteLineage(const NodeKeys& next) {
   for (auto key = next.keys.rbegin(); key != next.keys.rend(); ++key) {
     const KeyId id = key->key->id();
-    if (key->provisional || lineage_.Knows(id)) continue;
+    if (key->provisional || lineage_.Knows(id) || destroyed_.contains(id)) continue;
     const NodeKey* taken = ring_.Find(id);
     uint64_t number = taken == nullptr ? 0 : taken->number;
     // Without OpenSSL's help nothing passes under this key.
@@ -463,6 +475,10 @@ absl::Status KeyAgent::JudgeRows(const KeyRows& rows, NodeKeys* next, std::strin
   next->keys.push_back(std::move(base_key));
   for (const KeyRow& row : rows.keys) {
     if (!IsLive(row) || &row == base) continue;
+    if (destroyed_.contains(row.id)) {
+      if (row.state == KeyState::kPrepared) *trouble = "KEY_RETURNS";
+      continue;
+    }
     absl::StatusOr<NodeKey> key = OpenRow(row);
     if (key.ok()) {
       next->keys.push_back(*std::move(key));
@@ -498,7 +514,8 @@ KeyClaim KeyAgent::Claim() const {
   const std::lock_guard lock(mutex_);
   KeyClaim claim;
   for (const NodeKey& key : ring_.keys) {
-    if (key.opens_only || (key.provisional && table_counts_)) continue;
+    // A key for this host's own store counts only once it is stored.
+    if (key.opens_only || (key.provisional && (table_counts_ || key.wrapped.empty()))) continue;
     claim.held = key.key->generation();
     claim.held_id = key.key->id();
     break;

@@ -73,6 +73,10 @@ struct KeyClaim {
   std::vector<KekId> keks;         // that it has loaded
   uint64_t key_drops = 0;          // frames that it dropped for a key reason
   bool takes_keys = false;         // from members, into a store of its own
+  // From version 0.2.0 on (key_ledger.h):
+  uint64_t leak_digest = 0;  // KeyMarks::LeakDigest of the marks on its disk; 0: it does not say
+  uint64_t stale_keys = 0;   // leaked or destroyed keys that it still accepts
+  bool is_exposed = false;   // the key that it encrypts with has a mark
 };
 // One line, at most kKeyClaimBytesMax; nothing in it is secret.
 std::string EncodeKeyClaim(const KeyClaim& claim);
@@ -157,6 +161,16 @@ class KeyAgent {
   absl::Status NoteStored(const NodeKey& taken);
   // What others know a key by.
   void NoteNumber(KeyId id, uint64_t number);
+  // The highest number of any key here, stored or not.
+  uint64_t HighestKnownNumber() const;
+  // The secret of an older key, from a member. With it, this node can give the current key to a host
+  // that was down before this node joined.
+  void InheritSecret(KeyId id, uint64_t number, SecretBytes secret);
+  // These keys leave the ring and the lineage and do not return, except the key in use and newer
+  // ones. Returns whether the ring changed.
+  bool SetDestroyed(std::set<KeyId> ids);
+  // The store could not be written: TakenKeys() stay in the ring for the next attempt.
+  void KeepTaken();
   // No key passes under this one any more.
   void ForgetSecretOf(KeyId id);
   // A key that was PREPARED is given up: what was taken behind it may come again as the next one.
@@ -195,7 +209,8 @@ class KeyAgent {
   std::string trouble_;
   uint64_t generation_seen_ = 0;
   std::map<uint64_t, KeyId> removed_;
-  std::set<KeyId> refused_;    // taken from members, and not in the table
+  std::set<KeyId> refused_;  // taken from members, and not in the table
+  std::set<KeyId> destroyed_;
   uint64_t table_newest_ = 0;  // the highest generation there, when it was last read
   bool table_counts_ = false;  // the last look found a table to go by
   KeyLineage lineage_;

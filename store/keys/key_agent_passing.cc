@@ -37,17 +37,20 @@ bool KeyAgent::MayLeave(const NodeKey& key) const {
 }
 
 absl::Status KeyAgent::CheckTaken(const ClusterKey& key, bool* held) const {
-  if (IsRemoved(key.id())) return Returns(key.generation(), key.id());
+  if (IsRemoved(key.id()) || destroyed_.contains(key.id())) {
+    return Returns(key.generation(), key.id());
+  }
   if (const NodeKey* own = ring_.Find(key.id())) {
     *held = own->key->secret() == key.secret();
     if (*held) return absl::OkStatus();
-    return CodedError(StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-                      absl::StrCat("a member offers another key with the id ", ToString(key.id())));
+    return CodedError(
+        StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+        absl::StrCat("a member offered a different key with the fingerprint ", ToString(key.id())));
   }
   if (!refused_.contains(key.id())) return absl::OkStatus();
-  return CodedError(
-      StatusCode::kFailedPrecondition, "KEY_NOT_IN_STORE",
-      absl::StrCat("a member offers ", ToString(key.id()), ", which this node's store lacks"));
+  return CodedError(StatusCode::kFailedPrecondition, "KEY_NOT_IN_STORE",
+                    absl::StrCat("a member offered the key ", ToString(key.id()),
+                                 ", which is not in this node's store"));
 }
 
 absl::Status KeyAgent::Take(std::string_view wrapped) {
@@ -55,7 +58,7 @@ absl::Status KeyAgent::Take(std::string_view wrapped) {
   if (IsPassedKey(wrapped)) return TakePassed(wrapped);
   if (!IsWrappedKey(wrapped)) {
     return CodedError(StatusCode::kFailedPrecondition, "KEY_PLAIN_REFUSED",
-                      "a member offers a key that is not wrapped");
+                      "a member offered an unencrypted key");
   }
   SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, UnwrapKey(wrapped, cluster_, policy_.keks.get(),
                                                       {.allow_weak = policy_.allow_weak}));
@@ -63,16 +66,16 @@ absl::Status KeyAgent::Take(std::string_view wrapped) {
   const absl::Status usable = CheckTaken(*key, &held);
   if (held || (!usable.ok() && ErrorCode(usable) != "KEY_NOT_IN_STORE")) return usable;
   if (key->generation() <= ring_.sealing_generation()) {
-    return CodedError(
-        StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
-        absl::StrCat("a member offers generation ", key->generation(),
-                     ", and this node seals with generation ", ring_.sealing_generation()));
+    return CodedError(StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+                      absl::StrCat("a member offered generation ", key->generation(),
+                                   ", but this node already encrypts with generation ",
+                                   ring_.sealing_generation()));
   }
   if (key->generation() > table_newest_ + kTakenAheadMax) {
     return CodedError(
         StatusCode::kFailedPrecondition, "KEY_AHEAD",
-        absl::StrCat("a member offers generation ", key->generation(),
-                     ", and the newest that this node has seen in the store is ", table_newest_));
+        absl::StrCat("a member offered generation ", key->generation(),
+                     ", but the newest generation in this node's store is ", table_newest_));
   }
   SOTTO_RETURN_IF_ERROR(usable);
   SOTTO_RETURN_IF_ERROR(SelfTestKey(*key));
@@ -117,6 +120,44 @@ void KeyAgent::NoteNumber(KeyId id, uint64_t number) {
   const std::lock_guard lock(mutex_);
   if (number > lineage_.highest() + kNumberAheadMax) return;
   if (lineage_.SetNumber(id, number)) ++lineage_changes_;
+}
+
+uint64_t KeyAgent::HighestKnownNumber() const {
+  const std::lock_guard lock(mutex_);
+  return HighestNumber();
+}
+
+void KeyAgent::InheritSecret(KeyId id, uint64_t number, SecretBytes secret) {
+  const std::lock_guard lock(mutex_);
+  // A key that this node has removed lost its secret on purpose.
+  if (ring_.Find(id) != nullptr || IsRemoved(id) || destroyed_.contains(id)) return;
+  // A newer key must stay unknown, so that members still offer it.
+  const uint64_t own = lineage_.RankOf(ring_.sealing).number;
+  if (number > own || (number == own && own != KeyLineage::kFirstNumber)) return;
+  absl::StatusOr<KekRef> kek = Kek::Create(std::move(secret), /*allow_weak=*/true);
+  if (kek.ok() && lineage_.AddSecret(id, number, *std::move(kek))) ++lineage_changes_;
+}
+
+bool KeyAgent::SetDestroyed(std::set<KeyId> ids) {
+  const std::lock_guard lock(mutex_);
+  for (const NodeKey& key : ring_.keys) {
+    if (key.key->generation() >= ring_.sealing_generation()) ids.erase(key.key->id());
+  }
+  destroyed_ = std::move(ids);
+  for (const KeyId id : destroyed_) {
+    if (lineage_.Knows(id)) ++lineage_changes_;
+    lineage_.Forget(id);
+  }
+  return std::erase_if(ring_.keys, [this](const NodeKey& key) {
+           return destroyed_.contains(key.key->id());
+         }) > 0;
+}
+
+void KeyAgent::KeepTaken() {
+  const std::lock_guard lock(mutex_);
+  for (NodeKey& key : ring_.keys) {
+    if (key.provisional && !key.opens_only && key.wrapped.empty()) key.missed = 0;
+  }
 }
 
 void KeyAgent::ForgetSecretOf(KeyId id) {
@@ -196,9 +237,10 @@ absl::Status KeyAgent::TakePassed(std::string_view text) {
                              newest.key->id()};
   const KeyLineage::Rank rank{key->generation(), key->id()};
   if (rank.number > std::max(own.number, lineage_.highest()) + kNumberAheadMax) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEY_AHEAD",
-                      absl::StrCat("a member offers key number ", rank.number,
-                                   ", and the newest that this node knows is ", own.number));
+    return CodedError(
+        StatusCode::kFailedPrecondition, "KEY_AHEAD",
+        absl::StrCat("a member offered key number ", rank.number,
+                     ", but the highest number that this node knows is ", own.number));
   }
   SOTTO_RETURN_IF_ERROR(SelfTestKey(*key));
   NodeKey taken;

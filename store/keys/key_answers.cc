@@ -1,5 +1,7 @@
 #include "store/keys/key_answers.h"
 
+#include <algorithm>
+#include <cstdlib>
 #include <optional>
 #include <utility>
 
@@ -16,7 +18,7 @@ std::optional<uint64_t> GenerationHere(const KeyRows& rows, KeyId id) {
 KeyAnswers FreshAnswers(const KeyAnswers& answers, int64_t now_ms) {
   KeyAnswers fresh = answers;
   std::erase_if(fresh, [now_ms](const auto& answer) {
-    return now_ms - answer.second.at_ms >= kKeyAnswerFreshMs;
+    return std::abs(now_ms - answer.second.at_ms) >= kKeyAnswerFreshMs;
   });
   return fresh;
 }
@@ -31,8 +33,11 @@ std::vector<LivingMember> WithAnswers(const std::vector<std::string>& living, co
     if (name == self) {
       member.held = own;
     } else if (answer != fresh.end()) {
-      member.held = GenerationHere(rows, answer->second.claim.held_id);
-      member.sealing = GenerationHere(rows, answer->second.claim.sealing_id);
+      const KeyClaim& claim = answer->second.claim;
+      member.held = GenerationHere(rows, claim.held_id);
+      member.sealing = GenerationHere(rows, claim.sealing_id);
+      // Its newest key may be unknown here. It also holds the stored key that it encrypts with.
+      if (claim.held >= claim.sealing) member.held = std::max(member.held, member.sealing);
     }
     out.push_back(std::move(member));
   }

@@ -26,7 +26,7 @@ std::string Format(const std::set<std::string>& names) {
 
 absl::Status Unwritable(absl::StatusCode code, const std::string& why) {
   return CodedError(code, "STATE_UNWRITABLE",
-                    absl::StrCat("who has another store can't be kept: ", why));
+                    absl::StrCat("cannot write the list of hosts with their own store: ", why));
 }
 
 }  // namespace

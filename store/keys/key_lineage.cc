@@ -26,7 +26,7 @@ std::span<const uint8_t> BytesOf(const std::string& text) {
 }
 
 // Nothing of the key follows from it, and no frame is sealed with it.
-absl::StatusOr<KekRef> SecretOf(const ClusterKey& key) {
+absl::StatusOr<KekRef> DeriveSecret(const ClusterKey& key) {
   SecretBytes secret(Kek::kKeyBytes);
   SOTTO_RETURN_IF_ERROR(HkdfSha256(key.secret().view(), {},
                                    BytesOf(absl::StrCat("sotto/1 pass", key.cluster())),
@@ -35,17 +35,23 @@ absl::StatusOr<KekRef> SecretOf(const ClusterKey& key) {
 }
 
 absl::Status Damaged() {
-  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", "known-keys is damaged");
+  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", "the file known-keys is damaged");
 }
 
 }  // namespace
 
 absl::Status KeyLineage::Add(const ClusterKey& key, uint64_t number) {
   if (Knows(key.id())) return absl::OkStatus();
-  SOTTO_ASSIGN_OR_RETURN(KekRef secret, SecretOf(key));
+  SOTTO_ASSIGN_OR_RETURN(KekRef secret, DeriveSecret(key));
   keys_[key.id()] = {std::clamp(number, kFirstNumber, kNumberMax), std::move(secret)};
   Trim();
   return absl::OkStatus();
+}
+
+bool KeyLineage::AddSecret(KeyId id, uint64_t number, KekRef secret) {
+  if (keys_.size() >= kKeysMax) return false;
+  const Known known{std::clamp(number, kFirstNumber, kNumberMax), std::move(secret)};
+  return keys_.try_emplace(id, known).second;
 }
 
 void KeyLineage::Trim() {
@@ -122,13 +128,16 @@ absl::StatusOr<KeyLineage> KeyLineage::Parse(const std::string& text) {
   return lineage;
 }
 
-KeyLineage KeyLineage::Load(const std::string& folder) {
+KeyLineage KeyLineage::Load(const std::string& folder, absl::Status* problem) {
   if (folder.empty()) return {};
   const absl::StatusOr<SecretBytes> bytes = ReadSecretFile(folder + kFileName);
-  if (!bytes.ok()) return {};
-  std::string text(bytes->view().begin(), bytes->view().end());
-  absl::StatusOr<KeyLineage> lineage = Parse(text);
-  WipeText(&text);
+  absl::StatusOr<KeyLineage> lineage = bytes.ok() ? Damaged() : bytes.status();
+  if (bytes.ok()) {
+    std::string text(bytes->view().begin(), bytes->view().end());
+    lineage = Parse(text);
+    WipeText(&text);
+  }
+  if (problem != nullptr) *problem = lineage.status();
   return lineage.ok() ? *std::move(lineage) : KeyLineage();
 }
 
@@ -136,7 +145,7 @@ absl::Status KeyLineage::Save(const std::string& folder, const std::string& text
   const absl::Status written = AtomicWrite(folder + kFileName, text, 0600);
   if (written.ok()) return written;
   return CodedError(written.code(), "STATE_UNWRITABLE",
-                    absl::StrCat("the order of the keys can't be kept: ", written.message()));
+                    absl::StrCat("cannot write the file known-keys: ", written.message()));
 }
 
 }  // namespace sotto

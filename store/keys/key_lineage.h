@@ -41,6 +41,8 @@ class KeyLineage {
 
   // A key that is held here. One that is known keeps its number.
   absl::Status Add(const ClusterKey& key, uint64_t number);
+  // The secret of a key that this node never held. Returns whether there was room for it.
+  bool AddSecret(KeyId id, uint64_t number, KekRef secret);
   // Of a key that has kFirstNumber so far. Whether that is news.
   bool SetNumber(KeyId id, uint64_t number);
   // For good: nothing passes under it any more.
@@ -53,6 +55,8 @@ class KeyLineage {
   uint64_t highest() const;
   // Newest first.
   std::vector<KeyId> ids() const;
+  // Null: the key is not known.
+  KekRef SecretOf(KeyId id) const { return NewestOf({&id, 1}); }
   // The secret of the newest of `ids`; null: none is known.
   KekRef NewestOf(std::span<const KeyId> ids) const;
   // The secret of that id of its own, as it stands in what was wrapped under it; null: none is.
@@ -60,7 +64,8 @@ class KeyLineage {
 
   // One file, known-keys, in the node's state folder (0600), with a checksum.
   // A missing folder or file is an empty lineage, and a damaged one, too: others tell the numbers.
-  static KeyLineage Load(const std::string& folder);
+  // `*problem` receives FILE_MISSING or STATE_CORRUPT.
+  static KeyLineage Load(const std::string& folder, absl::Status* problem = nullptr);
   std::string Format() const;
   static absl::StatusOr<KeyLineage> Parse(const std::string& text);
   // Replaces the file, durable on return. STATE_UNWRITABLE.

@@ -27,6 +27,9 @@ namespace sotto {
 inline constexpr size_t kStoredKeysMax = 4;
 inline constexpr size_t kOwnStoredKeysMax = 8;
 
+// The actor of a key that a member handed over.
+inline constexpr char kActorMember[] = "a member";
+
 enum class KeyState : uint8_t { kPrepared, kActive, kRetired, kRemoved };
 // "PREPARED", as it stands in the table.
 std::string_view ToString(KeyState state);
@@ -75,6 +78,8 @@ struct KeyRows {
   const KeyRow* active() const;
   // The newest PREPARED one that is newer than the ACTIVE one; null if none.
   const KeyRow* next() const;
+  // The next key if there is one, and otherwise the active one.
+  const KeyRow* newest_usable() const { return next() != nullptr ? next() : active(); }
   const KeyRow* Find(uint64_t generation) const;
   const KeyRow* Find(KeyId id) const;      // removed ones too
   const KeyRow* FindLive(KeyId id) const;  // not REMOVED

@@ -182,8 +182,9 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transac
                                                          const KeyPolicy& policy,
                                                          const PrepareParams& params,
                                                          const ClusterKeyRef& drawn) {
-  if (params.own_store) {
-    SOTTO_RETURN_IF_ERROR(MakeRoom(transaction, rows, params.actor, kOwnStoredKeysMax));
+  if (params.own_store || params.makes_room) {
+    SOTTO_RETURN_IF_ERROR(MakeRoom(transaction, rows, params.actor,
+                                   params.own_store ? kOwnStoredKeysMax : kStoredKeysMax));
   } else {
     SOTTO_RETURN_IF_ERROR(CheckRoom(rows));
   }
@@ -242,8 +243,9 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
                                                    "it, or remove it"));
       }
     }
-    if (next != nullptr) {
-      out = {next->generation, next->id, true};
+    const KeyRow* newest = rows.newest_usable();
+    if (params.replaces ? newest->id != *params.replaces : next != nullptr) {
+      out = {newest->generation, newest->id, true};
       return absl::OkStatus();
     }
     ClusterKeyRef key = params.key;
@@ -307,7 +309,9 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
       return Forbidden("KEY_IN_USE", absl::StrCat(Name(*key), " is ACTIVE; rotate first"));
     }
     std::vector<std::string> needed;
-    if (key->state == KeyState::kRetired) needed = NeededBy(rows, key->generation);
+    if (key->state == KeyState::kRetired && !params.is_forced) {
+      needed = NeededBy(rows, key->generation);
+    }
     std::erase_if(needed, [&](const std::string& name) {
       return std::find(params.lock_out.begin(), params.lock_out.end(), name) !=
              params.lock_out.end();

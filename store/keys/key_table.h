@@ -80,6 +80,11 @@ class KeyTable {
     bool own_store = false;
     // Called with the key just before its row is written; an error ends the step.
     std::function<absl::Status(const ClusterKey&)> before_row = nullptr;
+    // The key that the new one replaces, even if that one is only PREPARED. If the table has a newer
+    // key by now, that key is the result and nothing is added.
+    std::optional<KeyId> replaces = std::nullopt;
+    // In a full shared table, the oldest key is removed to make room.
+    bool makes_room = false;
   };
   // Adds the next generation, or gives the one that is PREPARED already; a `key` of another id than
   // that one's is KEY_STATE. ROW_CHANGED: the row holds a new key, and `key` is not the same.
@@ -99,6 +104,7 @@ class KeyTable {
     std::vector<std::string> lock_out;  // members that do not count
     std::string actor;
     std::set<std::string> apart = {};  // members with another store, whose rows here do not count
+    bool is_forced = false;            // a RETIRED key is removed even if a member needs it
   };
   // A PREPARED key is given up; a RETIRED one is wiped once nobody needs it.
   absl::Status Remove(const RemoveParams& params);

@@ -19,6 +19,7 @@ namespace sotto {
 // How soon after the last look at the table the next one may come.
 enum class KeyWake : int64_t {
   kNow = 0,            // ms; somebody waits
+  kAsked = 20,         // a member waits for this node
   kNotified = 200,     // the database says that something changed
   kHint = 1'000,       // a member says so
   kUnknownKey = 5'000  // anybody may have made the frame

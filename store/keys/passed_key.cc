@@ -34,7 +34,7 @@ absl::StatusOr<PassedKey> DecodePassedKey(std::string_view text) {
     }
   }
   return CodedError(absl::StatusCode::kInvalidArgument, "KEY_CORRUPT",
-                    "what a member hands over is no key of this release");
+                    "a member sent a key in an unknown format");
 }
 
 }  // namespace sotto

@@ -1,6 +1,7 @@
 #include "store/keys/rotation_plan.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -33,25 +34,6 @@ const KeyRow* Overdue(const KeyRows& rows, int64_t now_ms) {
   return nullptr;
 }
 
-RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>& living,
-                            int64_t now_ms) {
-  RotationPlan plan;
-  const KeyRow& next = *rows.next();
-  plan.waits_for = Lacking(rows, living, next.generation);
-  if (!plan.waits_for.empty()) {
-    if (now_ms - next.created_ms > kSpreadPatienceMs) {
-      plan.blocked =
-          Blocked("KEY_SPREAD_STALLED", absl::StrCat("generation ", next.generation, " waits for ",
-                                                     absl::StrJoin(plan.waits_for, ", ")));
-    }
-    return plan;
-  }
-  plan.step = RotationStep::kActivate;
-  plan.generation = next.generation;
-  plan.why = next.actor;
-  return plan;
-}
-
 bool Contains(const std::vector<std::string>& names, const std::string& name) {
   return std::find(names.begin(), names.end(), name) != names.end();
 }
@@ -61,7 +43,7 @@ bool IsLiving(const std::vector<LivingMember>& living, const std::string& name) 
                      [&name](const LivingMember& member) { return member.name == name; });
 }
 
-// "gw-2, gw-3 live in the cluster and …", a phrase for each kind of member; empty: nobody is in the
+// "gw-2, gw-3 do not use this store …", a phrase for each kind of member; empty: nobody is in the
 // way.
 std::string ApartText(const std::vector<std::string>& here,
                       const std::vector<std::string>& programs) {
@@ -72,23 +54,39 @@ std::string ApartText(const std::vector<std::string>& here,
     phrases.push_back(absl::StrCat(absl::StrJoin(names, ", "), names.size() == 1 ? one : many));
   };
   add(here,
-      " lives in the cluster, has no row in this store, and takes no keys from members: a key made "
-      "here would not reach it",
-      " live in the cluster, have no row in this store, and take no keys from members: a key made "
-      "here would not reach them");
+      " does not use this store and cannot receive keys from members. Upgrade it, or give it the "
+      "key with `sotto keys import`",
+      " do not use this store and cannot receive keys from members. Upgrade them, or give them the "
+      "key with `sotto keys import`");
   add(programs,
-      " is a program that embeds sotto, and keeps the key that it was started with: restart it "
-      "after the change, which goes on without it with --skip",
-      " are programs that embed sotto, and keep the key that they were started with: restart them "
-      "after the change, which goes on without them with --skip");
+      " is a program that embeds sotto and keeps the key that it started with. Run `sotto keys "
+      "rotate --skip NAME`, then restart it",
+      " are programs that embed sotto and keep the key that they started with. Run `sotto keys "
+      "rotate --skip NAME` for them, then restart them");
   return absl::StrJoin(phrases, "; ");
 }
 
-RotationPlan PlanPreparation(const KeyRows& rows, const StoreSharing& sharing, std::string why) {
+// A host that is down needs no old key from a shared table: it reads the new one when it returns.
+bool MayMakeRoom(const KeyRows& rows, const std::vector<LivingMember>& living, int64_t retired_ms) {
+  const auto oldest = std::find_if(rows.keys.begin(), rows.keys.end(), [](const KeyRow& key) {
+    return key.state == KeyState::kRetired;
+  });
+  if (oldest == rows.keys.end()) return rows.next() != nullptr;
+  const std::vector<std::string> needing = NeededBy(rows, oldest->generation);
+  return oldest->retire_at_ms <= retired_ms &&
+         std::none_of(needing.begin(), needing.end(),
+                      [&](const std::string& name) { return IsLiving(living, name); });
+}
+
+// `retired_ms`: keys that retire up to this time may be removed to make room.
+RotationPlan PlanPreparation(const KeyRows& rows, const std::vector<LivingMember>& living,
+                             const StoreSharing& sharing, int64_t retired_ms, std::string why) {
   RotationPlan plan;
   // A store of one's own makes room by itself.
-  if (const absl::Status room = CheckRoom(rows); !room.ok() && sharing.apart.empty()) {
-    plan.blocked = WithContext(room, absl::StrCat("a rotation is due (", why, ")"));
+  const absl::Status room = CheckRoom(rows);
+  if (!room.ok() && sharing.apart.empty() && !MayMakeRoom(rows, living, retired_ms)) {
+    plan.blocked =
+        why.empty() ? room : WithContext(room, absl::StrCat("a rotation is due (", why, ")"));
     return plan;
   }
   plan.step = RotationStep::kPrepare;
@@ -96,7 +94,61 @@ RotationPlan PlanPreparation(const KeyRows& rows, const StoreSharing& sharing, s
   return plan;
 }
 
+// CheckShared covers the live members.
+absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSharing& sharing) {
+  std::vector<std::string> down;
+  for (const std::string& name : sharing.legacy) {
+    if (!IsLiving(living, name)) down.push_back(name);
+  }
+  if (down.empty()) return absl::OkStatus();
+  return Blocked("STORE_NOT_SHARED",
+                 absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
+                              "hosts that are down and run an earlier release: ",
+                              absl::StrJoin(down, ", "),
+                              ". Start and upgrade them, or run `sotto forget NAME`"));
+}
+
 }  // namespace
+
+RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>& living,
+                            int64_t now_ms, const StoreSharing& sharing) {
+  RotationPlan plan;
+  if (!IsInOrder(rows)) return plan;
+  plan.blocked = CheckShared(rows, living, sharing);
+  if (!plan.blocked.ok()) return plan;
+  const KeyRow& next = *rows.next();
+  plan.waits_for = Lacking(rows, living, next.generation);
+  if (!plan.waits_for.empty()) {
+    if (now_ms - next.created_ms > kSpreadPatienceMs) {
+      plan.blocked = Blocked("KEY_SPREAD_STALLED",
+                             absl::StrCat("the new key (generation ", next.generation,
+                                          ") has not reached ", absl::StrJoin(plan.waits_for, ", "),
+                                          ". Run `sotto keys status` to see why"));
+    }
+    return plan;
+  }
+  plan.step = RotationStep::kActivate;
+  plan.generation = next.generation;
+  plan.why = next.actor;
+  return plan;
+}
+
+RotationPlan PlanReplacement(const KeyRows& rows, const std::vector<LivingMember>& living,
+                             const StoreSharing& sharing, const std::vector<std::string>& skip,
+                             std::string why) {
+  RotationPlan plan;
+  plan.blocked = CheckNotMoved(rows);
+  plan.blocked.Update(CheckWellFormed(rows));
+  plan.blocked.Update(CheckShared(rows, living, sharing, skip));
+  if (!plan.blocked.ok()) return plan;
+  return PlanPreparation(rows, living, sharing, std::numeric_limits<int64_t>::max(),
+                         std::move(why));
+}
+
+bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms) {
+  const int64_t due_ms = NextRotationAt(rows, settings);
+  return due_ms != 0 && due_ms + settings.interval_ms / 4 <= now_ms;
+}
 
 std::vector<std::string> NotSharing(const KeyRows& rows, const std::vector<LivingMember>& living) {
   std::vector<std::string> names;
@@ -129,35 +181,37 @@ absl::Status CheckShared(const KeyRows& rows, const std::vector<LivingMember>& l
   }
   if (unsure.empty()) return absl::OkStatus();
   const bool is_one = unsure.size() == 1;
-  return Blocked("PEERS_NOT_REACHED",
-                 absl::StrCat(absl::StrJoin(unsure, ", "),
-                              is_one ? ", on another machine, has" : ", on other machines, have",
-                              " not written into this store since this node was started: it may be "
-                              "a copy, and a key made here might not reach ",
-                              is_one ? "it" : "them", "; try again in a minute"));
+  return Blocked(
+      "PEERS_NOT_REACHED",
+      absl::StrCat(absl::StrJoin(unsure, ", "), is_one ? " has" : " have",
+                   " not written to this store since this node started. The store may be "
+                   "a copy, so a new key might not reach ",
+                   is_one ? "it" : "them", ". Try again in a minute"));
 }
 
 absl::Status CheckCompany(const StoreSharing& sharing) {
   if (!sharing.one_machine && sharing.apart.empty()) return absl::OkStatus();
   if (sharing.has_contacts && !sharing.reached) {
-    return Blocked(
-        "PEERS_NOT_REACHED",
-        "no other member was reached since this start: the key is not changed by itself");
+    return Blocked("PEERS_NOT_REACHED",
+                   "scheduled key rotation is paused until this node reaches another member");
   }
   if (sharing.living * 2 > sharing.known) return absl::OkStatus();
-  return Blocked("PEERS_NOT_REACHED",
-                 absl::StrCat(sharing.living, " of ", sharing.known,
-                              " members live, as far as this node sees: it may be cut off, and "
-                              "leaves the change to the others (sotto keys rotate does it; who is "
-                              "gone for good: sotto forget)"));
+  return Blocked(
+      "PEERS_NOT_REACHED",
+      absl::StrCat("scheduled key rotation is delayed, because only ", sharing.living, " of ",
+                   sharing.known,
+                   " known members are live and this node may be partitioned. Run `sotto "
+                   "keys rotate` to rotate now, or `sotto forget NAME` for hosts that "
+                   "will not return"));
 }
 
 absl::Status CheckOwnTable(const KeyRows& rows) {
   if (rows.foreign_row.empty()) return absl::OkStatus();
-  return Blocked("SYSTEMS_SHARED",
-                 absl::StrCat("the table Systems is another program's as well (it has a row ",
-                              rows.foreign_row, "), which may read the key in ", rows.row,
-                              ": the schedule changes no key there"));
+  return Blocked(
+      "SYSTEMS_SHARED",
+      absl::StrCat("scheduled key rotation is off, because another program also uses the "
+                   "table Systems (it has the row ",
+                   rows.foreign_row, ") and may read the key in ", rows.row));
 }
 
 void FirstRows::Note(const KeyRows& rows) {
@@ -243,14 +297,12 @@ RotationPlan PlanRemoval(const KeyRows& rows, const std::vector<LivingMember>& l
   if (names.empty()) {
     plan.step = RotationStep::kRemove;
     plan.generation = overdue->generation;
-    plan.why = "its time is over";
+    plan.why = "its retention time has passed";
   } else if (overdue->retire_at_ms + kRemovalPatienceMs <= now_ms) {
-    plan.blocked = Blocked(
-        "KEY_STILL_NEEDED",
-        absl::StrCat("generation ", overdue->generation,
-                     " is kept beyond its time: ", absl::StrJoin(names, ", "),
-                     names.size() == 1 ? " seals" : " seal", " with nothing newer, as far as ",
-                     names.size() == 1 ? "its record says" : "their records say"));
+    plan.blocked = Blocked("KEY_STILL_NEEDED",
+                           absl::StrCat("generation ", overdue->generation,
+                                        " is kept past its retention time, because ",
+                                        absl::StrJoin(names, ", "), " may still encrypt with it"));
   }
   return plan;
 }
@@ -263,32 +315,33 @@ RotationPlan PlanRotation(const KeyRows& rows, const std::vector<LivingMember>& 
   const int64_t due_ms = NextRotationAt(rows, settings);
   const bool is_due = usage_due || (due_ms != 0 && due_ms <= now_ms);
   const KeyRow* next = rows.next();
-  if (next != nullptr && next->automatic) {
-    plan.blocked = CheckShared(rows, living, sharing);
-    return plan.blocked.ok() ? PlanActivation(rows, living, now_ms) : plan;
-  }
+  if (next != nullptr && next->automatic) return PlanActivation(rows, living, now_ms, sharing);
   plan = PlanRemoval(rows, living, now_ms, sharing);
   if (plan.step != RotationStep::kNone || !is_due) return plan;
   if (next != nullptr) {
     // Somebody has prepared one by hand, and activates it by hand; or has forgotten it.
-    plan.blocked = Blocked("KEY_NOT_ACTIVATED",
-                           absl::StrCat("a rotation is due, and generation ", next->generation,
-                                        ", prepared by ", next->actor, ", is not activated"));
+    plan.blocked = Blocked(
+        "KEY_NOT_ACTIVATED",
+        absl::StrCat("a rotation is due, but generation ", next->generation, ", prepared by ",
+                     next->actor, ", was never activated. Run `sotto keys rotate` to finish"));
     return plan;
   }
   plan.blocked = CheckShared(rows, living, sharing);
-  if (plan.blocked.ok()) plan.blocked = CheckCompany(sharing);
-  plan.by_design = sharing.one_machine && !usage_due;
+  plan.blocked.Update(CheckLegacy(living, sharing));
+  // Hosts that vanish without leaving must not stop the schedule. Rotations on both sides of a
+  // partition merge, so the majority rule only avoids needless keys.
+  const bool is_late = IsLongOverdue(rows, settings, now_ms);
+  if (!is_late || sharing.living < 2) plan.blocked.Update(CheckCompany(sharing));
+  plan.by_design = sharing.one_machine && !usage_due && !is_late && sharing.legacy.empty();
   if (plan.blocked.ok()) {
     plan.blocked = CheckOwnTable(rows);
     plan.by_design = !usage_due;
   }
   if (!plan.blocked.ok()) return plan;
-  return PlanPreparation(
-      rows, sharing,
-      usage_due ? "many frames were sealed with it"
-                : absl::StrCat("in use since ", (now_ms - rows.active()->activated_ms) / kDayMs,
-                               " days"));
+  const int64_t days = (now_ms - rows.active()->activated_ms) / kDayMs;
+  return PlanPreparation(rows, living, sharing, now_ms,
+                         usage_due ? "the key has encrypted many frames"
+                                   : absl::StrCat("the key is ", days, " days old"));
 }
 
 }  // namespace sotto

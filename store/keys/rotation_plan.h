@@ -44,6 +44,8 @@ struct StoreSharing {
   std::set<std::string> programs;  // embed a node that keeps the key of its start
   std::set<std::string> takers;    // take keys from members into stores of their own
   size_t known = 1, living = 1;    // members, this one too
+  // Of `apart`: run an earlier release, and are not known to receive keys from members.
+  std::set<std::string> legacy = {};
 };
 
 // What a member's row in ClusterMembers tells of its store.
@@ -87,6 +89,17 @@ struct RotationPlan {
 RotationPlan PlanRotation(const KeyRows& rows, const std::vector<LivingMember>& living,
                           const RotationSettings& settings, int64_t now_ms, bool usage_due,
                           const StoreSharing& sharing = {});
+
+// The step for the table's next key: wait for the live members, then activate it.
+RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>& living,
+                            int64_t now_ms, const StoreSharing& sharing);
+// Prepares a key because outsiders may know the newest one. Unlike the schedule, this needs no
+// majority, does not wait for hosts that are down, and makes room in a full table.
+RotationPlan PlanReplacement(const KeyRows& rows, const std::vector<LivingMember>& living,
+                             const StoreSharing& sharing, const std::vector<std::string>& skip,
+                             std::string why);
+// Whether the scheduled rotation is late by a quarter of the interval.
+bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms);
 
 // The part of it that every store needs, whoever leads: a RETIRED key goes once its time is over
 // and nobody seals with it, by the rows here and by the word of those that live and have none.

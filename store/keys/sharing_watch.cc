@@ -57,7 +57,6 @@ bool IsOwnAddress(const std::string& contact, const NodeView& view) {
 SharingWatch::SharingWatch(Options options)
     : options_(std::move(options)), apart_(is_kept() ? options_.state_dir : std::string()) {
   if (options_.one_machine) known_.insert(options_.known.begin(), options_.known.end());
-  before_ = known_;
 }
 
 RowSays SharingWatch::Judge(const MemberInfo& member, const KeyRows& rows, int64_t now_ms) const {
@@ -85,25 +84,20 @@ bool SharingWatch::IsToAsk(const SeenMember& member) const {
   return member.row != RowSays::kShared && !takers_.contains(member.name);
 }
 
-void SharingWatch::Count(const NodeView& view) {
-  known_count_ = living_count_ = 0;
-  for (const MemberInfo& member : view.members) {
-    before_.erase(member.name);
-    known_count_ += member.state <= MemberState::kDead;
-    living_count_ += member.state <= MemberState::kSuspect;
-  }
-  known_count_ += before_.size();
-}
-
-absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64_t now_ms) {
+absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
+                                const std::function<bool(const std::string&)>& is_gone) {
   if (!is_kept()) return absl::OkStatus();
   const std::lock_guard lock(mutex_);
   first_rows_.Note(rows);
-  Count(view);
+  presumed_takers_.clear();
   std::vector<SeenMember> seen;
   for (const MemberInfo& member : view.members) {
     if (member.is_self) continue;
     seen.push_back({member.name, member.state, Judge(member, rows, now_ms)});
+    const bool is_new = IsLiving(seen.back()) && !member.claims->software.empty();
+    if (is_new && options_.one_machine && !answered_.contains(member.name)) {
+      presumed_takers_.insert(member.name);
+    }
   }
   // Whoever is in the list was learned from others since this start.
   reached_ = reached_ || !seen.empty();
@@ -117,6 +111,13 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
     const bool has_row = rows.FindMember(name) != nullptr;
     seen.push_back({name, MemberState::kDead, has_row ? RowSays::kStale : RowSays::kNone});
   }
+  std::set<std::string> apart = apart_.names();
+  if (is_gone) {
+    std::erase_if(seen, [&](const SeenMember& member) { return is_gone(member.name); });
+    for (auto* names : {&apart, &answered_, &programs_, &readers_, &takers_}) {
+      std::erase_if(*names, is_gone);
+    }
+  }
   // On a server nobody waits for who has gone.
   unsure_ = StillUnsure(options_.one_machine ? unsure_ : std::set<std::string>(), seen);
   std::map<std::string, NextAsk> to_ask;
@@ -125,7 +126,7 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
   }
   to_ask_ = std::move(to_ask);
   std::erase_if(seen, [&](const SeenMember& member) { return !Counts(member); });
-  return apart_.Set(StillApart(apart_.names(), seen));
+  return apart_.Set(StillApart(std::move(apart), seen));
 }
 
 bool SharingWatch::WantsAnswers(int64_t now_ms) {
@@ -152,6 +153,8 @@ void SharingWatch::NoteAnswer(const std::string& name, const KeyClaim* claim) {
       names->insert(name);
     }
   };
+  presumed_takers_.erase(name);
+  set(&answered_, true);
   set(&programs_, claim == nullptr);
   set(&readers_, claim != nullptr && claim->trouble.empty());
   set(&takers_, claim != nullptr && claim->takes_keys);
@@ -166,7 +169,6 @@ bool SharingWatch::MayRecord(const KeyMember& row) const {
 bool SharingWatch::Forget(std::string_view name) {
   const std::lock_guard lock(mutex_);
   unsure_.erase(std::string(name));
-  before_.erase(std::string(name));
   std::set<std::string> names = apart_.names();
   const bool was_apart = names.erase(std::string(name)) > 0;
   // Where the disk refuses, the next look tries again.
@@ -176,9 +178,15 @@ bool SharingWatch::Forget(std::string_view name) {
 
 StoreSharing SharingWatch::Get() const {
   const std::lock_guard lock(mutex_);
-  return {
-      options_.one_machine, has_contacts_, reached_, apart_.names(), unsure_, programs_, takers_,
-      known_count_,         living_count_};
+  StoreSharing sharing{
+      options_.one_machine, has_contacts_, reached_, apart_.names(), unsure_, programs_, takers_};
+  sharing.takers.insert(presumed_takers_.begin(), presumed_takers_.end());
+  return sharing;
+}
+
+bool SharingWatch::IsApart(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  return apart_.names().contains(name);
 }
 
 StoreSharing SharingWatch::GetForOrder() const {

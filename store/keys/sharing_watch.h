@@ -10,6 +10,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <set>
@@ -40,7 +41,9 @@ class SharingWatch {
 
   // Takes in what the node sees, with the rows of the same moment. What is new is durable on
   // return, or STATE_UNWRITABLE, and counts all the same.
-  absl::Status Note(const NodeView& view, const KeyRows& rows, int64_t now_ms);
+  // `is_gone`: whether a name no longer counts as a member (roster.h); null: all count.
+  absl::Status Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
+                    const std::function<bool(const std::string&)>& is_gone = nullptr);
   // Whether the members are to be asked now, to tell who has another store.
   bool WantsAnswers(int64_t now_ms);
   // The member said what it holds, and what is in its way; nothing: that nobody keeps its keys.
@@ -53,7 +56,8 @@ class SharingWatch {
 
   // Whether it matters whom this node meets.
   bool is_kept() const { return options_.one_machine || options_.local_server; }
-  // For what happens by itself.
+  bool IsApart(const std::string& name) const;
+  // For what happens by itself. Without the roster's counts (KeyContext::Sharing).
   StoreSharing Get() const;
   // For what an operator orders: on a server, which may well be that of all, no row is waited for.
   StoreSharing GetForOrder() const;
@@ -67,19 +71,19 @@ class SharingWatch {
   RowSays Judge(const MemberInfo& member, const KeyRows& rows, int64_t now_ms) const;
   bool Counts(const SeenMember& member) const;
   bool IsToAsk(const SeenMember& member) const;
-  void Count(const NodeView& view);
 
   const Options options_;
   mutable std::mutex mutex_;  // guards what follows
   KeyApart apart_;
   FirstRows first_rows_;
   std::set<std::string> unsure_;
-  std::set<std::string> known_;   // members of before that no look has judged yet
-  std::set<std::string> before_;  // the same, as long as they are neither seen nor forgotten
-  size_t known_count_ = 1, living_count_ = 1;
+  std::set<std::string> known_;     // members of before that no look has judged yet
   std::set<std::string> programs_;  // that embed a node without a keeper of keys
   std::set<std::string> readers_;   // that read their store, and had no trouble with it
   std::set<std::string> takers_;    // that take keys from members
+  std::set<std::string> answered_;
+  // Live members of this version that have not answered. They count as takers until they do.
+  std::set<std::string> presumed_takers_;
   // Members without a fresh row who are in neither.
   std::map<std::string, NextAsk> to_ask_;
   bool has_contacts_ = false;

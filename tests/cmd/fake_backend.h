@@ -194,6 +194,9 @@ class FakeKeys final : public KeyAdmin {
     return out;
   }
 
+  absl::StatusOr<PrepareOutcome> ReplaceKey(const ReplaceOrder& order) override {
+    return PrepareKey({order.actor, order.skip, true});
+  }
   absl::Status ActivateKey(const ActivateOrder& order) override {
     std::lock_guard lock(mutex_);
     std::string call = "activate " + std::to_string(order.generation) + " by " + order.actor;

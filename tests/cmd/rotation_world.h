@@ -94,7 +94,13 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
     return status;
   }
 
-  absl::StatusOr<cli::PreparedKey> Prepare(const std::vector<std::string>&) override {
+  // This world plays a daemon of an earlier release, which has no such call.
+  absl::StatusOr<cli::PreparedKey> Replace(const std::vector<std::string>&, bool,
+                                           const std::vector<std::string>&) override {
+    return absl::UnimplementedError("replace");
+  }
+
+  absl::StatusOr<cli::PreparedKey> Prepare(const std::vector<std::string>&, bool) override {
     calls.emplace_back("prepare");
     now += 0.02;
     if (absl::Status failed = Failure("prepare"); !failed.ok()) return failed;

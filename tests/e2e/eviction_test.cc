@@ -62,7 +62,7 @@ class Eviction : public OwnFiles {
 TEST_P(Eviction, IsForGoodAndLeavesTheNameFree) {
   const std::string first = SealsWith(0);
   ASSERT_EQ(Evict(0, "n3"), 0) << last_;
-  EXPECT_NE(last_.find("n3 is out: 2 of 2 living members refuse it"), std::string::npos) << last_;
+  EXPECT_NE(last_.find("Evicted n3. 2 of 2 live members confirmed it"), std::string::npos) << last_;
   ASSERT_TRUE(lab_->WaitAgree({0, 1}, {0, 1}, Seconds(20))) << Views();
   EXPECT_TRUE(HaveOneKey({0, 1}));
   EXPECT_NE(SealsWith(0), first);
@@ -100,6 +100,65 @@ TEST_P(Eviction, ReachesWhoWasCutOffBeforeTheKeyDoes) {
   EXPECT_TRUE(lab_->WaitAgree({0, 1}, {0, 1}, Seconds(30))) << Views();
   EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return HaveOneKey({0, 1}); }));
   EXPECT_TRUE(StaysOut({0, 1}, 2)) << Views() << lab_->LogOf(2);
+}
+
+// n2 has not heard of the eviction, and rotates twice with the evicted host.
+TEST_P(Eviction, OutlastsNewerKeysThatTheEvictedHostHas) {
+  lab_->relay()->Partition({{0}, {1, 2}}, RelayStreams::kClose);
+  ASSERT_TRUE(lab_->WaitAgree({0}, {0}, Seconds(30))) << Views();
+  ASSERT_TRUE(lab_->WaitAgree({1, 2}, {1, 2}, Seconds(30))) << Views();
+  ASSERT_EQ(Evict(0, "n3"), 0) << last_;
+  EXPECT_NE(last_.find("Down: n2"), std::string::npos) << last_;
+  for (int i = 0; i < 2; ++i) ASSERT_EQ(Keys(1, {"rotate"}), 0) << last_;
+  const std::string shared = SealsWith(2);
+  lab_->relay()->Heal();
+  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
+    return HaveOneKey({0, 1}) && SealsWith(0) != shared;
+  })) << lab_->LogOf(0);
+  EXPECT_EQ(SealsWith(2), shared);
+}
+
+TEST_P(Eviction, ChangesTheKeyWithoutTheCommand) {
+  const std::string first = SealsWith(0);
+  lab_->process(1)->Signal(SIGSTOP);
+  {
+    Tool tool({"--config", lab_->File(0, "sottod.toml"), "--target",
+               "unix:" + lab_->File(0, "admin.sock"), "--yes", "evict", "n3", "--ca-dir",
+               folder_.File("ca")},
+              folder_.File("tool.log"));
+    ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
+      return json::serialize(Status(0).at("security")).find("KEY_EXPOSED") != std::string::npos;
+    }));
+  }  // kills the command
+  lab_->process(1)->Signal(SIGCONT);
+  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
+    return HaveOneKey({0, 1}) && SealsWith(0) != first;
+  })) << lab_->LogOf(0);
+}
+
+TEST_P(Eviction, ALeakedKeyIsDestroyedOnceAStoppedHostHasReturned) {
+  Leave(2);
+  ASSERT_EQ(Keys(0, {"rotate", "--now"}), 5) << last_;
+  EXPECT_NE(last_.find("--yes-lock-out n3"), std::string::npos) << last_;
+  ASSERT_TRUE(lab_->Start(2).ok());
+  const auto keys_in = [&](int node) {
+    return RawSqlite(FileOf(node)).Run("SELECT count(*) FROM ClusterKeys WHERE State != 'REMOVED'");
+  };
+  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
+    return HaveOneKey(All()) && !Status(0).at("security").at("has_leaked_keys").as_bool() &&
+           keys_in(0) == "1" && keys_in(1) == "1" && keys_in(2) == "1";
+  })) << lab_->LogOf(0);
+}
+
+TEST_P(Eviction, ANamedHostIsLockedOutWhicheverOldKeyItHas) {
+  Leave(2);
+  ASSERT_EQ(Keys(0, {"rotate"}), 0) << last_;
+  ASSERT_EQ(Keys(0, {"rotate", "--now", "--yes-lock-out", "n3"}), 0) << last_;
+  ASSERT_TRUE(lab_->Start(2).ok());
+  EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
+    return lab_->LogOf(2).find("KEY_MISMATCH") != std::string::npos;
+  })) << lab_->LogOf(2);
+  EXPECT_NE(SealsWith(2), SealsWith(0));
 }
 
 INSTANTIATE_TEST_SUITE_P(Files, Eviction, testing::Values(SqlDialect::kSqlite), NameOfStore);

@@ -118,7 +118,7 @@ absl::Status RotationLab::Adjust(size_t index, NodeOptions& options) {
   }
   keepers_.push_back(std::make_shared<KeyKeeper>(std::move(keeper), database, agent));
   options.keys = agent->ring().Keys();
-  options.courier = keepers_.back();
+  options.courier = keepers_.back()->courier();
   return absl::OkStatus();
 }
 
@@ -176,7 +176,11 @@ absl::StatusOr<double> RotationLab::Rotate() {
   const auto ask = [&](uint64_t generation) {
     if (Clock::now() - asked < kAskAgain) return;
     keeper.Wake(KeyWake::kNow);
-    keeper.Ask(table.get(), generation);
+    const absl::StatusOr<KeyRows> rows = table->Read();
+    if (!rows.ok()) return;
+    KeyQuery query = keeper.reconciler().survey().QueryFor(*rows);
+    query.generation = generation;
+    keeper.AskAndWait(query);
     asked = Clock::now();
   };
   const absl::Status spread = Await(number + ", spreading", [&] {
@@ -189,6 +193,7 @@ absl::StatusOr<double> RotationLab::Rotate() {
     if (Counts(i)) params.must_hold.push_back(ClusterLab::NameOf(i));
   }
   SOTTO_RETURN_IF_ERROR(table->Activate(policy_, params));
+  keeper.reconciler().survey().NoteActivated(next.id);
   SOTTO_RETURN_IF_ERROR(Await(number + ", sealing", [&] {
     ask(next.generation);
     return AllSeal(next.id) && NobodyNeeds(*table, old);
@@ -210,28 +215,15 @@ absl::StatusOr<double> RotationLab::RotateApart(const std::string& number,
                                                 const ClusterKeyRef& key) {
   KeyKeeper& keeper = *keepers_[0];
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper.Table());
-  Clock::time_point asked = Clock::now() - kAskAgain;
-  const auto ask = [&](uint64_t generation) {
-    if (Clock::now() - asked < kAskAgain) return;
-    keeper.Ask(table.get(), generation);
-    asked = Clock::now();
-  };
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table->Read());
+  KeyReconciler& keys = keeper.reconciler();
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
   SOTTO_RETURN_IF_ERROR(Await(number + ", knowing all", [&] {
-    ask(0);
-    return keeper.is_apart() && keeper.CheckReach(rows).ok();
+    return keys.CheckReach(rows).ok() && keys.context().is_apart;
   }));
+  // As `sotto keys rotate`: the daemons do every step after this one.
   const Clock::time_point begun = Clock::now();
-  const auto note = [&keeper](const ClusterKey& made) { return keeper.NoteMade(made); };
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared next,
-                         table->Prepare(policy_, {key, false, kOperator, true, note}));
-  SOTTO_ASSIGN_OR_RETURN(rows, table->Read());
-  SOTTO_RETURN_IF_ERROR(Await(number + ", spreading", [&] {
-    ask(next.generation);
-    return Lacking(rows, keeper.Living(rows), next.generation).empty();
-  }));
-  SOTTO_RETURN_IF_ERROR(table->Activate(policy_, {next.generation, {}, kRetireAfterMs, kOperator}));
-  keeper.Wake(KeyWake::kNow);
+                         keys.driver().Prepare(*table, {key, true, kOperator}));
   SOTTO_RETURN_IF_ERROR(Await(number + ", sealing", [&] { return AllSeal(next.id); }));
   return Seconds(Clock::now() - begun);
 }
@@ -263,7 +255,7 @@ std::string RotationLab::OnRecord(KeyTable& table) const {
     absl::StrAppend(&out, " ", row.name, " ", row.held.value_or(0), " ", row.sealing.value_or(0),
                     " ", row.trouble, ";");
   }
-  const std::map<std::string, KeyAnswer> answers = keepers_[0]->Answers();
+  const std::map<std::string, KeyAnswer> answers = keepers_[0]->reconciler().survey().Answers();
   for (const auto& [name, answer] : answers) {
     absl::StrAppend(&out, " ", name, " said ", answer.claim.held, ";");
   }

@@ -1,4 +1,5 @@
 // sotto keys rotate: the whole rotation, watched; and what it would do.
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <memory>
@@ -28,6 +29,7 @@ constexpr double kTimeoutS = 60;
 
 struct Flags {
   std::vector<std::string> skip;
+  std::vector<std::string> lock_out;
   std::string retire_after;
   bool now = false;
   bool dry_run = false;
@@ -54,8 +56,10 @@ std::string ObstacleOf(const KeyStatus& status) {
 int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
   const auto status = calls.Look(/*ask=*/true);
   if (!status.ok()) return context.Fail(status.status());
-  const bool resumes = status->next.generation != 0;
-  const uint64_t generation = resumes ? status->next.generation : status->active.generation + 1;
+  const bool resumes = status->next.generation != 0 && !order.now;
+  const uint64_t generation =
+      resumes ? status->next.generation
+              : std::max(status->active.generation, status->next.generation) + 1;
   const RotationProgress progress = ProgressOf(*status, Step::kSpread, generation, order.skip);
   const std::vector<std::string> absent = NamesOf(progress, NodeProgress::Kind::kAbsent);
   const std::vector<std::string> waiting = NamesOf(progress, NodeProgress::Kind::kWaiting);
@@ -82,81 +86,111 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
       head.resize(15, ' ');
       out << head << Escape(text) << '\n';
     };
-    out << Escape("Nothing is done. Rotating " + status->cluster + " would:") << '\n';
-    line(Step::kPrepare, resumes
-                             ? "go on with " + KeyText(status->next) + ", which is PREPARED already"
-                             : "store a new key as " + to);
-    std::string spread = "wait until " + Plural(progress.living, "living member") +
-                         (progress.living == 1 ? " holds it" : " hold it");
+    out << Escape("Dry run. Rotating the key of " + status->cluster + " would:") << '\n';
+    line(Step::kPrepare,
+         resumes ? "continue with " + KeyText(status->next) + ", which is already PREPARED"
+                 : "store a new key as " + to);
+    std::string spread = "wait until " + Plural(progress.living, "live member") +
+                         (progress.living == 1 ? " has it" : " have it");
     if (progress.living_reached > 0) {
-      spread += " (" + std::to_string(progress.living_reached) + " do already)";
+      spread += " (" + std::to_string(progress.living_reached) + " already do)";
     }
-    if (!order.skip.empty()) spread += ", not for " + JoinWords(order.skip);
-    if (!absent.empty()) spread += "; absent: " + JoinWords(absent);
+    if (!order.skip.empty()) spread += "; skipped: " + JoinWords(order.skip);
+    if (!absent.empty()) spread += "; down: " + JoinWords(absent);
     line(Step::kSpread, spread);
-    line(Step::kActivate, "let all seal with " + to);
-    line(Step::kRetire, order.now ? "remove " + from + " at once"
+    line(Step::kActivate, "make all members encrypt with " + to);
+    line(Step::kRetire, order.now ? "destroy all older keys"
                         : grace == 0
-                            ? "remove " + from + " as soon as nobody needs it"
-                            : "keep " + from + " readable for " +
+                            ? "remove " + from + " as soon as no member needs it"
+                            : "accept " + from + " for " +
                                   HumanDuration(static_cast<double>(grace)) + ", then remove it");
-    if (!obstacle.empty()) out << Escape("In its way now: " + obstacle) << '\n';
+    if (!obstacle.empty()) out << Escape("Currently blocked by: " + obstacle) << '\n';
   });
 }
 
-// `resumed`, where it is not null: whether the key was there before.
-int RunRotate(Context& context, const Flags& flags, bool* resumed = nullptr) {
+RotationRecord Watch(Context& context, KeyCalls& calls, const RotationOrder& order) {
+  RealPause pause;
+  const std::unique_ptr<RotationView> view = MakeRotationView(context);
+  return Rotation(&calls, &pause, view.get(), order).Run();
+}
+
+int Finish(Context& context, const RotationRecord& record, const RotationOrder& order) {
+  if (record.end != RotationEnd::kDone) return context.Fail(RotationComplaint(record, order));
+  return PrintDone(context, LocalEnvelope("sotto.key_rotation/1", RotationJson(record)),
+                   DoneText(record));
+}
+
+int RunRotate(Context& context, const Flags& flags) {
   const auto retire_after = ParseRetireAfter(flags.retire_after);
   if (!retire_after.ok()) return context.Fail(retire_after.status());
-  const absl::Status named = CheckMemberWords(flags.skip);
+  absl::Status named = CheckMemberWords(flags.skip);
+  named.Update(CheckMemberWords(flags.lock_out));
   if (!named.ok()) return context.Fail(named);
   if (flags.now && retire_after->value_or(0) != 0) {
-    Complaint complaint{
-        kExitUsage, "USAGE", "--now removes the old key at once, --retire-after keeps it", {}};
+    Complaint complaint{kExitUsage, "USAGE", "--now cannot be combined with --retire-after", {}};
     return context.Fail(complaint.Add("do", "sotto keys rotate --now"));
+  }
+  if (!flags.now && !flags.lock_out.empty()) {
+    Complaint complaint{kExitUsage, "USAGE", "--yes-lock-out needs --now", {}};
+    return context.Fail(complaint.Add("why", "A rotation without --now locks out no host"));
   }
   RotationOrder order;
   order.skip = flags.skip;
   order.timeout_s = context.TimeoutOr(kTimeoutS);
   order.retire_after_s = flags.now ? std::optional<int64_t>(0) : *retire_after;
   order.now = flags.now;
+  order.lock_out = flags.lock_out;
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   ApiKeyCalls calls(*std::move(client));
   if (flags.dry_run) return DryRun(context, calls, order);
-  RotationRecord record;
-  {
-    RealPause pause;
-    const std::unique_ptr<RotationView> view = MakeRotationView(context);
-    record = Rotation(&calls, &pause, view.get(), order).Run();
-  }
-  if (resumed != nullptr) *resumed = record.resumed;
-  if (record.end != RotationEnd::kDone) return context.Fail(RotationComplaint(record, order));
-  return PrintDone(context, LocalEnvelope("sotto.key_rotation/1", RotationJson(record)),
-                   DoneText(record));
+  return Finish(context, Watch(context, calls, order), order);
 }
 
 }  // namespace
 
 int RotateToNewKey(Context& context) {
-  bool resumed = false;
-  const int exit = RunRotate(context, {}, &resumed);
-  return exit == kExitOk && resumed ? RunRotate(context, {}) : exit;
+  // Each member that learns of the eviction late can cause one more round.
+  constexpr int kRoundsMax = 5;
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  ApiKeyCalls calls(*std::move(client));
+  RotationOrder order;
+  order.timeout_s = context.TimeoutOr(kTimeoutS);
+  order.after_eviction = true;
+  for (int round = 1;; ++round) {
+    const RotationRecord record = Watch(context, calls, order);
+    // An older daemon resumes a key from before the eviction, which the evicted host may have.
+    const bool is_old_key = record.resumed && !record.automatic && round == 1;
+    const bool is_exposed = is_old_key || !record.security.exposed.empty();
+    if (record.end != RotationEnd::kDone || !is_exposed) return Finish(context, record, order);
+    if (round < kRoundsMax) continue;
+    Complaint complaint{
+        kExitPartial,
+        "KEY_EXPOSED",
+        "the evicted host may have the key of " + JoinWords(record.security.exposed),
+        {}};
+    return context.Fail(complaint.Add("do", "run `sotto keys status` to see the progress"));
+  }
 }
 
 void AddKeysRotate(Verb& keys) {
   Context& context = keys.context();
   const auto flags = std::make_shared<Flags>();
-  keys.Sub("rotate", "a new key for the cluster while it runs; stopped, it resumes when run again")
-      .List("--skip", &flags->skip, "MEMBER", "a living member that is not waited for (repeat)")
+  keys.Sub("rotate", "Change the cluster key while the cluster runs")
+      .List("--skip", &flags->skip, "MEMBER", "Do not wait for this live member (repeatable)")
       .Text("--retire-after", &flags->retire_after, "TIME",
-            "how long the old key stays readable; 0: until nobody needs it")
-      .Switch("--now", &flags->now, "the old key is known to others: remove it in the end")
-      .Switch("--dry-run", &flags->dry_run, "only say what would happen")
-      .Example("sotto keys rotate", "exit 0: all that live seal with it; 3: stalled, run it again")
-      .Example("sotto keys rotate --timeout 5m", "for each of the two waits (60s)")
-      .Example("sotto keys rotate --skip gw-3", "do not wait for gw-3, which cannot take it")
-      .Example("sotto keys rotate --now", "after a leak")
+            "How long nodes still accept the old key (default: rotation.retire_after)")
+      .Switch("--now", &flags->now,
+              "The key has leaked: also destroy all older keys on every member")
+      .List("--yes-lock-out", &flags->lock_out, "MEMBER",
+            "Let --now lock out this host, which is down (repeatable)")
+      .Switch("--dry-run", &flags->dry_run, "Show what would happen, and change nothing")
+      .Example("sotto keys rotate", "Exits 0 once every live member uses the new key")
+      .Example("sotto keys rotate --timeout 5m",
+               "Wait up to 5 minutes for each step (default: 60s)")
+      .Example("sotto keys rotate --skip gw-3", "Go on without gw-3")
+      .Example("sotto keys rotate --now", "Respond to a leaked key")
       .Run([&context, flags] { return RunRotate(context, *flags); });
 }
 

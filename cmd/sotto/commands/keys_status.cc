@@ -155,6 +155,8 @@ void PrintStatus(Context& context, const KeyStatus& status, const json::value& e
   if (!status.blocked_code.empty()) {
     line("blocked", status.blocked_code + ": " + status.blocked_message);
   }
+  const KeySecurity security = status.security.value_or(KeySecurity());
+  for (const auto& [code, message] : security.unmet) line("unmet", code + ": " + message);
   if (!status.remark.empty() && status.remark != status.blocked_message) {
     line("mind", status.remark_code + ": " + status.remark);
   }
@@ -192,6 +194,13 @@ std::vector<std::string> Pending(const KeyStatus& status) {
   }
   if (status.active.generation != 0) wait(Step::kActivate, status.active.generation, "seal with");
   if (!status.key_agreed && pending.empty()) pending.emplace_back("all to seal with one key");
+  if (status.security && pending.empty()) {
+    const KeySecurity& security = *status.security;
+    if (!security.exposed.empty()) pending.emplace_back("the exposed key to be replaced");
+    if (security.has_leaked_keys || !security.unconfirmed.empty()) {
+      pending.emplace_back("the leaked keys to be destroyed");
+    }
+  }
   return pending;
 }
 

@@ -52,7 +52,33 @@ json::array NamesJson(const std::vector<std::string>& names) {
   return out;
 }
 
+KeySecurity ReadSecurity(const json::value& value) {
+  KeySecurity security;
+  for (const json::value& one : ArrayOf(Member(value, "unmet"))) {
+    security.unmet.emplace_back(TextOf(Member(one, "code")), TextOf(Member(one, "message")));
+  }
+  security.exposed = TextsOf(Member(value, "exposed"));
+  security.has_leaked_keys = TrueOf(Member(value, "has_leaked_keys"));
+  security.needing = TextsOf(Member(value, "needing"));
+  security.unconfirmed = TextsOf(Member(value, "unconfirmed"));
+  security.cannot_confirm = TextsOf(Member(value, "cannot_confirm"));
+  return security;
+}
+
+absl::StatusOr<PreparedKey> ReadPrepared(const absl::StatusOr<json::value>& envelope) {
+  SOTTO_RETURN_IF_ERROR(envelope.status());
+  const json::value& data = Member(*envelope, "data");
+  return PreparedKey{ReadKey(data), ReadKey(Member(data, "active")), TextOf(Member(data, "kek")),
+                     TrueOf(Member(data, "resumed"))};
+}
+
 }  // namespace
+
+std::vector<std::string> TextsOf(const json::value& value) {
+  std::vector<std::string> texts;
+  for (const json::value& one : ArrayOf(value)) texts.push_back(TextOf(one));
+  return texts;
+}
 
 bool IsKnown(const KeyHolder& member) {
   return member.state != "left" && member.state != "forgotten";
@@ -95,6 +121,9 @@ KeyStatus ReadKeyStatus(const json::value& envelope) {
   status.remark_code = TextOf(Member(Member(data, "remark"), "code"));
   status.remark = TextOf(Member(Member(data, "remark"), "message"));
   status.key_agreed = TrueOf(Member(data, "key_agreed"));
+  if (const json::value& security = Member(data, "security"); security.is_object()) {
+    status.security = ReadSecurity(security);
+  }
   return status;
 }
 
@@ -113,17 +142,27 @@ absl::StatusOr<KeyStatus> ApiKeyCalls::Look(bool ask) {
   return ReadKeyStatus(envelope);
 }
 
-absl::StatusOr<PreparedKey> ApiKeyCalls::Prepare(const std::vector<std::string>& skip) {
+absl::StatusOr<PreparedKey> ApiKeyCalls::Prepare(const std::vector<std::string>& skip,
+                                                 bool automatic) {
   client_.set_timeout_s(kStepTimeoutS);
-  absl::StatusOr<json::value> envelope = client_.Post("/v1/keys/prepare", json::object());
+  json::object body;
+  if (automatic) body["automatic"] = true;
+  absl::StatusOr<json::value> envelope = client_.Post("/v1/keys/prepare", body);
   // An older daemon takes no names here, and most rotations need none.
   if (!skip.empty() && ErrorCode(envelope.status()) == "STORE_NOT_SHARED") {
-    envelope = client_.Post("/v1/keys/prepare", json::object{{"skip", NamesJson(skip)}});
+    body["skip"] = NamesJson(skip);
+    envelope = client_.Post("/v1/keys/prepare", body);
   }
-  SOTTO_RETURN_IF_ERROR(envelope.status());
-  const json::value& data = Member(*envelope, "data");
-  return PreparedKey{ReadKey(data), ReadKey(Member(data, "active")), TextOf(Member(data, "kek")),
-                     TrueOf(Member(data, "resumed"))};
+  return ReadPrepared(envelope);
+}
+
+absl::StatusOr<PreparedKey> ApiKeyCalls::Replace(const std::vector<std::string>& skip, bool leaked,
+                                                 const std::vector<std::string>& lock_out) {
+  client_.set_timeout_s(kStepTimeoutS);
+  return ReadPrepared(client_.Post(
+      "/v1/keys/replace",
+      json::object{
+          {"skip", NamesJson(skip)}, {"leaked", leaked}, {"lock_out", NamesJson(lock_out)}}));
 }
 
 absl::Status ApiKeyCalls::Activate(uint64_t generation, const std::vector<std::string>& skip,

@@ -53,6 +53,14 @@ struct RetiringKey {
   std::string retire_at;  // UTC; or empty
 };
 
+// What evictions and leaks still require. The lists hold names of members (docs/api.md).
+struct KeySecurity {
+  std::vector<std::pair<std::string, std::string>> unmet;  // code and message
+  std::vector<std::string> exposed;
+  bool has_leaked_keys = false;
+  std::vector<std::string> needing, unconfirmed, cannot_confirm;
+};
+
 // sotto.key_status/1.
 struct KeyStatus {
   std::string cluster;
@@ -72,6 +80,7 @@ struct KeyStatus {
   std::string blocked_code, blocked_message;
   std::string remark_code, remark;  // to know before the key is changed; or empty
   bool key_agreed = false;
+  std::optional<KeySecurity> security;  // nothing: the daemon is of an earlier release
 
   const KeyHolder* Find(const std::string& name) const;
 };
@@ -91,7 +100,13 @@ class KeyCalls {
 
   virtual absl::StatusOr<KeyStatus> Look(bool ask) = 0;
   // `skip`: members that need not be able to take it.
-  virtual absl::StatusOr<PreparedKey> Prepare(const std::vector<std::string>& skip) = 0;
+  // `automatic`: the daemons activate the key, even if this program ends.
+  virtual absl::StatusOr<PreparedKey> Prepare(const std::vector<std::string>& skip,
+                                              bool automatic) = 0;
+  // The key that replaces the exposed ones. `leaked`: first mark every key as leaked. Only for a
+  // daemon that reports KeyStatus::security.
+  virtual absl::StatusOr<PreparedKey> Replace(const std::vector<std::string>& skip, bool leaked,
+                                              const std::vector<std::string>& lock_out) = 0;
   virtual absl::Status Activate(uint64_t generation, const std::vector<std::string>& skip,
                                 std::optional<int64_t> retire_after_s) = 0;
   virtual absl::Status Remove(uint64_t generation) = 0;
@@ -102,7 +117,10 @@ class ApiKeyCalls final : public KeyCalls {
   explicit ApiKeyCalls(ApiClient client) : client_(std::move(client)) {}
 
   absl::StatusOr<KeyStatus> Look(bool ask) override;
-  absl::StatusOr<PreparedKey> Prepare(const std::vector<std::string>& skip) override;
+  absl::StatusOr<PreparedKey> Prepare(const std::vector<std::string>& skip,
+                                      bool automatic) override;
+  absl::StatusOr<PreparedKey> Replace(const std::vector<std::string>& skip, bool leaked,
+                                      const std::vector<std::string>& lock_out) override;
   absl::Status Activate(uint64_t generation, const std::vector<std::string>& skip,
                         std::optional<int64_t> retire_after_s) override;
   absl::Status Remove(uint64_t generation) override;
@@ -110,6 +128,9 @@ class ApiKeyCalls final : public KeyCalls {
  private:
   ApiClient client_;
 };
+
+// The strings of a JSON array.
+std::vector<std::string> TextsOf(const boost::json::value& value);
 
 // The body of POST /v1/keys/activate.
 boost::json::value ActivateBody(uint64_t generation, const std::vector<std::string>& skip,

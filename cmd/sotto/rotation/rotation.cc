@@ -11,7 +11,7 @@ namespace sotto::cli {
 namespace {
 
 constexpr double kPollInterval = 0.5;
-constexpr double kFirstPollInterval = 0.2;  // within the first second most are through
+constexpr double kFirstPollInterval = 0.05;  // most rotations finish within the first second
 // Frames that are under way under the old key arrive before it goes.
 constexpr double kSettle = 1;
 
@@ -30,14 +30,15 @@ const absl::Status& StatusOf(const absl::StatusOr<T>& result) {
   return result.status();
 }
 
-absl::Status CheckSkipped(const KeyStatus& status, const std::vector<std::string>& skip) {
+absl::Status CheckNames(const KeyStatus& status, const std::string& flag,
+                        const std::vector<std::string>& skip) {
   std::vector<std::string> names;
   for (const KeyHolder& member : status.members) names.push_back(member.name);
   for (const std::string& name : skip) {
     if (Contains(names, name)) continue;
     const std::string near = Nearest(name, names);
     return WithLine(CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
-                               "--skip names \"" + name + "\", and there is no such member" +
+                               flag + " names \"" + name + "\", but there is no such member" +
                                    (near.empty() ? "" : "; did you mean \"" + near + "\"?")),
                     "state", "nothing was done");
   }
@@ -133,11 +134,13 @@ bool Rotation::Open() {
   record_.retire_after_s = order_.retire_after_s.value_or(status_.retire_after_s);
   if (!status_.remark.empty()) record_.remark = status_.remark_code + ": " + status_.remark;
   CountDrops();
-  const absl::Status named = CheckSkipped(status_, order_.skip);
+  absl::Status named = CheckNames(status_, "--skip", order_.skip);
+  named.Update(CheckNames(status_, "--yes-lock-out", order_.lock_out));
   if (!named.ok()) return Stop(RotationEnd::kFailed, named);
   if (pause_->interrupted()) return Stop(RotationEnd::kInterrupted);
-  if (ResumeActivated()) return true;
-  const auto prepared = Patiently([this] { return calls_->Prepare(order_.skip); });
+  const bool replaces = status_.security && (order_.now || order_.after_eviction);
+  if (!replaces && ResumeActivated()) return true;
+  const auto prepared = Patiently([this] { return Start(); });
   if (!prepared.ok()) return Stop(RotationEnd::kFailed, prepared.status());
   if (prepared->key.generation == 0) {
     return Stop(RotationEnd::kFailed, CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
@@ -150,6 +153,20 @@ bool Rotation::Open() {
   view_->Begin(record_);
   view_->StepDone(Step::kPrepare, StepSeconds(), record_);
   return !pause_->interrupted() || Stop(RotationEnd::kInterrupted);
+}
+
+absl::StatusOr<PreparedKey> Rotation::Start() {
+  if (status_.security && (order_.now || order_.after_eviction)) {
+    record_.automatic = true;
+    absl::StatusOr<PreparedKey> key = calls_->Replace(order_.skip, order_.now, order_.lock_out);
+    const bool has_reached_daemon = !ErrorCode(key.status()).starts_with("DAEMON_");
+    record_.is_leak_recorded = order_.now && (record_.is_leak_recorded || has_reached_daemon);
+    return key;
+  }
+  // The daemons would activate the key with their own retention time.
+  const bool automatic = status_.security && !order_.retire_after_s;
+  record_.automatic = status_.next.generation == 0 ? automatic : status_.next_automatic;
+  return calls_->Prepare(order_.skip, automatic);
 }
 
 // A rotation that was stopped after its activation: it is brought to its end, and no further key is
@@ -182,6 +199,7 @@ bool Rotation::Look(Step step) {
   if (!look.ok()) return Stop(RotationEnd::kFailed, look.status());
   status_ = *std::move(look);
   CountDrops();
+  record_.security = status_.security.value_or(KeySecurity());
   record_.progress = ProgressOf(status_, step, record_.to.generation, order_.skip);
   for (NodeProgress& node : record_.progress.nodes) {
     node.seconds = StepSeconds();
@@ -265,7 +283,9 @@ bool Rotation::Retire() {
     const auto from = ParseUtc(status_.activated_at), to = ParseUtc(old.retire_at);
     if (from && to) record_.retire_after_s = std::max<int64_t>(*to - *from, 0) / 1000;
   }
-  if (order_.now && record_.from.generation != 0) {
+  if (order_.now && status_.security) {
+    if (!AwaitDestruction()) return false;
+  } else if (order_.now && record_.from.generation != 0) {
     if (!pause_->Sleep(kSettle)) return Stop(RotationEnd::kInterrupted);
     const absl::Status status =
         Patiently([this] { return calls_->Remove(record_.from.generation); });
@@ -274,6 +294,31 @@ bool Rotation::Retire() {
   }
   view_->StepDone(Step::kRetire, StepSeconds(), record_);
   return true;
+}
+
+// The daemon destroys the leaked keys once that locks out no host but those that were named.
+bool Rotation::AwaitDestruction() {
+  do {
+    auto look = Patiently([this] { return calls_->Look(/*ask=*/true); });
+    if (!look.ok()) return Stop(RotationEnd::kFailed, look.status());
+    status_ = *std::move(look);
+    record_.security = status_.security.value_or(KeySecurity());
+    const KeySecurity& security = record_.security;
+    const bool is_one_down =
+        std::any_of(security.needing.begin(), security.needing.end(), [&](const std::string& name) {
+          const KeyHolder* member = status_.Find(name);
+          return member == nullptr || !member->living || Contains(order_.skip, name);
+        });
+    if (is_one_down) {
+      return Stop(RotationEnd::kFailed, CodedError(absl::StatusCode::kFailedPrecondition,
+                                                   "KEY_STILL_NEEDED", "hosts need an older key"));
+    }
+    if (status_.store_ok && !security.has_leaked_keys && security.unconfirmed.empty()) {
+      record_.removed = security.cannot_confirm.empty();
+      return record_.removed || Stop(RotationEnd::kStalled);
+    }
+  } while (Wait());
+  return false;
 }
 
 void Rotation::CountDrops() {

@@ -1,9 +1,7 @@
-// `sotto keys rotate` as a machine of four steps: a new key is prepared, spreads, seals, and the
-// old one retires (docs/rotation.md). The daemon does each step; this looks, waits, and says when
-// to go on.
+// Watches a key rotation through its four steps: prepare, spread, activate and retire.
 //
-// Every step lasts: whoever runs it again goes on where the last one stopped, also after it was
-// killed. Nothing is activated before every living member holds the new key, but those to skip.
+// The daemons finish a rotation by themselves. This class starts it, shows its progress and waits.
+// It activates the key itself only to apply --skip or --retire-after, or for an older daemon.
 // Units: seconds. Threads: none. Errors: in the record; the calls are tried again for kPatience
 // where time may heal them.
 #ifndef SOTTO_CMD_SOTTO_ROTATION_ROTATION_H_
@@ -28,7 +26,9 @@ struct RotationOrder {
   std::vector<std::string> skip;  // living members that are not waited for
   double timeout_s = 60;          // for the spread, and again for the sealing
   std::optional<int64_t> retire_after_s;
-  bool now = false;  // remove the old key in the end
+  bool now = false;                   // the keys have leaked: destroy all older ones in the end
+  std::vector<std::string> lock_out;  // hosts that `now` may lock out
+  bool after_eviction = false;        // wait for the key change that an eviction has ordered
 };
 
 struct NodeProgress {
@@ -65,6 +65,9 @@ struct RotationRecord {
   bool resumed = false;  // the key waited there already, or was active already
   bool activated = false;
   bool removed = false;
+  bool automatic = false;         // the daemons finish the rotation without this program
+  bool is_leak_recorded = false;  // the daemons know that the older keys have leaked
+  KeySecurity security;           // of the last look
   Step step = Step::kPrepare;
   std::string retire_at;  // of the old key, UTC; or empty
   int64_t retire_after_s = 0;
@@ -115,6 +118,8 @@ class Rotation {
   bool Spread();
   bool Seal();
   bool Retire();
+  bool AwaitDestruction();
+  absl::StatusOr<PreparedKey> Start();
 
   bool Look(Step step);
   bool Wait();

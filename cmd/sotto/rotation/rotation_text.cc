@@ -55,24 +55,15 @@ std::string AbsentText(const KeyHolder& member) {
   return state + ", last seen " + age + " ago";
 }
 
-// How an absent member comes by the key: "takes generation 13 from its database when it returns".
+// How a host that is down gets the key.
 std::string NeedText(const KeyHolder& member, const RotationRecord& record) {
-  if (member.held.value_or(0) >= record.to.generation) return "holds it already";
-  if (!record.kek.empty()) {
-    return "takes " + Generation(record.to) + " from its database or by sync when it returns";
+  if (member.held.value_or(0) >= record.to.generation) return "already has the new key";
+  if (member.in_store) return "reads the new key from the database when it returns";
+  if (record.removed && record.kek.empty()) return "is locked out, and must rejoin with a token";
+  if (record.is_leak_recorded && record.kek.empty()) {
+    return "gets the new key only if it returns before the old keys are destroyed";
   }
-  if (member.in_store) {
-    return "takes " + Generation(record.to) + " from its database when it returns";
-  }
-  // Where hosts have a store each, any member hands it over while the former key is there.
-  const auto& nodes = record.progress.nodes;
-  const bool is_apart = std::any_of(nodes.begin(), nodes.end(), [](const NodeProgress& node) {
-    return node.member.living && node.member.answered && !node.member.in_store;
-  });
-  if (is_apart && !record.removed) {
-    return "takes " + Generation(record.to) + " from any member when it returns";
-  }
-  return "has another database, and needs `sotto keys import` there";
+  return "gets the new key from any member when it returns";
 }
 
 // A page's sentence, in the middle of another.
@@ -128,14 +119,18 @@ std::string StateText(const RotationRecord& record) {
   const bool unknown =
       record.step == Step::kActivate && ErrorCode(record.status).rfind("DAEMON_", 0) == 0;
   if (unknown) return "whether " + to + " was activated is not known; nobody lacks it";
-  return "nothing was activated; all nodes still seal with " + from + "; " + to +
-         " waits as PREPARED";
+  return "All nodes still encrypt with " + from + ". The new key (" + to + ") is PREPARED" +
+         (record.automatic ? ", and the members activate it once every live member has it" : "");
 }
 
 // The command that goes on, with what was asked of this one.
 std::string ResumeText(const RotationRecord& record, const RotationOrder& order) {
   std::string command = "sotto keys rotate" + RepeatFlag("--skip", order.skip);
-  if (order.now) command += " --now";
+  if (order.now) {
+    return "`" + command + " --now" + RepeatFlag("--yes-lock-out", order.lock_out) + "` again";
+  }
+  if (record.automatic && order.skip.empty())
+    return "`sotto keys status --wait` to wait for the end";
   if (!order.now && order.retire_after_s) {
     command += " --retire-after " + std::to_string(*order.retire_after_s) + "s";
   }
@@ -209,6 +204,43 @@ Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& or
   return complaint;
 }
 
+// --now has changed the key, but some member may still accept an older one.
+Complaint NotDestroyedComplaint(const RotationRecord& record, const RotationOrder& order) {
+  const KeySecurity& security = record.security;
+  Complaint complaint{kExitPartial, "KEY_NOT_DESTROYED", "", {}};
+  const std::string state = Generation(record.to) + " is ACTIVE. ";
+  if (record.end == RotationEnd::kFailed) {
+    std::vector<std::string> lock_out = order.lock_out;
+    lock_out.insert(lock_out.end(), security.needing.begin(), security.needing.end());
+    complaint = {kExitRefused,
+                 "KEY_STILL_NEEDED",
+                 "destroying the old keys would lock out " + JoinNames(security.needing),
+                 {}};
+    complaint.Add("state", state + "The members still accept the leaked keys");
+    complaint.Add("do", "start " + JoinNames(security.needing) +
+                            ". The members then destroy the old keys automatically");
+    return complaint.Add("do", "or run `sotto keys rotate" + RepeatFlag("--skip", order.skip) +
+                                   " --now" + RepeatFlag("--yes-lock-out", lock_out) +
+                                   "`. A host that is locked out must rejoin with a token");
+  }
+  if (security.has_leaked_keys || !security.unconfirmed.empty()) {
+    const auto& names = security.has_leaked_keys ? security.needing : security.unconfirmed;
+    complaint.message =
+        "the old keys were not destroyed everywhere within " + HumanDuration(order.timeout_s);
+    if (!names.empty()) complaint.Add("what", "waiting for " + JoinNames(names));
+    complaint.Add("state", state + "The members keep working on this without the command");
+    return complaint.Add("do", "run `sotto keys status` to see what is left");
+  }
+  complaint.message =
+      JoinNames(security.cannot_confirm) + " cannot confirm that the old keys are destroyed";
+  complaint.Add("why",
+                "An earlier release, or a program that manages its own keys, may still "
+                "accept them");
+  complaint.Add("state", state + "All other live members have destroyed the old keys");
+  return complaint.Add("do", "upgrade or restart " + JoinNames(security.cannot_confirm) +
+                                 ", then run `sotto keys rotate --now` again");
+}
+
 Complaint InterruptedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint{kExitPartial, "INTERRUPTED", "stopped at " + NumberText(record.step), {}};
   if (record.seconds >= 0.05) complaint.message += " after " + HumanDuration(record.seconds);
@@ -217,7 +249,7 @@ Complaint InterruptedComplaint(const RotationRecord& record, const RotationOrder
   complaint.Add("state", StateText(record));
   if (record.to.generation == 0) return complaint.Add("do", "sotto keys rotate");
   complaint.Add("do", ResumeText(record, order));
-  if (record.step == Step::kSpread && !record.activated) {
+  if (record.step == Step::kSpread && !record.activated && !order.now && !order.after_eviction) {
     complaint.Add(
         "do", "or `sotto keys remove " + Number(record.to.generation) + "` to give the new key up");
   }
@@ -226,6 +258,11 @@ Complaint InterruptedComplaint(const RotationRecord& record, const RotationOrder
 
 Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint = ComplaintOf(record.status);
+  if (record.to.generation == 0 && (record.is_leak_recorded || order.after_eviction)) {
+    std::erase_if(complaint.lines, [](const auto& line) { return line.first == "state"; });
+    complaint.Add("state",
+                  "The old key is still in use. The members replace it once this is fixed");
+  }
   if (record.to.generation == 0) return complaint;
   // The page's own line is about the call alone; what stands, and how to go on, matters more.
   std::erase_if(complaint.lines, [](const auto& line) { return line.first == "state"; });
@@ -323,7 +360,8 @@ std::string BeginText(const RotationRecord& record) {
   if (record.activated) {
     return text + "It was activated before: going on at 3/4; run again for a newer key.";
   }
-  text += "Safe to interrupt; run again to resume.";
+  text += record.automatic ? "The members finish this even if you interrupt the command."
+                           : "Safe to interrupt; run again to resume.";
   return record.remark.empty() ? text : text + " Mind " + record.remark;
 }
 
@@ -347,6 +385,7 @@ std::string StepText(Step step, const RotationRecord& record) {
   }
   if (step == Step::kRetire) {
     if (record.from.generation == 0) return "there was no older key";
+    if (record.removed && record.is_leak_recorded) return "all older keys are destroyed";
     if (record.removed) return from + " is removed";
     if (record.retire_at.empty() || record.retire_after_s == 0) {
       return from + " is removed as soon as nobody needs it";
@@ -375,9 +414,11 @@ std::string DoneText(const RotationRecord& record) {
   for (const auto& [need, names] :
        Grouped(record.progress.Of(Kind::kAbsent),
                [&](const NodeProgress& node) { return NeedText(node.member, record); })) {
-    text += " " + JoinNames(names) + Is(names.size()) + "absent: ";
-    text += (names.size() == 1 ? "it " : "each ") + need;
-    text += need.rfind("takes ", 0) == 0 ? "; no human is needed." : ".";
+    text += " " + JoinNames(names) + Is(names.size()) + "down. ";
+    text += (names.size() == 1 ? "It " : "Each ") + need + ".";
+  }
+  if (record.removed && record.is_leak_recorded) {
+    text += " Any other absent host that has only an old key is locked out.";
   }
   for (const auto& [stand, names] :
        Grouped(record.progress.Of(Kind::kSkipped),
@@ -416,6 +457,11 @@ json::object RotationJson(const RotationRecord& record) {
 }
 
 Complaint RotationComplaint(const RotationRecord& record, const RotationOrder& order) {
+  const bool is_destroying = record.is_leak_recorded && record.step == Step::kRetire;
+  if (is_destroying &&
+      (record.end == RotationEnd::kStalled || ErrorCode(record.status) == "KEY_STILL_NEEDED")) {
+    return NotDestroyedComplaint(record, order);
+  }
   switch (record.end) {
     case RotationEnd::kStalled:
       return StalledComplaint(record, order);

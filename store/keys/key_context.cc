@@ -1,0 +1,94 @@
+#include "store/keys/key_context.h"
+
+#include <utility>
+
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+
+void StatusLog::Report(KeyHost& host, std::string_view event, const absl::Status& status,
+                       LogLevel level) {
+  std::string code = ErrorCode(status);
+  if (!status.ok() && code.empty()) code = "INTERNAL";
+  if (code == std::exchange(code_, code) || status.ok()) return;
+  host.Log({level,
+            std::string(event),
+            {{"code", std::move(code)}, {"message", std::string(status.message())}}});
+}
+
+KeyContext::KeyContext(KeyOptions key_options, KeyHost* key_host,
+                       std::shared_ptr<KeyAgent> key_agent)
+    : options(std::move(key_options)),
+      host(*key_host),
+      agent(std::move(key_agent)),
+      ledger(agent.get(), options.state),
+      roster(options.roster),
+      sharing(options.sharing) {
+  ledger.NoteDamage(roster.damage());
+  store_away = options.from_cache;
+  is_apart = !sharing.Get().apart.empty();
+  own_store = options.sharing.one_machine || is_apart;
+}
+
+void KeyContext::UpdateRoster(const NodeView& view) {
+  roster.Update(view, host.UnixMs(),
+                [this](const std::string& name) { return host.AdmittedMsOf(name); });
+}
+
+absl::Status KeyContext::ObserveMembers(const KeyRows& rows) {
+  const std::shared_ptr<const NodeView> view = host.View();
+  const int64_t now_ms = host.UnixMs();
+  UpdateRoster(*view);
+  const Roster::Census census = roster.Get();
+  // Until a member is met, the names on disk are all that says that this store is not shared.
+  const auto is_gone = [&](const std::string& name) {
+    return census.gone.contains(name) || (census.has_met_member && !census.Knows(name));
+  };
+  absl::Status status = sharing.Note(*view, rows, now_ms, is_gone);
+  is_apart = !sharing.Get().apart.empty();
+  own_store = options.sharing.one_machine || is_apart;
+  status.Update(roster.Save());
+  return status;
+}
+
+StoreSharing KeyContext::Sharing(bool for_operator) const {
+  StoreSharing out = for_operator ? sharing.GetForOrder() : sharing.Get();
+  const Roster::Census census = roster.Get();
+  out.living = census.live.size() + 1;
+  out.known = out.living + census.dead.size();
+  for (const std::string& name : census.legacy) {
+    if (out.apart.contains(name) && !out.programs.contains(name)) out.legacy.insert(name);
+  }
+  return out;
+}
+
+std::set<std::string> KeyContext::Uncounted(const KeyRows& rows) const {
+  std::set<std::string> names = sharing.Get().apart;
+  names.merge(roster.Get().gone);
+  for (const KeyMember& row : rows.members) {
+    if (row.name != options.node && roster.IsEvicted(row.name)) names.insert(row.name);
+  }
+  return names;
+}
+
+void KeyContext::DropUncounted(KeyRows* rows) const { rows->DropMembers(Uncounted(*rows)); }
+
+std::vector<std::string> KeyContext::Down(const KeyRows& rows) const {
+  Roster::Census census = roster.Get();
+  std::set<std::string> down = std::move(census.dead);
+  down.merge(census.left);
+  const std::set<std::string> uncounted = Uncounted(rows);
+  for (const KeyMember& row : rows.members) {
+    if (row.name == options.node || census.live.contains(row.name)) continue;
+    if (!uncounted.contains(row.name)) down.insert(row.name);
+  }
+  return {down.begin(), down.end()};
+}
+
+absl::Status KeyContext::NoteMade(const ClusterKey& key) {
+  SOTTO_RETURN_IF_ERROR(agent->NoteMade(key));
+  return ledger.Save();
+}
+
+}  // namespace sotto

@@ -1,0 +1,237 @@
+#include "store/keys/key_gossip.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "crypto/removal.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+constexpr int64_t kSeekPauseMinMs = 1'000;
+constexpr int64_t kSeekPauseMaxMs = 60'000;
+// A held question is answered in time for its sender, at the first step after this.
+constexpr int64_t kHoldMs = 550;
+constexpr size_t kHeldMax = 32;
+constexpr int64_t kWaitsValidMs = 12'000;
+
+}  // namespace
+
+KeyGossip::Reports KeyGossip::reports() const {
+  const std::lock_guard lock(mutex_);
+  Reports reports = reports_;
+  if (context_.host.SteadyMs() > waits_until_ms_) reports.waits_for.clear();
+  return reports;
+}
+
+void KeyGossip::SetWriteStatus(absl::Status status) {
+  const std::lock_guard lock(mutex_);
+  reports_.write_status = std::move(status);
+}
+
+void KeyGossip::Sight(std::optional<Sighting>* sighting, std::optional<KeyId> id) const {
+  if (id && (!*sighting || (*sighting)->id != *id)) *sighting = {*id, context_.host.SteadyMs()};
+}
+
+// ---- keys ---------------------------------------------------------------------------------------
+
+KeySet KeyGossip::Keys() {
+  const NodeKeys ring = context_.agent->ring();
+  return {ring.Keys(), ring.sealing};
+}
+
+std::string KeyGossip::OfferTo(KeyId id, const KeyPeer& peer) {
+  return context_.agent->OfferTo(id, peer);
+}
+
+std::vector<KeyId> KeyGossip::KnownKeys() {
+  return context_.own_store ? context_.agent->KnownKeys() : std::vector<KeyId>();
+}
+
+absl::Status KeyGossip::Take(std::string_view wrapped) {
+  SOTTO_RETURN_IF_ERROR(context_.agent->Take(wrapped));
+  context_.host.Wake(context_.own_store ? KeyWake::kNow : KeyWake::kHint);
+  const std::lock_guard lock(mutex_);
+  seek_pause_ms_ = 0;
+  return absl::OkStatus();
+}
+
+bool KeyGossip::UseNewer(KeyId id) {
+  if (context_.is_apart && !context_.store_away) {
+    // Members that lack the key would not understand this node. The rotation driver checks first.
+    const std::lock_guard lock(mutex_);
+    Sight(&reports_.in_use, id);
+    context_.host.Wake(KeyWake::kNotified);
+    return false;
+  }
+  if (!context_.agent->UseNewer(id)) return false;
+  context_.host.Wake(KeyWake::kHint);
+  return true;
+}
+
+// Only a member can bring a key if the store is this host's own, or if the database is down.
+bool KeyGossip::MaySeek() {
+  const bool has_kek = context_.agent->policy().keks != nullptr;
+  if (!context_.own_store && !(context_.store_away && has_kek)) return false;
+  const int64_t now_ms = context_.host.SteadyMs();
+  if (now_ms < seek_after_ms_) return false;
+  seek_pause_ms_ = std::clamp(seek_pause_ms_ * 2, kSeekPauseMinMs, kSeekPauseMaxMs);
+  seek_after_ms_ = now_ms + seek_pause_ms_;
+  return true;
+}
+
+bool KeyGossip::OnUnknownKey(KeyId id) {
+  // The sender uses an older key, and has nothing new to offer.
+  if (context_.own_store && context_.agent->NumberOf(id) != 0) return false;
+  context_.host.Wake(KeyWake::kUnknownKey);
+  const std::lock_guard lock(mutex_);
+  wanted_id_ = id;
+  return MaySeek();
+}
+
+bool KeyGossip::OnKeysAsked(uint64_t generation) {
+  if (generation == 0) return false;
+  context_.host.Wake(KeyWake::kHint);
+  // Each store numbers its generations by itself.
+  if (context_.is_apart || generation <= context_.agent->ring().newest()) return false;
+  const std::lock_guard lock(mutex_);
+  wanted_generation_ = generation;
+  return MaySeek();
+}
+
+bool KeyGossip::OnKeyTold(KeyId id, std::string_view member) {
+  if (!context_.own_store || context_.agent->ring().Find(id) != nullptr) return false;
+  removals_.OnAnnounced(id, member);
+  const std::lock_guard lock(mutex_);
+  wanted_id_ = id;
+  return true;
+}
+
+void KeyGossip::SeekMissing() {
+  const NodeKeys ring = context_.agent->ring();
+  std::unique_lock lock(mutex_);
+  // A held question fetches from its sender, which is sure to have the key.
+  if (!held_.empty()) return;
+  const uint64_t generation = std::exchange(wanted_generation_, 0);
+  const std::optional<KeyId> id = std::exchange(wanted_id_, std::nullopt);
+  lock.unlock();
+  const bool is_missing = generation > ring.newest() || (id && ring.Find(*id) == nullptr);
+  const bool may_fetch = context_.own_store || context_.agent->policy().keks != nullptr;
+  if (is_missing && may_fetch) context_.host.SeekKeys({});
+}
+
+// ---- the record and the history -----------------------------------------------------------------
+
+void KeyGossip::OnRecord(const ClusterRecord& record) {
+  context_.roster.OnEvictions(record.evictions());
+  const bool is_rekey = context_.ledger.OnRecord(record);
+  context_.host.Wake(is_rekey ? KeyWake::kNow : KeyWake::kAsked);
+  const std::lock_guard lock(mutex_);
+  reports_.store_access.clear();
+  for (const Removal& removal : Removals(record)) {
+    if (removal.has_store_access) reports_.store_access.push_back(removal.name);
+  }
+}
+
+std::string KeyGossip::HistoryFor(uint64_t digest) {
+  return context_.ledger.Export(digest, context_.host.UnixMs());
+}
+
+void KeyGossip::MergeHistory(std::string_view history) {
+  if (context_.ledger.Merge(history, context_.host.UnixMs())) context_.host.Wake(KeyWake::kAsked);
+}
+
+// ---- questions ----------------------------------------------------------------------------------
+
+bool KeyGossip::IsDone(const KeyQuery& query) const {
+  const NodeKeys ring = context_.agent->ring();
+  const KeyClaim claim = OwnClaim(ring.sealing);
+  // This also holds for a key that has lost against a newer one.
+  const auto has_reached = [&](KeyId id, uint64_t generation) {
+    const NodeKey* key = ring.Find(id);
+    return key == nullptr ? context_.agent->NumberOf(id) != 0
+                          : key->key->generation() <= generation;
+  };
+  if (query.hold && !has_reached(*query.hold, claim.held)) return false;
+  if (query.use && !has_reached(*query.use, claim.sealing)) return false;
+  return query.leak_digest == 0 || query.leak_digest == claim.leak_digest;
+}
+
+bool KeyGossip::NeedsMember(const KeyQuery& query) const {
+  if (query.leak_digest != 0 && query.leak_digest != context_.ledger.marks().LeakDigest()) {
+    return true;
+  }
+  const std::optional<KeyId> id = query.hold ? query.hold : query.use;
+  const bool may_fetch = context_.own_store || context_.agent->policy().keks != nullptr;
+  return id && may_fetch && context_.agent->ring().Find(*id) == nullptr;
+}
+
+bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
+  KeyQuery asked = DecodeKeyQuery(query.payload);
+  const bool is_own = query.from == context_.options.node;
+  const bool is_done = IsDone(asked);
+  const int64_t now_ms = context_.host.SteadyMs();
+  const std::lock_guard lock(mutex_);
+  if (!is_own) {
+    Sight(&reports_.announced, asked.hold);
+    Sight(&reports_.ordered, asked.use);
+    Sight(&reports_.settled, asked.settled);
+  }
+  if (!is_own && (!asked.waits_for.empty() || asked.use || asked.settled)) {
+    reports_.waits_for = asked.waits_for;
+    waits_until_ms_ = now_ms + kWaitsValidMs;
+  }
+  // Without the database the next step may take until its deadline.
+  if (is_done || context_.store_away || held_.size() >= kHeldMax) return false;
+  held_.push_back({query.id, query.from, std::move(asked), now_ms + kHoldMs});
+  context_.host.Wake(KeyWake::kAsked);
+  return true;
+}
+
+void KeyGossip::AnswerHeld() {
+  std::unique_lock lock(mutex_);
+  std::vector<Held> held = std::exchange(held_, {});
+  lock.unlock();
+  std::vector<Held> open;
+  for (Held& one : held) {
+    const bool is_done = IsDone(one.query);
+    if (!is_done && one.from != context_.options.node && NeedsMember(one.query)) {
+      context_.host.SeekKeys(one.from);
+    }
+    if (is_done || context_.host.SteadyMs() >= one.until_ms) {
+      context_.host.Answer(
+          one.id, Claim(context_.host.View()->sealing_key, context_.host.Count().key_drops));
+    } else {
+      open.push_back(std::move(one));
+    }
+  }
+  if (open.empty()) return;
+  context_.host.Wake(KeyWake::kNotified);
+  lock.lock();
+  held_.insert(held_.end(), open.begin(), open.end());
+}
+
+KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
+  KeyClaim claim = context_.agent->Claim();
+  // The reader may remove the older key, so name the key that the node really encrypts with.
+  const NodeKeys ring = context_.agent->ring();
+  if (const NodeKey* key = ring.Find(sealing)) {
+    claim.sealing = key->key->generation();
+    claim.sealing_id = sealing;
+  }
+  claim.takes_keys = context_.own_store;
+  context_.ledger.Describe(&claim);
+  const std::lock_guard lock(mutex_);
+  if (claim.trouble.empty()) claim.trouble = ErrorCode(reports_.write_status);
+  return claim;
+}
+
+std::string KeyGossip::Claim(KeyId sealing, uint64_t key_drops) {
+  KeyClaim claim = OwnClaim(sealing);
+  claim.key_drops = key_drops;
+  return EncodeKeyClaim(claim);
+}
+
+}  // namespace sotto

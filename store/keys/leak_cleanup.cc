@@ -1,0 +1,162 @@
+#include "store/keys/leak_cleanup.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+// Frames under the old key that are still in flight arrive within this time.
+constexpr int64_t kFlightMs = 500;
+
+}  // namespace
+
+absl::Status LeakCleanup::Begin(std::set<std::string> lock_out) {
+  {
+    const std::lock_guard lock(mutex_);
+    context_.ledger.MarkAllLeaked();
+    lock_out_ = std::move(lock_out);
+  }
+  context_.host.Wake(KeyWake::kNow);
+  return context_.ledger.Save();
+}
+
+absl::Status LeakCleanup::Destroy(const std::set<KeyId>& ids) {
+  {
+    const std::lock_guard lock(mutex_);
+    context_.ledger.Destroy(ids);
+    is_informing_ = true;
+  }
+  context_.ledger.ApplyToAgent();
+  context_.host.Wake(KeyWake::kNow);
+  return context_.ledger.Save();
+}
+
+absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable& table) {
+  const KeyMarks marks = context_.ledger.marks();
+  bool removed = false;
+  for (const KeyRow& row : rows.keys) {
+    if (row.state != KeyState::kRetired || marks.Of(row.id) != KeyMark::kDestroyed) continue;
+    SOTTO_RETURN_IF_ERROR(table.Remove({row.generation,
+                                        {},
+                                        absl::StrCat("destruction (", context_.options.node, ")"),
+                                        {},
+                                        /*is_forced=*/true}));
+    context_.host.Log({LogLevel::kInfo,
+                       "key_removed",
+                       {{"generation", absl::StrCat(row.generation)},
+                        {"why", "an operator ordered the key destroyed"}}});
+    removed = true;
+  }
+  return removed;
+}
+
+std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
+  const KeyMarks marks = context_.ledger.marks();
+  const KeyAnswers answers = survey_.Answers();
+  const auto is_safe = [&](const KeyRow* key) {
+    return key != nullptr && key->state != KeyState::kRemoved &&
+           marks.Of(key->id) < KeyMark::kLeaked;
+  };
+  const auto has_moved = [&](const std::string& name) {
+    if (const auto answer = answers.find(name); answer != answers.end()) {
+      // `held` counts only what the member has stored.
+      const KeyClaim& claim = answer->second.claim;
+      return is_safe(rows.FindLive(claim.sealing_id)) && claim.held >= claim.sealing;
+    }
+    const KeyMember* row = rows.FindMember(name);
+    return row != nullptr && row->sealing && is_safe(rows.Find(*row->sealing));
+  };
+  std::vector<std::string> names = context_.Down(rows);
+  for (LivingMember& member : survey_.Living(rows)) names.push_back(std::move(member.name));
+  const std::lock_guard lock(mutex_);
+  std::erase_if(names, [&](const std::string& name) {
+    if (name == context_.options.node) return is_safe(rows.active());
+    return has_moved(name) || (lock_out_ && lock_out_->contains(name));
+  });
+  std::sort(names.begin(), names.end());
+  return names;
+}
+
+std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
+  const uint64_t digest = context_.ledger.marks().LeakDigest();
+  const KeyAnswers answers = survey_.Answers();
+  const std::set<std::string> programs = context_.sharing.Get().programs;
+  const std::shared_ptr<const NodeView> view = context_.host.View();
+  std::set<std::string_view> earlier;
+  for (const MemberInfo& member : view->members) {
+    if (member.claims->software.empty()) earlier.insert(member.name);
+  }
+  std::vector<std::string> names;
+  for (LivingMember& member : survey_.Living(rows)) {
+    if (earlier.contains(member.name) || programs.contains(member.name)) continue;
+    KeyClaim claim;
+    if (member.name == context_.options.node) {
+      context_.ledger.Describe(&claim);
+    } else if (const auto answer = answers.find(member.name); answer != answers.end()) {
+      claim = answer->second.claim;
+    }
+    if (claim.leak_digest != digest || claim.stale_keys != 0)
+      names.push_back(std::move(member.name));
+  }
+  return names;
+}
+
+std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
+  std::unique_lock lock(mutex_);
+  if (!is_informing_) return {};
+  lock.unlock();
+  return Unconfirmed(rows);
+}
+
+void LeakCleanup::Finish(const KeyRows& rows) {
+  const KeyRow* active = rows.active();
+  if (active == nullptr) return;
+  const KeyMarks marks = context_.ledger.marks();
+  const std::set<KeyId> leaked = marks.With(KeyMark::kLeaked);
+  std::unique_lock lock(mutex_);
+  const bool is_ordered_here = lock_out_.has_value(), is_informing = is_informing_;
+  lock.unlock();
+  if (leaked.empty() && !is_informing && !is_ordered_here) return timer_.Reset();
+  // The rotation driver replaces the key first.
+  if (marks.Of(rows.newest_usable()->id) >= KeyMark::kLeaked || leaked.contains(active->id)) return;
+  const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.host.SteadyMs());
+  KeyQuery query = survey_.QueryFor(rows);
+  if (leaked.empty()) {
+    const bool is_done = Unconfirmed(rows).empty();
+    if (!is_done) AskPaced(context_, survey_, query, lasted_ms);
+    lock.lock();
+    if (context_.ledger.marks().LeakDigest() != marks.LeakDigest()) return;
+    is_informing_ = !is_done;
+    lock_out_.reset();
+    return;
+  }
+  const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
+  if (lasted_ms < (is_ordered_here ? kFlightMs : TakeOverDelayMs(rank))) {
+    return context_.host.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
+  }
+  query.waits_for = Needing(rows);
+  if (!query.waits_for.empty()) {
+    // A host that is down may stay down for long, so most members leave the asking to a few.
+    const bool is_due = survey_.SinceLastAsk() > (is_ordered_here || rank == 0 ? 0 : 600'000);
+    if (is_due) AskPaced(context_, survey_, query, lasted_ms);
+    return;
+  }
+  context_.ledger.Destroy(leaked);
+  for (const KeyId id : leaked) {
+    if (rows.FindLive(id) != nullptr) survey_.NoteRemoved(id);
+  }
+  lock.lock();
+  is_informing_ = true;
+  context_.host.Log({LogLevel::kWarn,
+                     "leaked_keys_destroyed",
+                     {{"keys", absl::StrCat(leaked.size())},
+                      {"locked_out", lock_out_ ? absl::StrJoin(*lock_out_, ",") : ""}}});
+  context_.host.Wake(KeyWake::kNow);
+}
+
+}  // namespace sotto

@@ -1,0 +1,58 @@
+// Destroys leaked keys: the second half of `sotto keys rotate --now`.
+//
+// A leaked key is destroyed only after every known member encrypts with a key that has no mark,
+// except the hosts that the operator agreed to lock out. Otherwise two sides of a partition could
+// destroy the last key that they share.
+// Threads: Finish and RemoveDestroyed from the reconciler; the rest from any thread.
+#ifndef SOTTO_STORE_KEYS_LEAK_CLEANUP_H_
+#define SOTTO_STORE_KEYS_LEAK_CLEANUP_H_
+
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "store/keys/key_context.h"
+#include "store/keys/key_survey.h"
+#include "store/keys/rotation_driver.h"
+
+namespace sotto {
+
+class LeakCleanup {
+ public:
+  LeakCleanup(KeyContext* context, KeySurvey* survey) : context_(*context), survey_(*survey) {}
+
+  // Marks every known key as leaked. This node finishes the work without the hosts in `lock_out`.
+  // That consent is not stored, so after a restart the operator has to give it again. Blocks on the
+  // disk. STATE_UNWRITABLE: the marks apply, but are not on disk yet.
+  absl::Status Begin(std::set<std::string> lock_out);
+  // Destroys retired keys on every member. Blocks on the disk.
+  absl::Status Destroy(const std::set<KeyId>& ids);
+
+  // Removes the rows of destroyed keys. Returns whether it removed one.
+  absl::StatusOr<bool> RemoveDestroyed(const KeyRows& rows, KeyTable& table);
+  // Orders the leaked keys destroyed once that is safe, and sends the order to the members.
+  void Finish(const KeyRows& rows);
+
+  // The known hosts that may still need a leaked key, sorted.
+  std::vector<std::string> Needing(const KeyRows& rows) const;
+  // The live members of this version that have not confirmed this node's marks, sorted.
+  std::vector<std::string> Unconfirmed(const KeyRows& rows) const;
+  // The members that this node still has to inform of its order; empty if it gave none.
+  std::vector<std::string> Uninformed(const KeyRows& rows) const;
+
+ private:
+  KeyContext& context_;
+  KeySurvey& survey_;
+  mutable std::mutex mutex_;  // guards what follows
+  // The hosts that may be locked out. Set while this node works on an operator's command.
+  std::optional<std::set<std::string>> lock_out_;
+  bool is_informing_ = false;
+  KeyTimer timer_;  // by the reconciler alone
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_KEYS_LEAK_CLEANUP_H_

@@ -1,0 +1,193 @@
+#include "store/keys/roster.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "gossip/base/coded_error.h"
+#include "store/checked_file.h"
+
+namespace sotto {
+namespace {
+
+constexpr char kHeader[] = "sotto-roster 1";
+// The stored time of last contact is this coarse, so that an idle node writes once an hour.
+constexpr int64_t kSeenStepMs = 3'600'000;
+
+std::string PathIn(const std::string& state_dir) { return state_dir + "/roster"; }
+
+}  // namespace
+
+bool Roster::Exists(const std::string& state_dir) {
+  return access(PathIn(state_dir).c_str(), F_OK) == 0;
+}
+
+Roster::Roster(Options options) : options_(std::move(options)) {
+  if (!options_.state_dir.empty()) {
+    const absl::StatusOr<std::string> body = ReadCheckedFile(PathIn(options_.state_dir), kHeader);
+    if (body.ok()) {
+      Parse(*body);
+      return;
+    }
+    if (ErrorCode(body.status()) != "FILE_MISSING") damage_ = body.status();
+  }
+  for (const auto& [name, seen_ms] : options_.peers) hosts_[name].seen_ms = seen_ms;
+}
+
+// Each line is "NAME STATE KEYS SEEN READMITTED ASKED_BOOT".
+void Roster::Parse(const std::string& body) {
+  on_disk_ = body;
+  for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    Host host;
+    uint32_t state = 0, keys = 0;
+    if (words.size() < 6 || !IsValidMemberName(words[0]) || !absl::SimpleAtoi(words[1], &state) ||
+        !absl::SimpleAtoi(words[2], &keys) || !absl::SimpleAtoi(words[3], &host.seen_ms) ||
+        !absl::SimpleAtoi(words[4], &host.readmitted_ms) ||
+        !absl::SimpleAtoi(words[5], &host.asked_boot) || state > 2 || keys > 2) {
+      continue;
+    }
+    host.state = static_cast<State>(state);
+    host.keys = static_cast<Keys>(keys);
+    hosts_[words[0]] = host;
+  }
+}
+
+void Roster::OnEvictions(const Evictions& evictions) {
+  const std::lock_guard lock(mutex_);
+  evicted_until_.clear();
+  for (const std::string& name : evictions.Names()) evicted_until_[name] = evictions.UntilMs(name);
+}
+
+bool Roster::IsEvicted(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  return IsEvictedLocked(name);
+}
+
+bool Roster::IsEvictedLocked(const std::string& name) const {
+  const auto until = evicted_until_.find(name);
+  if (until == evicted_until_.end()) return false;
+  const auto host = hosts_.find(name);
+  return host == hosts_.end() || host->second.readmitted_ms < until->second;
+}
+
+void Roster::Update(const NodeView& view, int64_t now_ms, const AdmittedAt& admitted_at) {
+  // Asked without the lock, because the node calls OnEvictions while it holds its own.
+  std::map<std::string, int64_t> admitted;
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self || member.state == MemberState::kForgotten) continue;
+    if (IsEvicted(member.name)) admitted[member.name] = admitted_at(member.name);
+  }
+  const std::lock_guard lock(mutex_);
+  gone_.clear();
+  std::set<std::string> shown;
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self) continue;
+    if (const auto at = admitted.find(member.name);
+        at != admitted.end() && at->second > evicted_until_[member.name]) {
+      hosts_[member.name].readmitted_ms = at->second - 1;
+    }
+    if (member.state == MemberState::kForgotten || IsEvictedLocked(member.name)) {
+      hosts_.erase(member.name);
+      gone_.insert(member.name);
+    } else if (hosts_.size() < kHostsMax || hosts_.contains(member.name)) {
+      shown.insert(member.name);
+      See(member, now_ms - (view.now - member.since).millis(), now_ms);
+    }
+  }
+  for (auto& [name, host] : hosts_) {
+    host.seen_ms = std::min(host.seen_ms, now_ms);
+    if (host.state == State::kLive && !shown.contains(name)) host.state = State::kDead;
+  }
+  std::erase_if(hosts_, [&](const auto& host) {
+    return !shown.contains(host.first) &&
+           (IsEvictedLocked(host.first) || HasExpired(host.second, now_ms));
+  });
+}
+
+void Roster::See(const MemberInfo& member, int64_t since_ms, int64_t now_ms) {
+  Host& host = hosts_[member.name];
+  host.boot = std::max<uint32_t>(member.incarnation.boot_number(), 1);
+  if (!member.claims->software.empty()) {
+    host.keys = Keys::kTakes;
+    host.asked_boot = host.boot;
+  }
+  if (member.state <= MemberState::kSuspect) {
+    host.state = State::kLive;
+    host.seen_ms = now_ms;
+    has_met_member_ = true;
+    return;
+  }
+  if (host.seen_ms == 0) host.seen_ms = since_ms;
+  // The member table cannot forget a member that left, so the roster remembers that decision.
+  if (host.state == State::kForgotten) return;
+  host.state = member.state == MemberState::kLeft ? State::kLeft : State::kDead;
+}
+
+// For a host that the member table does not show.
+bool Roster::HasExpired(const Host& host, int64_t now_ms) const {
+  if (host.keys == Keys::kTakesNone && host.state != State::kForgotten) return false;
+  if (host.boot != 0) return true;  // the table has dropped it
+  // This node itself may have been down for longer than the retention time.
+  if (!has_met_member_) return false;
+  return now_ms - host.seen_ms >
+         (host.state == State::kDead ? options_.keep_dead_ms : options_.keep_left_ms);
+}
+
+void Roster::NoteAnswer(const std::string& name, bool takes_keys) {
+  const std::lock_guard lock(mutex_);
+  const auto host = hosts_.find(name);
+  if (host == hosts_.end()) return;
+  host->second.keys = takes_keys ? Keys::kTakes : Keys::kTakesNone;
+  host->second.asked_boot = host->second.boot;
+}
+
+bool Roster::Forget(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const auto host = hosts_.find(name);
+  if (host == hosts_.end()) return false;
+  return std::exchange(host->second.state, State::kForgotten) != State::kForgotten;
+}
+
+Roster::Census Roster::Get() const {
+  const std::lock_guard lock(mutex_);
+  Census census;
+  census.gone = gone_;
+  census.has_met_member = has_met_member_;
+  for (const auto& [name, host] : hosts_) {
+    if (host.state == State::kForgotten || IsEvictedLocked(name)) {
+      census.gone.insert(name);
+      continue;
+    }
+    const bool is_live = host.state == State::kLive;
+    (is_live ? census.live : host.state == State::kLeft ? census.left : census.dead).insert(name);
+    if (host.keys != Keys::kTakes) census.legacy.insert(name);
+    if (is_live && host.asked_boot != host.boot) census.unasked.insert(name);
+  }
+  return census;
+}
+
+absl::Status Roster::Save() {
+  if (options_.state_dir.empty()) return absl::OkStatus();
+  const std::lock_guard saving(save_mutex_);
+  std::string text;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [name, host] : hosts_) {
+      const State state = host.state == State::kLive ? State::kDead : host.state;
+      absl::StrAppend(&text, name, " ", static_cast<int>(state), " ", static_cast<int>(host.keys),
+                      " ", host.seen_ms / kSeenStepMs * kSeenStepMs, " ", host.readmitted_ms, " ",
+                      host.asked_boot, "\n");
+    }
+  }
+  if (text == on_disk_) return absl::OkStatus();
+  absl::Status status = WriteCheckedFile(PathIn(options_.state_dir), kHeader, text, 0600);
+  if (status.ok()) on_disk_ = std::move(text);
+  return status;
+}
+
+}  // namespace sotto

@@ -1,0 +1,108 @@
+// The hosts that a node counts as members of the cluster, including those that are down.
+//
+// The member table forgets absent hosts when the whole cluster restarts. The roster does not. It
+// decides who counts toward the schedule's majority, and who `keys rotate --now` would lock out.
+// A host drops out when it is forgotten or evicted, or after the member table's retention time. A
+// member of an earlier release that cannot receive keys stays until it is upgraded or forgotten.
+//
+// It is stored in the file `roster` of the state directory. Times are Unix milliseconds.
+// Threads: every method from any thread. The constructor and Save block on the disk.
+#ifndef SOTTO_STORE_KEYS_ROSTER_H_
+#define SOTTO_STORE_KEYS_ROSTER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "crypto/eviction.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+class Roster {
+ public:
+  static constexpr size_t kHostsMax = 4'096;
+
+  struct Options {
+    std::string state_dir;  // empty: nothing is stored
+    int64_t keep_dead_ms = int64_t{7} * 86'400'000;
+    int64_t keep_left_ms = int64_t{2} * 86'400'000;
+    // When each known peer was last seen. Used if there is no roster yet, as after an upgrade.
+    std::map<std::string, int64_t> peers = {};
+  };
+
+  struct Census {
+    std::set<std::string> live;  // without this node
+    std::set<std::string> dead;
+    std::set<std::string> left;
+    // Names that no longer count, although the member table or the key table may list them.
+    std::set<std::string> gone;
+    // Run an earlier release, and are not known to receive keys from members.
+    std::set<std::string> legacy;
+    // Live members of an earlier release that were not asked since their start.
+    std::set<std::string> unasked;
+    bool has_met_member = false;  // since this node's start
+
+    bool Knows(const std::string& name) const {
+      return live.contains(name) || dead.contains(name) || left.contains(name);
+    }
+  };
+  // When the host behind a member's certificate was admitted; 0 if that is unknown.
+  using AdmittedAt = std::function<int64_t(const std::string& name)>;
+
+  static bool Exists(const std::string& state_dir);
+  explicit Roster(Options options);
+  // STATE_CORRUPT if the file was damaged.
+  const absl::Status& damage() const { return damage_; }
+  const Options& options() const { return options_; }
+
+  void OnEvictions(const Evictions& evictions);
+  void Update(const NodeView& view, int64_t now_ms, const AdmittedAt& admitted_at);
+  // A member with another store answered whether it receives keys from members.
+  void NoteAnswer(const std::string& name, bool takes_keys);
+  // Returns whether the host was counted.
+  bool Forget(const std::string& name);
+  // Whether the record evicts this name, and no later host with the name was seen.
+  bool IsEvicted(const std::string& name) const;
+  Census Get() const;
+
+  // Writes the file if it changed. STATE_UNWRITABLE.
+  absl::Status Save();
+
+ private:
+  enum class State : uint8_t { kDead = 0, kLeft = 1, kForgotten = 2, kLive = 3 };
+  enum class Keys : uint8_t { kUnknown = 0, kTakes = 1, kTakesNone = 2 };
+  struct Host {
+    State state = State::kDead;
+    Keys keys = Keys::kUnknown;
+    int64_t seen_ms = 0;
+    int64_t readmitted_ms = 0;  // the eviction of this name that the host is known to be newer than
+    uint32_t asked_boot = 0;    // the boot number at which `keys` was determined
+    uint32_t boot = 0;          // not stored; 0: the member table has not shown it since this start
+  };
+
+  void Parse(const std::string& body);
+  void See(const MemberInfo& member, int64_t since_ms, int64_t now_ms);
+  bool IsEvictedLocked(const std::string& name) const;
+  bool HasExpired(const Host& host, int64_t now_ms) const;
+
+  const Options options_;
+  absl::Status damage_;
+  mutable std::mutex mutex_;  // guards what follows
+  std::map<std::string, Host> hosts_;
+  std::map<std::string, int64_t> evicted_until_;
+  std::set<std::string> gone_;
+  bool has_met_member_ = false;
+  std::mutex save_mutex_;  // held during Save; guards on_disk_
+  std::string on_disk_ = "none";
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_KEYS_ROSTER_H_

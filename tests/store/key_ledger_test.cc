@@ -1,0 +1,306 @@
+// Marks on keys, the age of the active key, the roster, and the words of a key query.
+#include "store/keys/key_ledger.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "crypto/authority.h"
+#include "crypto/removal.h"
+#include "gossip/base/coded_error.h"
+#include "store/certificates/evicted_file.h"
+#include "store/keys/key_query.h"
+#include "store/keys/roster.h"
+#include "tests/support/read_file.h"
+#include "tests/support/status_matchers.h"
+#include "tests/support/temp_dir.h"
+
+namespace sotto {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::Not;
+
+constexpr char kCluster[] = "edge";
+constexpr int64_t kNow = 1'800'000'000'000;
+constexpr int64_t kDay = 86'400'000;
+
+ClusterKeyRef MakeKey(uint8_t seed, uint64_t generation = 1) {
+  std::vector<uint8_t> bytes(32);
+  for (size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<uint8_t>(0x91 * seed + 11 * i);
+  return *ClusterKey::Create(SecretBytes(bytes), kCluster, generation);
+}
+
+KeyId Id(uint8_t seed) { return MakeKey(seed)->id(); }
+
+// A record that evicts `name`, and orders a key change if `rekey`.
+ClusterRecord Evicting(const std::string& name, bool rekey) {
+  static const PemPair kAuthority = *CreateAuthority(kCluster, SigningKeyKind::kP256, kNow / 1000);
+  const CredentialsRef ca = *Credentials::FromPem(kAuthority.certificate_pem, kAuthority.key_pem);
+  std::string lines = *SignEviction(*ca, kCluster, name, kNow);
+  if (rekey) lines += *SignRecordEntry(*ca, kCluster, EntryFor(Removal{name, kNow, kNow}, {}));
+  ClusterRecord record;
+  EXPECT_TRUE(record.Merge(lines, kCluster, std::vector{ca->certificate()}));
+  return record;
+}
+
+// A node whose table holds the keys `first` to `last`, of which the last is active.
+class Host {
+ public:
+  Host(uint8_t first, uint8_t last) : first_(first), last_(last) { Start({}); }
+
+  void Start(const ClusterRecord& record) {
+    ledger = nullptr;
+    state_ = nullptr;
+    state_ = *NodeState::Open(folder.path(), kCluster, "gw");
+    agent = std::make_unique<KeyAgent>(
+        KeyAgent::Options{kCluster, "gw", {}, {}, KeyLineage::Load(folder.path())}, NodeKeys());
+    Read();
+    ledger = std::make_unique<KeyLedger>(agent.get(), state_);
+    ledger->OnRecord(record);
+    SOTTO_EXPECT_OK(ledger->Save());
+  }
+  void Rotate() {
+    ++last_;
+    Read();
+  }
+  void Hear(const Host& other, int64_t their_now = kNow) const {
+    ledger->Merge(other.ledger->Export(ledger->Digest(), their_now), kNow);
+  }
+  KeyMark Mark(uint8_t seed) const { return ledger->marks().Of(Id(seed)); }
+  KeyPeer Peer() const { return {agent->ring().sealing, agent->KnownKeys()}; }
+
+  TempDir folder;
+  std::unique_ptr<KeyAgent> agent;
+  std::unique_ptr<KeyLedger> ledger;
+
+ private:
+  void Read() {
+    KeyRows rows;
+    for (uint8_t seed = first_; seed <= last_; ++seed) {
+      KeyRow& row = rows.keys.emplace_back();
+      row.generation = rows.keys.size();
+      row.id = Id(seed);
+      row.state = seed == last_ ? KeyState::kActive : KeyState::kRetired;
+      rows.value = row.value = *KeyRowText(*MakeKey(seed, row.generation), {});
+    }
+    SOTTO_EXPECT_OK(agent->Judge(std::move(rows)).status);
+    for (uint8_t seed = first_; seed <= last_; ++seed) agent->NoteNumber(Id(seed), seed);
+  }
+
+  const uint8_t first_;
+  uint8_t last_;
+  std::shared_ptr<NodeState> state_;
+};
+
+TEST(KeyLedger, AnEvictionMarksTheKeysHeldWhenItIsLearned) {
+  Host host(1, 2);
+  EXPECT_FALSE(host.ledger->OnRecord(Evicting("x", /*rekey=*/false)));
+  EXPECT_EQ(host.Mark(2), KeyMark::kNone);
+  EXPECT_TRUE(host.ledger->OnRecord(Evicting("x", true)));
+  host.Rotate();
+  EXPECT_FALSE(host.ledger->OnRecord(Evicting("x", true)));
+  SOTTO_ASSERT_OK(host.ledger->Save());
+  host.Start(Evicting("x", true));
+  EXPECT_EQ(host.Mark(2), KeyMark::kExposed);
+  EXPECT_EQ(host.Mark(3), KeyMark::kNone);
+}
+
+TEST(KeyLedger, ACrashBetweenTheRecordAndTheMarksLosesNothing) {
+  Host host(1, 1);
+  host.Start(Evicting("x", true));
+  EXPECT_EQ(host.Mark(1), KeyMark::kExposed);
+}
+
+TEST(KeyLedger, AJoinerDoesNotMarkItsKeyForPastEvictions) {
+  Host host(1, 1);
+  std::filesystem::remove(host.folder.File("key-history"));
+  std::filesystem::remove(host.folder.File("known-keys"));
+  host.Start(Evicting("x", true));
+  EXPECT_EQ(host.Mark(1), KeyMark::kNone);
+  SOTTO_EXPECT_OK(host.ledger->damage());
+}
+
+TEST(KeyLedger, EachDamagedFileIsReportedUntilAMemberWasHeard) {
+  for (const char* file : {"key-history", "known-keys", "evicted", "node.state"}) {
+    for (const char* text : {"", "garbage\n"}) {
+      SCOPED_TRACE(absl::StrCat(file, " '", text, "'"));
+      Host host(1, 1);
+      std::ofstream(host.folder.File(file)) << text;
+      host.Start({});
+      host.Start({});
+      host.ledger->OnCaughtUp();
+      EXPECT_EQ(ErrorCode(host.ledger->damage()), "STATE_CORRUPT");
+      host.Hear(Host(1, 1));
+      host.ledger->OnCaughtUp();
+      SOTTO_EXPECT_OK(host.ledger->damage());
+    }
+  }
+}
+
+TEST(KeyLedger, AMissingRecordIsReported) {
+  Host host(1, 1);
+  host.ledger->OnRecord(Evicting("x", false));
+  SOTTO_ASSERT_OK(host.ledger->Save());
+  host.Start({});
+  EXPECT_THAT(std::string(host.ledger->damage().message()), HasSubstr("evicted"));
+}
+
+TEST(KeyLedger, ReadsTheEvictionsOfFormat2) {
+  const TempDir folder;
+  const std::string lines = Evicting("x", false).Text();
+  std::ofstream(folder.File("evicted")) << lines;
+  absl::Status problem = absl::UnknownError("");
+  EXPECT_EQ(ReadEvicted(folder.path(), &problem), lines);
+  SOTTO_EXPECT_OK(problem);
+}
+
+TEST(KeyLedger, NoMemberCanDestroyTheActiveKey) {
+  Host host(1, 2);
+  host.ledger->Merge(absl::StrCat("mark ", ToString(Id(2)), " 2 3\n"), kNow);
+  host.ledger->ApplyToAgent();
+  EXPECT_EQ(host.agent->ring().keys.size(), 2U);
+  EXPECT_EQ(host.Mark(2), KeyMark::kLeaked);
+  EXPECT_EQ(host.Mark(1), KeyMark::kLeaked) << "older keys have leaked too";
+}
+
+TEST(KeyLedger, AFloodOfMarksDisplacesNoMarkOnAHeldKey) {
+  Host host(1, 2);
+  host.ledger->Merge(absl::StrCat("mark ", ToString(Id(1)), " 0 1\n"), kNow);
+  for (uint32_t round = 0; round < 4; ++round) {
+    std::string flood;
+    for (uint32_t i = 0; i < 200; ++i) {
+      absl::StrAppend(&flood, "mark ", ToString(KeyId{round * 200 + i}), " 2 3\n");
+    }
+    host.ledger->Merge(flood, kNow);
+  }
+  EXPECT_EQ(host.Mark(1), KeyMark::kExposed);
+  EXPECT_EQ(host.ledger->marks().With(KeyMark::kDestroyed).size(), KeyMarks::kMax - 1);
+}
+
+TEST(KeyLedger, ALaterJoinerServesAnAbsentHostUntilItsKeyIsDestroyed) {
+  const Host absent(1, 1), restored(1, 2);
+  Host member(1, 2), joiner(2, 2);
+  EXPECT_THAT(joiner.agent->OfferTo(Id(2), absent.Peer()), IsEmpty());
+  joiner.Hear(member);
+  const std::string offer = joiner.agent->OfferTo(Id(2), absent.Peer());
+  SOTTO_EXPECT_OK(absent.agent->Take(offer));
+  EXPECT_FALSE(Host(9, 9).agent->Take(offer).ok()) << "a certificate alone gets no key";
+
+  member.ledger->Destroy({Id(1)});
+  joiner.Hear(member);
+  joiner.ledger->ApplyToAgent();
+  joiner.Hear(restored);
+  EXPECT_THAT(joiner.agent->OfferTo(Id(2), {Id(1), {Id(1)}}), IsEmpty());
+  SOTTO_ASSERT_OK(joiner.ledger->Save());
+  EXPECT_THAT(ReadFile(joiner.folder.File("known-keys")), Not(HasSubstr(ToString(Id(1)))));
+}
+
+TEST(KeyLedger, TheKeysAgeSpreadsWhateverTheClocksSay) {
+  Host old(1, 1), joiner(1, 1);
+  KeyRow active;
+  active.id = Id(1);
+  active.activated_ms = kNow + 365 * kDay;  // this host's clock is a year ahead
+  old.ledger->ActiveSince(active, active.activated_ms);
+  joiner.Hear(old, active.activated_ms + 20 * kDay);
+  active.activated_ms = kNow;
+  EXPECT_EQ(joiner.ledger->ActiveSince(active, kNow), kNow - 20 * kDay);
+  active.activated_ms = kNow + 365 * kDay;
+  EXPECT_EQ(old.ledger->ActiveSince(active, kNow), kNow) << "its clock is right again";
+}
+
+TEST(KeyLedger, SkipsLinesThatItCannotUse) {
+  Host host(1, 2);
+  const uint64_t digest = host.ledger->Digest();
+  const std::string other = ToString(Id(7));
+  host.ledger->Merge(absl::StrCat("\n\nkey\nmark x y z\nkey ", other, " 1 !!\nkey ", other, " 99 ",
+                                  std::string(43, 'B'), "=\nmark ", other, " 99 3\nmark ", other,
+                                  " 1 7\nage ", other, " -5\nnew kind 1\n"),
+                     kNow);
+  EXPECT_EQ(host.ledger->Digest(), digest);
+}
+
+class RosterTest : public testing::Test {
+ protected:
+  void Start() { roster_ = std::make_unique<Roster>(Roster::Options{folder_.path()}); }
+  void SetUp() override { Start(); }
+  // The member named "old" runs an earlier release.
+  Roster::Census See(const std::vector<std::pair<std::string, MemberState>>& members,
+                     int64_t now_ms = kNow, int64_t admitted_ms = 0) {
+    NodeView view;
+    for (const auto& [name, state] : members) {
+      const auto claims = std::make_shared<AliveClaims>();
+      if (name != "old") claims->software = "0.2.0";
+      MemberInfo& member = view.members.emplace_back();
+      member.name = name;
+      member.state = state;
+      member.claims = claims;
+    }
+    roster_->Update(view, now_ms, [&](const std::string&) { return admitted_ms; });
+    SOTTO_EXPECT_OK(roster_->Save());
+    return roster_->Get();
+  }
+
+  TempDir folder_;
+  std::unique_ptr<Roster> roster_;
+};
+
+constexpr MemberState kAlive = MemberState::kAlive;
+
+TEST_F(RosterTest, RemembersAbsentHostsAcrossARestartUntilTheirTimeIsUp) {
+  See({{"a", kAlive}, {"b", kAlive}, {"c", MemberState::kLeft}});
+  Start();
+  EXPECT_THAT(See({}, kNow + 30 * kDay).dead, ElementsAre("a", "b")) << "it may have been off";
+  EXPECT_THAT(See({{"a", kAlive}}, kNow + kDay).left, ElementsAre("c"));
+  EXPECT_THAT(See({{"a", kAlive}}, kNow + 3 * kDay).left, IsEmpty());
+  EXPECT_THAT(See({{"a", kAlive}}, kNow + 3 * kDay).dead, ElementsAre("b"));
+  EXPECT_THAT(See({{"a", kAlive}}, kNow + 8 * kDay).dead, IsEmpty());
+}
+
+TEST_F(RosterTest, KeepsAnEarlierReleaseUntilItIsForgotten) {
+  EXPECT_THAT(See({{"old", kAlive}}).unasked, ElementsAre("old"));
+  roster_->NoteAnswer("old", /*takes_keys=*/false);
+  EXPECT_THAT(See({{"old", kAlive}}).unasked, IsEmpty());
+  Start();
+  EXPECT_THAT(See({{"a", kAlive}}, kNow + 400 * kDay).legacy, ElementsAre("old"));
+  EXPECT_TRUE(roster_->Forget("old"));
+  EXPECT_THAT(See({{"a", kAlive}}, kNow + 400 * kDay).legacy, IsEmpty());
+}
+
+TEST_F(RosterTest, ForgetsAHostThatLeftUntilItReturns) {
+  See({{"a", MemberState::kLeft}});
+  roster_->Forget("a");
+  EXPECT_THAT(See({{"a", MemberState::kLeft}}).gone, ElementsAre("a"));
+  EXPECT_THAT(See({{"a", kAlive}}).live, ElementsAre("a"));
+}
+
+TEST_F(RosterTest, TellsAnEvictedHostFromItsSuccessor) {
+  See({{"x", kAlive}});
+  roster_->OnEvictions(Evicting("x", false).evictions());
+  EXPECT_FALSE(See({{"x", MemberState::kDead}}).Knows("x"));
+  EXPECT_THAT(See({{"x", kAlive}}, kNow, kNow + 1).live, ElementsAre("x"));
+  Start();
+  roster_->OnEvictions(Evicting("x", false).evictions());
+  EXPECT_THAT(See({}).dead, ElementsAre("x"));
+}
+
+TEST(KeyQuery, RoundTripsAndSkipsJunk) {
+  KeyQuery query{7, Id(1), std::nullopt, Id(2), 99, {Id(3)}, {"a", "b", "c", "d"}};
+  const KeyQuery read = DecodeKeyQuery(EncodeKeyQuery(query) + " use=x = waits=\x1b[0m new=1");
+  EXPECT_EQ(read.hold, Id(1));
+  EXPECT_EQ(read.use, std::nullopt);
+  EXPECT_EQ(read.settled, Id(2));
+  EXPECT_EQ(read.leak_digest, 99U);
+  EXPECT_THAT(read.waits_for, ElementsAre("a", "b", "c"));
+}
+
+}  // namespace
+}  // namespace sotto
