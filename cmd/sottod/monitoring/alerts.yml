@@ -8,8 +8,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "sottod is down there, or Prometheus does not reach http.bind."
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: "sottod is down on that host, or Prometheus cannot reach the address in http.bind."
 
       - alert: SottoMemberDead
         expr: >-
@@ -18,8 +18,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} members of {{ $labels.cluster }} are dead"
-          description: "`sotto members` names them; `sotto forget NAME` for one that is gone for good."
+          summary: "Cluster {{ $labels.cluster }} has {{ $value }} dead member(s)"
+          description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
 
       - alert: SottoMembersMissing
         expr: >-
@@ -29,40 +29,40 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "A node of {{ $labels.cluster }} sees only {{ $value }} members alive"
-          description: "More nodes than that answer Prometheus: the cluster is cut, or a node never joined. `sotto status` there says why."
+          summary: "A node in cluster {{ $labels.cluster }} sees only {{ $value }} live member(s)"
+          description: "Prometheus can scrape more nodes than that. The network is partitioned, or a node has not joined. Run `sotto status` on each node."
 
       - alert: SottoViewsDiffer
         expr: sotto_views_agreeing < sotto_views_known
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Members hold another table than {{ $labels.instance }}"
-          description: "Tables agree again within seconds of a change. `sotto reach` shows who does not hear whom."
+          summary: "The member list of other nodes differs from that of {{ $labels.instance }}"
+          description: "Member lists normally converge within seconds. Run `sotto reach` to find nodes that cannot reach each other."
 
       - alert: SottoUnhealthy
         expr: sotto_health_findings{level="red"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is in a critical state"
-          description: "`sotto status` there says what is wrong and what to do."
+          summary: "{{ $labels.instance }} reports critical health"
+          description: "Run `sotto status` on that host to see the problem and how to fix it."
 
       - alert: SottoWarnings
         expr: sotto_health_findings{level="yellow"} > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has warned for half an hour"
-          description: "`sotto status` there says what is wrong and what to do."
+          summary: "{{ $labels.instance }} has reported a health warning for 30 minutes"
+          description: "Run `sotto status` on that host to see the problem and how to fix it."
 
       - alert: SottoFramesForged
         expr: rate(sotto_frames_dropped_total{reason="bad_tag"}[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gets datagrams that do not open"
-          description: "Somebody without the key sends them, or they are damaged on the way: `sotto explain bad_tag`."
+          summary: "{{ $labels.instance }} is receiving packets that fail authentication"
+          description: "The packets are forged or corrupted in transit. See `sotto explain bad_tag`."
 
       - alert: SottoKeysDiffer
         expr: >-
@@ -71,27 +71,27 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Nodes of {{ $labels.cluster }} seal with {{ $value }} different keys"
-          description: "A change of the key takes seconds. `sotto keys ls` names who stays behind."
+          summary: "Nodes in cluster {{ $labels.cluster }} encrypt with {{ $value }} different keys"
+          description: "A key rotation normally takes seconds. Run `sotto keys status` to find the nodes that use an old key."
 
       - alert: SottoCertificateEnds
         expr: sotto_cert_expiry_timestamp_seconds{cert!="crl"} - time() < 5 * 86400
         labels: {severity: critical}
         annotations:
-          summary: "A certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          description: "`sotto certs ls` shows it; docs/certificates.md tells how to renew it without a restart."
+          summary: "A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Run `sotto certs ls` on that host to find the certificate. docs/certificates.md explains how to renew it without a restart."
 
       - alert: SottoRevocationListEnds
         expr: sotto_cert_expiry_timestamp_seconds{cert="crl"} - time() < 86400
         labels: {severity: warning}
         annotations:
-          summary: "A revocation list of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          description: "Put a newer one where sync.tls.crl says, and run `systemctl reload sottod`."
+          summary: "A certificate revocation list on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Replace the file in sync.tls.crl with a renewed list, and run `systemctl reload sottod`."
 
       - alert: SottoDatabaseDown
         expr: sotto_sql_up == 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not reach its database"
-          description: "The cluster goes on with the keys that it has; they are not changed meanwhile."
+          summary: "{{ $labels.instance }} cannot reach its database"
+          description: "The cluster keeps working with its current keys, but key rotation is paused."

@@ -52,15 +52,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, instance: b}
             exp_annotations:
-              summary: "b does not answer"
-              description: "sottod is down there, or Prometheus does not reach http.bind."
+              summary: "b cannot be scraped"
+              description: "sottod is down on that host, or Prometheus cannot reach the address in http.bind."
       - eval_time: 9m
         alertname: SottoMemberDead
         exp_alerts:
           - exp_labels: {severity: warning, cluster: edge}
             exp_annotations:
-              summary: "1 members of edge are dead"
-              description: "`sotto members` names them; `sotto forget NAME` for one that is gone for good."
+              summary: "Cluster edge has 1 dead member(s)"
+              description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
 
   - name: one node of three stays alone, and only its own cluster says so
     interval: 1m
@@ -79,8 +79,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: edge}
             exp_annotations:
-              summary: "A node of edge sees only 1 members alive"
-              description: "More nodes than that answer Prometheus: the cluster is cut, or a node never joined. `sotto status` there says why."
+              summary: "A node in cluster edge sees only 1 live member(s)"
+              description: "Prometheus can scrape more nodes than that. The network is partitioned, or a node has not joined. Run `sotto status` on each node."
 
   - name: what a single node tells of itself
     interval: 1m
@@ -100,50 +100,50 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, instance: a}
             exp_annotations:
-              summary: "Members hold another table than a"
-              description: "Tables agree again within seconds of a change. `sotto reach` shows who does not hear whom."
+              summary: "The member list of other nodes differs from that of a"
+              description: "Member lists normally converge within seconds. Run `sotto reach` to find nodes that cannot reach each other."
       - eval_time: 2m
         alertname: SottoUnhealthy
         exp_alerts:
           - exp_labels: {severity: critical, job: sotto, instance: a, level: red}
             exp_annotations:
-              summary: "a is in a critical state"
-              description: "`sotto status` there says what is wrong and what to do."
+              summary: "a reports critical health"
+              description: "Run `sotto status` on that host to see the problem and how to fix it."
       - eval_time: 31m
         alertname: SottoWarnings
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, instance: a, level: yellow}
             exp_annotations:
-              summary: "a has warned for half an hour"
-              description: "`sotto status` there says what is wrong and what to do."
+              summary: "a has reported a health warning for 30 minutes"
+              description: "Run `sotto status` on that host to see the problem and how to fix it."
       - eval_time: 10m
         alertname: SottoFramesForged
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, instance: a, reason: bad_tag}
             exp_annotations:
-              summary: "a gets datagrams that do not open"
-              description: "Somebody without the key sends them, or they are damaged on the way: `sotto explain bad_tag`."
+              summary: "a is receiving packets that fail authentication"
+              description: "The packets are forged or corrupted in transit. See `sotto explain bad_tag`."
       - eval_time: 0m
         alertname: SottoCertificateEnds
         exp_alerts:
           - exp_labels: {severity: critical, job: sotto, instance: a, cert: node}
             exp_annotations:
-              summary: "A certificate of a ends in 1d 0h 0m 0s"
-              description: "`sotto certs ls` shows it; docs/certificates.md tells how to renew it without a restart."
+              summary: "A certificate on a expires in 1d 0h 0m 0s"
+              description: "Run `sotto certs ls` on that host to find the certificate. docs/certificates.md explains how to renew it without a restart."
       - eval_time: 0m
         alertname: SottoRevocationListEnds
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, instance: a, cert: crl}
             exp_annotations:
-              summary: "A revocation list of a ends in 2h 0m 0s"
-              description: "Put a newer one where sync.tls.crl says, and run `systemctl reload sottod`."
+              summary: "A certificate revocation list on a expires in 2h 0m 0s"
+              description: "Replace the file in sync.tls.crl with a renewed list, and run `systemctl reload sottod`."
       - eval_time: 11m
         alertname: SottoDatabaseDown
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, instance: a}
             exp_annotations:
-              summary: "a does not reach its database"
-              description: "The cluster goes on with the keys that it has; they are not changed meanwhile."
+              summary: "a cannot reach its database"
+              description: "The cluster keeps working with its current keys, but key rotation is paused."
 
   - name: a node that stays behind a change of the key
     interval: 1m
@@ -159,5 +159,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: edge}
             exp_annotations:
-              summary: "Nodes of edge seal with 2 different keys"
-              description: "A change of the key takes seconds. `sotto keys ls` names who stays behind."
+              summary: "Nodes in cluster edge encrypt with 2 different keys"
+              description: "A key rotation normally takes seconds. Run `sotto keys status` to find the nodes that use an old key."
