@@ -1,4 +1,4 @@
-"""A client of sottod's admin socket. Copy this file; it needs Python 3.11 and nothing else.
+"""A client for sottod's admin API. It needs only Python 3.11, so you can copy this file.
 
     from sotto_client import Client, SottoError
 
@@ -7,8 +7,8 @@
     for event in sotto.watch():
         print(event["member"], event["event"])          # gw-3 suspected
 
-Answers are the dictionaries of docs/api.md; the types below name the keys that most programs use.
-Threads: a Client holds no connection between calls, and any thread may use it.
+Responses are the dictionaries described in docs/api.md. The types below list the most used keys.
+A Client keeps no connection open between calls and is safe to share between threads.
 """
 
 import base64
@@ -25,38 +25,38 @@ PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY")  #
 
 
 class Member(TypedDict):
-    """A row of members()."""
+    """One entry of the list that members() returns."""
     name: str
-    self: bool             # the node that answers
+    self: bool             # true for the node that the client is connected to
     state: str             # alive, suspect, dead, left
     since_s: float
     addresses: list[str]   # "10.0.4.13:7950"
     tags: dict[str, str]
     rtt_s: float | None
-    boot_id: str           # another one after each restart
+    boot_id: str           # changes at every restart
 
 
 class Event(TypedDict):
-    """What happened; `sotto explain events` lists the words."""
+    """A membership or user event. `sotto explain events` lists the event types."""
     seq: int
     t: str                 # "2026-11-21T13:58:02.114Z"
     event: str
     member: str
     by: list[str]
     detail: str
-    name: NotRequired[str]            # of a user event, like the rest
+    name: NotRequired[str]            # this key and those below are set for user events only
     payload_base64: NotRequired[str]
-    replayed: NotRequired[bool]       # said before this node, or its sender, had started
+    replayed: NotRequired[bool]       # sent before this node or the sender last started
 
 
 class Answers(NamedTuple):
-    """What came back on a query."""
-    answers: dict[str, bytes]  # by member
-    silent: list[str]          # who was asked and said nothing in time
+    """The result of a query."""
+    answers: dict[str, bytes]  # responses by member name
+    silent: list[str]          # queried members that did not respond in time
 
 
 class SottoError(Exception):
-    """A call that failed: what happened, why, and what to do, each a sentence."""
+    """A failed call, with its error `code`, description (`what`), cause (`why`) and fix (`do`)."""
 
     def __init__(self, code: str, what: str, why: str = "", do: str = "") -> None:
         super().__init__(f"{code}: {what}")
@@ -84,25 +84,25 @@ class _Connection(http.client.HTTPConnection):
 
 
 class Client:
-    """Asks the sottod behind `path`. Every call may raise SottoError."""
+    """Connects to the admin socket at `path`. Every method can raise SottoError."""
 
     def __init__(self, path: str = "/run/sotto/admin.sock", timeout: float = 5.0) -> None:
         self._path, self._timeout = path, timeout
 
     def members(self, everyone: bool = False) -> list[Member]:
-        """Who is in the cluster; with `everyone` also those long dead or gone."""
+        """Returns the members. `everyone` includes those that died or left long ago."""
         return cast(list[Member], self.call("GET", f"/v1/members?all={int(everyone)}")["data"])
 
     def events(self, since: int | None = None, limit: int = 50) -> list[Event]:
-        """From number `since` on; without it the newest."""
+        """Returns events starting at sequence number `since`, or the latest events by default."""
         start = "" if since is None else f"since={since}&"
         return cast(list[Event], self.call("GET", f"/v1/events?{start}limit={limit}")["data"])
 
     def watch(self, since: int | None = None, patience: float = 30.0) -> Iterator[Event]:
-        """Each event as it comes, from number `since` on, or from now.
+        """Yields events as they occur, starting at sequence number `since` or, by default, now.
 
-        It goes on when sottod restarts, for which it has `patience` seconds. Where events are lost,
-        one called "resync" stands in their place: then ask for members() anew.
+        If sottod restarts, this method tries to reconnect for `patience` seconds. If events were
+        missed, it yields a "resync" event. Call members() then to get the current state.
         """
         boot_id = ""
         ended = float("-inf")  # when the last stream did; until the first one there is no patience
@@ -125,12 +125,12 @@ class Client:
                         if is_new or is_missing:
                             yield {"seq": piece.number, "t": piece.data["as_of"], "event": "resync",
                                    "member": piece.data["observer"], "by": [],
-                                   "detail": "events are missing here"}
+                                   "detail": "some events were missed"}
                         if is_new:  # its numbers begin at 1
                             since = 1
                             break
                 else:
-                    raise SottoError("DAEMON_GONE", "sottod ended the stream", do="try again")
+                    raise SottoError("DAEMON_GONE", "sottod closed the event stream", do="retry")
             except SottoError as error:
                 ended = min(ended, time.monotonic())
                 if error.code not in PASSING or time.monotonic() - ended > patience:
@@ -138,12 +138,12 @@ class Client:
             time.sleep(0.1)
 
     def say(self, name: str, payload: str | bytes = b"") -> None:
-        """Tells every member a user event."""
+        """Broadcasts a user event to all members."""
         self.call("POST", "/v1/event", {"name": name, "payload_base64": _base64(payload)})
 
     def query(self, name: str, payload: str | bytes = b"", names: Iterable[str] = (),
               tags: Mapping[str, str] | None = None, timeout: float = 5.0) -> Answers:
-        """Asks the members that `names` and `tags` choose, by globs; without them all."""
+        """Queries the members that match the globs in `names` and `tags`, or all by default."""
         body = {"name": name, "payload_base64": _base64(payload), "names": list(names),
                 "tags": dict(tags or {}), "timeout_s": timeout}
         answers: dict[str, bytes] = {}
@@ -152,19 +152,19 @@ class Client:
                 return Answers(answers, piece.data["data"]["silent"])
             if not piece.data["ack"]:
                 answers[piece.data["from"]] = base64.b64decode(piece.data["payload_base64"])
-        raise SottoError("DAEMON_GONE", "sottod ended before the query did")
+        raise SottoError("DAEMON_GONE", "sottod closed the connection before the query finished")
 
     def tags(self) -> dict[str, str]:
-        """This node's own."""
+        """Returns this node's tags."""
         return cast(dict[str, str], self.call("GET", "/v1/tags")["data"])
 
     def set_tags(self, tags: Mapping[str, str], unset: Iterable[str] = ()) -> dict[str, str]:
-        """Changes some of them; all as they are now."""
+        """Sets `tags` and removes the keys in `unset`. Returns all of this node's tags."""
         answer = self.call("POST", "/v1/tags", {"set": dict(tags), "unset": list(unset)})
         return cast(dict[str, str], answer["data"])
 
     def call(self, method: str, path: str, body: Any = None) -> Any:
-        """Any other call of docs/api.md: its whole answer."""
+        """Calls any endpoint in docs/api.md and returns the complete JSON response."""
         with self._open(method, path, body, self._timeout) as answer:
             return json.load(answer)
 
@@ -195,23 +195,23 @@ class Client:
                                  problem["fix"] or "")
             yield answer
         except PermissionError as error:
-            raise SottoError("DAEMON_FORBIDDEN", f"this user may not open {self._path}",
-                             "it is its owner's, and of the group in admin.group",
-                             "run as that user, or set admin.group") from error
+            raise SottoError("DAEMON_FORBIDDEN", f"permission denied for {self._path}",
+                             "only root, sottod's user and members of admin.group have access",
+                             "run as sottod's user, or add this user to admin.group") from error
         except (FileNotFoundError, ConnectionRefusedError) as error:
-            raise SottoError("DAEMON_UNREACHABLE", f"no sottod answers on {self._path}",
-                             "it does not run, or has another admin.socket",
+            raise SottoError("DAEMON_UNREACHABLE", f"cannot connect to sottod at {self._path}",
+                             "sottod is not running or uses a different admin.socket",
                              "systemctl status sottod") from error
         except TimeoutError as error:
-            raise SottoError("DAEMON_TIMEOUT", f"nothing came within {timeout:g} s",
-                             "sottod hangs, or the machine is overloaded",
+            raise SottoError("DAEMON_TIMEOUT", f"sottod did not respond within {timeout:g} s",
+                             "sottod is hung, or the host is overloaded",
                              "systemctl status sottod") from error
         except (OSError, http.client.HTTPException) as error:
-            raise SottoError("DAEMON_GONE", f"the connection ended: {error}",
-                             "sottod was stopped or restarted", "try again") from error
+            raise SottoError("DAEMON_GONE", f"the connection was closed: {error}",
+                             "sottod was stopped or restarted", "retry") from error
         except (ValueError, KeyError) as error:
-            raise SottoError("API_BAD_ANSWER", f"{self._path} does not speak sottod's API: {error}",
-                             "another program listens there", "ss -xlp") from error
+            raise SottoError("API_BAD_ANSWER", f"invalid API response from {self._path}: {error}",
+                             "another program is listening on the socket", "ss -xlp") from error
         finally:
             connection.close()
 
