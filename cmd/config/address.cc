@@ -40,21 +40,22 @@ bool LooksLikeBadIpv4(std::string_view host) {
 }  // namespace
 
 absl::StatusOr<ConfigAddress> ParseConfigAddress(std::string_view text, uint16_t default_port) {
-  if (text.empty()) return Invalid(text, "an empty address");
+  if (text.empty()) return Invalid(text, "the address is empty");
   ConfigAddress result;
   std::string_view port_text;
   bool has_port = false;
   if (text.front() == '[') {
     const size_t end = text.find(']');
-    if (end == std::string_view::npos) return Invalid(text, "\"[\" without \"]\"");
+    if (end == std::string_view::npos) return Invalid(text, "the closing \"]\" is missing");
     result.host = std::string(text.substr(1, end - 1));
     const std::string_view rest = text.substr(end + 1);
-    if (!rest.empty() && rest.front() != ':') return Invalid(text, "want \":port\" after \"]\"");
+    if (!rest.empty() && rest.front() != ':')
+      return Invalid(text, "expected \":port\" after \"]\"");
     has_port = !rest.empty();
     if (has_port) port_text = rest.substr(1);
     const std::optional<Endpoint> ip = ParseIp(result.host);
     if (!ip.has_value() || result.host.find(':') == std::string::npos) {
-      return Invalid(text, "no IPv6 address between the brackets");
+      return Invalid(text, "the brackets do not contain an IPv6 address");
     }
     result.is_ip = true;
   } else {
@@ -66,9 +67,10 @@ absl::StatusOr<ConfigAddress> ParseConfigAddress(std::string_view text, uint16_t
     if (has_port) port_text = text.substr(colon + 1);
     result.is_ip = ParseIp(result.host).has_value();
     if (!result.is_ip && LooksLikeBadIpv4(result.host)) {
-      return Invalid(text, result.host.empty() ? "no host before the port" : "not an IPv4 address");
+      return Invalid(text,
+                     result.host.empty() ? "the host is missing" : "not a valid IPv4 address");
     }
-    if (!result.is_ip && !IsHostName(result.host)) return Invalid(text, "not a host name");
+    if (!result.is_ip && !IsHostName(result.host)) return Invalid(text, "not a valid host name");
   }
   result.port = default_port;
   if (has_port) {
@@ -77,7 +79,7 @@ absl::StatusOr<ConfigAddress> ParseConfigAddress(std::string_view text, uint16_t
                         std::all_of(port_text.begin(), port_text.end(),
                                     [](char c) { return c >= '0' && c <= '9'; });
     if (!digits || !absl::SimpleAtoi(std::string(port_text), &port) || port > 65'535) {
-      return Invalid(text, "the port is not a number from 0 to 65535");
+      return Invalid(text, "the port must be a number from 0 to 65535");
     }
     result.port = static_cast<uint16_t>(port);
   }

@@ -93,8 +93,8 @@ class Checker {
     }
     if (identity->name != config_.node.name) {
       Add(FindingLevel::kError, kCert, "CERT_WRONG_NAME",
-          absl::StrCat(config_.tls.cert, " names the node \"", identity->name,
-                       "\", and node.name is \"", config_.node.name, "\""),
+          absl::StrCat(config_.tls.cert, " was issued for node \"", identity->name,
+                       "\", but node.name is \"", config_.node.name, "\""),
           Reissue());
     }
     for (const ValidityFinding& found :
@@ -119,8 +119,8 @@ class Checker {
       held.push_back(authority->SubjectText());
     }
     const bool has_name = std::find(held.begin(), held.end(), issuer) != held.end();
-    return absl::StrCat(config_.tls.ca, " holds ",
-                        has_name ? issuer + ", with another key than the one that signed"
+    return absl::StrCat(config_.tls.ca, " contains ",
+                        has_name ? issuer + ", but its key did not sign this certificate"
                                  : absl::StrJoin(held, " and "));
   }
 
@@ -129,12 +129,13 @@ class Checker {
     if (texts_.ca && HoldsPrivateKey(*texts_.ca)) {
       Add(FindingLevel::kWarning, kCa, "CERT_HOLDS_KEY",
           absl::StrCat(config_.tls.ca,
-                       " holds a private key: whoever has that of the CA can make members"),
-          "take the key out of the file, and keep it where no node runs");
+                       " contains a private key; anyone who has the CA private key can issue node "
+                       "certificates"),
+          "remove the private key from the file and move it to safe storage");
     }
     if (texts_.cert && HoldsPrivateKey(*texts_.cert) && IsReadableByOthers(config_.tls.cert)) {
       Add(FindingLevel::kWarning, kCert, "CERT_HOLDS_KEY",
-          absl::StrCat(config_.tls.cert, " holds a private key, and others may read it"),
+          absl::StrCat(config_.tls.cert, " contains a private key and is readable by other users"),
           absl::StrCat("chmod 0600 ", config_.tls.cert));
     }
   }

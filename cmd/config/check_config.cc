@@ -115,7 +115,7 @@ class Checker {
       if (std::find(std::begin(kCodes), std::end(kCodes), findings_[i].code) == std::end(kCodes)) {
         continue;
       }
-      absl::StrAppend(&findings_[i].message, "; judged for the user ", UserName(geteuid()),
+      absl::StrAppend(&findings_[i].message, "; checked as user ", UserName(geteuid()),
                       ", who owns ", config_.node.state_dir);
     }
   }
@@ -192,7 +192,8 @@ class Checker {
       memory_ = *std::move(memory);
     } else if (ErrorCode(memory.status()) == "STATE_CORRUPT") {
       Add(FindingLevel::kWarning, "node.state_dir", "STATE_CORRUPT",
-          absl::StrCat(memory.status().message(), "; the start will move it aside"), "");
+          absl::StrCat(memory.status().message(), "; sottod will rename the file when it starts"),
+          "");
     } else {
       AddStatus("node.state_dir", memory.status());
     }
@@ -226,7 +227,9 @@ class Checker {
     } else if (IsUnseen(code)) {
       is_kek_unknown_ = true;
       Add(FindingLevel::kNote, "encryption.kek", code,
-          absl::StrCat(keks.status().message(), "; only the daemon may see it"), "");
+          absl::StrCat(keks.status().message(),
+                       "; it may be available only in sottod's environment"),
+          "");
     } else {
       is_kek_unknown_ = true;
       const absl::StatusOr<KekSource> source = ParseKekSource(config_.encryption.kek);
@@ -243,9 +246,10 @@ class Checker {
     if (FolderOf(source->name) != FolderOf(*database)) return;
     Add(FindingLevel::kWarning, "encryption.kek", "KEK_BESIDE_STORE",
         absl::StrCat(source->name,
-                     " lies in the folder of the database that it protects: a copy "
-                     "of the folder holds both"),
-        absl::StrCat("move it away: mv ", source->name, " /etc/sotto/kek"));
+                     " is in the same directory as the database that it protects, so a copy of the "
+                     "directory contains both"),
+        absl::StrCat("update encryption.kek after moving the file: mv ", source->name,
+                     " /etc/sotto/kek"));
   }
 
   // False after an error, which is then told.
@@ -264,12 +268,12 @@ class Checker {
   void AddKeyToBeMade() {
     const bool is_server = IsServerStore(config_);
     if (config_.gossip.join.empty() || (is_server && !IsLocalServer(config_.store.url))) {
-      Add(FindingLevel::kNote, "store.url", "KEY_MISSING", "no key yet; the start will make one",
-          "");
+      Add(FindingLevel::kNote, "store.url", "KEY_MISSING",
+          "the database has no cluster key; sottod will generate one when it starts", "");
     } else {
       Add(FindingLevel::kWarning, "store.url", "KEY_MISSING",
-          absl::StrCat("no key yet; the start will make one, and the nodes of gossip.join refuse "
-                       "this one unless they share this ",
+          absl::StrCat("the database has no cluster key; sottod will generate one, and the nodes "
+                       "in gossip.join will reject this node unless they share this ",
                        is_server ? "database" : "file"),
           kImportLine);
     }
@@ -318,7 +322,7 @@ class Checker {
     }
     if ((code == "DB_MISSING" || code == "DB_TABLE_MISSING") && config_.store.create) {
       Add(FindingLevel::kNote, "store.url", code,
-          absl::StrCat(status.message(), "; the start will make it"), "");
+          absl::StrCat(status.message(), "; sottod will create it when it starts"), "");
       if (IsLocalServer(config_.store.url)) AddKeyToBeMade();
       return;
     }
@@ -361,8 +365,9 @@ class Checker {
 
 std::string CreateStoreFix(const std::string& file) {
   const bool is_named = !file.empty() && file != kDefaultConfigPath;
-  return absl::StrCat("sottod ", is_named ? absl::StrCat("--config ", file, " ") : "",
-                      "--set store.create=true, once; for a service: create = true below [store]");
+  return absl::StrCat("for a new node only, run once: sottod ",
+                      is_named ? absl::StrCat("--config ", file, " ") : "",
+                      "--set store.create=true (for a service, set create = true in [store])");
 }
 
 std::vector<ConfigFinding> CheckConfig(const ConfigResult& loaded, const CheckOptions& options) {

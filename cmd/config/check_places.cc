@@ -28,7 +28,7 @@ namespace {
 
 std::string BindFix(const std::string& code, const Endpoint& endpoint) {
   if (code == "ADDRESS_NOT_LOCAL") return "ip -brief address";
-  if (code == "ADDRESS_NOT_PERMITTED") return "choose a port from 1024 up";
+  if (code == "ADDRESS_NOT_PERMITTED") return "choose a port of 1024 or higher";
   return absl::StrCat("ss -lntup sport = :", endpoint.port);
 }
 
@@ -97,26 +97,26 @@ class AddressChecker {
   void CheckAdvertise() {
     const bool is_given = !gossip_.advertise.empty();
     const std::string_view key = is_given ? "gossip.advertise" : "gossip.bind";
-    const std::string fix =
-        is_given ? "advertise = \"<an address of this machine that the others reach>\""
-                 : "bind = \"<an address of this machine that the others reach>\"";
+    const std::string fix = is_given ? "advertise = \"<an address that other nodes can reach>\""
+                                     : "bind = \"<an address that other nodes can reach>\"";
     for (const std::string& text : is_given ? gossip_.advertise : gossip_.bind) {
       const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(text, kDefaultPort);
       if (!address.ok()) continue;
       if (IsWildcardHost(address->host)) {
         Add(FindingLevel::kError, key, "ADDRESS_WILDCARD",
-            absl::StrCat(text, " is every address of this machine, and others can't send to that",
+            absl::StrCat(text, " is a wildcard address, which other nodes cannot send to",
                          is_given ? "" : "; set gossip.advertise"),
             fix);
       } else if (IsUnroutableHost(address->host)) {
         const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(text);
         const bool refused = endpoint.ok() && IsUnroutable(*endpoint);
         Add(refused ? FindingLevel::kError : FindingLevel::kWarning, key, "ADDRESS_UNROUTABLE",
-            absl::StrCat(text, " is an address that no other machine can send to"), fix);
+            absl::StrCat(text, " is not routable from other hosts"), fix);
       } else if (IsLoopbackHost(address->host)) {
         Add(HasOutsideContact() ? FindingLevel::kWarning : FindingLevel::kNote, key,
             "ADDRESS_LOOPBACK",
-            absl::StrCat(text, " is loopback: only nodes on this machine can reach it"), fix);
+            absl::StrCat(text, " is a loopback address, so only nodes on this host can reach it"),
+            fix);
       }
     }
   }
@@ -139,7 +139,7 @@ class AddressChecker {
       if (!address.ok() || !address->is_ip) continue;
       if (IsIpv6(*address) ? has_ipv6 : has_ipv4) continue;
       Add(FindingLevel::kWarning, "gossip.join", "ADDRESS_FAMILY",
-          absl::StrCat(text, " can't be reached: gossip.bind has no ",
+          absl::StrCat(text, " is unreachable because gossip.bind has no ",
                        IsIpv6(*address) ? "IPv6" : "IPv4", " address"),
           "sotto explain ADDRESS_FAMILY");
     }
@@ -161,9 +161,9 @@ void CheckStateDir(const Config& config, std::vector<ConfigFinding>* findings) {
   }
   std::string why;
   if (!S_ISDIR(info.st_mode)) {
-    why = absl::StrCat(folder, " is no folder");
+    why = absl::StrCat(folder, " is not a directory");
   } else if (access(folder.c_str(), W_OK | X_OK) != 0) {
-    why = absl::StrCat("uid ", geteuid(), " may not write in ", folder);
+    why = absl::StrCat("uid ", geteuid(), " does not have permission to write to ", folder);
   }
   if (why.empty()) return;
   findings->push_back(
@@ -179,7 +179,7 @@ void CheckGroup(const std::string& name, std::vector<ConfigFinding>* findings) {
   getgrnam_r(name.c_str(), &entry, space.data(), space.size(), &found);
   if (found != nullptr) return;
   findings->push_back({FindingLevel::kError, "ADMIN_GROUP_UNKNOWN", "admin.group",
-                       absl::StrCat("there is no group \"", name, "\" on this machine"),
+                       absl::StrCat("group \"", name, "\" does not exist on this host"),
                        absl::StrCat("groupadd --system ", name)});
 }
 
@@ -197,10 +197,10 @@ std::vector<ConfigFinding> CheckContactNames(
   for (const std::string& text : config.gossip.join) {
     const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(text, kDefaultPort);
     if (!address.ok() || address->is_ip || has_address(address->host)) continue;
-    findings.push_back({FindingLevel::kNote, "CONTACT_NOT_RESOLVED", "gossip.join",
-                        absl::StrCat("no address is found for the name ", address->host,
-                                     "; a node looks for it again and again"),
-                        absl::StrCat("getent hosts ", address->host)});
+    findings.push_back(
+        {FindingLevel::kNote, "CONTACT_NOT_RESOLVED", "gossip.join",
+         absl::StrCat("cannot resolve ", address->host, "; sottod will keep retrying"),
+         absl::StrCat("getent hosts ", address->host)});
   }
   return findings;
 }

@@ -71,7 +71,7 @@ void Shorten(std::vector<ConfigFinding>* findings) {
     const ConfigFinding last{errors > 0 ? FindingLevel::kError : FindingLevel::kWarning,
                              "CONFIG_INVALID",
                              rest->where,
-                             absl::StrCat("and ", more, " more from here on"),
+                             absl::StrCat("and ", more, " more findings that are not shown"),
                              "",
                              errors > 0 ? errors : more};
     findings->erase(rest, findings->end());
@@ -209,8 +209,8 @@ class Loader {
     if (setting.spec->key != "encryption.kek" || before == chosen_.end()) return;
     if (before->second.value == setting.value) return;
     result_.findings.push_back({FindingLevel::kError, "KEK_TWO_SOURCES", setting.origin,
-                                absl::StrCat("encryption.kek: another source is named at ",
-                                             before->second.origin, "; leave one"),
+                                absl::StrCat("encryption.kek: a different value is set at ",
+                                             before->second.origin, "; remove one of the two"),
                                 ""});
   }
 
@@ -237,20 +237,23 @@ class Loader {
     const bool is_folder = source.ok() && source->kind == KekSource::Kind::kFolder;
     if (!encryption.kek_active.empty() && !is_folder) {
       Error("encryption.kek_active", "CONFIG_CONTRADICTION",
-            "it names a file of a folder, and encryption.kek names no folder");
+            "this setting requires a folder:PATH source in encryption.kek");
     }
   }
 
   void CheckNames() {
-    const std::string rule = "want a letter or digit, then letters, digits, \".\", \"_\", \"-\"";
+    const std::string rule =
+        "expected a letter or digit followed by letters, digits, \".\", \"_\" or \"-\"";
     if (!config().node.cluster.empty() && !IsValidClusterName(config().node.cluster)) {
       Error("node.cluster", "CLUSTER_NAME_INVALID",
-            absl::StrCat("not a cluster's name: ", rule, ", at most ", kClusterNameBytesMax));
+            absl::StrCat("invalid cluster name: ", rule, ", at most ", kClusterNameBytesMax,
+                         " characters"));
     }
     if (!IsValidMemberName(config().node.name)) {
       Error("node.name", "MEMBER_NAME_INVALID",
-            absl::StrCat(IsSet("node.name") ? "not a node's name: " : "the host has no fit name: ",
-                         rule, ", at most ", kMemberNameBytesMax));
+            absl::StrCat(IsSet("node.name") ? "invalid node name: "
+                                            : "the host name is not a valid node name: ",
+                         rule, ", at most ", kMemberNameBytesMax, " characters"));
     }
   }
 
@@ -265,9 +268,9 @@ class Loader {
     }
     const auto found = chosen_.find(FindKey(key));
     const bool is_from_file = found != chosen_.end() && !found->second.folder.empty();
-    return absl::StrCat(QuoteToml(text), " is several addresses: ",
+    return absl::StrCat(QuoteToml(text), " contains several addresses; ",
                         is_from_file ? "write a list: " + ToToml(Value(parts))
-                                     : "separate them by commas: " + absl::StrJoin(parts, ","));
+                                     : "separate them with commas: " + absl::StrJoin(parts, ","));
   }
 
   // Each address normalised; the port may be 0 only where this node picks it.
@@ -287,7 +290,8 @@ class Loader {
       address = ToString(*parsed);
       const uint16_t port = parsed->address.port;
       if (port == 0 && !may_be_zero) {
-        Error(key, "ADDRESS_INVALID", absl::StrCat("\"", address, "\": port 0 reaches nobody"));
+        Error(key, "ADDRESS_INVALID",
+              absl::StrCat("\"", address, "\": port 0 is not allowed here"));
       } else if (port != 0 && !seen.insert(address).second) {
         Error(key, "CONFIG_CONTRADICTION", absl::StrCat("\"", address, "\" is listed twice"));
       }
@@ -304,7 +308,8 @@ class Loader {
           std::tuple{"gossip.advertise", gossip.advertise.size(), kAddressesMax},
           std::tuple{"gossip.join", gossip.join.size(), kContactsMax}}) {
       if (count > limit) {
-        Error(key, "CONFIG_OUT_OF_RANGE", absl::StrCat(count, " addresses, want at most ", limit));
+        Error(key, "CONFIG_OUT_OF_RANGE",
+              absl::StrCat(count, " addresses; the maximum is ", limit));
       }
     }
   }
@@ -325,7 +330,9 @@ class Loader {
       if (is_told) continue;
       result_.findings.push_back(
           {FindingLevel::kError, "CONFIG_MISSING", IsSet(key) ? Where(key) : file,
-           absl::StrCat(std::string(key), " is not set: ", std::string(FindKey(key)->doc)), ""});
+           absl::StrCat(std::string(key),
+                        " is required but not set: ", std::string(FindKey(key)->doc)),
+           ""});
     }
   }
 
@@ -336,16 +343,17 @@ class Loader {
       bytes += tag.key.size() + tag.value.size();
       if (!IsValidMemberName(tag.key)) {
         Error("node.tags", "TAGS_INVALID",
-              "a key is no word of letters, digits, \".\", \"_\", \"-\"");
+              "a tag key must start with a letter or digit and contain only letters, digits, "
+              "\".\", \"_\" or \"-\"");
       }
       if (!last.empty() && tag.key == last) {
-        Error("node.tags", "TAGS_INVALID", absl::StrCat("\"", tag.key, "\" is there twice"));
+        Error("node.tags", "TAGS_INVALID", absl::StrCat("\"", tag.key, "\" appears twice"));
       }
       last = tag.key;
     }
     if (bytes > kTagsBytesMax) {
       Error("node.tags", "TAGS_INVALID",
-            absl::StrCat(bytes, " bytes in all, want at most ", kTagsBytesMax));
+            absl::StrCat(bytes, " bytes in total; the maximum is ", kTagsBytesMax));
     }
   }
 
@@ -374,9 +382,9 @@ class Loader {
     } else if (url->hosts.size() > 1) {
       result_.findings.push_back(
           {FindingLevel::kNote, "STORE_SERVERS", Where("store.url"),
-           absl::StrCat("store.url: a list of ", url->hosts.size(), " servers: ",
-                        url->session_attrs.empty() ? "the first that takes writes is used"
-                                                   : url->session_attrs + " decides"),
+           absl::StrCat("store.url: lists ", url->hosts.size(), " servers; ",
+                        url->session_attrs.empty() ? "sottod uses the first one that accepts writes"
+                                                   : url->session_attrs + " selects the server"),
            ""});
     }
     if (!store.password.empty()) {
@@ -388,12 +396,12 @@ class Loader {
     }
     if (!store.password.empty() && !store.password_file.empty()) {
       Error("store.password", "CONFIG_CONTRADICTION",
-            "store.password_file is set too; leave one of the two out");
+            "store.password_file is also set; remove one of the two");
     }
     const bool has_password = !store.password.empty() || !store.password_file.empty();
     if (url.ok() && url->dialect == SqlDialect::kSqlite && has_password) {
       Error(store.password.empty() ? "store.password_file" : "store.password",
-            "CONFIG_CONTRADICTION", "a password is set, and SQLite has none");
+            "CONFIG_CONTRADICTION", "SQLite does not use a password; remove this setting");
     }
   }
 
@@ -423,7 +431,9 @@ class Loader {
     if (handlers.size() <= kHandlersMax) return;
     result_.findings.push_back(
         {FindingLevel::kError, "CONFIG_OUT_OF_RANGE", handlers[kHandlersMax].origin,
-         absl::StrCat("handler: ", handlers.size(), " of them, want at most ", kHandlersMax), ""});
+         absl::StrCat("handler: ", handlers.size(), " handlers are configured; the maximum is ",
+                      kHandlersMax),
+         ""});
   }
 
   // As TOML; what may be a secret in the wrong place is not repeated.
@@ -547,7 +557,7 @@ absl::Status ParseOverride(std::string_view text, ConfigSources* sources) {
   const size_t equals = text.find('=');
   if (equals == std::string_view::npos || equals == 0) {
     return CodedError(absl::StatusCode::kInvalidArgument, "CONFIG_SYNTAX",
-                      "--set wants section.key=value");
+                      "--set expects section.key=value");
   }
   sources->overrides.emplace_back(text.substr(0, equals), text.substr(equals + 1));
   return absl::OkStatus();
@@ -581,8 +591,8 @@ std::string DefaultSocketPath() {
 absl::Status CheckSocketPath(std::string_view path) {
   if (path.size() <= kSocketPathBytesMax) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, "SOCKET_PATH_TOO_LONG",
-                    absl::StrCat("the socket's path has ", path.size(),
-                                 " bytes, and a Unix socket holds ", kSocketPathBytesMax));
+                    absl::StrCat("the socket path has ", path.size(),
+                                 " bytes; the maximum for a Unix socket is ", kSocketPathBytesMax));
 }
 
 }  // namespace sotto

@@ -26,54 +26,54 @@ std::string DefaultConfigText(const DefaultConfigParams& params) {
   const std::string url = params.store_url.empty()
                               ? absl::StrCat("sqlite:", params.state_dir, "/sotto.db")
                               : params.store_url;
-  const std::string name_line =
-      params.name.empty() ? "# name    = \"gw-1\"              # default: the host's name\n"
-                          : absl::StrCat("name      = ", QuoteToml(params.name), "\n");
+  const std::string name_line = params.name.empty()
+                                    ? "# name    = \"gw-1\"              # default: the host name\n"
+                                    : absl::StrCat("name      = ", QuoteToml(params.name), "\n");
   const std::string socket_line =
       params.socket.empty()
-          ? "# socket = \"/run/sotto/admin.sock\"   # where `sotto` finds sottod\n"
+          ? "# socket = \"/run/sotto/admin.sock\"   # Unix socket of the admin API\n"
           : absl::StrCat("socket = ", QuoteToml(params.socket), "\n");
   const std::string password_line =
       params.password_file.empty()
-          ? "# password_file = \"/etc/sotto/sql.pass\"   # of a server's user; mode 0600\n"
+          ? "# password_file = \"/etc/sotto/sql.pass\"   # database password, mode 0600\n"
           : absl::StrCat("password_file = ", QuoteToml(params.password_file), "\n");
   const std::string pki = params.folder + "/pki/";
   return absl::StrCat(
-      "# sottod. Settings that are not here have their defaults: `sotto config show --origin`.\n"
-      "# A misspelt key is an error. Check before a start: `sotto config check`.\n"
+      "# Configuration of sottod. `sotto config reference` lists all settings and their defaults.\n"
+      "# Run `sotto config check` after editing this file. Unknown settings are errors.\n"
       "\n"
       "[node]\n"
       "cluster   = ",
-      QuoteToml(params.cluster), "          # stands in every certificate\n", name_line,
+      QuoteToml(params.cluster), "          # must match the certificate\n", name_line,
       "# tags    = { role = \"gateway\", zone = \"fra1-a\" }\n"
       "state_dir = ",
       QuoteToml(params.state_dir),
       "\n\n"
       "[gossip]\n"
-      "# This machine's address, UDP and TCP. There is no default, and none that listens "
-      "everywhere.\n"
+      "# Address to listen on, for UDP and TCP. This setting is required.\n"
       "bind    = ",
       QuoteToml(params.bind),
       "\n"
-      "# advertise = \"203.0.113.7:7950\"   # what the others send to, where that is not `bind`\n"
-      "# The other nodes; one that answers is enough, and they are tried for ever.\n"
+      "# advertise = \"203.0.113.7:7950\"   # address that other nodes use, if not `bind`\n"
+      "# Seed nodes to join. One reachable node is enough. sottod retries indefinitely.\n"
       "join    = ",
       List(params.join), "\nprofile = ", QuoteToml(params.profile),
-      "              # local | lan | wan: sets every timer\n"
+      "              # timer preset: local | lan | wan\n"
       "\n"
       "[store]\n"
-      "# The table Systems with the cluster's key. An SQLite file serves one machine; several\n"
-      "# share a database server, postgres://user@host/database or mysql://user@host/database,\n"
-      "# or have each a file with the same key in it, `sotto keys import --from FILE`.\n"
+      "# Database that stores the cluster key. Either each host has its own SQLite file, or all\n"
+      "# hosts share a server: postgres://user@host/database or mysql://user@host/database.\n"
+      "# In a manual setup, put the same key in each file: `sotto keys import --from FILE`.\n"
       "url = ",
       QuoteToml(url), "\n", password_line,
       "\n"
-      "# Wraps the cluster's key in that table, so that the database alone is not the key.\n"
-      "# `sotto kek generate --to /etc/sotto/kek`, and the same file on every node.\n",
+      "# A key-encryption key (KEK) encrypts the cluster key in the database. Create one with\n"
+      "# `sotto kek generate --to /etc/sotto/kek`, and copy the file to every node.\n",
       EncryptionText(params),
       "\n"
       "[sync.tls]\n"
-      "# `sotto certs ca create`, then `sotto certs issue NAME` for each node.\n"
+      "# TLS certificates. `sotto init` and `sotto join` create them. In a manual setup, run\n"
+      "# `sotto certs ca create` once, then `sotto certs issue NAME` for each node.\n"
       "ca   = ",
       QuoteToml(pki + "ca.crt"), "\ncert = ", QuoteToml(pki + "node.crt"),
       "\nkey  = ", QuoteToml(pki + "node.key"),
@@ -81,9 +81,9 @@ std::string DefaultConfigText(const DefaultConfigParams& params) {
       "\n\n"
       "[admin]\n",
       socket_line,
-      "# group  = \"sotto\"                   # a group whose members may use it\n"
+      "# group  = \"sotto\"                   # group that may use the socket\n"
       "\n"
-      "# A program to run on events; as many such tables as you like. docs/handlers.md\n"
+      "# Programs to run on events, one [[handler]] section each. See docs/handlers.md.\n"
       "# [[handler]]\n"
       "# on  = [\"member_died\"]\n"
       "# run = [\"/usr/local/lib/failover\"]\n"

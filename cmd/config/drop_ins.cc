@@ -34,7 +34,7 @@ DropIns FindDropIns(const std::string& main_file) {
   if (open_folder == nullptr) {
     if (errno == ENOENT || errno == ENOTDIR) return out;
     out.findings.push_back({FindingLevel::kError, "FILE_UNREADABLE", folder,
-                            absl::StrCat("the folder can't be read: ", std::strerror(errno)),
+                            absl::StrCat("cannot read the directory: ", std::strerror(errno)),
                             absl::StrCat("chmod go+rx ", folder)});
     return out;
   }
@@ -47,7 +47,7 @@ DropIns FindDropIns(const std::string& main_file) {
     } else if (LooksMeant(lower)) {
       out.findings.push_back({FindingLevel::kWarning, "CONFIG_FILE_IGNORED",
                               absl::StrCat(folder, "/", absl::Utf8SafeCHexEscape(name)),
-                              "passed over: here, files whose names end in .toml are read", ""});
+                              "this file is ignored because its name does not end in .toml", ""});
     }
   }
   std::sort(out.files.begin(), out.files.end());

@@ -72,13 +72,15 @@ absl::Status CheckProgramFolder(const std::string& folder, std::optional<uid_t> 
   struct stat info {};
   if (stat(folder.c_str(), &info) != 0) {
     return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
-                      absl::StrCat(folder, ": can't be looked at: ", std::strerror(errno)));
+                      absl::StrCat(folder, ": cannot be accessed: ", std::strerror(errno)));
   }
   const bool others_write = (info.st_mode & 022) != 0 && (info.st_mode & S_ISVTX) == 0;
   if (IsTrusted(info.st_uid, also_owner) && !others_write) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
-                    absl::StrCat(folder, ": others (owner uid ", info.st_uid, ", mode ",
-                                 Mode(info.st_mode), ") could exchange the program in it"));
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
+      absl::StrCat(folder,
+                   ": other users could replace the handler program in this directory (owner uid ",
+                   info.st_uid, ", mode ", Mode(info.st_mode), ")"));
 }
 
 }  // namespace
@@ -107,10 +109,11 @@ absl::Status CheckTrigger(std::string_view trigger) {
     }
   }
   const std::string shown(trigger.substr(0, kTriggerBytesMax));
-  std::string message = absl::StrCat("there is no event \"", absl::Utf8SafeCHexEscape(shown), "\"");
+  std::string message = absl::StrCat("unknown event \"", absl::Utf8SafeCHexEscape(shown), "\"");
   if (best.empty()) {
-    absl::StrAppend(&message,
-                    "; want one such as \"member_died\", \"user_event:NAME\", \"query:NAME\"");
+    absl::StrAppend(
+        &message,
+        "; expected an event such as \"member_died\", \"user_event:NAME\", \"query:NAME\"");
   } else {
     absl::StrAppend(&message, "; did you mean \"", std::string(best), "\"?");
   }
@@ -134,29 +137,29 @@ absl::StatusOr<std::string> ResolveProgram(const std::string& path,
     const int error = errno;
     if (error == ENOENT || error == ENOTDIR) {
       return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
-                        absl::StrCat(path, ": there is no such program"));
+                        absl::StrCat(path, ": the program does not exist"));
     }
     return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
-                      absl::StrCat(path, ": can't be looked at: ", std::strerror(error)));
+                      absl::StrCat(path, ": cannot be accessed: ", std::strerror(error)));
   }
   if (!S_ISREG(info.st_mode)) {
     return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
-                      absl::StrCat(path, ": not a program but a folder or device"));
+                      absl::StrCat(path, ": the program is not a regular file"));
   }
   if (!IsTrusted(info.st_uid, also_owner)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRONG_OWNER",
-                      absl::StrCat(path, ": it belongs to uid ", info.st_uid, ", not to uid ",
-                                   geteuid(), " or root"));
+                      absl::StrCat(path, ": the program is owned by uid ", info.st_uid,
+                                   ", but must be owned by uid ", geteuid(), " or root"));
   }
   if ((info.st_mode & 022) != 0) {
-    return CodedError(
-        absl::StatusCode::kFailedPrecondition, "FILE_WRITABLE",
-        absl::StrCat(path, ": others can write it (", Mode(info.st_mode), "); chmod go-w ", path));
+    return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRITABLE",
+                      absl::StrCat(path, ": the program is writable by other users (",
+                                   Mode(info.st_mode), "); run chmod go-w ", path));
   }
   if (access(real.get(), X_OK) != 0) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "HANDLER_NOT_EXECUTABLE",
-                      absl::StrCat(path, ": this user may not execute it (", Mode(info.st_mode),
-                                   "); chmod +x ", path));
+                      absl::StrCat(path, ": this user may not execute the program (",
+                                   Mode(info.st_mode), "); run chmod +x ", path));
   }
   SOTTO_RETURN_IF_ERROR(CheckProgramFolder(FolderOf(real.get()), also_owner));
   if (path != real.get()) SOTTO_RETURN_IF_ERROR(CheckProgramFolder(FolderOf(path), also_owner));

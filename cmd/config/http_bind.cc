@@ -24,11 +24,11 @@ absl::StatusOr<Endpoint> ParseHttpBind(std::string_view text) {
   if (text.starts_with(':') && !text.starts_with("::")) full = absl::StrCat("127.0.0.1", full);
   const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(full, 0);
   if (!address.ok()) return address.status();
-  if (address->port == 0) return Invalid(text, "want a port from 1 to 65535");
+  if (address->port == 0) return Invalid(text, "expected a port from 1 to 65535");
   const std::string host = address->host == "localhost" ? "127.0.0.1" : address->host;
   std::optional<Endpoint> endpoint = ParseIp(host);
   if (!endpoint.has_value()) {
-    return Invalid(text, "want a port, which is on loopback, or an IP address with its port");
+    return Invalid(text, "expected IP:PORT, or a port alone to listen on loopback");
   }
   endpoint->port = address->port;
   return *endpoint;
@@ -38,8 +38,9 @@ absl::Status CheckHttpHost(std::string_view name) {
   const std::string_view host = name.starts_with("*.") ? name.substr(2) : name;
   const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(host, 0);
   if (!address.ok()) return address.status();
-  if (address->is_ip) return Invalid(name, "an IP address is always taken; want a host's name");
-  if (host.find(':') != host.npos) return Invalid(name, "a name without a port will do");
+  if (address->is_ip)
+    return Invalid(name, "expected a host name; IP addresses are always accepted");
+  if (host.find(':') != host.npos) return Invalid(name, "expected a host name without a port");
   return absl::OkStatus();
 }
 

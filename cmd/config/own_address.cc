@@ -121,8 +121,8 @@ class Chooser {
     std::stable_partition(out.ips.begin(), out.ips.end(),
                           [](const Endpoint& ip) { return IsV4(ip); });
     if (had_any && out.ips.empty()) {
-      out.why_none = own.wants_ipv6 ? "it has no IPv6 address that other machines reach"
-                                    : "it has no address that other machines reach";
+      out.why_none = own.wants_ipv6 ? "the interface has no IPv6 address that other hosts can reach"
+                                    : "the interface has no address that other hosts can reach";
     }
     return out;
   }
@@ -139,14 +139,15 @@ class Chooser {
     if (!out.ips.empty()) return out;
     out.ips = host_.look_up(name);
     if (out.ips.empty()) {
-      out.why_none =
-          absl::StrCat("no host of this name is found, and no interface with an address: ",
-                       absl::StrJoin(interfaces, ", "));
+      out.why_none = absl::StrCat(
+          "not a resolvable host name or an interface with an address; available interfaces: ",
+          absl::StrJoin(interfaces, ", "));
     } else if (must_be_local_) {
       const std::string elsewhere = HostText(out.ips.front());
       std::erase_if(out.ips, [this](const Endpoint& ip) { return !IsHere(ip); });
       if (out.ips.empty())
-        out.why_none = absl::StrCat("it leads to ", elsewhere, ", another machine");
+        out.why_none =
+            absl::StrCat("resolves to ", elsewhere, ", which is not an address of this host");
     }
     return out;
   }
@@ -163,7 +164,7 @@ class Chooser {
       const bool is_known = std::find(out.ips.begin(), out.ips.end(), address.ip) != out.ips.end();
       if (!is_known && !IsLoopback(address.ip)) out.ips.push_back(address.ip);
     }
-    if (out.ips.empty()) out.why_none = "no interface but loopback has an address";
+    if (out.ips.empty()) out.why_none = "only the loopback interface has an address";
     return out;
   }
 
@@ -199,8 +200,8 @@ void ChooseIn(std::string_view key, bool must_be_local, const HostView& host,
     text = ToString(chosen);
     loaded->findings.push_back(
         {FindingLevel::kNote, "ADDRESS_CHOSEN", where,
-         absl::StrCat(std::string(key), ": ", name, " is ", text,
-                      others.empty() ? "" : "; it could be " + absl::StrJoin(others, ", ")),
+         absl::StrCat(std::string(key), ": ", name, " resolves to ", text,
+                      others.empty() ? "" : "; other candidates: " + absl::StrJoin(others, ", ")),
          ""});
     is_changed = true;
   }
@@ -209,9 +210,10 @@ void ChooseIn(std::string_view key, bool must_be_local, const HostView& host,
     if (value.key == key) value.chosen = ToToml(Value(*texts));
   }
   if (std::set<std::string>(texts->begin(), texts->end()).size() == texts->size()) return;
-  loaded->findings.push_back({FindingLevel::kError, "CONFIG_CONTRADICTION", where,
-                              absl::StrCat(std::string(key), ": two of them are the same address"),
-                              "sotto config show gossip"});
+  loaded->findings.push_back(
+      {FindingLevel::kError, "CONFIG_CONTRADICTION", where,
+       absl::StrCat(std::string(key), ": two entries resolve to the same address"),
+       "sotto config show gossip"});
 }
 
 }  // namespace

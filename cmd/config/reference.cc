@@ -59,17 +59,17 @@ std::string ValuesOf(const KeySpec& spec) {
   };
   switch (spec.type) {
     case ValueType::kText:
-      return "text";
+      return "string";
     case ValueType::kTextList:
-      return "text, or a list";
+      return "string or list of strings";
     case ValueType::kBool:
       return "true, false";
     case ValueType::kInteger:
-      return ranged("number", [](int64_t n) { return absl::StrCat(n); });
+      return ranged("integer", [](int64_t n) { return absl::StrCat(n); });
     case ValueType::kDuration:
-      return ranged("time", [](int64_t n) { return ToText(Duration::Nanos(n)); });
+      return ranged("duration", [](int64_t n) { return ToText(Duration::Nanos(n)); });
     case ValueType::kTags:
-      return "table of texts";
+      return "table of strings";
     case ValueType::kPath:
       return "path";
   }
@@ -87,7 +87,8 @@ std::vector<SettingPage> SettingPages() {
                      spec.reloadable});
   }
   pages.push_back({std::string(kHandlerKey), "none", "tables: on, run, timeout, queue, batch",
-                   "programs to run on events, one [[handler]] for each", true});
+                   "programs to run on events; add one [[handler]] section for each program",
+                   true});
   return pages;
 }
 
@@ -99,7 +100,7 @@ std::string ConfigReference() {
       section = of;
       absl::StrAppend(&out, out.empty() ? "" : "\n", "### [", section == kHandlerKey ? "[" : "",
                       section, section == kHandlerKey ? "]" : "",
-                      "]\n\n| setting | default | values | meaning |\n|---|---|---|---|\n");
+                      "]\n\n| Setting | Default | Values | Description |\n|---|---|---|---|\n");
     }
     const std::string leaf = page.key.substr(page.key.rfind('.') + 1);
     absl::StrAppend(&out, "| `", leaf, "`", page.reloadable ? " ↻" : "", " | ", page.fallback,

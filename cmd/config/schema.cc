@@ -163,192 +163,225 @@ using P = ProtocolOptions;
 using enum ValueType;
 
 constexpr KeySpec kSchema[] = {
-    Key<&Config::node, &Node::cluster>("node.cluster", kText, "",
-                                       "the cluster's name; it stands in every certificate"),
+    Key<&Config::node, &Node::cluster>(
+        "node.cluster", kText, "", "cluster name; must match the name in the node's certificate"),
     Key<&Config::node, &Node::name>("node.name", kText, "",
-                                    "this node's name; default: the host's name"),
-    Reloadable(Key<&Config::node, &Node::tags>("node.tags", kTags, "",
-                                               "labels that all members see, 512 bytes in all")),
-    Key<&Config::node, &Node::state_dir>("node.state_dir", kPath, "",
-                                         "folder of the node's own state; default: /var/lib/sotto "
-                                         "for root, else $XDG_STATE_HOME/sotto"),
+                                    "unique name of this node; default: the host name"),
+    Reloadable(Key<&Config::node, &Node::tags>(
+        "node.tags", kTags, "",
+        "key-value labels visible to all members, at most 512 bytes in total")),
+    Key<&Config::node, &Node::state_dir>(
+        "node.state_dir", kPath, "",
+        "directory for this node's persistent state; default: /var/lib/sotto for root, otherwise "
+        "$XDG_STATE_HOME/sotto"),
 
     Key<&Config::gossip, &Gossip::bind>(
         "gossip.bind", kTextList, "",
-        "this machine's addresses to listen on, UDP and TCP: an IP address, an interface, a host's "
-        "name, or auto"),
-    Key<&Config::gossip, &Gossip::advertise>(
-        "gossip.advertise", kTextList, "",
-        "where the others send to, behind NAT for instance; default: gossip.bind"),
+        "addresses to listen on for UDP and TCP: an IP address, an interface, a host name or auto"),
+    Key<&Config::gossip, &Gossip::advertise>("gossip.advertise", kTextList, "",
+                                             "addresses at which other nodes reach this node, for "
+                                             "example behind NAT; default: gossip.bind"),
     Key<&Config::gossip, &Gossip::join>(
         "gossip.join", kTextList, "",
-        "up to 64 contacts, tried for ever; one that lives is enough"),
+        "addresses of up to 64 seed nodes, retried indefinitely; one reachable node is enough"),
     Key<&Config::gossip, &Gossip::rejoin_after_leave>(
         "gossip.rejoin_after_leave", kBool, "false",
-        "dial the peers known before also after `sotto leave`"),
-    Key<&Config::gossip, &Gossip::profile>("gossip.profile", kText, "lan",
-                                           "sets every timer below; the same on all nodes",
-                                           "local|lan|wan"),
+        "reconnect to previously known members at startup, even after `sotto leave`"),
+    Key<&Config::gossip, &Gossip::profile>(
+        "gossip.profile", kText, "lan",
+        "preset for all gossip timers; use the same value on all nodes", "local|lan|wan"),
     Key<&Config::gossip, &Gossip::patience>(
         "gossip.patience", kText, "steady",
-        "fast: the dead are known a second or two sooner, and a quick restart is told as a death; "
-        "the same on all nodes",
+        "fast detects failures 1 to 2 seconds sooner, but reports a quick restart as a failure; "
+        "use the same value on all nodes",
         "steady|fast"),
     Time<&P::probe_interval>("gossip.probe_interval", 10 * kMs, kHour,
-                             "one member is probed in each"),
-    Time<&P::probe_timeout>(
-        "gossip.probe_timeout", kMs, kHour,
-        "how long a ping may take before others are asked: above the usual round trip"),
+                             "time between probes; each probe checks one member"),
+    Time<&P::probe_timeout>("gossip.probe_timeout", kMs, kHour,
+                            "time to wait for a reply before asking other members to probe; must "
+                            "exceed the usual round-trip time"),
     Count<&P::indirect_probes>(
         "gossip.indirect_probes", 0, 16,
-        "members asked to ping on our behalf, so that one bad path is no death"),
-    Count<&P::nack_percent>("gossip.nack_percent", 1, 100,
-                            "share of the probe timeout after which a nack is sent"),
+        "number of members asked to probe a node that did not reply to a direct probe"),
+    Count<&P::nack_percent>(
+        "gossip.nack_percent", 1, 100,
+        "percentage of the probe timeout after which an indirect probe reports no reply (nack)"),
     Count<&P::suspicion_alpha>("gossip.suspicion_alpha", 1, 100,
-                               "least suspicion = alpha * log10(n) * probe interval"),
+                               "a suspect is declared dead after at least suspicion_alpha * "
+                               "log10(members) * probe_interval"),
     Count<&P::suspicion_beta>("gossip.suspicion_beta", 1, 100,
-                              "longest suspicion = beta * the least"),
+                              "maximum suspicion timeout, as a multiple of the minimum"),
     Count<&P::suspicion_confirmations>("gossip.suspicion_confirmations", 0, 100,
-                                       "accusers that bring it down to the least"),
+                                       "number of confirmations from other members that reduces "
+                                       "the suspicion timeout to its minimum"),
     Count<&P::health_score_max>("gossip.health_score_max", 0, 100,
-                                "how much longer a sick node waits for answers"),
+                                "maximum local health score; a degraded node multiplies its probe "
+                                "interval and timeout by its score + 1"),
     Time<&P::gossip_interval>("gossip.gossip_interval", 5 * kMs, kHour,
-                              "pause between gossip ticks"),
-    Count<&P::gossip_fanout>("gossip.gossip_fanout", 1, 64, "members that a tick sends to"),
+                              "time between gossip rounds"),
+    Count<&P::gossip_fanout>("gossip.gossip_fanout", 1, 64,
+                             "number of members to send to in each gossip round"),
     Count<&P::retransmit_mult>("gossip.retransmit_mult", 1, 64,
-                               "a broadcast is sent this often, times the digits of n"),
+                               "each broadcast is sent this many times, multiplied by the number "
+                               "of digits in the member count"),
     Count<&P::gossip_bytes_per_s>("gossip.gossip_bytes_per_s", 1024, int64_t{1} << 32,
-                                  "bytes a second at most while a backlog is sent"),
-    Time<&P::gossip_to_dead>("gossip.gossip_to_dead", 0, kDay,
-                             "how long the dead still get gossip, so that they can refute"),
+                                  "maximum bytes per second when sending a backlog of broadcasts"),
+    Time<&P::gossip_to_dead>(
+        "gossip.gossip_to_dead", 0, kDay,
+        "how long to keep gossiping to a dead member, so that it can prove it is alive"),
     {"gossip.datagram_bytes_max", kInteger, "",
-     "the largest datagram that is sent; 1232 passes everywhere", "", 576,
+     "maximum UDP payload size in bytes; 1232 fits the minimum IPv6 MTU", "", 576,
      static_cast<int64_t>(kDatagramBytesMax), false, true, &SetDatagram, &GetDatagram},
     Time<&P::sync_interval>("gossip.sync_interval", 100 * kMs, 7 * kDay,
-                            "pause between routine state syncs"),
+                            "time between routine full state syncs with a random member"),
     Time<&P::sync_settle>("gossip.sync_settle", 0, kHour,
-                          "own table still for this long before a sync for a difference"),
+                          "how long the member list must be unchanged before syncing with a member "
+                          "whose list differs"),
     Time<&P::sync_settle_max>("gossip.sync_settle_max", 0, kDay,
-                              "such a sync though broadcasts are pending"),
+                              "maximum delay before syncing with a member whose list differs, even "
+                              "if broadcasts are pending"),
     Time<&P::join_settle>("gossip.join_settle", kMs, kHour,
-                          "a joiner's table still for this long before it is compared"),
+                          "how long a joining node's member list must be unchanged before it is "
+                          "compared with other members' lists"),
     Time<&P::join_settle_max>("gossip.join_settle_max", kMs, kHour,
-                              "it is compared after this long although it changes"),
+                              "maximum delay before a joining node compares its member list, even "
+                              "if the list is still changing"),
     Time<&P::retry_min>(
         "gossip.retry_min", 10 * kMs, kDay,
-        "first pause between attempts on a contact or a dead member; it doubles each time"),
-    Time<&P::retry_max>("gossip.retry_max", 10 * kMs, kDay, "longest such pause"),
-    Time<&P::show_dead>("gossip.show_dead", 0, 365 * kDay, "how long the dead are listed"),
-    Time<&P::show_left>("gossip.show_left", 0, 365 * kDay, "how long the left are listed"),
-    Time<&P::keep_dead>("gossip.keep_dead", 0, 365 * kDay, "how long the dead are remembered"),
-    Time<&P::keep_left>("gossip.keep_left", 0, 365 * kDay, "how long the left are remembered"),
-    Count<&P::accusers_max>("gossip.accusers_max", 1, 64, "accusers kept for one member"),
-    Count<&P::members_max>("gossip.members_max", 2, 1 << 20,
-                           "rows in all, the gone included: a bound on memory"),
+        "initial delay before retrying a seed node or dead member; doubles after each attempt"),
+    Time<&P::retry_max>("gossip.retry_max", 10 * kMs, kDay,
+                        "maximum delay before retrying a seed node or dead member"),
+    Time<&P::show_dead>("gossip.show_dead", 0, 365 * kDay,
+                        "how long dead members are shown in the member list"),
+    Time<&P::show_left>("gossip.show_left", 0, 365 * kDay,
+                        "how long members that left are shown in the member list"),
+    Time<&P::keep_dead>("gossip.keep_dead", 0, 365 * kDay,
+                        "how long to keep the records of dead members"),
+    Time<&P::keep_left>("gossip.keep_left", 0, 365 * kDay,
+                        "how long to keep the records of members that left"),
+    Count<&P::accusers_max>("gossip.accusers_max", 1, 64,
+                            "maximum number of reporting nodes recorded for each suspected member"),
+    Count<&P::members_max>(
+        "gossip.members_max", 2, 1 << 20,
+        "maximum number of member records, including dead and departed members; limits memory use"),
     Count<&P::lost_members_max>("gossip.lost_members_max", 0, 1 << 20,
-                                "addresses retried beyond that memory"),
+                                "maximum number of lost members whose addresses are still retried "
+                                "after their records expire"),
     Count<&P::accusation_burst>("gossip.accusation_burst", 1, 10'000,
-                                "suspicions that one signer may start at once"),
-    Count<&P::accusations_per_s>("gossip.accusations_per_s", 1, 10'000, "and then each second"),
+                                "maximum number of suspicions accepted from one member in a burst"),
+    Count<&P::accusations_per_s>(
+        "gossip.accusations_per_s", 1, 10'000,
+        "sustained number of suspicions per second accepted from one member"),
 
     Key<&Config::encryption, &Encryption::allow_weak_key>(
         "encryption.allow_weak_key", kBool, "false",
-        "take a key that looks like a word or a pattern"),
+        "accept a key that does not look random; for tests only"),
     Key<&Config::encryption, &Encryption::allow_hex_looking_key>(
         "encryption.allow_hex_looking_key", kBool, "false",
-        "take 32 hex digits as the base64 of 24 bytes"),
+        "accept a base64 key that consists only of hex digits"),
     Reloadable(Key<&Config::encryption, &Encryption::kek>(
         "encryption.kek", kText, "",
-        "what wraps the cluster's key at rest: file:PATH, folder:PATH, credential:NAME or "
+        "source of the key-encryption key (KEK) that encrypts the stored cluster key: file:PATH, "
+        "folder:PATH, credential:NAME or "
         "env:NAME; "
         "default: none")),
     Reloadable(Key<&Config::encryption, &Encryption::kek_active>(
         "encryption.kek_active", kText, "",
-        "of a folder with several, the file whose key wraps; the others unwrap")),
+        "with a folder:PATH source, the file name of the KEK used to encrypt; the other KEKs only "
+        "decrypt")),
     Reloadable(Key<&Config::encryption, &Encryption::accept_plain_update>(
         "encryption.accept_plain_update", kBool, "false",
-        "take a plain key from the row although encryption.kek is set")),
+        "accept an unencrypted cluster key from the database even if encryption.kek is set")),
 
     Key<&Config::store, &Store::url>("store.url", kText, "",
-                                     "where the Systems table lies: sqlite:/path, "
+                                     "database that stores the cluster key: sqlite:/path, "
                                      "postgres://user@host/database or "
                                      "mysql://user@host/database; default: "
                                      "sqlite:<node.state_dir>/sotto.db"),
     Key<&Config::store, &Store::password_file>(
         "store.password_file", kPath, "",
-        "a file, mode 0600, with the password of a server's user"),
-    Key<&Config::store, &Store::password>(
-        "store.password", kText, "",
-        "where else that password lies: credential:NAME or env:NAME; never the password itself"),
-    Key<&Config::store, &Store::create>("store.create", kBool, "false",
-                                        "make the database file and the table if they are missing"),
+        "file that contains the database password; must have mode 0600"),
+    Key<&Config::store, &Store::password>("store.password", kText, "",
+                                          "alternative source of the database password: "
+                                          "credential:NAME or env:NAME, never the password itself"),
+    Key<&Config::store, &Store::create>(
+        "store.create", kBool, "false",
+        "create the SQLite file and the Systems table if they do not exist"),
     Ranged(Key<&Config::store, &Store::poll>("store.poll", kDuration, "10s",
-                                             "pause between looks at the key row"),
+                                             "how often to poll the database for key changes"),
            100 * kMs, kDay),
     Key<&Config::store, &Store::when_down>(
         "store.when_down", kText, "cached",
-        "a start while the database is away: with the keys sealed in node.state_dir, or not",
+        "what to do if the database is down at startup: use the encrypted key cache in "
+        "node.state_dir, or refuse to start",
         "cached|refuse"),
 
     Key<&Config::discovery, &Discovery::enabled>(
         "discovery.enabled", kBool, "",
-        "find the others through the store's table ClusterDiscovery, and be found; default: true "
+        "register this node in the database's ClusterDiscovery table and find other nodes there; "
+        "default: true "
         "on a database server, false on SQLite"),
     Ranged(Key<&Config::discovery, &Discovery::interval>(
                "discovery.interval", kDuration, "60s",
-               "how often this node's row there is refreshed; others ignore one of 30 minutes"),
+               "how often this node refreshes its ClusterDiscovery row; rows older than 30 minutes "
+               "are ignored"),
            kSecond, 10 * kMinute),
 
     Ranged(Key<&Config::rotation, &Rotation::interval>(
                "rotation.interval", kDuration, "30d",
-               "the leader makes a new cluster key that often; 0s: only by hand"),
+               "time between automatic rotations of the cluster key; 0s disables them"),
            0, 3650 * kDay),
     Ranged(Key<&Config::rotation, &Rotation::retire_after>(
                "rotation.retire_after", kDuration, "24h",
-               "so long an old key stays readable; longer while a member has no newer one"),
+               "how long an old key is still accepted after a rotation; extended while a member "
+               "lacks a newer key"),
            0, 3650 * kDay),
     Ranged(Key<&Config::rotation, &Rotation::frames_max>(
                "rotation.frames_max", kInteger, "1099511627776",
-               "a node that has sealed so many frames under one key makes a new one; 0: never"),
+               "rotate the key after one node has encrypted this many packets with it; 0 disables "
+               "the limit"),
            0, int64_t{1} << 62),
 
     Reloadable(Key<&Config::tls, &Tls::ca>("sync.tls.ca", kPath, "",
-                                           "certificates of the cluster's CA, PEM")),
-    Reloadable(
-        Key<&Config::tls, &Tls::cert>("sync.tls.cert", kPath, "", "this node's certificate, PEM")),
-    Reloadable(
-        Key<&Config::tls, &Tls::key>("sync.tls.key", kPath, "", "its private key, PEM, mode 0600")),
-    Reloadable(Key<&Config::tls, &Tls::crl>("sync.tls.crl", kPath, "",
-                                            "revocation list, PEM; default: none")),
+                                           "file with the cluster's CA certificates (PEM)")),
+    Reloadable(Key<&Config::tls, &Tls::cert>("sync.tls.cert", kPath, "",
+                                             "file with this node's certificate (PEM)")),
+    Reloadable(Key<&Config::tls, &Tls::key>(
+        "sync.tls.key", kPath, "", "file with this node's private key (PEM); must have mode 0600")),
+    Reloadable(Key<&Config::tls, &Tls::crl>(
+        "sync.tls.crl", kPath, "",
+        "file with the certificate revocation list (PEM); default: none")),
 
     Key<&Config::admin, &Admin::socket>(
         "admin.socket", kPath, "",
-        "the admin API's Unix socket; default: "
+        "Unix socket of the admin API; default: "
         "/run/sotto/admin.sock or $XDG_RUNTIME_DIR/sotto/admin.sock"),
     Key<&Config::admin, &Admin::group>("admin.group", kText, "",
-                                       "a group whose members may use it; default: none"),
+                                       "group whose members may use the admin socket; sottod's "
+                                       "user must belong to it; default: none"),
     Key<&Config::admin, &Admin::view_socket>(
         "admin.view_socket", kPath, "",
-        "a second one, at which nothing can be changed, for sotto-web; default: none"),
-    Key<&Config::admin, &Admin::view_group>("admin.view_group", kText, "",
-                                            "a group whose members may look there; default: none"),
+        "additional read-only Unix socket, used by sotto-web; default: none"),
+    Key<&Config::admin, &Admin::view_group>(
+        "admin.view_group", kText, "",
+        "group whose members may use the read-only socket; default: none"),
 
     Key<&Config::http, &Http::bind>(
         "http.bind", kText, "",
-        "where Prometheus and load balancers read /metrics, /livez and /readyz, unencrypted: a "
-        "port, "
-        "on loopback, or an IP address with its port; default: nowhere"),
-    Key<&Config::http, &Http::hosts>("http.hosts", kTextList, "",
-                                     "names that this machine is asked by there, *.example.com for "
-                                     "all below it; its IP addresses "
-                                     "and its own name always do"),
+        "address of the unencrypted, unauthenticated HTTP listener for /metrics, /livez and "
+        "/readyz: IP:PORT, or a port alone for loopback; default: disabled"),
+    Key<&Config::http, &Http::hosts>(
+        "http.hosts", kTextList, "",
+        "additional names accepted in the HTTP Host header, such as *.example.com; IP addresses "
+        "and this host's own name are always accepted"),
 
-    {"log.level", kText, "info", "the least that is written", "debug|info|warn|error", 0, 0, true,
-     false, &SetLevel, &GetLevel},
-    {"log.format", kText, "auto", "auto: text on a terminal or under systemd, else JSON",
+    {"log.level", kText, "info", "minimum severity of logged messages", "debug|info|warn|error", 0,
+     0, true, false, &SetLevel, &GetLevel},
+    {"log.format", kText, "auto",
+     "log format; auto uses text on a terminal or under systemd, and JSON otherwise",
      "auto|text|json", 0, 0, false, false, &SetFormat, &GetFormat},
     Key<&Config::log, &Log::file>("log.file", kPath, "",
-                                  "where the log goes; default: standard error"),
+                                  "file to write the log to; default: standard error"),
 };
 
 std::string_view ParentOf(std::string_view key) {
@@ -377,7 +410,7 @@ absl::StatusOr<Value> ParseTags(std::string_view text) {
   std::vector<Tag> tags;
   for (const std::string& part : SplitList(text)) {
     const size_t equals = part.find('=');
-    if (equals == std::string::npos) return WrongType("want key=value,key=value");
+    if (equals == std::string::npos) return WrongType("expected key=value,key=value");
     tags.push_back({part.substr(0, equals), part.substr(equals + 1)});
   }
   std::sort(tags.begin(), tags.end());
@@ -391,19 +424,20 @@ bool HasControlCharacter(std::string_view text) {
 
 absl::Status CheckText(const KeySpec& spec, const std::string& text) {
   if (text.size() > kTextBytesMax) {
-    return OutOfRange(absl::StrCat("it has ", text.size(), " bytes, want at most ", kTextBytesMax));
+    return OutOfRange(
+        absl::StrCat("the value has ", text.size(), " bytes; the maximum is ", kTextBytesMax));
   }
   if (text.ends_with('\r')) {
-    return OutOfRange("it ends with a carriage return: what sets it has Windows line ends");
+    return OutOfRange("the value ends with a carriage return; its source has Windows line endings");
   }
-  if (HasControlCharacter(text)) return OutOfRange("it holds a control character");
+  if (HasControlCharacter(text)) return OutOfRange("the value contains a control character");
   if (text.starts_with(' ') || text.ends_with(' ')) {
-    return OutOfRange(absl::StrCat("\"", text, "\" begins or ends with a blank"));
+    return OutOfRange(absl::StrCat("\"", text, "\" starts or ends with a space"));
   }
   if (spec.words.empty()) return absl::OkStatus();
   const std::vector<std::string> words = absl::StrSplit(std::string(spec.words), '|');
   if (std::find(words.begin(), words.end(), text) != words.end()) return absl::OkStatus();
-  return OutOfRange(absl::StrCat("\"", text, "\" is none of ", absl::StrJoin(words, ", ")));
+  return OutOfRange(absl::StrCat("\"", text, "\" is not one of ", absl::StrJoin(words, ", ")));
 }
 
 }  // namespace
@@ -465,10 +499,10 @@ absl::StatusOr<Value> ParseValue(const KeySpec& spec, std::string_view text) {
     case kBool:
       if (text == "true") return Value(true);
       if (text == "false") return Value(false);
-      return WrongType("want true or false");
+      return WrongType("expected true or false");
     case kInteger: {
       const std::optional<int64_t> number = ParseWholeNumber(text);
-      if (!number.has_value()) return WrongType("want a whole number");
+      if (!number.has_value()) return WrongType("expected an integer");
       return Value(*number);
     }
     case kDuration: {
@@ -478,7 +512,7 @@ absl::StatusOr<Value> ParseValue(const KeySpec& spec, std::string_view text) {
     case kTags:
       return ParseTags(text);
   }
-  return WrongType("no such type");
+  return WrongType("unknown value type");
 }
 
 absl::Status CheckValue(const KeySpec& spec, const Value& value) {
@@ -489,12 +523,13 @@ absl::Status CheckValue(const KeySpec& spec, const Value& value) {
   }
   if (const auto* number = std::get_if<int64_t>(&value)) {
     if (is_ranged && (*number < spec.min || *number > spec.max)) {
-      return OutOfRange(absl::StrCat(*number, " is outside ", spec.min, " to ", spec.max));
+      return OutOfRange(
+          absl::StrCat(*number, " is outside the allowed range of ", spec.min, " to ", spec.max));
     }
   }
   if (const auto* duration = std::get_if<Duration>(&value)) {
     if (is_ranged && (duration->nanos() < spec.min || duration->nanos() > spec.max)) {
-      return OutOfRange(absl::StrCat(ToText(*duration), " is outside ",
+      return OutOfRange(absl::StrCat(ToText(*duration), " is outside the allowed range of ",
                                      ToText(Duration::Nanos(spec.min)), " to ",
                                      ToText(Duration::Nanos(spec.max))));
     }

@@ -34,10 +34,10 @@ constexpr size_t kSuggestionsMax = 100;
 
 ConfigFinding UnknownKey(const std::string& key, const std::string& where, size_t found_before) {
   const std::string nearest = found_before < kSuggestionsMax ? NearestKey(key) : std::string();
-  std::string message = absl::StrCat("unknown key \"", Shown(key), "\"");
+  std::string message = absl::StrCat("unknown setting \"", Shown(key), "\"");
   if (!nearest.empty()) absl::StrAppend(&message, "; did you mean \"", nearest, "\"?");
   return {FindingLevel::kError, "CONFIG_UNKNOWN_KEY", where, message,
-          "sotto config show lists every key"};
+          "list all settings with `sotto config reference`"};
 }
 
 ConfigFinding BadValue(const KeySpec& spec, const absl::Status& status, const std::string& where) {
@@ -49,17 +49,17 @@ std::string_view Wanted(ValueType type) {
   switch (type) {
     case ValueType::kText:
     case ValueType::kPath:
-      return "a text";
+      return "a string";
     case ValueType::kTextList:
-      return "a text or a list of texts";
+      return "a string or a list of strings";
     case ValueType::kBool:
       return "true or false";
     case ValueType::kInteger:
-      return "a whole number";
+      return "an integer";
     case ValueType::kDuration:
       return "a duration in quotes, such as \"500ms\" or \"10s\"";
     case ValueType::kTags:
-      return "a table of texts, such as { role = \"gateway\" }";
+      return "a table of strings, such as { role = \"gateway\" }";
   }
   return "";
 }
@@ -71,11 +71,11 @@ std::string_view Got(const toml::node& node) {
     case toml::node_type::array:
       return "a list";
     case toml::node_type::string:
-      return "a text";
+      return "a string";
     case toml::node_type::integer:
-      return "a whole number";
+      return "an integer";
     case toml::node_type::floating_point:
-      return "a number with a point";
+      return "a decimal number";
     case toml::node_type::boolean:
       return "true or false";
     default:
@@ -104,11 +104,11 @@ class TomlWalk {
       } else if (const toml::table* section = node.as_table()) {
         Table(*section, path);
       } else {
-        Report(
-            node.source().begin,
-            {FindingLevel::kError, "CONFIG_WRONG_TYPE", Where(node.source().begin),
-             absl::StrCat(path, " is ", std::string(Got(node)), ", want a section: [", path, "]"),
-             ""});
+        Report(node.source().begin,
+               {FindingLevel::kError, "CONFIG_WRONG_TYPE", Where(node.source().begin),
+                absl::StrCat(path, " is ", std::string(Got(node)), "; expected a section: [", path,
+                             "]"),
+                ""});
       }
     }
   }
@@ -143,7 +143,7 @@ class TomlWalk {
     const std::optional<absl::StatusOr<Value>> converted = Convert(spec, node);
     if (!converted.has_value()) {
       Report(at, {FindingLevel::kError, "CONFIG_WRONG_TYPE", Where(at),
-                  absl::StrCat(std::string(spec.key), " is ", std::string(Got(node)), ", want ",
+                  absl::StrCat(std::string(spec.key), " is ", std::string(Got(node)), "; expected ",
                                std::string(Wanted(spec.type))),
                   ""});
       return;
@@ -209,12 +209,13 @@ class TomlWalk {
 
   void Handlers(const toml::node& node) {
     const toml::array* list = node.as_array();
-    if (list == nullptr) return HandlerError(node, "CONFIG_WRONG_TYPE", "want [[handler]]");
+    if (list == nullptr)
+      return HandlerError(node, "CONFIG_WRONG_TYPE", "expected a [[handler]] section");
     for (const toml::node& element : *list) {
       if (const toml::table* table = element.as_table()) {
         Handler(*table);
       } else {
-        HandlerError(element, "CONFIG_WRONG_TYPE", "want [[handler]]");
+        HandlerError(element, "CONFIG_WRONG_TYPE", "expected a [[handler]] section");
       }
     }
   }
@@ -241,14 +242,14 @@ class TomlWalk {
         if (number != nullptr && number->get() >= 1 && number->get() <= 10'000) {
           handler.queue = number->get();
         } else {
-          HandlerError(node, "CONFIG_OUT_OF_RANGE", "queue: want a whole number from 1 to 10000");
+          HandlerError(node, "CONFIG_OUT_OF_RANGE", "queue: expected an integer from 1 to 10000");
         }
       } else if (word == "batch") {
         const auto* yes = node.as_boolean();
         if (yes != nullptr) {
           handler.batch = yes->get();
         } else {
-          HandlerError(node, "CONFIG_WRONG_TYPE", "batch: want true or false");
+          HandlerError(node, "CONFIG_WRONG_TYPE", "batch: expected true or false");
         }
       } else {
         UnknownHandlerKey(word, key.source().begin);
@@ -257,26 +258,27 @@ class TomlWalk {
     if (findings_.size() == before && (handler.on.empty() || handler.run.empty())) {
       HandlerError(table, "CONFIG_MISSING",
                    absl::StrCat(handler.on.empty() ? "on" : "run", " is not set: ",
-                                handler.on.empty() ? "when is it to run?" : "what is to be run?"));
+                                handler.on.empty() ? "list the events that trigger the handler"
+                                                   : "give the program and its arguments"));
     }
     if (findings_.size() == before) handlers_.push_back(std::move(handler));
   }
 
   void UnknownHandlerKey(const std::string& word, const toml::source_position& at) {
-    std::string message = absl::StrCat("unknown key \"handler.", Shown(word), "\"");
+    std::string message = absl::StrCat("unknown setting \"handler.", Shown(word), "\"");
     for (const std::string_view known : {"on", "run", "timeout", "queue", "batch"}) {
       if (EditDistance(word, known) > 1 + known.size() / 4) continue;
       absl::StrAppend(&message, "; did you mean \"", std::string(known), "\"?");
       break;
     }
     Report(at, {FindingLevel::kError, "CONFIG_UNKNOWN_KEY", Where(at), message,
-                "a handler has on, run, timeout, queue, batch"});
+                "use only the handler settings on, run, timeout, queue and batch"});
   }
 
   void Triggers(const toml::node& node, std::vector<std::string>* on) {
     const auto list = ConvertList(node);
     if (!list.has_value()) {
-      return HandlerError(node, "CONFIG_WRONG_TYPE", "on: want a list of texts");
+      return HandlerError(node, "CONFIG_WRONG_TYPE", "on: expected a list of strings");
     }
     *on = std::get<std::vector<std::string>>(**list);
     for (const std::string& trigger : *on) {
@@ -293,19 +295,22 @@ class TomlWalk {
     const auto texts = list == nullptr ? std::nullopt : ConvertList(node);
     if (!texts.has_value()) {
       return HandlerError(node, "CONFIG_WRONG_TYPE",
-                          "run: want a list: [\"/path/of/program\", \"argument\"]; no shell");
+                          "run: expected a list such as [\"/path/to/program\", \"argument\"]; the "
+                          "command is not run by a shell");
     }
     *run = std::get<std::vector<std::string>>(**texts);
     if (run->empty()) return;
     for (const std::string& word : *run) {
       if (word.find('\0') != std::string::npos) {
-        return HandlerError(node, "CONFIG_OUT_OF_RANGE", "run: it holds a zero byte");
+        return HandlerError(node, "CONFIG_OUT_OF_RANGE", "run: the value contains a NUL byte");
       }
     }
     std::string& path = run->front();
     if (path.find('/') == std::string::npos) {
-      return HandlerError(node, "CONFIG_OUT_OF_RANGE",
-                          absl::StrCat("run: \"", Shown(path), "\" is no path; want one with a /"));
+      return HandlerError(
+          node, "CONFIG_OUT_OF_RANGE",
+          absl::StrCat("run: \"", Shown(path),
+                       "\" must be a path that contains a /; PATH is not searched"));
     }
     if (path.front() != '/' && !folder_.empty() && folder_ != ".") {
       path = absl::StrCat(folder_, "/", path);
@@ -317,14 +322,14 @@ class TomlWalk {
     if (text == nullptr) {
       return HandlerError(
           node, "CONFIG_WRONG_TYPE",
-          absl::StrCat("timeout: want ", std::string(Wanted(ValueType::kDuration))));
+          absl::StrCat("timeout: expected ", std::string(Wanted(ValueType::kDuration))));
     }
     const absl::StatusOr<Duration> parsed = ParseDuration(text->get());
     if (!parsed.ok()) {
       HandlerError(node, ErrorCode(parsed.status()),
                    "timeout: " + std::string(parsed.status().message()));
     } else if (*parsed < Duration::Millis(10) || *parsed > Duration::Hours(1)) {
-      HandlerError(node, "CONFIG_OUT_OF_RANGE", "timeout: want 10ms to 1h");
+      HandlerError(node, "CONFIG_OUT_OF_RANGE", "timeout: expected 10ms to 1h");
     } else {
       *timeout = *parsed;
     }
@@ -370,7 +375,7 @@ Settings ReadToml(std::string_view bytes, const std::string& name) {
     const toml::source_position at = error.source().begin;
     if (clean.suspect.has_value() && clean.suspect->line <= at.line) return fail(*clean.suspect);
     if (const auto unquoted = FindUnquoted(clean.text, at.line)) return fail(*unquoted);
-    return fail({at.line, at.column, absl::StrCat("no TOML: ", Shown(error.description()))});
+    return fail({at.line, at.column, absl::StrCat("invalid TOML: ", Shown(error.description()))});
   }
 }
 
@@ -403,7 +408,7 @@ Settings ReadEnvironment(const Environment& env) {
     if (meant.empty() && !is_setting) continue;
     const std::string nearest = NearestKey(key);
     if (meant.empty() && !nearest.empty()) meant = EnvironmentName(nearest);
-    std::string message = "this variable names no setting";
+    std::string message = "this environment variable does not match any setting";
     if (!meant.empty()) absl::StrAppend(&message, "; did you mean \"", meant, "\"?");
     // Without two underscores it may be another program's.
     result.findings.push_back({is_setting ? FindingLevel::kError : FindingLevel::kWarning,

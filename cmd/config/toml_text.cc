@@ -36,14 +36,15 @@ std::string SuspectText(CodePoint c) {
   const bool is_blank = c == 0xa0 || c == 0x1680 || (c >= 0x2000 && c <= 0x200a) || c == 0x202f ||
                         c == 0x205f || c == 0x3000;
   const std::string code = absl::StrFormat("U+%04X", static_cast<uint32_t>(c));
-  if (is_blank) return absl::StrCat("this is no ordinary blank (", code, "); type one");
+  if (is_blank)
+    return absl::StrCat("unsupported whitespace character (", code, "); use a normal space");
   const bool is_quote = (c >= 0x2018 && c <= 0x201f) || c == 0xab || c == 0xbb || c == 0x2039 ||
                         c == 0x203a || c == 0xb4 || c == 0x2032 || c == 0x2033;
-  if (is_quote) return absl::StrCat("\"", Encode(c), "\" is a typographic quote; type \" instead");
+  if (is_quote) return absl::StrCat("\"", Encode(c), "\" is a typographic quote; use \" instead");
   const bool is_unseen = c < 0xa0 || (c >= 0x200b && c <= 0x200f) || (c >= 0x2028 && c <= 0x202e) ||
                          (c >= 0x2060 && c <= 0x206f) || c == 0xfeff || c == 0xad;
-  if (is_unseen) return absl::StrCat("an invisible character (", code, ") stands here; delete it");
-  return absl::StrCat("\"", Encode(c), "\" (", code, ") can stand in quotes or comments alone");
+  if (is_unseen) return absl::StrCat("invisible character (", code, "); delete it");
+  return absl::StrCat("\"", Encode(c), "\" (", code, ") is allowed only in strings and comments");
 }
 
 // Follows TOML's quotes and comments, so far as is needed to know which brackets and dots count.
@@ -66,13 +67,14 @@ class Scan {
     const char* next = start;
     const CodePoint c = utf::utf_traits<char>::decode(next, text_.data() + text_.size());
     if (!utf::is_valid_codepoint(c)) {
-      return Fail(absl::StrFormat(
-          "byte 0x%02x is no UTF-8: the file was saved in another encoding, such as Windows-1252; "
-          "save it as UTF-8",
-          static_cast<uint8_t>(*start)));
+      return Fail(
+          absl::StrFormat("byte 0x%02x is not valid UTF-8; convert the file from its encoding, "
+                          "such as Windows-1252, to UTF-8",
+                          static_cast<uint8_t>(*start)));
     }
-    if (c == 0) return Fail("a zero byte: the file is damaged, or UTF-16; save it as UTF-8");
-    if (c == '\r' && *next != '\n') Suspect("a carriage return without a newline ends no line");
+    if (c == 0) return Fail("NUL byte: the file is corrupt or UTF-16; save it as UTF-8");
+    if (c == '\r' && *next != '\n')
+      Suspect("carriage return without a newline; use LF or CRLF line endings");
     if (c < 0x20 && c != '\t' && c != '\r' && c != '\n') Suspect(SuspectText(c));
     size_t width = static_cast<size_t>(next - start);
     if (in_ == In::kCode) {
@@ -106,9 +108,9 @@ class Scan {
     if (c == '=' || c == ',' || c == '[' || c == '{') dots_ = 0;
     if (c == '.') ++dots_;
     if (open_ > kTomlDepthMax) {
-      Fail(absl::StrCat("more than ", kTomlDepthMax, " brackets are open; no setting needs them"));
+      Fail(absl::StrCat("brackets are nested more than ", kTomlDepthMax, " levels deep"));
     } else if (dots_ >= kTomlDepthMax) {
-      Fail(absl::StrCat("a key of more than ", kTomlDepthMax, " parts; no setting has so many"));
+      Fail(absl::StrCat("the key has more than ", kTomlDepthMax, " dot-separated parts"));
     }
     if (c >= 0x7f) Suspect(SuspectText(c));
     return width;

@@ -33,11 +33,11 @@ std::string Message(std::string_view word) {
   const std::string lower = absl::AsciiStrToLower(std::string(word));
   for (const char* meant : {"true", "false", "yes", "no", "on", "off"}) {
     if (lower == meant) {
-      return absl::StrCat(std::string(word), " is no value of TOML; want true or false");
+      return absl::StrCat(std::string(word), " is not a valid TOML value; expected true or false");
     }
   }
   // Not repeated: it may be a secret.
-  return "the text that begins here needs quotes: \"…\"";
+  return "this string must be in quotes: \"…\"";
 }
 
 // The values of one line, in which brackets may be open from above.

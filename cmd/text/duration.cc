@@ -33,8 +33,8 @@ absl::Status Error(std::string_view code, const std::string& why, std::string_vi
 }
 
 absl::Status WrongType(const std::string& more, std::string_view text) {
-  return Error("CONFIG_WRONG_TYPE", R"(want a time such as "500ms", "10s", "1h30m" or "7d")" + more,
-               text);
+  return Error("CONFIG_WRONG_TYPE",
+               R"(expected a duration such as "500ms", "10s", "1h30m" or "7d")" + more, text);
 }
 
 // One "1.5s", taken off the front of a text.
@@ -84,7 +84,8 @@ std::optional<int64_t> NanosOf(const Term& term, int64_t unit) {
 absl::StatusOr<Duration> ParseDuration(std::string_view text, BareNumber bare) {
   std::string terms(text);
   if (!text.empty() && text.find_first_not_of("0123456789.") == std::string_view::npos) {
-    if (bare == BareNumber::kRefused && text != "0") return WrongType(" with its unit", text);
+    if (bare == BareNumber::kRefused && text != "0")
+      return WrongType(" (the unit is required)", text);
     terms += 's';
   }
   int64_t sum = 0;
@@ -98,7 +99,7 @@ absl::StatusOr<Duration> ParseDuration(std::string_view text, BareNumber bare) {
     }
     const std::optional<int64_t> nanos = NanosOf(term, unit->nanos);
     if (!nanos.has_value() || __builtin_add_overflow(sum, *nanos, &sum)) {
-      return Error("CONFIG_OUT_OF_RANGE", "want a time of less than 292 years", text);
+      return Error("CONFIG_OUT_OF_RANGE", "expected a duration of less than 292 years", text);
     }
     if (rest.size() > 1 && rest.front() == ' ') rest.remove_prefix(1);
   } while (!rest.empty());

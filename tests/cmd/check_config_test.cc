@@ -161,11 +161,11 @@ TEST_F(CheckConfigTest, NamesTheIssuerThatIsMissingAndThoseThatAreThere) {
   const std::string wanted = (*Certificate::FromPem(TestPki("other").ca_pem()))->SubjectText();
   const std::string held = (*Certificate::FromPem(pki_.ca_pem()))->SubjectText();
   EXPECT_THAT(findings_[0].message, HasSubstr("no certificate of its issuer, " + wanted));
-  EXPECT_THAT(findings_[0].message, HasSubstr(dir_.File("ca.crt") + " holds " + held));
+  EXPECT_THAT(findings_[0].message, HasSubstr(dir_.File("ca.crt") + " contains " + held));
   Put(TestPki("edge").Issue("gw-1"));
   Check();
   ASSERT_EQ(findings_.size(), 1u);
-  EXPECT_THAT(findings_[0].message, HasSubstr(" holds " + held + ", with another key than"));
+  EXPECT_THAT(findings_[0].message, HasSubstr(" contains " + held + ", but its key did not sign"));
 }
 
 TEST_F(CheckConfigTest, JudgesRevocationLists) {
@@ -369,7 +369,8 @@ TEST_F(CheckServiceTest, JudgesSecretsAsTheServicesUser) {
       CheckService("encryption.kek = 'file:kek'\n"),
       ElementsAre("error FILE_UNREADABLE sync.tls.key", "error FILE_UNREADABLE encryption.kek"));
   for (const ConfigFinding& finding : findings_) {
-    EXPECT_THAT(finding.message, HasSubstr("for the user nobody, who owns " + dir_.File("state")));
+    EXPECT_THAT(finding.message,
+                HasSubstr("checked as user nobody, who owns " + dir_.File("state")));
   }
   EXPECT_EQ(findings_[0].fix, "chown nobody " + dir_.File("node.key"));
   Give("node.key", kOtherUser);
@@ -389,7 +390,7 @@ TEST_F(CheckServiceTest, JudgesWhatElseTheServiceReads) {
   Give("state/s.db", 0);
   EXPECT_THAT(CheckService(), ElementsAre("error DB_UNREADABLE store.url"));
   ASSERT_FALSE(findings_.empty());
-  EXPECT_THAT(findings_[0].message, HasSubstr("for the user nobody"));
+  EXPECT_THAT(findings_[0].message, HasSubstr("checked as user nobody"));
   EXPECT_EQ(findings_[0].fix, "chown nobody " + dir_.File("state/s.db"));
   Give("state/s.db", kOtherUser);
   chmod(dir_.File("ca.crt").c_str(), 0600);

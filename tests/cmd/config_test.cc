@@ -239,7 +239,7 @@ TEST(LoadConfig, TellsWhatItPassesOverInConfD) {
   const ConfigResult result = LoadConfig({.path = dir.File("sottod.toml")});
   EXPECT_TRUE(result.ok()) << result.status();
   EXPECT_EQ(result.config.log.level, LogLevel::kWarn);
-  const std::string said = ": passed over: here, files whose names end in .toml are read";
+  const std::string said = ": this file is ignored because its name does not end in .toml";
   EXPECT_THAT(Lines(result), testing::UnorderedElementsAre(dir.File("conf.d/20-b.toml.txt") + said,
                                                            dir.File("conf.d/30-c.conf") + said));
 }
@@ -250,7 +250,7 @@ TEST(LoadConfig, TellsTheFirstOfManyErrorsAndACount) {
   const ConfigResult result = LoadConfigText(text, "f");
   EXPECT_EQ(result.findings.size(), kFindingsMax + 1);
   EXPECT_EQ(CountFindings(result.findings, FindingLevel::kError), 17'000u);
-  EXPECT_EQ(Lines(result).back(), "f:30:1: and 16980 more from here on");
+  EXPECT_EQ(Lines(result).back(), "f:30:1: and 16980 more findings that are not shown");
   EXPECT_LT(result.status().message().size(), 4'000u);
   const ConfigResult long_value = Load("[log]\nlevel = '" + std::string(200'000, 'x') + "'\n");
   EXPECT_LT(long_value.status().message().size(), 1'000u);
@@ -259,12 +259,13 @@ TEST(LoadConfig, TellsTheFirstOfManyErrorsAndACount) {
 TEST(LoadConfig, TellsWhatStandsBetweenAddresses) {
   ConfigSources sources;
   sources.env = {{"SOTTO_GOSSIP__JOIN", "10.9.8.6:7950 10.9.8.7:7950"}};
-  EXPECT_THAT(Lines(Load("", sources)),
-              ElementsAre("SOTTO_GOSSIP__JOIN: gossip.join: \"10.9.8.6:7950 10.9.8.7:7950\" is "
-                          "several addresses: separate them by commas: "
-                          "10.9.8.6:7950,10.9.8.7:7950"));
+  EXPECT_THAT(
+      Lines(Load("", sources)),
+      ElementsAre("SOTTO_GOSSIP__JOIN: gossip.join: \"10.9.8.6:7950 10.9.8.7:7950\" contains "
+                  "several addresses; separate them with commas: "
+                  "10.9.8.6:7950,10.9.8.7:7950"));
   sources.env = {{"SOTTO_GOSSIP__JOIN", "gw-2;gw-3"}};
-  EXPECT_THAT(Lines(Load("", sources)), ElementsAre(HasSubstr("by commas: gw-2,gw-3")));
+  EXPECT_THAT(Lines(Load("", sources)), ElementsAre(HasSubstr("with commas: gw-2,gw-3")));
   EXPECT_THAT(Lines(LoadConfigText("[gossip]\njoin = 'gw-2, gw-3'\n", "f")),
               Contains(HasSubstr("write a list: [\"gw-2\", \"gw-3\"]")));
 }
@@ -341,21 +342,24 @@ TEST(LoadConfig, TellsEveryErrorAtOnceWithItsPlace) {
   EXPECT_THAT(
       Lines(result),
       ElementsAre(
-          "f.toml:1:2: unknown key \"encription\"; did you mean \"encryption\"?",
-          "f.toml:4:11: node.cluster is a whole number, want a text",
-          "f.toml:5:1: unknown key \"node.nmae\"; did you mean \"node.name\"?",
-          "f.toml:7:8: gossip.bind is a list, want a text or a list of texts",
-          "f.toml:8:18: gossip.probe_interval is a whole number, want a duration in quotes, such "
+          "f.toml:1:2: unknown setting \"encription\"; did you mean \"encryption\"?",
+          "f.toml:4:11: node.cluster is an integer; expected a string",
+          "f.toml:5:1: unknown setting \"node.nmae\"; did you mean \"node.name\"?",
+          "f.toml:7:8: gossip.bind is a list; expected a string or a list of strings",
+          "f.toml:8:18: gossip.probe_interval is an integer; expected a duration in quotes, such "
           "as \"500ms\" or \"10s\"",
-          "f.toml:9:11: gossip.profile: \"lann\" is none of local, lan, wan",
-          "f.toml:10:17: gossip.probe_timeout: 1ns is outside 1ms to 1h",
-          "f.toml:11:19: gossip.gossip_interval: want a time such as \"500ms\", \"10s\", "
+          "f.toml:9:11: gossip.profile: \"lann\" is not one of local, lan, wan",
+          "f.toml:10:17: gossip.probe_timeout: 1ns is outside the allowed range of 1ms to 1h",
+          "f.toml:11:19: gossip.gossip_interval: expected a duration such as \"500ms\", \"10s\", "
           "\"1h30m\" or \"7d\", got \"3 lightyears\"",
-          "f.toml:13:1: unknown key \"log.cluster\"; did you mean \"node.cluster\"?",
-          "f.toml:15:7: sync.tls is a text, want a section: [sync.tls]",
-          "configuration: sync.tls.ca is not set: certificates of the cluster's CA, PEM",
-          "configuration: sync.tls.cert is not set: this node's certificate, PEM",
-          "configuration: sync.tls.key is not set: its private key, PEM, mode 0600"));
+          "f.toml:13:1: unknown setting \"log.cluster\"; did you mean \"node.cluster\"?",
+          "f.toml:15:7: sync.tls is a string; expected a section: [sync.tls]",
+          "configuration: sync.tls.ca is required but not set: file with the cluster's CA "
+          "certificates (PEM)",
+          "configuration: sync.tls.cert is required but not set: file with this node's certificate "
+          "(PEM)",
+          "configuration: sync.tls.key is required but not set: file with this node's private key "
+          "(PEM); must have mode 0600"));
   EXPECT_FALSE(result.ok());
   EXPECT_THAT(result.status(), HasCode("CONFIG_INVALID"));
   EXPECT_THAT(std::string(result.status().message()), HasSubstr("f.toml:15:7"));
@@ -374,7 +378,7 @@ TEST(LoadConfig, GuessesEveryMisspeltKey) {
       const std::string text = "[" + section + "]\n" + wrong + " = 1\n";
       const ConfigResult result = LoadConfigText(text, "f");
       ASSERT_FALSE(result.findings.empty());
-      EXPECT_EQ(ToString(result.findings[0]), "f:2:1: unknown key \"" + section + "." + wrong +
+      EXPECT_EQ(ToString(result.findings[0]), "f:2:1: unknown setting \"" + section + "." + wrong +
                                                   "\"; did you mean \"" + key + "\"?");
       ConfigSources sources;
       sources.env[EnvironmentName(section + "." + wrong)] = "1";
@@ -451,42 +455,44 @@ TEST(LoadConfig, RefusesWhatMakesNoSense) {
   const std::string long_socket = "[admin]\nsocket = '/" + std::string(107, 's') + "'\n";
   const std::string long_tags = "[node.tags]\na = '" + std::string(511, 'x') + "'\nb = 'x'\n";
   const Bad rows[] = {
-      {"syntax", "[node\n", "CONFIG_SYNTAX", "no TOML"},
-      {"twice", "[node]\nname='a'\nname='b'\n", "CONFIG_SYNTAX", "no TOML"},
+      {"syntax", "[node\n", "CONFIG_SYNTAX", "invalid TOML"},
+      {"twice", "[node]\nname='a'\nname='b'\n", "CONFIG_SYNTAX", "invalid TOML"},
       {"empty name", "[node]\nname=''\n", "MEMBER_NAME_INVALID", "node.name"},
       {"long name", too_long.c_str(), "MEMBER_NAME_INVALID", "128"},
       {"name with a slash", "[node]\nname='a/b'\n", "MEMBER_NAME_INVALID", "node.name"},
       {"name with a control character", "[node]\nname=\"a\\u0007\"\n", "CONFIG_OUT_OF_RANGE",
        "control character"},
       {"long cluster", cluster_too_long.c_str(), "CLUSTER_NAME_INVALID", "40"},
-      {"bind without address", "[gossip]\nbind=':7950'\n", "ADDRESS_INVALID", "no host"},
-      {"bind by no name", "[gossip]\nbind='eth 0:7950'\n", "ADDRESS_INVALID", "not a host name"},
-      {"a blank at the end", "[log]\nfile='/x '\n", "CONFIG_OUT_OF_RANGE", "ends with a blank"},
+      {"bind without address", "[gossip]\nbind=':7950'\n", "ADDRESS_INVALID",
+       "the host is missing"},
+      {"bind by no name", "[gossip]\nbind='eth 0:7950'\n", "ADDRESS_INVALID",
+       "not a valid host name"},
+      {"a blank at the end", "[log]\nfile='/x '\n", "CONFIG_OUT_OF_RANGE", "ends with a space"},
       {"Windows line ends", "[log]\nfile=\"/x\\r\"\n", "CONFIG_OUT_OF_RANGE", "Windows"},
       {"bind twice", "[gossip]\nbind=['127.0.0.1:1','127.0.0.1:1']\n", "CONFIG_CONTRADICTION",
        "twice"},
       {"port out of range", "[gossip]\nbind='127.0.0.1:65536'\n", "ADDRESS_INVALID", "65535"},
       {"IPv6 without brackets", "[gossip]\njoin='fd00::1:7950'\n", "ADDRESS_INVALID", "brackets"},
       {"too many contacts", too_many.c_str(), "CONFIG_OUT_OF_RANGE",
-       "65 addresses, want at most 64"},
+       "65 addresses; the maximum is 64"},
       {"join port 0", "[gossip]\njoin='gw-2:0'\n", "ADDRESS_INVALID", "port 0"},
       {"bad IPv4", "[gossip]\njoin='300.1.1.1:1'\n", "ADDRESS_INVALID", "IPv4"},
       {"no addresses", "[gossip]\nbind=[]\n", "CONFIG_MISSING", "gossip.bind"},
       {"too many addresses",
        "[gossip]\nbind=['127.0.0.1:1','127.0.0.1:2','127.0.0.1:3','127.0.0.1:4','127.0.0.1:5']\n",
-       "CONFIG_OUT_OF_RANGE", "at most 4"},
+       "CONFIG_OUT_OF_RANGE", "the maximum is 4"},
       {"timeout over interval", "[gossip]\nprobe_interval='1s'\nprobe_timeout='2s'\n",
        "CONFIG_CONTRADICTION", "gossip.probe"},
       {"no store", "[store]\nurl='nonsense'\n", "STORE_URL_INVALID", "store.url"},
       {"socket too long", long_socket.c_str(), "SOCKET_PATH_TOO_LONG", "107"},
       {"tags too long", long_tags.c_str(), "TAGS_INVALID", "512"},
       {"tag key", "[node.tags]\n'a b' = 'x'\n", "TAGS_INVALID", "key"},
-      {"tag value", "[node.tags]\na = 1\n", "CONFIG_WRONG_TYPE", "table of texts"},
+      {"tag value", "[node.tags]\na = 1\n", "CONFIG_WRONG_TYPE", "table of strings"},
       {"quoted dot", "'node.name' = 'x'\n", "CONFIG_UNKNOWN_KEY", "node.name"},
       {"datagram too long", "[gossip]\ndatagram_bytes_max = 2049\n", "CONFIG_OUT_OF_RANGE", "2048"},
       {"negative", "[gossip]\nindirect_probes = -1\n", "CONFIG_OUT_OF_RANGE", "-1"},
       {"huge", "[gossip]\nindirect_probes = 9223372036854775807\n", "CONFIG_OUT_OF_RANGE", ""},
-      {"array of tables", "[[node]]\nname='x'\n", "CONFIG_WRONG_TYPE", "want a section"},
+      {"array of tables", "[[node]]\nname='x'\n", "CONFIG_WRONG_TYPE", "expected a section"},
   };
   for (const Bad& row : rows) ExpectRefused(row);
 }
@@ -497,7 +503,7 @@ TEST(LoadConfig, RefusesSourcesAndStoresThatCannotBe) {
        "encryption.kek"},
       {"two sources in one text", "[encryption]\nkek='file:/a,env:B'\n", "KEK_TWO_SOURCES", "two"},
       {"a name without a folder", "[encryption]\nkek='file:/a'\nkek_active='a'\n",
-       "CONFIG_CONTRADICTION", "no folder"},
+       "CONFIG_CONTRADICTION", "requires a folder:PATH source"},
       {"when_down", "[store]\nwhen_down='maybe'\n", "CONFIG_OUT_OF_RANGE", "cached, refuse"},
       {"a password in the URL", "[store]\nurl='postgres://u:pw@h/d'\n", "STORE_URL_INVALID",
        "store.password_file"},
@@ -540,25 +546,30 @@ TEST(LoadConfig, EnvironmentOfToolsIsNotOurs) {
   sources.env = {{"SOTTO_TARGET", "unix:/x"}, {"SOTTO_NO_HEADERS", "1"}, {"PATH", "/bin"}};
   EXPECT_THAT(Lines(Load("", sources)), ElementsAre());
   sources.env = {{"SOTTO_NODE__NAMME", "x"}};
-  EXPECT_THAT(Lines(Load("", sources)),
-              ElementsAre("SOTTO_NODE__NAMME: this variable names no setting; did you mean "
-                          "\"SOTTO_NODE__NAME\"?"));
+  EXPECT_THAT(
+      Lines(Load("", sources)),
+      ElementsAre(
+          "SOTTO_NODE__NAMME: this environment variable does not match any setting; did you mean "
+          "\"SOTTO_NODE__NAME\"?"));
   for (const char* name : {"SOTTO_GOSSIP_BIND", "SOTTO_GOSSIPBIND", "SOTTO_SYNC_TLS__CA"}) {
     sources.env = {{name, ""}};
     const ConfigResult result = Load("", sources);
     const char* right =
         std::string(name).ends_with("CA") ? "SOTTO_SYNC__TLS__CA" : "SOTTO_GOSSIP__BIND";
-    EXPECT_THAT(Lines(result),
-                ElementsAre(std::string(name) +
-                            ": this variable names no setting; did you mean \"" + right + "\"?"));
+    EXPECT_THAT(
+        Lines(result),
+        ElementsAre(std::string(name) +
+                    ": this environment variable does not match any setting; did you mean \"" +
+                    right + "\"?"));
   }
   sources.env = {{"SOTTO_STORE__CREATE", "yes"}, {"SOTTO_GOSSIP__INDIRECT_PROBES", "three"}};
   EXPECT_THAT(Codes(Load("", sources)), ElementsAre("CONFIG_WRONG_TYPE", "CONFIG_WRONG_TYPE"));
   EXPECT_THAT(ParseOverride("nothing", &sources), HasCode("CONFIG_SYNTAX"));
   sources = {};
   SOTTO_ASSERT_OK(ParseOverride("node.nam=x", &sources));
-  EXPECT_THAT(Lines(Load("", sources)),
-              ElementsAre("--set node.nam: unknown key \"node.nam\"; did you mean \"node.name\"?"));
+  EXPECT_THAT(
+      Lines(Load("", sources)),
+      ElementsAre("--set node.nam: unknown setting \"node.nam\"; did you mean \"node.name\"?"));
 }
 
 TEST(LoadConfig, PutsNoForeignBytesOnTheTerminal) {
@@ -641,9 +652,9 @@ TEST(ConfigReference, TellsDefaultValuesAndMeaningOfEveryKey) {
     EXPECT_FALSE(page.values.empty() || page.meaning.empty()) << page.key;
   }
   EXPECT_THAT(ConfigReference(),
-              HasSubstr("| `probe_interval` | 1s; local 500ms, wan 5s | time, 10ms to 1h |"));
+              HasSubstr("| `probe_interval` | 1s; local 500ms, wan 5s | duration, 10ms to 1h |"));
   EXPECT_THAT(ConfigReference(),
-              HasSubstr("| `name` | the host's name | text | this node's name |"));
+              HasSubstr("| `name` | the host name | string | unique name of this node |"));
 }
 
 // `sotto config reference` writes what belongs there.

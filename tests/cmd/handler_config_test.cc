@@ -70,23 +70,23 @@ TEST(HandlerConfig, EveryFaultHasItsPlace) {
     const char* finding;
   } const rows[] = {
       {"[[handler]]\non=['member_dead']\nrun=['/x']\n",
-       ":11:4: handler: on: there is no event \"member_dead\"; did you mean \"member_died\"?"},
+       ":11:4: handler: on: unknown event \"member_dead\"; did you mean \"member_died\"?"},
       {"[[handler]]\non=['died']\nrun=['/x']\n", "did you mean \"member_died\"?"},
-      {"[[handler]]\non=['query:']\nrun=['/x']\n", "there is no event \"query:\""},
-      {"[[handler]]\non=['*']\nrun='/bin/true'\n", ":12:5: handler: run: want a list"},
-      {"[[handler]]\non=['*']\nrun=['true']\n", "is no path; want one with a /"},
-      {"[[handler]]\non=['*']\nrun=['/x', 3]\n", "run: want a list"},
-      {"[[handler]]\non=['*']\nrun=[\"/x\\u0000y\"]\n", "a zero byte"},
+      {"[[handler]]\non=['query:']\nrun=['/x']\n", "unknown event \"query:\""},
+      {"[[handler]]\non=['*']\nrun='/bin/true'\n", ":12:5: handler: run: expected a list"},
+      {"[[handler]]\non=['*']\nrun=['true']\n", "must be a path that contains a /"},
+      {"[[handler]]\non=['*']\nrun=['/x', 3]\n", "run: expected a list"},
+      {"[[handler]]\non=['*']\nrun=[\"/x\\u0000y\"]\n", "a NUL byte"},
       {"[[handler]]\non=['*']\n", ":10:1: handler: run is not set"},
       {"[[handler]]\nrun=['/x']\n", "on is not set"},
       {"[[handler]]\non=[]\nrun=['/x']\n", "on is not set"},
       {"[[handler]]\non=['*']\nrun=['/x']\ntimout='3s'\n",
-       ":13:1: unknown key \"handler.timout\"; did you mean \"timeout\"?"},
-      {"[[handler]]\non=['*']\nrun=['/x']\ntimeout=3\n", "want a duration in quotes"},
-      {"[[handler]]\non=['*']\nrun=['/x']\ntimeout='2h'\n", "want 10ms to 1h"},
+       ":13:1: unknown setting \"handler.timout\"; did you mean \"timeout\"?"},
+      {"[[handler]]\non=['*']\nrun=['/x']\ntimeout=3\n", "expected a duration in quotes"},
+      {"[[handler]]\non=['*']\nrun=['/x']\ntimeout='2h'\n", "expected 10ms to 1h"},
       {"[[handler]]\non=['*']\nrun=['/x']\nqueue=0\n", "from 1 to 10000"},
-      {"[[handler]]\non=['*']\nrun=['/x']\nbatch='yes'\n", "want true or false"},
-      {"[handler]\non=['*']\nrun=['/x']\n", "handler: want [[handler]]"},
+      {"[[handler]]\non=['*']\nrun=['/x']\nbatch='yes'\n", "expected true or false"},
+      {"[handler]\non=['*']\nrun=['/x']\n", "handler: expected a [[handler]] section"},
       {"handler = 3\n", "handler"},
       {"[[handlers]]\non=['*']\nrun=['/x']\n", "did you mean \"handler\"?"},
   };
@@ -102,7 +102,7 @@ TEST(HandlerConfig, EveryFaultHasItsPlace) {
 TEST(HandlerConfig, TooManyAreRefusedAndAChangeIsReloadable) {
   std::string many;
   for (size_t i = 0; i <= kHandlersMax; ++i) many += "[[handler]]\non=['*']\nrun=['/x']\n";
-  EXPECT_THAT(Lines(Load(many)), ElementsAre(HasSubstr("want at most 64")));
+  EXPECT_THAT(Lines(Load(many)), ElementsAre(HasSubstr("the maximum is 64")));
   const auto changes = ConfigDiff(Load(""), Load("[[handler]]\non=['*']\nrun=['/x']\n"));
   ASSERT_EQ(changes.size(), 1u);
   EXPECT_EQ(changes[0].key, "handler");

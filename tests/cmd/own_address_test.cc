@@ -70,14 +70,14 @@ TEST(ChooseAddresses, TakesWhatTheNameMeansAndNamesTheOthers) {
   const struct {
     const char *bind, *address, *others;
   } rows[] = {
-      {"eth0:7950", "10.0.3.11:7950", "; it could be 10.0.3.99, [fd00::5]"},
+      {"eth0:7950", "10.0.3.11:7950", "; other candidates: 10.0.3.99, [fd00::5]"},
       {"eth1", "192.168.7.2:7950", ""},
       {"[eth0]:8000", "[fd00::5]:8000", ""},
       {"lo:7950", "127.0.0.1:7950", ""},
-      {"gw-1.internal:7950", "10.0.3.11:7950", "; it could be [fd00::5]"},
+      {"gw-1.internal:7950", "10.0.3.11:7950", "; other candidates: [fd00::5]"},
       {"[gw-1.internal]:7950", "[fd00::5]:7950", ""},
       {"gw-1:7950", "127.0.1.1:7950", ""},
-      {"auto:7950", "192.168.7.2:7950", "; it could be 10.0.3.11, 10.0.3.99, [fd00::5]"},
+      {"auto:7950", "192.168.7.2:7950", "; other candidates: 10.0.3.11, 10.0.3.99, [fd00::5]"},
       {"[auto]:7950", "[fd00::5]:7950", ""},
   };
   for (const auto& row : rows) {
@@ -85,8 +85,8 @@ TEST(ChooseAddresses, TakesWhatTheNameMeansAndNamesTheOthers) {
     EXPECT_THAT(result.config.gossip.bind, ElementsAre(row.address)) << row.bind;
     ASSERT_EQ(result.findings.size(), 1u) << row.bind;
     EXPECT_EQ(result.findings[0].level, FindingLevel::kNote);
-    EXPECT_TRUE(
-        result.findings[0].message.ends_with(std::string(" is ") + row.address + row.others))
+    EXPECT_TRUE(result.findings[0].message.ends_with(std::string(" resolves to ") + row.address +
+                                                     row.others))
         << result.findings[0].message;
   }
 }
@@ -101,19 +101,21 @@ TEST(ChooseAddresses, LeavesAddressesAlone) {
 TEST(ChooseAddresses, SaysWhyThereIsNone) {
   const std::pair<const char*, const char*> rows[] = {
       {"eth9:7950",
-       "eth9: no host of this name is found, and no interface with an address: eth0, eth1, lo, "
+       "eth9: not a resolvable host name or an interface with an address; available interfaces: "
+       "eth0, eth1, lo, "
        "wg0"},
-      {"wg0:7950", "wg0: it has no address that other machines reach"},
-      {"[eth1]:7950", "eth1: it has no IPv6 address that other machines reach"},
-      {"gw-2.internal:7950", "gw-2.internal: it leads to 10.0.3.12, another machine"},
+      {"wg0:7950", "wg0: the interface has no address that other hosts can reach"},
+      {"[eth1]:7950", "eth1: the interface has no IPv6 address that other hosts can reach"},
+      {"gw-2.internal:7950",
+       "gw-2.internal: resolves to 10.0.3.12, which is not an address of this host"},
   };
   for (const auto& [bind, why] : rows) {
     EXPECT_THAT(Lines(Load("bind='" + std::string(bind) + "'\n")),
                 ElementsAre("ADDRESS_NOT_LOCAL gossip.bind: " + std::string(why)));
   }
-  EXPECT_THAT(
-      Lines(Load("bind=['eth0:7950','gw-1.internal:7950']\n")),
-      testing::Contains("CONFIG_CONTRADICTION gossip.bind: two of them are the same address"));
+  EXPECT_THAT(Lines(Load("bind=['eth0:7950','gw-1.internal:7950']\n")),
+              testing::Contains(
+                  "CONFIG_CONTRADICTION gossip.bind: two entries resolve to the same address"));
   // Others may be told an address that is a router's.
   EXPECT_THAT(Load("bind='eth0'\nadvertise='gw-2.internal'\n").config.gossip.advertise,
               ElementsAre("10.0.3.12:7950"));
@@ -127,7 +129,8 @@ TEST(ChooseAddresses, DoesWithoutARouteToElsewhere) {
               ElementsAre("[fd00::2]:7950"));
   EXPECT_THAT(
       Lines(only(MakeHost({{"lo", "127.0.0.1"}}))),
-      ElementsAre("ADDRESS_NOT_LOCAL gossip.bind: auto: no interface but loopback has an address"));
+      ElementsAre(
+          "ADDRESS_NOT_LOCAL gossip.bind: auto: only the loopback interface has an address"));
 }
 
 TEST(ChooseAddresses, ANewAddressNeedsARestart) {

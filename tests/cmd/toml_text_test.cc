@@ -83,25 +83,25 @@ TEST(CleanToml, NamesTheCauseAndItsPlace) {
       {Replaced(file, "\"edge\"",
                 "\xe2\x80\x9c"
                 "edge\xe2\x80\x9d"),
-       "f:2:11: \"\xe2\x80\x9c\" is a typographic quote; type \" instead"},
+       "f:2:11: \"\xe2\x80\x9c\" is a typographic quote; use \" instead"},
       {Replaced(file, "name =", "name\xc2\xa0="),
-       "f:3:5: this is no ordinary blank (U+00A0); type one"},
+       "f:3:5: unsupported whitespace character (U+00A0); use a normal space"},
       {Replaced(file, "name =", "n\xc3\xa4me ="),
-       "f:3:2: \"\xc3\xa4\" (U+00E4) can stand in quotes or comments alone"},
+       "f:3:2: \"\xc3\xa4\" (U+00E4) is allowed only in strings and comments"},
       {Replaced(file, "name", "\xe2\x80\x8bname"),
-       "f:3:1: an invisible character (U+200B) stands here; delete it"},
+       "f:3:1: invisible character (U+200B); delete it"},
       {Replaced(file, "\xc3\xb6", "\xf6"),
-       "f:2:22: byte 0xf6 is no UTF-8: the file was saved in another encoding, such as "
-       "Windows-1252; save it as UTF-8"},
+       "f:2:22: byte 0xf6 is not valid UTF-8; convert the file from its encoding, such as "
+       "Windows-1252, to UTF-8"},
       {Utf16(file.substr(0, 6), /*is_big_endian=*/false),
-       "f:1:2: a zero byte: the file is damaged, or UTF-16; save it as UTF-8"},
+       "f:1:2: NUL byte: the file is corrupt or UTF-16; save it as UTF-8"},
       {Replaced(file, "gw-1",
                 std::string("gw\0"
                             "1",
                             4)),
-       "f:3:11: a zero byte: the file is damaged, or UTF-16; save it as UTF-8"},
+       "f:3:11: NUL byte: the file is corrupt or UTF-16; save it as UTF-8"},
       {Replaced(file, "'gw-1'\n", "'gw-1'\r"),
-       "f:3:14: a carriage return without a newline ends no line"},
+       "f:3:14: carriage return without a newline; use LF or CRLF line endings"},
   };
   for (const auto& row : rows) {
     EXPECT_EQ(Findings(row.text), std::vector<std::string>{row.finding}) << row.text;
@@ -109,7 +109,7 @@ TEST(CleanToml, NamesTheCauseAndItsPlace) {
 }
 
 TEST(ReadToml, TellsOfMissingQuotes) {
-  const std::string kMissing = "the text that begins here needs quotes: \"…\"";
+  const std::string kMissing = "this string must be in quotes: \"…\"";
   const struct {
     std::string text, finding;
   } rows[] = {
@@ -125,8 +125,9 @@ TEST(ReadToml, TellsOfMissingQuotes) {
       {"[gossip]\nbind = [::1]:7950\n", "f:2:8: " + kMissing},
       // Not repeated: it may hold a password.
       {"[store]\nurl = postgres://u:hunter2@h/d?a=b\n", "f:2:7: " + kMissing},
-      {"[store]\ncreate = yes\n", "f:2:10: yes is no value of TOML; want true or false"},
-      {"[store]\ncreate = True\n", "f:2:10: True is no value of TOML; want true or false"},
+      {"[store]\ncreate = yes\n", "f:2:10: yes is not a valid TOML value; expected true or false"},
+      {"[store]\ncreate = True\n",
+       "f:2:10: True is not a valid TOML value; expected true or false"},
   };
   for (const auto& row : rows) {
     EXPECT_EQ(Findings(row.text), std::vector<std::string>{row.finding}) << row.text;
@@ -136,7 +137,7 @@ TEST(ReadToml, TellsOfMissingQuotes) {
                            "[gossip]\nprofile = \n", "[gossip]\nprofile = \"lan\n",
                            "[gossip]\njoin = [\"a\" \"b\"]\n", "[node]\na = 1\na = 2\n"}) {
     ASSERT_EQ(Findings(text).size(), 1u) << text;
-    EXPECT_EQ(Findings(text)[0].find("needs quotes"), std::string::npos) << Findings(text)[0];
+    EXPECT_EQ(Findings(text)[0].find("must be in quotes"), std::string::npos) << Findings(text)[0];
   }
 }
 
@@ -149,25 +150,22 @@ std::string Repeat(const std::string& text, size_t times) {
 TEST(CleanToml, BoundsTheDepthBeforeTheParserSeesIt) {
   constexpr size_t kMany = 60'000;
   const std::string dots = Repeat("a.", kMany) + "a";
-  const std::string key = "f:1:32: a key of more than 16 parts; no setting has so many";
+  const std::string key = "f:1:32: the key has more than 16 dot-separated parts";
   const struct {
     std::string text, finding;
   } rows[] = {
       {dots + " = 1\n", key},
-      {"[" + dots + "]\n", "f:1:33: a key of more than 16 parts; no setting has so many"},
-      {"[[" + dots + "]]\n", "f:1:34: a key of more than 16 parts; no setting has so many"},
-      {"x = {" + dots + " = 1}\n", "f:1:37: a key of more than 16 parts; no setting has so many"},
-      {Repeat("'a' . ", kMany) + "a = 1\n",
-       "f:1:95: a key of more than 16 parts; no setting has so many"},
-      {"x = " + Repeat("[", kMany),
-       "f:1:21: more than 16 brackets are open; no setting needs them"},
-      {"x = " + Repeat("{a=", kMany),
-       "f:1:53: more than 16 brackets are open; no setting needs them"},
+      {"[" + dots + "]\n", "f:1:33: the key has more than 16 dot-separated parts"},
+      {"[[" + dots + "]]\n", "f:1:34: the key has more than 16 dot-separated parts"},
+      {"x = {" + dots + " = 1}\n", "f:1:37: the key has more than 16 dot-separated parts"},
+      {Repeat("'a' . ", kMany) + "a = 1\n", "f:1:95: the key has more than 16 dot-separated parts"},
+      {"x = " + Repeat("[", kMany), "f:1:21: brackets are nested more than 16 levels deep"},
+      {"x = " + Repeat("{a=", kMany), "f:1:53: brackets are nested more than 16 levels deep"},
       // Quotes that end later than they seem to hide nothing.
       {"x = {y = \"\"\"a\\\"\"\"\"\"\", " + dots + " = 1}\n",
-       "f:1:54: a key of more than 16 parts; no setting has so many"},
+       "f:1:54: the key has more than 16 dot-separated parts"},
       {"x = {y = '''a''''', " + dots + " = 1}\n",
-       "f:1:52: a key of more than 16 parts; no setting has so many"},
+       "f:1:52: the key has more than 16 dot-separated parts"},
   };
   for (const auto& row : rows) {
     EXPECT_EQ(Findings(row.text), std::vector<std::string>{row.finding}) << row.text.substr(0, 40);

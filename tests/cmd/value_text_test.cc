@@ -42,7 +42,8 @@ TEST(ParseDuration, TakesNumbersWithoutUnitWhereTheyAreSeconds) {
   EXPECT_THAT(ParseDuration("5", BareNumber::kSeconds), IsOkAndHolds(Eq(Duration::Seconds(5))));
   EXPECT_THAT(ParseDuration("1.5", BareNumber::kSeconds), IsOkAndHolds(Eq(Duration::Millis(1500))));
   EXPECT_EQ(ParseDuration("5").status().message(),
-            "want a time such as \"500ms\", \"10s\", \"1h30m\" or \"7d\" with its unit, got \"5\"");
+            "expected a duration such as \"500ms\", \"10s\", \"1h30m\" or \"7d\" (the unit is "
+            "required), got \"5\"");
 }
 
 TEST(ParseDuration, RefusesTheRestAndSaysWhatItGot) {
@@ -51,7 +52,7 @@ TEST(ParseDuration, RefusesTheRestAndSaysWhatItGot) {
                           "nan", "1..5s", "1,5s", "10s\r", "1h  30m", "9h\x1b[31m"}) {
     for (const BareNumber bare : {BareNumber::kRefused, BareNumber::kSeconds}) {
       const absl::Status status = ParseDuration(bad, bare).status();
-      EXPECT_THAT(std::string(status.message()), HasSubstr("want a time such as")) << bad;
+      EXPECT_THAT(std::string(status.message()), HasSubstr("expected a duration such as")) << bad;
     }
   }
   EXPECT_THAT(std::string(ParseDuration("10s\r").status().message()), HasSubstr("got \"10s\\r\""));

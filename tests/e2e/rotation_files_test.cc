@@ -170,7 +170,7 @@ TEST_P(OwnServers, ANewHostIsToldThatItsKeyMayBeItsOwn) {
   Tool check({"--config", lab_->File(1, "sottod.toml"), "config", "check"},
              folder_.File("check.log"));
   ASSERT_TRUE(check.Wait(Seconds(30)).has_value());
-  EXPECT_NE(check.Output().find("refuse this one unless they share this database"),
+  EXPECT_NE(check.Output().find("reject this node unless they share this database"),
             std::string::npos)
       << check.Output();
   EXPECT_NE(check.Output().find("sotto keys import --from FILE"), std::string::npos);
