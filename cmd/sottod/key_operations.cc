@@ -63,12 +63,15 @@ void KeyOperations::Ask(KeyTable* table, bool is_news) {
     return rows.ok() ? *std::move(rows) : KeyRows();
   };
   if (is_news) keeper_->Wake(KeyWake::kNow);
-  if (is_news || Clock::now() - asked_ >= kAskAgain) {
-    const KeyRows rows = read();
+  const KeyRows rows = read();
+  const uint64_t active = rows.active() == nullptr ? 0 : rows.active()->generation;
+  const std::pair table_state(active, rows.newest());
+  // Answers from before a change of the table would show members as lagging.
+  if (std::exchange(asked_about_, table_state) != table_state || is_news ||
+      Clock::now() - asked_ >= kAskAgain) {
     KeyQuery query = keys_.survey().QueryFor(rows);
     // A generation makes the members that share the table read it.
-    if (is_news && query.generation == 0)
-      query.generation = rows.newest_usable() ? rows.newest_usable()->generation : 0;
+    if (is_news && query.generation == 0) query.generation = active;
     keeper_->AskAndWait(query);
     asked_ = Clock::now();
   } else {

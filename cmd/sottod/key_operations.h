@@ -4,6 +4,7 @@
 
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -53,8 +54,9 @@ class KeyOperations final : public KeyAdmin {
   const std::string store_url_;
   std::mutex ask_mutex_;  // one question at a time; guards what follows
   std::chrono::steady_clock::time_point asked_;
-  std::mutex heard_mutex_;  // guards what follows
-  KeyAnswers heard_;        // what each member said last, also of those who went away since
+  std::pair<uint64_t, uint64_t> asked_about_;  // the active and the newest generation
+  std::mutex heard_mutex_;                     // guards what follows
+  KeyAnswers heard_;  // what each member said last, also of those who went away since
 };
 
 }  // namespace sotto
