@@ -83,10 +83,10 @@ class RotationKillTest : public RotationTest {
 
 class KilledTool : public RotationKillTest {
  protected:
-  std::unique_ptr<Tool> Rotate() {
+  std::unique_ptr<Tool> Rotate(const std::string& how = "--now") {
     return std::make_unique<Tool>(
         std::vector<std::string>{"--target", "unix:" + lab_->File(kLeader, "admin.sock"),
-                                 "--progress", "json", "-o", "json", "keys", "rotate", "--now"},
+                                 "--progress", "json", "-o", "json", "keys", "rotate", how},
         folder_.File("rotate.log"));
   }
   // As the tool hears it: a member's last answer counts for a while, also beside a newer row.
@@ -144,7 +144,7 @@ class KilledTool : public RotationKillTest {
     const int64_t generation = Prepare(1);
     EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllAreSaidToHold(generation); }));
     Signal({kLate}, SIGSTOP);
-    const auto tool = Rotate();
+    const auto tool = Rotate("--retire-after=0s");  // --now would not trust the prepared key
     KillAt(*tool, {R"("step":"activate")", R"("node":"n4")", R"("result":"waiting")"});
     EXPECT_EQ(StateOf(generation), "ACTIVE");
     Signal({kLate}, SIGCONT);
@@ -166,23 +166,23 @@ class KilledTool : public RotationKillTest {
       EXPECT_EQ(Newest(), newest);
     }
     // The daemon ends what it was asked for, though nobody listens.
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return StateOf(newest + 1) == "PREPARED"; }));
+    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return Newest() == newest + 1; }));
   }
 
-  // A key that waits is gone on with, and no further one is made.
+  // The daemons finish without the tool, and the tool works again afterwards.
   void RunAgain() {
+    EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
+      return KeysThatAre("PREPARED") == "0" && IsSettled(All());
+    })) << Keys();
     const int64_t newest = Newest();
-    const bool waits = StateOf(newest) == "PREPARED";
     const auto tool = Rotate();
     ASSERT_EQ(tool->Wait(Seconds(60)), 0) << tool->Output();
     EXPECT_NE(tool->Output().find("sotto.key_rotation/1"), std::string::npos) << tool->Output();
     EXPECT_EQ(KeysThatAre("ACTIVE"), "1");
     EXPECT_EQ(KeysThatAre("PREPARED"), "0");
-    if (waits) {
-      EXPECT_EQ(Newest(), newest);
-    }
+    EXPECT_EQ(KeysThatAre("RETIRED"), "0");
+    EXPECT_EQ(Newest(), newest + 1);
     EXPECT_TRUE(AllSealWith(All(), ActiveId()));
-    // An older key that a killed run has left, the leader removes.
     EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return IsSettled(All()); })) << Keys();
     EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(10))) << Views();
   }

@@ -44,8 +44,12 @@ TEST_P(OwnFiles, TwoOperatorsAtOnceEndWithOneKey) {
 TEST_P(OwnFiles, WhoWasAwayTakesTheKeyWhenItReturns) {
   lab_->Kill(2);
   ASSERT_TRUE(lab_->WaitAgree({0, 1}, {0, 1}, Seconds(20))) << Views();
-  for (int i = 0; i < 3; ++i) ASSERT_EQ(Keys(i % 2, {"rotate"}), 0) << last_;
-  EXPECT_NE(last_.find("n3 is absent"), std::string::npos) << last_;
+  for (int i = 0; i < 3; ++i) {
+    const std::string before = ActiveIn(i % 2);
+    ASSERT_EQ(Keys(i % 2, {"rotate"}), 0) << last_;
+    EXPECT_NE(ActiveIn(i % 2), before) << last_;
+  }
+  EXPECT_NE(last_.find("n3 is down"), std::string::npos) << last_;
   // The key that n3 has is gone from both files.
   const std::string old = ActiveIn(2);
   ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
@@ -118,7 +122,7 @@ TEST_P(OwnFilesBySchedule, TheKeyChangesAndTheyStayOneCluster) {
   for (const int node : {1, 2}) lab_->Kill(node);
   ASSERT_TRUE(lab_->WaitAgree({0}, {0}, Seconds(30))) << Views();
   ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    return Blocked(0).find("1 of 3 members live") != std::string::npos;
+    return Blocked(0).find("only 1 of 3 known members") != std::string::npos;
   })) << Blocked(0);
   const std::string alone = SealsWith(0);
   EXPECT_TRUE(Holds(Seconds(8), [&] { return SealsWith(0) == alone; })) << lab_->LogOf(0);

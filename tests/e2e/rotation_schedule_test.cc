@@ -73,9 +73,9 @@ TEST_P(FileSchedule, ManyFramesUnderOneKeyMakeANewOne) {
     return id != first && AllSealWith(All(), id);
   }));
   EXPECT_EQ(Sql("SELECT Actor FROM ClusterKeys WHERE Generation = 2"), "schedule (n2)");
-  EXPECT_NE(lab_->LogOf(1).find("many frames were sealed with it"), std::string::npos);
-  // n1 leads, and goes on with what n2 began.
-  EXPECT_NE(lab_->LogOf(0).find("key_activated"), std::string::npos);
+  EXPECT_NE(lab_->LogOf(1).find("the key has encrypted many frames"), std::string::npos);
+  // The key's maker or the leader activates it.
+  EXPECT_NE((lab_->LogOf(0) + lab_->LogOf(1)).find("key_activated"), std::string::npos);
   ExpectNoKeyDrops(All());
   EXPECT_TRUE(Said("died", since).empty()) << testing::PrintToString(Said("died", since));
 }

@@ -276,12 +276,9 @@ TEST_P(FileRotation, ARemovedKeyStaysAwayThroughARestart) {
     EXPECT_EQ(key.at("held_here").as_bool(), key.at("generation").as_int64() == 2)
         << json::serialize(key);
   }
+  // The members remember the operator's order, and wipe the row again.
   EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    const json::value status = Status(1);
-    const json::array& members = status.at("members").as_array();
-    return std::all_of(members.begin(), members.end(), [](const json::value& member) {
-      return member.at("trouble") == json::value("KEY_RETURNS");
-    });
+    return database.Run("SELECT State FROM ClusterKeys WHERE Generation = 1") == "REMOVED";
   })) << json::serialize(Status(1));
 }
 

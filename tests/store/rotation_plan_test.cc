@@ -119,7 +119,7 @@ TEST(RotationPlan, RemovesWhatNobodyNeedsAfterItsTime) {
   plan = Plan(rows, kNow + kDay + 60'000);
   EXPECT_EQ(plan.step, RotationStep::kNone);
   EXPECT_THAT(plan.blocked, HasCode("KEY_STILL_NEEDED"));
-  EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("c seals with nothing newer"));
+  EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("c may still encrypt with it"));
 }
 
 // z has another store, and counts its keys by itself.
@@ -188,7 +188,7 @@ StoreSharing OneMachine(std::set<std::string> apart = {}) {
 RotationPlan PlanOn(const StoreSharing& sharing, const std::vector<LivingMember>& living,
                     bool usage_due = false) {
   KeyRows rows = Table({Row(1, KeyState::kActive)});
-  return PlanRotation(rows, living, kSettings, kNow + 400 * kDay, usage_due, sharing);
+  return PlanRotation(rows, living, kSettings, kNow + 34 * kDay, usage_due, sharing);
 }
 
 TEST(RotationOfOneMachine, GoesOnAloneWhereNobodyWasEverMet) {
@@ -224,12 +224,43 @@ TEST(RotationOfOneMachine, GoesOnWhereTheOthersTakeKeysFromMembers) {
     const RotationPlan plan = PlanOn(sharing, with_z, usage_due);
     EXPECT_EQ(plan.step, RotationStep::kNone);
     EXPECT_THAT(plan.blocked, HasCode("STORE_NOT_SHARED")) << "an earlier release";
-    EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("z lives in the cluster"));
+    EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("z does not use this store"));
     sharing.takers = {"z"};
     EXPECT_EQ(PlanOn(sharing, with_z, usage_due).step, RotationStep::kPrepare);
     EXPECT_EQ(PlanOn(OneMachine({"z"}), kLiving, usage_due).step, RotationStep::kPrepare)
         << "who is away takes it later";
   }
+}
+
+TEST(RotationOfOneMachine, HostsThatVanishOnlyDelayTheSchedule) {
+  StoreSharing sharing = OneMachine({"z"});
+  sharing.known = 7;
+  const KeyRows rows = Table({Row(1, KeyState::kActive)});
+  const auto plan = [&](size_t living) {
+    sharing.living = living;
+    return PlanRotation(rows, kLiving, kSettings, kNow + 41 * kDay, false, sharing);
+  };
+  EXPECT_EQ(plan(2).step, RotationStep::kPrepare);
+  EXPECT_THAT(plan(1).blocked, HasCode("PEERS_NOT_REACHED"));
+  EXPECT_FALSE(plan(1).by_design) << "a schedule that is this late is a warning";
+}
+
+TEST(RotationOfOneMachine, AnEarlierReleaseThatIsDownPausesOnlyTheSchedule) {
+  StoreSharing sharing = OneMachine({"z"});
+  sharing.legacy = {"z"};
+  const RotationPlan plan = PlanOn(sharing, kLiving);
+  EXPECT_THAT(plan.blocked, HasCode("STORE_NOT_SHARED"));
+  EXPECT_FALSE(plan.by_design);
+  EXPECT_EQ(PlanReplacement(Table({Row(1, KeyState::kActive)}), kLiving, sharing, {}, "").step,
+            RotationStep::kPrepare);
+}
+
+TEST(PlanReplacement, MakesRoomUnlessALiveMemberNeedsTheOldestKey) {
+  KeyRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kRetired),
+                        Row(3, KeyState::kRetired), Row(4, KeyState::kActive)});
+  EXPECT_THAT(PlanReplacement(rows, kLiving, {}, {}, "").blocked, HasCode("KEY_RING_FULL"));
+  rows.members[0].sealing = rows.members[1].sealing = 4;  // c is down, and still has the first
+  EXPECT_EQ(PlanReplacement(rows, kLiving, {}, {}, "").step, RotationStep::kPrepare);
 }
 
 TEST(RotationOfOneMachine, LeavesTheChangeToTheOthersWhereItMayBeCutOff) {
@@ -357,8 +388,8 @@ TEST(RotationOfOneMachine, WaitsForWhomeverTheStoreMayBeACopyOf) {
     const RotationPlan plan = PlanOn(sharing, kLiving, usage_due);
     EXPECT_EQ(plan.step, RotationStep::kNone);
     EXPECT_THAT(plan.blocked, HasCode("PEERS_NOT_REACHED"));
-    EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("b, on another machine, has not"));
-    EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("try again in a minute"));
+    EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("b has not written"));
+    EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("Try again in a minute"));
   }
   sharing.takers = {"b"};
   EXPECT_EQ(PlanOn(sharing, kLiving).step, RotationStep::kPrepare) << "whatever store it has";
