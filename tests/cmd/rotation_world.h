@@ -47,7 +47,7 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
   }
   // Runs once the clock has passed `seconds`, at the next call.
   void At(double seconds, std::function<void()> run) { events_.emplace(seconds, std::move(run)); }
-  // The next `count` calls of that name fail: "look", "prepare", "activate", "remove".
+  // The next `count` calls of that name fail: "look", "prepare", "replace", "activate", "remove".
   void Fail(const std::string& call, const absl::Status& status, int count = 1) {
     for (int i = 0; i < count; ++i) failures_[call].push_back(status);
   }
@@ -90,26 +90,26 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
       status.retiring.push_back({NameOf(old), cli::FormatUtc(at)});
     }
     status.retire_after_s = 86'400;
+    status.security = security;
+    status.next_automatic = next != 0 && next_automatic_;
     for (const PaperMember& one : members) status.members.push_back(HolderOf(one));
     return status;
   }
 
-  // This world plays a daemon of an earlier release, which has no such call.
-  absl::StatusOr<cli::PreparedKey> Replace(const std::vector<std::string>&, bool,
-                                           const std::vector<std::string>&) override {
-    return absl::UnimplementedError("replace");
+  absl::StatusOr<cli::PreparedKey> Replace(const std::vector<std::string>&, bool leaked,
+                                           const std::vector<std::string>& lock_out) override {
+    // A daemon of an earlier release has no such call.
+    if (!security) return absl::UnimplementedError("replace");
+    std::string call = leaked ? "replace leaked" : "replace";
+    for (const std::string& name : lock_out) call += " lock out " + name;
+    calls.push_back(call);
+    return NewKey("replace", /*automatic=*/true);
   }
 
-  absl::StatusOr<cli::PreparedKey> Prepare(const std::vector<std::string>&, bool) override {
-    calls.emplace_back("prepare");
-    now += 0.02;
-    if (absl::Status failed = Failure("prepare"); !failed.ok()) return failed;
-    const bool resumed = next != 0;
-    if (!resumed) {
-      next = active + 1;
-      prepared_at_ = now;
-    }
-    return cli::PreparedKey{NameOf(next), NameOf(active), kek, resumed};
+  absl::StatusOr<cli::PreparedKey> Prepare(const std::vector<std::string>&,
+                                           bool automatic) override {
+    calls.emplace_back(automatic ? "prepare automatic" : "prepare");
+    return NewKey("prepare", automatic);
   }
 
   absl::Status Activate(uint64_t generation, const std::vector<std::string>& skip,
@@ -148,12 +148,25 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
   std::string activated_at = "2026-10-22T09:10:00.000Z";
   std::string kek = "main";
   std::string store_code;
+  std::optional<cli::KeySecurity> security;  // nothing: a daemon of an earlier release
   double now = 1000;
   bool stop = false;
   int looks = 0;
   bool asked = true;  // every look so far asked the members
 
  private:
+  absl::StatusOr<cli::PreparedKey> NewKey(const std::string& call, bool automatic) {
+    now += 0.02;
+    if (absl::Status failed = Failure(call); !failed.ok()) return failed;
+    const bool resumed = next != 0;
+    if (!resumed) {
+      next = active + 1;
+      next_automatic_ = automatic;
+      prepared_at_ = now;
+    }
+    return cli::PreparedKey{NameOf(next), NameOf(active), kek, resumed};
+  }
+
   static cli::KeyName NameOf(uint64_t generation) {
     return {generation, generation == 12   ? "9f3c-21aa"
                         : generation == 13 ? "41d0-77be"
@@ -196,6 +209,7 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
   std::multimap<double, std::function<void()>> events_;
   std::map<std::string, std::vector<absl::Status>> failures_;
   double prepared_at_ = 0, active_since_ = 0;
+  bool next_automatic_ = false;
   int64_t retire_after_s_ = 86'400;
 };
 

@@ -113,10 +113,10 @@ TEST_F(KeysApart, StatusSaysThatNumbersAreEachStoresOwn) {
                  StatusApart({.gw3_held = nullptr, .gw2_held_id = "41d0-77be", .gw3_held_id = ""}));
   const RunResult result = Ask({"status"});
   EXPECT_EQ(result.exit, 0) << result.err;
-  EXPECT_THAT(result.out, HasSubstr("gw-2 and gw-3 have stores of their own"));
+  EXPECT_THAT(result.out, HasSubstr("gw-2 and gw-3 use separate databases"));
   EXPECT_THAT(result.out, HasSubstr("compared by fingerprint"));
-  EXPECT_THAT(result.out, HasSubstr("holds 41d0-77be, which this store lacks"));
-  EXPECT_THAT(result.out, HasSubstr("not known what it holds"));
+  EXPECT_THAT(result.out, HasSubstr("has key 41d0-77be, which is not in this database"));
+  EXPECT_THAT(result.out, HasSubstr("has not reported its keys"));
   EXPECT_THAT(result.out, Not(HasSubstr("lacks generation")));
 }
 
@@ -130,8 +130,9 @@ TEST_F(KeysApart, LsTellsWhoLacksAKeyFromWhoWasNotHeard) {
   rows.insert(rows.find("\"held_by\""), "\"other_stores\":2,");
   daemon_.Answer("GET /v1/keys?ask=1", rows);
   const RunResult result = Ask({"ls"});
-  EXPECT_THAT(result.out, HasSubstr("missing: gw-3 (KEK_MISSING); not known: gw-6 (dead)"));
-  EXPECT_THAT(result.out, HasSubstr("2 members have stores of their own"));
+  EXPECT_THAT(result.out,
+              HasSubstr("missing on: gw-3 (KEK_MISSING); may be missing on: gw-6 (dead)"));
+  EXPECT_THAT(result.out, HasSubstr("2 members use separate databases"));
 }
 
 TEST_F(KeysApart, AKeyIsNamedByItsFingerprintToo) {
@@ -153,7 +154,8 @@ TEST_F(KeysApart, AKeyIsNamedByItsFingerprintToo) {
   EXPECT_EQ(posts[2], json::parse(R"({"generation":3})"));
   const RunResult unknown = Ask({"activate", "41d0-77bf"});
   EXPECT_EQ(unknown.exit, 1);
-  EXPECT_THAT(unknown.err, HasSubstr("error KEY_UNKNOWN: this store has no key 41d0-77bf"));
+  EXPECT_THAT(unknown.err,
+              HasSubstr("error KEY_UNKNOWN: this node's database has no key 41d0-77bf"));
   EXPECT_THAT(unknown.err, HasSubstr("sotto keys import --prepared --from FILE"));
   const RunResult two = Ask({"activate", "0000-0001"});
   EXPECT_EQ(two.exit, 2);
@@ -185,7 +187,7 @@ TEST_F(KeysApart, ARefusedActivationSaysWhereTheFileIsWanted) {
   daemon_.Answer("GET /v1/keys/status", StatusApart({.is_next = true}));
   const RunResult result = Ask({"activate", "3"});
   EXPECT_EQ(result.exit, 5);
-  EXPECT_THAT(result.err, HasSubstr("  do      on gw-2: sotto keys import --prepared --from FILE"));
+  EXPECT_THAT(result.err, HasSubstr("run `sotto keys import --prepared --from FILE` on gw-2"));
   EXPECT_THAT(result.err, Not(HasSubstr("--skip")));
   // A program that embeds a node says nothing of keys, and has no store to import into.
   FakeDaemon program(dir_.File("p"));
@@ -245,7 +247,7 @@ TEST_F(OneHost, GivingUpTheKeyOfLivingMembersWantsAYes) {
   const RunResult asked =
       Run(replace, {.in = "n\n", .err_is_terminal = true, .in_is_terminal = true});
   EXPECT_EQ(asked.exit, 5);
-  EXPECT_THAT(asked.err, HasSubstr("cut off from gw-2"));
+  EXPECT_THAT(asked.err, HasSubstr("cannot communicate with gw-2"));
   EXPECT_EQ(InUse(), old_id_);
   std::vector<std::string> sure = replace;
   sure.emplace_back("--yes");
@@ -286,7 +288,7 @@ TEST_F(OneHost, AKeyInPlaceOfADeletedRowIsTakenWithAWarning) {
   RawSqlite(dir_.File("c/state/sotto.db")).Run("DELETE FROM Systems");
   const RunResult result = Run({"keys", "import", "--from", New()});
   EXPECT_EQ(result.exit, 0) << result.err;
-  EXPECT_THAT(result.err, HasSubstr("cut off from gw-2"));
+  EXPECT_THAT(result.err, HasSubstr("cannot communicate with gw-2"));
   EXPECT_THAT(result.err, HasSubstr("sotto keys export --to FILE"));
   EXPECT_EQ(InUse(), new_id_);
 }

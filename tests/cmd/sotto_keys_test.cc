@@ -155,9 +155,10 @@ TEST_F(Keys, RotateGoesThroughAllSteps) {
   const RunResult result = Ask({"rotate", "--retire-after", "1h", "--skip", "gw-3"});
   EXPECT_EQ(result.exit, 0) << result.err;
   EXPECT_THAT(result.out, HasSubstr("Done in "));
-  EXPECT_THAT(result.out, HasSubstr("gw-3 is absent: it takes generation 13 from its database"));
-  EXPECT_THAT(result.err, HasSubstr("2/4 spread: 2 of 2 living members hold it, 1 absent"));
-  EXPECT_THAT(result.err, HasSubstr("3/4 activate: all 2 now seal with generation 13"));
+  EXPECT_THAT(result.out, HasSubstr("gw-3 is down. It reads the new key from the database"));
+  EXPECT_THAT(result.err, HasSubstr("2/4 spread: 2 of 2 live members have the new key, 1 down"));
+  EXPECT_THAT(result.err,
+              HasSubstr("3/4 activate: 2 of 2 live members encrypt with generation 13"));
   EXPECT_THAT(result.err, HasSubstr("until 2026-11-22 13:00 UTC"));
   const auto posts = Posts();
   ASSERT_EQ(posts.size(), 2u);
@@ -197,8 +198,9 @@ TEST_F(Keys, AStalledRotationIsExit3) {
   const RunResult result = Ask({"rotate", "--timeout", "600ms"});
   EXPECT_EQ(result.exit, 3);
   EXPECT_EQ(result.out, "");
-  EXPECT_THAT(result.err, HasSubstr("error KEY_SPREAD_STALLED: gw-2 did not take generation 13"));
-  EXPECT_THAT(result.err, HasSubstr("\n  state   nothing was activated"));
+  EXPECT_THAT(result.err,
+              HasSubstr("error KEY_SPREAD_STALLED: gw-2 did not receive generation 13"));
+  EXPECT_THAT(result.err, HasSubstr("\n  state   all nodes still encrypt with generation 12"));
   EXPECT_EQ(Posts().size(), 1u);
 }
 
@@ -243,15 +245,15 @@ TEST_F(Keys, CtrlCSaysHowToGoOn) {
     const RunResult rotate =
         RunUntilSignal({"--target", dir_.File("s"), "keys", "rotate"}, signal, "gw-2  waiting");
     EXPECT_EQ(rotate.exit, 3);
-    EXPECT_THAT(rotate.err, HasSubstr("error INTERRUPTED: stopped at 2/4"));
-    EXPECT_THAT(rotate.err, HasSubstr("`sotto keys rotate` again: it resumes at 2/4"));
-    EXPECT_THAT(rotate.err, HasSubstr("`sotto keys remove 13` to give the new key up"));
+    EXPECT_THAT(rotate.err, HasSubstr("error INTERRUPTED: interrupted at step 2/4"));
+    EXPECT_THAT(rotate.err, HasSubstr("run `sotto keys rotate` to resume at step 2/4"));
+    EXPECT_THAT(rotate.err, HasSubstr("`sotto keys remove 13` to abandon the new key"));
     const RunResult wait = RunUntilSignal({"--target", dir_.File("s"), "keys", "status", "--wait"},
                                           signal, "waiting for gw-2");
     EXPECT_EQ(wait.exit, 3);
     EXPECT_EQ(wait.out, "");
-    EXPECT_THAT(wait.err, HasSubstr("error INTERRUPTED: stopped after"));
-    EXPECT_THAT(wait.err, HasSubstr("still waiting for gw-2 to take generation 13"));
+    EXPECT_THAT(wait.err, HasSubstr("error INTERRUPTED: interrupted after"));
+    EXPECT_THAT(wait.err, HasSubstr("still waiting for gw-2 to receive generation 13"));
   }
 }
 
@@ -289,8 +291,8 @@ TEST_F(Keys, ADaemonThatGoesAwayInTheMiddleIsExit3) {
   const RunResult result = Ask({"rotate"});
   EXPECT_EQ(result.exit, 3);
   EXPECT_THAT(result.err, HasSubstr("error DAEMON_GONE"));
-  EXPECT_THAT(result.err, HasSubstr("generation 13 waits as PREPARED"));
-  EXPECT_THAT(result.err, HasSubstr("it resumes at 2/4"));
+  EXPECT_THAT(result.err, HasSubstr("(generation 13) is PREPARED"));
+  EXPECT_THAT(result.err, HasSubstr("to resume at step 2/4"));
 }
 
 TEST_F(Keys, ADaemonThatIsNotThereIsExit4) {
@@ -325,9 +327,9 @@ TEST_F(Keys, PrepareNamesTheKeyAndTheNextStep) {
   daemon_->Answer("POST /v1/keys/prepare", Prepared(true));
   const RunResult fresh = Ask({"prepare"});
   EXPECT_EQ(fresh.exit, 0);
-  EXPECT_EQ(fresh.out, "generation 13 (fp 41d0-77be) is PREPARED\n");
+  EXPECT_EQ(fresh.out, "generation 13 (fingerprint 41d0-77be) is PREPARED\n");
   EXPECT_THAT(fresh.err, HasSubstr("sotto keys activate 13"));
-  EXPECT_EQ(Ask({"prepare"}).out, "generation 13 (fp 41d0-77be) was PREPARED before\n");
+  EXPECT_EQ(Ask({"prepare"}).out, "generation 13 (fingerprint 41d0-77be) is already PREPARED\n");
 }
 
 TEST_F(Keys, ActivateIsSaidAsItWasAsked) {
@@ -350,7 +352,7 @@ TEST_F(Keys, ARefusedActivationNamesWhomToWaitFor) {
   const RunResult result = Ask({"activate", "13"});
   EXPECT_EQ(result.exit, 5);
   EXPECT_THAT(result.err, HasSubstr("refused KEY_NOT_SPREAD: generation 13 is not held by gw-2\n"));
-  EXPECT_THAT(result.err, HasSubstr("  do      wait for them: sotto keys status --wait"));
+  EXPECT_THAT(result.err, HasSubstr("  do      run `sotto keys status --wait`"));
   EXPECT_THAT(result.err, HasSubstr("sotto keys activate 13 --skip gw-2\n"));
   EXPECT_THAT(result.err, Not(HasSubstr("the page's own line")));
 }
@@ -373,6 +375,51 @@ TEST_F(Keys, ConsentToALockOutDoesNotLieInTheEnvironment) {
   EXPECT_EQ(Posts().front().second, json::parse(R"({"generation":12})"));
 }
 
+// The status of a current daemon, after gw-3 stopped cleanly.
+std::string StatusWithALeftHost(const Standing& standing) {
+  json::value status = json::parse(StatusOf(standing));
+  status.at("data").at("members").at(2).at("state") = "left";
+  status.at("data").as_object()["security"] = json::object();
+  return json::serialize(status);
+}
+
+TEST_F(Keys, RotateTakesNoConsentFromTheEnvironment) {
+  daemon_->Answer(kAsk, StatusWithALeftHost({}));
+  daemon_->Answer("POST /v1/keys/replace", Problem(409, "KEY_ROLLBACK", "because"), 409);
+  setenv("SOTTO_YES_LOCK_OUT", "gw-3", 1);
+  EXPECT_EQ(Ask({"rotate", "--now"}).exit, 5);
+  unsetenv("SOTTO_YES_LOCK_OUT");
+  EXPECT_EQ(Ask({"rotate", "--now", "--yes-lock-out", "gw-3"}).exit, 5);
+  const auto posts = Posts();
+  ASSERT_EQ(posts.size(), 2u);
+  EXPECT_EQ(posts[0].second.at("lock_out"), json::parse("[]"));
+  EXPECT_EQ(posts[1].second.at("lock_out"), json::parse(R"(["gw-3"])"));
+}
+
+TEST_F(Keys, ADryRunNamesAHostThatStoppedCleanly) {
+  daemon_->Answer(kAsk, StatusWithALeftHost({}));
+  EXPECT_THAT(Ask({"rotate", "--dry-run"}).out, HasSubstr("2 live members have it; down: gw-3"));
+  EXPECT_THAT(Ask({"rotate", "--dry-run", "--now"}).out, HasSubstr("would lock out gw-3"));
+  EXPECT_THAT(Ask({"rotate", "--dry-run", "--now", "--yes-lock-out", "gw-3"}).out,
+              HasSubstr("destroy all older keys"));
+  EXPECT_TRUE(Posts().empty());
+}
+
+TEST_F(Keys, ARefusedRemovalNamesAHostThatStoppedCleanly) {
+  daemon_->Answer("POST /v1/keys/remove", Problem(409, "KEY_STILL_NEEDED", "because"), 409);
+  daemon_->Answer("GET /v1/keys/status",
+                  StatusWithALeftHost({.active = 13, .gw2_held = 13, .gw2_sealing = 13}));
+  EXPECT_THAT(Ask({"remove", "12"}).err, HasSubstr("`--yes-lock-out gw-3`"));
+}
+
+TEST_F(Keys, LsKeepsItsTsvFieldNames) {
+  daemon_->Answer("GET /v1/keys?ask=1", kKeysJson);
+  EXPECT_THAT(Ask({"ls"}).out, HasSubstr("ACTIVE ON"));
+  const std::string tsv = Ask({"ls", "-o", "tsv"}).out;
+  EXPECT_THAT(tsv, HasSubstr("\tseals for\t"));
+  EXPECT_THAT(tsv, HasSubstr("\tframes sealed\t"));
+}
+
 TEST_F(Keys, ARefusedRemovalNamesWhoNeedsIt) {
   daemon_->Answer(
       "POST /v1/keys/remove",
@@ -382,16 +429,21 @@ TEST_F(Keys, ARefusedRemovalNamesWhoNeedsIt) {
   const RunResult result = Ask({"remove", "12"});
   EXPECT_EQ(result.exit, 5);
   EXPECT_THAT(result.err, HasSubstr("refused KEY_STILL_NEEDED: gw-3 seals with"));
-  EXPECT_THAT(result.err, HasSubstr("  do      bring gw-3 back first, or `sotto forget gw-3`, or "
-                                    "add `--yes-lock-out gw-3`\n"));
+  EXPECT_THAT(result.err,
+              HasSubstr("  do      start or repair gw-3, then run this command again\n"
+                        "  do      or forget a host that will not return: `sotto forget gw-3`\n"
+                        "  do      or lock out gw-3 by adding `--yes-lock-out gw-3`\n"));
   // Who holds the new key and does not seal with it needs the old one as well.
   FakeDaemon lagging(dir_.File("l"));
   lagging.Answer("POST /v1/keys/remove", Problem(409, "KEY_STILL_NEEDED", "two of them"), 409);
   lagging.Answer("GET /v1/keys/status",
                  StatusOf({.active = 13, .gw2_held = 13, .gw2_sealing = 12}));
   EXPECT_THAT(RunSotto({"--target", dir_.File("l"), "keys", "remove", "12"}).err,
-              HasSubstr("  do      bring gw-2 and gw-3 back first, or `sotto forget gw-2`, "
-                        "`sotto forget gw-3`, or add `--yes-lock-out gw-2 --yes-lock-out gw-3`\n"));
+              HasSubstr("  do      start or repair gw-2 and gw-3, then run this command again\n"
+                        "  do      or forget a host that will not return: `sotto forget gw-2`, "
+                        "`sotto forget gw-3`\n"
+                        "  do      or lock out gw-2 and gw-3 by adding `--yes-lock-out gw-2 "
+                        "--yes-lock-out gw-3`\n"));
   // Without an answer about the members the page's own line stands.
   FakeDaemon silent(dir_.File("q"));
   silent.Answer("POST /v1/keys/remove", Problem(409, "KEY_STILL_NEEDED", "gw-3 needs it"), 409);
@@ -407,11 +459,11 @@ TEST_F(Keys, StatusWaitsUntilNothingIsUnderWay) {
   daemon_->Answer(kAsk, StatusOf({.active = 13, .gw2_held = 13, .gw2_sealing = 13}));
   const RunResult result = Ask({"status", "--wait"});
   EXPECT_EQ(result.exit, 0) << result.err;
-  EXPECT_THAT(result.err, HasSubstr("waiting for gw-2 to take generation 13"));
+  EXPECT_THAT(result.err, HasSubstr("waiting for gw-2 to receive generation 13"));
   EXPECT_THAT(result.err, HasSubstr("waiting for generation 13 to be activated"));
-  EXPECT_THAT(result.err, HasSubstr("waiting for gw-2 to seal with generation 13"));
-  EXPECT_THAT(result.err, HasSubstr("the daemon's database (DB_REFUSED)"));
-  EXPECT_THAT(result.out, HasSubstr("2 of 2 living members seal with it"));
+  EXPECT_THAT(result.err, HasSubstr("waiting for gw-2 to encrypt with generation 13"));
+  EXPECT_THAT(result.err, HasSubstr("the database to recover (DB_REFUSED)"));
+  EXPECT_THAT(result.out, HasSubstr("2 of 2 live members encrypt with it"));
 }
 
 TEST_F(Keys, AKeyThatWaitsForAnOperatorIsNotWaitedFor) {
@@ -424,7 +476,7 @@ TEST_F(Keys, StatusSaysAtItsDeadlineWhoIsMissing) {
   const RunResult result = Ask({"status", "--wait", "--timeout", "300ms"});
   EXPECT_EQ(result.exit, 6);
   EXPECT_THAT(result.err, HasSubstr("error WAIT_DEADLINE"));
-  EXPECT_THAT(result.err, HasSubstr("still waiting for gw-2 to take generation 13"));
+  EXPECT_THAT(result.err, HasSubstr("still waiting for gw-2 to receive generation 13"));
 }
 
 TEST_F(Keys, AnAnswerWithoutTheDatabaseIsSaidToBeIncomplete) {

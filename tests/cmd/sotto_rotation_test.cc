@@ -27,6 +27,7 @@ using cli::RotationEnd;
 using cli::RotationOrder;
 using cli::RotationRecord;
 using cli::Step;
+using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
@@ -249,7 +250,7 @@ TEST(Screens, ADaemonThatGoesAway) {
   late.Fail("activate", Unavailable("DAEMON_GONE"), 100);
   const Shown activating = RunIt(late, {}, "plain");
   EXPECT_EQ(activating.exit, 3);
-  EXPECT_THAT(activating.text, HasSubstr("whether generation 13 was activated is not known"));
+  EXPECT_THAT(activating.text, HasSubstr("sottod did not confirm that it activated the key"));
 }
 
 TEST(Screens, Refusals) {
@@ -274,8 +275,9 @@ TEST(Screens, Refusals) {
   MakeUsual(skipped);
   skipped.member("gw-3").takes_after = kNever;
   skipped.Fail("remove", Refused("KEY_STILL_NEEDED", "two of them"));
-  EXPECT_THAT(RunIt(skipped, {.skip = {"gw-3"}, .now = true}, "plain").text,
-              HasSubstr("do      bring gw-3 and gw-6 back first, then `sotto keys remove 12`\n"));
+  EXPECT_THAT(
+      RunIt(skipped, {.skip = {"gw-3"}, .now = true}, "plain").text,
+      HasSubstr("do      start or repair gw-3 and gw-6, then run `sotto keys remove 12`\n"));
 }
 
 TEST(Steps, NothingIsActivatedBeforeAllThatLiveHoldIt) {
@@ -295,7 +297,7 @@ TEST(Steps, ADaemonThatKnowsNobodyProvesNothing) {
   const Shown shown = RunIt(world, {.timeout_s = 2});
   EXPECT_EQ(shown.exit, 3);
   EXPECT_THAT(world.calls, ElementsAre("prepare"));
-  EXPECT_THAT(shown.text, HasSubstr("no living member is known"));
+  EXPECT_THAT(shown.text, HasSubstr("this node knows no live member"));
 }
 
 TEST(Steps, WhoeverLeftIsNotWaitedFor) {
@@ -307,9 +309,10 @@ TEST(Steps, WhoeverLeftIsNotWaitedFor) {
   }
   const Shown shown = RunIt(world);
   EXPECT_EQ(shown.exit, 0);
-  EXPECT_EQ(shown.record.progress.nodes.size(), 8u) << "the dead one and the unknown one count";
-  EXPECT_EQ(shown.record.progress.Of(NodeProgress::Kind::kAbsent).size(), 2u);
-  EXPECT_THAT(shown.text, Not(HasSubstr("gone-left")));
+  EXPECT_EQ(shown.record.progress.nodes.size(), 9u) << "only the forgotten host does not count";
+  EXPECT_EQ(shown.record.progress.Of(NodeProgress::Kind::kAbsent).size(), 3u);
+  EXPECT_THAT(cli::DoneText(shown.record), HasSubstr("gone-, gone-dead and gone-left are down."));
+  EXPECT_THAT(shown.text, Not(HasSubstr("gone-forgotten")));
 }
 
 TEST(Steps, OneThatComesToLifeMeanwhileIsWaitedFor) {
@@ -330,7 +333,7 @@ TEST(Steps, OneThatDiesMeanwhileIsNot) {
   const Shown shown = RunIt(world);
   EXPECT_EQ(shown.exit, 0);
   EXPECT_LT(shown.record.seconds, 10);
-  EXPECT_THAT(shown.text, HasSubstr("gw-3 is absent: it takes generation 13"));
+  EXPECT_THAT(shown.text, HasSubstr("gw-3 is down. It reads the new key from the database"));
 }
 
 TEST(Steps, ARefusalBecauseItIsNotSpreadIsWaitedOut) {
@@ -345,7 +348,7 @@ TEST(Steps, ARefusalBecauseItIsNotSpreadIsWaitedOut) {
   EXPECT_EQ(shown.exit, 3);
   EXPECT_THAT(shown.text, HasSubstr("KEY_SPREAD_STALLED"));
   EXPECT_THAT(shown.text, HasSubstr("is not held by gw-9"));
-  EXPECT_THAT(shown.text, HasSubstr("nothing was activated"));
+  EXPECT_THAT(shown.text, HasSubstr("all nodes still encrypt with generation 12"));
 }
 
 TEST(Steps, WhatTheLeaderActivatedIsNotActivatedAgain) {
@@ -363,7 +366,8 @@ TEST(Steps, AKeyThatSomebodyGaveUpEndsIt) {
   world.At(3, [&] { world.next = 0; });
   const Shown shown = RunIt(world);
   EXPECT_EQ(shown.exit, 5);
-  EXPECT_THAT(shown.text, HasSubstr("refused KEY_STATE: generation 13 waits no longer"));
+  EXPECT_THAT(shown.text, HasSubstr("refused KEY_STATE: generation 13 is no longer PREPARED"));
+  EXPECT_THAT(shown.text, Not(HasSubstr("is PREPARED")));
   // Without its database the daemon sees no prepared key: that is no proof.
   RotationWorld blind;
   MakeUsual(blind);
@@ -449,7 +453,7 @@ TEST(Steps, OnlyAFreshActivationIsTakenForAnUnfinishedRotation) {
 TEST(Steps, ZeroMeansAsSoonAsNobodyNeedsIt) {
   RotationWorld world;
   EXPECT_THAT(RunIt(world, {.retire_after_s = 0}).text,
-              HasSubstr("generation 12 is removed as soon as nobody needs it"));
+              HasSubstr("generation 12 will be removed as soon as no member needs it"));
 }
 
 TEST(Steps, TheLineToGoOnWithSaysWhatWasAsked) {
@@ -457,8 +461,10 @@ TEST(Steps, TheLineToGoOnWithSaysWhatWasAsked) {
   world.member("gw-2").takes_after = kNever;
   world.member("gw-3").takes_after = kNever;
   const Shown shown = RunIt(world, {.skip = {"gw-3"}, .timeout_s = 2, .retire_after_s = 60});
-  EXPECT_THAT(shown.text, HasSubstr("`sotto keys rotate --skip gw-3 --retire-after 60s` again"));
-  EXPECT_THAT(shown.text, HasSubstr("or `sotto keys rotate --skip gw-3 --skip gw-2`"));
+  EXPECT_THAT(shown.text,
+              HasSubstr("`sotto keys rotate --skip gw-3 --retire-after 60s` to resume"));
+  EXPECT_THAT(shown.text,
+              HasSubstr("or run `sotto keys rotate --skip gw-3 --skip gw-2 --retire-after 60s`"));
 }
 
 TEST(Steps, AMistypedNameIsNotSkipped) {
@@ -496,7 +502,7 @@ TEST(Steps, AStopCountsWhereverItComes) {
     }
     EXPECT_EQ(shown.exit, 3) << k << shown.text;
     EXPECT_EQ(shown.record.end, RotationEnd::kInterrupted) << k;
-    EXPECT_THAT(shown.text, HasSubstr("error INTERRUPTED: stopped at ")) << k;
+    EXPECT_THAT(shown.text, HasSubstr("error INTERRUPTED: interrupted at step ")) << k;
     // What it says is what stands.
     EXPECT_EQ(shown.record.activated, world.active == 13) << k;
     // And the next run brings it to its end, with the same key.
@@ -506,6 +512,119 @@ TEST(Steps, AStopCountsWhereverItComes) {
     EXPECT_TRUE(shown.record.activated || world.active == 13) << k;
   }
   FAIL() << "it never comes to its end";
+}
+
+// A daemon that reports `security`, and so finishes key changes without the command.
+class CurrentDaemon : public ::testing::Test {
+ protected:
+  CurrentDaemon() { world_.security.emplace(); }
+
+  // What the command prints if gw-3 never receives the new key.
+  std::string Stall(RotationOrder order) {
+    RotationWorld world = world_;
+    world.member("gw-3").takes_after = kNever;
+    order.timeout_s = 2;
+    const Shown shown = RunIt(world, order, "none");
+    EXPECT_EQ(shown.exit, 3) << shown.text;
+    return shown.text;
+  }
+
+  RotationWorld world_;
+};
+
+TEST_F(CurrentDaemon, NowWaitsUntilEveryMemberHasDestroyedTheOldKeys) {
+  world_.security->has_leaked_keys = true;
+  world_.At(3, [&] {
+    world_.security->has_leaked_keys = false;
+    world_.security->unconfirmed = {"gw-2"};
+  });
+  world_.At(6, [&] { world_.security->unconfirmed.clear(); });
+  const Shown shown = RunIt(world_, {.now = true});
+  EXPECT_EQ(shown.exit, 0) << shown.text;
+  EXPECT_GE(shown.record.seconds, 6);
+  EXPECT_TRUE(shown.record.removed);
+  EXPECT_THAT(world_.calls, ElementsAre("replace leaked", "activate 13 retire 0"));
+  EXPECT_THAT(shown.text, HasSubstr("4/4 retire: all older keys are destroyed"));
+}
+
+TEST_F(CurrentDaemon, NowKeepsTheOldKeysForAHostThatIsDown) {
+  for (const char* state : {"dead", "left"}) {
+    RotationWorld world = world_;
+    world.member("gw-6").state = state;
+    world.member("gw-6").takes_after = kNever;
+    world.security->has_leaked_keys = true;
+    world.security->needing = {"gw-6"};
+    const Shown shown = RunIt(world, {.now = true});
+    EXPECT_EQ(shown.exit, 5) << shown.text;
+    EXPECT_FALSE(shown.record.removed);
+    EXPECT_THAT(
+        shown.text,
+        AllOf(HasSubstr("KEY_STILL_NEEDED: destroying the old keys would lock out gw-6"),
+              HasSubstr("generation 13 is ACTIVE. The members still accept the leaked keys"),
+              HasSubstr("`sotto keys rotate --now --yes-lock-out gw-6`")));
+  }
+}
+
+TEST_F(CurrentDaemon, NowPassesOnTheConsentToLockOutAHost) {
+  world_.member("gw-6").state = "dead";
+  world_.member("gw-6").takes_after = kNever;
+  const Shown shown = RunIt(world_, {.now = true, .lock_out = {"gw-6"}});
+  EXPECT_EQ(shown.exit, 0) << shown.text;
+  EXPECT_EQ(world_.calls.front(), "replace leaked lock out gw-6");
+  EXPECT_THAT(shown.text, HasSubstr("gw-6 is down."));
+}
+
+TEST_F(CurrentDaemon, NowNamesTheMembersThatHaveNotConfirmed) {
+  world_.security->unconfirmed = {"gw-2", "gw-4"};
+  const Shown shown = RunIt(world_, {.timeout_s = 5, .now = true});
+  EXPECT_EQ(shown.exit, 3);
+  EXPECT_THAT(shown.text,
+              AllOf(HasSubstr("KEY_NOT_DESTROYED: the old keys were not destroyed everywhere"),
+                    HasSubstr("still waiting for gw-2 and gw-4")));
+}
+
+TEST_F(CurrentDaemon, NowNamesAMemberOfAnEarlierRelease) {
+  world_.security->cannot_confirm = {"gw-5"};
+  const Shown shown = RunIt(world_, {.now = true});
+  EXPECT_EQ(shown.exit, 3);
+  EXPECT_LT(shown.record.seconds, 5) << "waiting cannot help";
+  EXPECT_THAT(shown.text, AllOf(HasSubstr("KEY_NOT_DESTROYED: gw-5 cannot confirm"),
+                                HasSubstr("upgrade or restart gw-5")));
+}
+
+TEST_F(CurrentDaemon, NowDoesNotSucceedWithoutTheDatabase) {
+  world_.store_code = "DB_REFUSED";
+  const Shown shown = RunIt(world_, {.timeout_s = 2, .now = true});
+  EXPECT_EQ(shown.exit, 3);
+  EXPECT_THAT(shown.text, HasSubstr("the old keys were not destroyed everywhere"));
+}
+
+TEST_F(CurrentDaemon, TheAdviceAfterAStallFitsTheMode) {
+  EXPECT_THAT(Stall({}), AllOf(HasSubstr("The members activate it once every live member has it"),
+                               HasSubstr("then run `sotto keys status --wait`"),
+                               HasSubstr("or run `sotto keys rotate --skip gw-3`")));
+  EXPECT_THAT(Stall({.skip = {"gw-2"}}),
+              AllOf(HasSubstr("then run `sotto keys rotate --skip gw-2` to resume"),
+                    Not(HasSubstr("--wait"))));
+  EXPECT_THAT(Stall({.retire_after_s = 60}),
+              AllOf(HasSubstr("then run `sotto keys rotate --retire-after 60s` to resume"),
+                    HasSubstr("or run `sotto keys rotate --skip gw-3 --retire-after 60s`"),
+                    Not(HasSubstr("The members activate"))));
+  EXPECT_THAT(Stall({.now = true}),
+              AllOf(HasSubstr("generation 12, which has leaked"),
+                    HasSubstr("then run `sotto keys rotate --now` again"),
+                    HasSubstr("or run `sotto keys rotate --skip gw-3 --now --yes-lock-out gw-3`")));
+  EXPECT_THAT(Stall({.after_eviction = true}),
+              AllOf(HasSubstr("generation 12, which the evicted host may have"),
+                    HasSubstr("then run `sotto keys status --wait`")));
+}
+
+TEST_F(CurrentDaemon, AStallAfterTheActivationDoesNotAdviseAnotherRotation) {
+  world_.member("gw-2").seals_after = kNever;
+  const Shown shown = RunIt(world_, {.timeout_s = 2, .retire_after_s = 60});
+  EXPECT_EQ(shown.exit, 3);
+  EXPECT_THAT(shown.text, AllOf(HasSubstr("then run `sotto keys status --wait`"),
+                                Not(HasSubstr("sotto keys rotate"))));
 }
 
 TEST(Frames, LostOnesAreTheGrowthOfWhatMembersTell) {
@@ -518,10 +637,10 @@ TEST(Frames, LostOnesAreTheGrowthOfWhatMembersTell) {
   const Shown shown = RunIt(world);
   EXPECT_EQ(shown.record.key_drops, 5u);
   EXPECT_EQ(shown.record.key_drops_members, 4u);
-  EXPECT_THAT(shown.text, HasSubstr("5 frames dropped for key reasons (4 of 6 tell)"));
+  EXPECT_THAT(shown.text, HasSubstr("5 undecryptable frames dropped (4 of 6 members reported)"));
   RotationWorld silent;
   for (PaperMember& member : silent.members) member.key_drops = std::nullopt;
-  EXPECT_THAT(RunIt(silent).text, HasSubstr("frames dropped for key reasons: no member tells"));
+  EXPECT_THAT(RunIt(silent).text, HasSubstr("no member reported its undecryptable frames"));
 }
 
 TEST(Json, LinesAreJsonAndEndWithTheOutcome) {

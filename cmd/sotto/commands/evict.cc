@@ -1,4 +1,5 @@
 // sotto evict: revokes a host's certificates, and waits until the cluster has changed its key.
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -168,7 +169,7 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const json::value
   }
 }
 
-Complaint UnconfirmedComplaint(const Flags& flags, const json::value& data) {
+Complaint UnconfirmedComplaint(const Flags& flags, const json::value& data, bool is_automatic) {
   const std::vector<std::string> unheard = TextsOf(Member(data, "unheard"));
   Complaint complaint{kExitPartial,
                       "EVICTION_UNCONFIRMED",
@@ -176,8 +177,8 @@ Complaint UnconfirmedComplaint(const Flags& flags, const json::value& data) {
                           " did not confirm the eviction of " + flags.name,
                       {}};
   if (const auto full = TextsOf(Member(data, "unwritable")); !full.empty()) {
-    complaint.Add("what", JoinWords(full) + " rejected " + flags.name +
-                              " but cannot write that to disk. Free disk space there");
+    complaint.Add("what", JoinWords(full) + " blocked " + flags.name +
+                              " but cannot save the eviction. Check the disk there");
   }
   if (Awaited(data, "unheard").size() < unheard.size()) {
     complaint.Add("do",
@@ -185,9 +186,12 @@ Complaint UnconfirmedComplaint(const Flags& flags, const json::value& data) {
                   "their sync.tls.crl with `sotto certs revoke " +
                       flags.name + "`");
   }
-  complaint.Add("state", std::string("The eviction is recorded. The members finish it") +
-                             (flags.keep_key ? "" : " and change the key") +
-                             " without this command");
+  std::string state = "The eviction is recorded";
+  if (is_automatic) {
+    state += flags.keep_key ? ". The members finish it without this command"
+                            : ". The members finish it and change the key without this command";
+  }
+  complaint.Add("state", state);
   return complaint.Add("do", "run `sotto status` on those members");
 }
 
@@ -228,7 +232,7 @@ int RunEvict(Context& context, const Flags& flags) {
   if (exit == kExitOk && may_rotate) exit = RotateToNewKey(context);
   const bool is_confirmed = confirmed == live && Awaited(data, "issuers_pending").empty();
   if (is_confirmed) return exit;
-  const int partial = context.Fail(UnconfirmedComplaint(flags, data));
+  const int partial = context.Fail(UnconfirmedComplaint(flags, data, can_check));
   return exit == kExitOk ? partial : exit;
 }
 
@@ -237,17 +241,20 @@ int RunEvict(Context& context, const Flags& flags) {
 void AddEvict(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  root.Sub("evict", "Remove a host permanently, and change the cluster key")
-      .Word("MEMBER", &flags->name, true, "The host's name. A new host can use it afterwards")
+  Verb evict = root.Sub("evict", "Remove a host permanently, and change the cluster key");
+  evict.Word("MEMBER", &flags->name, true, "The host's name. A new host can use it afterwards")
       .Text("--ca-dir", &flags->ca_dir, "DIR",
             "Sign with the CA in this directory, if this node is not an issuer")
       .Switch("--keep-key", &flags->keep_key, "Do not change the cluster key")
       .Switch("--forgotten", &flags->forgotten, "With --yes, accept a name that is not listed")
-      .Switch("--access-removed", &flags->access_removed,
-              "Record that the evicted host can no longer read the shared database, and change the "
-              "key again")
       .Example("sotto evict gw-6", "Exits 0 once every live member rejects gw-6 and uses a new key")
+      .Example("sotto evict gw-6 --access-removed",
+               "Run this after you revoke gw-6's database access")
       .Run([&context, flags] { return RunEvict(context, *flags); });
+  // Not Verb::Switch, which would also read this statement from the environment.
+  evict.app()->add_flag("--access-removed", flags->access_removed,
+                        "Record that the evicted host can no longer read the shared database, and "
+                        "change the key again");
 }
 
 }  // namespace sotto::cli

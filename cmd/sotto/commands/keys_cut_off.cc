@@ -44,9 +44,9 @@ std::vector<std::string> CutOffBy(const Context& context, const StoreTarget& tar
 
 std::string CutOffText(const std::vector<std::string>& names, const std::string& id) {
   const std::string who =
-      names.size() > kNamesMax ? Plural(names.size(), "living member") : JoinWords(names);
-  return "this host is cut off from " + who + ", which " + (names.size() == 1 ? "does" : "do") +
-         " not have key " + id;
+      names.size() > kNamesMax ? Plural(names.size(), "live member") : JoinWords(names);
+  return "this host cannot communicate with " + who + ", which " +
+         (names.size() == 1 ? "does" : "do") + " not have key " + id;
 }
 
 }  // namespace sotto::cli

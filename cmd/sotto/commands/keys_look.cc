@@ -50,7 +50,7 @@ Field PartOfKnown(const char* name, const char* key) {
   return field;
 }
 
-// "missing: gw-6 (dead), gw-3 (KEK_MISSING)": who lacks the key; or, where it has another store and
+// "missing on: gw-6 (dead), gw-3 (KEK_MISSING)": who lacks the key; or, where it has another store and
 // was not `heard`, who may.
 std::string MissingText(const json::value& row, bool heard) {
   std::string text;
@@ -59,7 +59,7 @@ std::string MissingText(const json::value& row, bool heard) {
     const json::value& said = Member(member, "heard");  // an older daemon has no such field
     if ((!said.is_bool() || said.get_bool()) == heard) missing.push_back(member);
   }
-  const std::string head = heard ? "missing: " : "not known: ";
+  const std::string head = heard ? "missing on: " : "may be missing on: ";
   for (size_t i = 0; i < missing.size(); ++i) {
     if (i + 1 >= kNamesMax && missing.size() > kNamesMax) {
       return text + " and " + std::to_string(missing.size() - i) + " more";
@@ -69,7 +69,7 @@ std::string MissingText(const json::value& row, bool heard) {
     const bool lives = state == "alive" || state == "suspect";
     text += (i == 0 ? head : ", ") + TextOf(Member(missing[i], "name")) + " (" +
             (lives && !trouble.empty() ? trouble
-             : state.empty()           ? "not in gossip"
+             : state.empty()           ? "down"
                                        : state) +
             ")";
   }
@@ -80,16 +80,17 @@ std::string NoteText(const json::value& row) {
   const std::string state = TextOf(Member(row, "state"));
   std::vector<std::string> notes;
   const std::string until = TextOf(Member(row, "retire_at"));
-  if (state == "retired" && !until.empty()) notes.push_back("until " + MinuteText(until));
-  if (state == "removed" && !until.empty()) notes.push_back("since " + MinuteText(until));
+  if (state == "retired" && !until.empty()) notes.push_back("accepted until " + MinuteText(until));
+  if (state == "removed" && !until.empty()) notes.push_back("removed at " + MinuteText(until));
   if (state == "prepared" && TrueOf(Member(row, "automatic")))
-    notes.emplace_back("goes on by itself");
+    notes.emplace_back("will be activated automatically");
   for (const bool heard : {true, false}) {
     const std::string missing = MissingText(row, heard);
     if (!missing.empty()) notes.push_back(missing);
   }
   const json::value& here = Member(row, "held_here");
-  if (state != "removed" && here.is_bool() && !here.get_bool()) notes.emplace_back("not held here");
+  if (state != "removed" && here.is_bool() && !here.get_bool())
+    notes.emplace_back("not loaded on this node");
   std::string text;
   for (const std::string& note : notes) text += (text.empty() ? "" : "; ") + note;
   return text;
@@ -101,6 +102,8 @@ int ListKeys(Context& context, bool removed) {
   client->set_timeout_s(context.TimeoutOr(kLookTimeoutS));
   const auto envelope = client->Get(removed ? "/v1/keys?ask=1&removed=1" : "/v1/keys?ask=1");
   if (!envelope.ok()) return context.Fail(envelope.status());
+  // Scripts read the TSV field names, so those stay as they were released.
+  const bool is_tsv = context.format() == Format::kTsv;
   ListView view;
   view.fields.push_back(Plain("GEN", "generation"));
   view.fields.push_back(Plain("FINGERPRINT", "id"));
@@ -110,14 +113,14 @@ int ListKeys(Context& context, bool removed) {
     return Upper(TextOf(Member(row, "state")));
   };
   view.fields.push_back(PartOfKnown("HELD BY", "held_by"));
-  view.fields.push_back(PartOfKnown("SEALS FOR", "seals_for"));
+  view.fields.push_back(PartOfKnown(is_tsv ? "SEALS FOR" : "ACTIVE ON", "seals_for"));
   view.fields.push_back(Minutes("CREATED", "created_at", false));
   view.fields.push_back(Minutes("ACTIVATED", "activated_at", true));
   view.fields.push_back(Plain("BY", "actor", true));
   view.fields.push_back(Plain("ALGORITHM", "algorithm", true));
   view.fields.push_back(Plain("KEK", "kek", true));
   view.fields.push_back(
-      {.name = "FRAMES SEALED",
+      {.name = is_tsv ? "FRAMES SEALED" : "FRAMES ENCRYPTED",
        .text =
            [](const json::value& row) {
              const json::value& count = Member(row, "frames_sealed");
@@ -126,14 +129,14 @@ int ListKeys(Context& context, bool removed) {
        .raw = [](const json::value& row) { return PlainOf(Member(row, "frames_sealed")); },
        .right = true});
   view.fields.push_back({.name = "NOTE", .text = NoteText, .cut = true});
-  view.empty = "no key is held";
+  view.empty = "This node has no cluster key.";
   for (const json::value& row : ArrayOf(Member(*envelope, "data"))) {
     const uint64_t others = CountOf(Member(row, "other_stores"));
     if (others == 0) continue;
-    view.footer = {Plural(others, "member") + (others == 1 ? " has a store" : " have stores") +
-                   " of " + (others == 1 ? "its" : "their") +
-                   " own: GEN is this store's number of a key, and its FINGERPRINT is the same "
-                   "everywhere"};
+    view.footer = {Plural(others, "member") +
+                   (others == 1 ? " uses a separate database" : " use separate databases") +
+                   ". GEN is the key's number in this node's database. FINGERPRINT is the same on "
+                   "every node."};
     break;
   }
   return PrintList(context, *envelope, view);
@@ -158,7 +161,7 @@ int RunHistory(Context& context, int64_t limit) {
   view.fields.push_back(Plain("BY", "actor"));
   view.fields.push_back(Plain("DETAIL", "detail"));
   view.fields.back().cut = true;
-  view.empty = "nothing was ever done to this cluster's keys";
+  view.empty = "No key changes are recorded.";
   return PrintList(context, *envelope, view);
 }
 
@@ -188,13 +191,15 @@ int RunVerify(Context& context, bool repair) {
     if (is_ok(row) || message.empty()) return {};
     return {message};
   };
-  view.footer = {Plural(checks.size(), "check") + ", " + Plural(faults, "fault")};
+  view.footer = {Plural(checks.size(), "check") + ", " + std::to_string(faults) + " failed"};
   if (faults > 0) {
     for (const json::value& row : checks) {
       if (is_ok(row)) continue;
       view.footer.push_back(
-          "what to do: sotto explain " + TextOf(Member(row, "code")) +
-          (repair ? "" : "; what this node can mend: sotto keys verify --repair"));
+          "Run `sotto explain " + TextOf(Member(row, "code")) + "` for details." +
+          (repair
+               ? ""
+               : " If the database was restored from a backup, run `sotto keys verify --repair`."));
       break;
     }
   }
@@ -207,26 +212,30 @@ int RunVerify(Context& context, bool repair) {
 void AddKeysLs(Verb& keys) {
   Context& context = keys.context();
   const auto removed = std::make_shared<bool>(false);
-  keys.Sub("ls", "the keys, their states, who holds them and seals with them")
-      .Switch("--removed", removed.get(), "keys that are gone, too")
-      .Example("sotto keys ls -o wide", "also when, by whom, and under which KEK")
+  keys.Sub("ls", "List the cluster keys, and how many members have and use each")
+      .Switch("--removed", removed.get(), "Also list removed keys")
+      .Example("sotto keys ls", "List the keys by generation and fingerprint")
+      .Example("sotto keys ls -o wide",
+               "Also show the activation time, creator, algorithm and key-encryption key")
       .Run([&context, removed] { return ListKeys(context, *removed); });
 }
 
 void AddKeysVerify(Verb& keys) {
   Context& context = keys.context();
   const auto repair = std::make_shared<bool>(false);
-  keys.Sub("verify", "compare the store's tables with what this node holds; exit 1 on a fault")
+  keys.Sub("verify", "Check the keys in the database, and exit 1 if a check fails")
       .Switch("--repair", repair.get(),
-              "give a store that was set back to an old backup what this node holds")
+              "Write this node's keys to a database that was restored from an old backup")
+      .Example("sotto keys verify", "Compare the database with the keys that this node holds")
       .Run([&context, repair] { return RunVerify(context, *repair); });
 }
 
 void AddKeysHistory(Verb& keys) {
   Context& context = keys.context();
   const auto limit = std::make_shared<int64_t>(50);
-  keys.Sub("history", "who did what to the keys, newest first")
-      .Number("--limit", limit.get(), 1, 10'000, "N", "at most N lines (50)")
+  keys.Sub("history", "List who changed which key, newest first")
+      .Number("--limit", limit.get(), 1, 10'000, "N", "Show at most N changes (default: 50)")
+      .Example("sotto keys history --limit 10", "Show the last ten key changes")
       .Run([&context, limit] { return RunHistory(context, *limit); });
 }
 

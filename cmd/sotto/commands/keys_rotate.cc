@@ -53,10 +53,25 @@ std::string ObstacleOf(const KeyStatus& status) {
   return status.blocked_code;
 }
 
+// What --now would do in step 4, given the hosts that would not get the new key.
+std::string DestroyText(const KeyStatus& status, const RotationOrder& order,
+                        std::vector<std::string> lacking) {
+  if (!status.security) {
+    return "remove generation " + std::to_string(status.active.generation) + " immediately";
+  }
+  std::erase_if(lacking, [&](const std::string& name) {
+    return std::find(order.lock_out.begin(), order.lock_out.end(), name) != order.lock_out.end();
+  });
+  if (lacking.empty()) return "destroy all older keys";
+  return "keep the older keys, because destroying them would lock out " + JoinWords(lacking) +
+         " (see --yes-lock-out)";
+}
+
 int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
   const auto status = calls.Look(/*ask=*/true);
   if (!status.ok()) return context.Fail(status.status());
-  const bool resumes = status->next.generation != 0 && !order.now;
+  const bool destroys = order.now && status->security;
+  const bool resumes = status->next.generation != 0 && !destroys;
   const uint64_t generation =
       resumes ? status->next.generation
               : std::max(status->active.generation, status->next.generation) + 1;
@@ -64,6 +79,8 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
   const std::vector<std::string> absent = NamesOf(progress, NodeProgress::Kind::kAbsent);
   const std::vector<std::string> waiting = NamesOf(progress, NodeProgress::Kind::kWaiting);
   const std::vector<std::string> skipped = NamesOf(progress, NodeProgress::Kind::kSkipped);
+  std::vector<std::string> lacking = absent;
+  lacking.insert(lacking.end(), skipped.begin(), skipped.end());
   const std::string obstacle = ObstacleOf(*status);
   const int64_t grace = order.now ? 0 : order.retire_after_s.value_or(status->retire_after_s);
   const json::value envelope = LocalEnvelope(
@@ -93,13 +110,13 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
     std::string spread = "wait until " + Plural(progress.living, "live member") +
                          (progress.living == 1 ? " has it" : " have it");
     if (progress.living_reached > 0) {
-      spread += " (" + std::to_string(progress.living_reached) + " already do)";
+      spread += " (" + std::to_string(progress.living_reached) + " so far)";
     }
     if (!order.skip.empty()) spread += "; skipped: " + JoinWords(order.skip);
     if (!absent.empty()) spread += "; down: " + JoinWords(absent);
     line(Step::kSpread, spread);
     line(Step::kActivate, "make all members encrypt with " + to);
-    line(Step::kRetire, order.now ? "destroy all older keys"
+    line(Step::kRetire, order.now ? DestroyText(*status, order, lacking)
                         : grace == 0
                             ? "remove " + from + " as soon as no member needs it"
                             : "accept " + from + " for " +
@@ -168,7 +185,7 @@ int RotateToNewKey(Context& context) {
     Complaint complaint{
         kExitPartial,
         "KEY_EXPOSED",
-        "the evicted host may have the key of " + JoinWords(record.security.exposed),
+        "the evicted host may have the key that is in use on " + JoinWords(record.security.exposed),
         {}};
     return context.Fail(complaint.Add("do", "run `sotto keys status` to see the progress"));
   }
@@ -183,13 +200,14 @@ void AddKeysRotate(Verb& keys) {
             "How long nodes still accept the old key (default: rotation.retire_after)")
       .Switch("--now", &flags->now,
               "The key has leaked: also destroy all older keys on every member")
-      .List("--yes-lock-out", &flags->lock_out, "MEMBER",
-            "Let --now lock out this host, which is down (repeatable)")
+      // Consent must not come from the environment.
+      .ListOfWords("--yes-lock-out", &flags->lock_out, "MEMBER",
+                   "Let --now lock out this host, which is down (repeatable)")
       .Switch("--dry-run", &flags->dry_run, "Show what would happen, and change nothing")
       .Example("sotto keys rotate", "Exits 0 once every live member uses the new key")
       .Example("sotto keys rotate --timeout 5m",
                "Wait up to 5 minutes for each step (default: 60s)")
-      .Example("sotto keys rotate --skip gw-3", "Go on without gw-3")
+      .Example("sotto keys rotate --skip gw-3", "Continue without gw-3")
       .Example("sotto keys rotate --now", "Respond to a leaked key")
       .Run([&context, flags] { return RunRotate(context, *flags); });
 }

@@ -43,18 +43,18 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status) {
   std::vector<std::string> notes;
   if (!member.trouble.empty()) notes.push_back(member.trouble);
   if (!member.in_store && !member.held_id.empty() && !IsHere(status, member.held_id)) {
-    notes.push_back("holds " + member.held_id + ", which this store lacks");
+    notes.push_back("has key " + member.held_id + ", which is not in this database");
   }
   if (!member.in_store && !member.held && member.held_id.empty()) {
-    notes.emplace_back("not known what it holds");
+    notes.emplace_back("has not reported its keys");
   } else if (status.next.generation != 0 && member.held.value_or(0) < status.next.generation) {
     notes.push_back("lacks generation " + std::to_string(status.next.generation));
   } else if (member.held.value_or(0) < status.active.generation) {
     notes.push_back("lacks generation " + std::to_string(status.active.generation));
   }
-  if (!member.in_store) notes.emplace_back("own store");
+  if (!member.in_store) notes.emplace_back("separate database");
   if (member.key_drops.value_or(0) > 0) {
-    notes.push_back(HumanCount(*member.key_drops) + " frames dropped for key reasons");
+    notes.push_back(HumanCount(*member.key_drops) + " undecryptable frames dropped");
   }
   std::string text;
   for (const std::string& note : notes) text += (text.empty() ? "" : "; ") + note;
@@ -62,7 +62,12 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status) {
 }
 
 void PrintHolders(Context& context, const KeyStatus& status, std::ostream& out) {
-  Table table({{"NODE"}, {"STATE"}, {"HOLDS"}, {"SEALS"}, {"SEEN"}, {"NOTE", false, true}});
+  Table table({{"NODE"},
+               {"STATE"},
+               {"NEWEST KEY"},
+               {"ENCRYPTS WITH"},
+               {"LAST SEEN"},
+               {"NOTE", false, true}});
   for (const KeyHolder& member : status.members) {
     const std::string color = member.state == "dead" ? "red" : member.living ? "" : "yellow";
     const auto number = [](const std::optional<uint64_t>& value) {
@@ -92,26 +97,26 @@ std::string OtherStoresText(const KeyStatus& status) {
   const bool is_one = names.size() == 1;
   const std::string who =
       names.size() > kNamesMax ? Plural(names.size(), "member") : JoinWords(names);
-  return who + (is_one ? " has a store of its own" : " have stores of their own") +
-         ": numbers are this store's, and keys are compared by fingerprint";
+  return who + (is_one ? " uses a separate database" : " use separate databases") +
+         ". Generation numbers refer to this node's database. Keys are compared by fingerprint";
 }
 
 std::string ReachText(const KeyStatus& status, Step step, uint64_t generation) {
   const RotationProgress progress = ProgressOf(status, step, generation, {});
   const bool one = progress.living == 1;
-  const std::string verb = step == Step::kSpread ? (one ? " holds it" : " hold it")
-                                                 : (one ? " seals with it" : " seal with it");
-  return std::to_string(progress.living_reached) + " of " +
-         Plural(progress.living, "living member") + verb;
+  const std::string verb = step == Step::kSpread ? (one ? " has it" : " have it")
+                                                 : (one ? " encrypts with it" : " encrypt with it");
+  return std::to_string(progress.living_reached) + " of " + Plural(progress.living, "live member") +
+         verb;
 }
 
 std::string ScheduleText(const KeyStatus& status, const json::value& data) {
   const std::string next = TextOf(Member(data, "next_rotation_at"));
   const std::string leader = TextOf(Member(data, "leader"));
   std::string text =
-      next.empty() ? "no rotation is scheduled" : "next rotation " + MinuteText(next);
-  if (!next.empty() && !leader.empty()) text += ", by " + leader;
-  return text + "; an old key stays readable for " +
+      next.empty() ? "no rotation is scheduled" : "next rotation at " + MinuteText(next);
+  if (!next.empty() && !leader.empty()) text += ", started by " + leader;
+  return text + "; members accept an old key for " +
          HumanDuration(static_cast<double>(status.retire_after_s));
 }
 
@@ -123,11 +128,12 @@ void PrintStatus(Context& context, const KeyStatus& status, const json::value& e
     head.resize(12, ' ');
     out << head << Escape(text) << '\n';
   };
-  std::string head = status.cluster + ", keys seen from " + TextOf(Member(envelope, "observer"));
+  std::string head =
+      "Keys of " + status.cluster + ", as seen by " + TextOf(Member(envelope, "observer"));
   if (ParseUtc(status.as_of)) head += " at " + status.as_of.substr(11, 8);
-  out << Escape(head) << (status.key_agreed ? "" : "   NOT AGREED") << '\n';
+  out << Escape(head) << (status.key_agreed ? "" : "   MEMBERS USE DIFFERENT KEYS") << '\n';
   if (status.active.generation == 0) {
-    line("active", "not known");
+    line("active", "unknown");
   } else {
     line("active",
          KeyText(status.active) +
@@ -138,27 +144,28 @@ void PrintStatus(Context& context, const KeyStatus& status, const json::value& e
     const std::string actor = TextOf(Member(Member(data, "next"), "actor"));
     line("next", KeyText(status.next) + " is PREPARED" + (actor.empty() ? "" : " by " + actor) +
                      "; " + ReachText(status, Step::kSpread, status.next.generation) +
-                     (status.next_automatic ? "; goes on by itself" : ""));
+                     (status.next_automatic ? "; will be activated automatically" : ""));
   }
   for (const RetiringKey& old : status.retiring) {
     line("retiring",
-         KeyText(old.key) + (old.retire_at.empty() ? "" : " until " + MinuteText(old.retire_at)));
+         KeyText(old.key) +
+             (old.retire_at.empty() ? "" : ", accepted until " + MinuteText(old.retire_at)));
   }
   line("schedule", ScheduleText(status, data));
   const json::value& store = Member(data, "store");
-  line("store",
+  line("database",
        TextOf(Member(store, "url")) +
            (status.store_ok ? "  ok"
                             : "  " + status.store_code + ": " + TextOf(Member(store, "message"))));
   const std::string others = OtherStoresText(status);
-  if (!others.empty()) line("others", others);
+  if (!others.empty()) line("note", others);
   if (!status.blocked_code.empty()) {
     line("blocked", status.blocked_code + ": " + status.blocked_message);
   }
   const KeySecurity security = status.security.value_or(KeySecurity());
-  for (const auto& [code, message] : security.unmet) line("unmet", code + ": " + message);
+  for (const auto& [code, message] : security.unmet) line("pending", code + ": " + message);
   if (!status.remark.empty() && status.remark != status.blocked_message) {
-    line("mind", status.remark_code + ": " + status.remark);
+    line("warning", status.remark_code + ": " + status.remark);
   }
   out << '\n';
   PrintHolders(context, status, out);
@@ -184,21 +191,24 @@ std::vector<std::string> Pending(const KeyStatus& status) {
     }
     return names.empty();
   };
-  if (!status.store_ok) pending.push_back("the daemon's database (" + status.store_code + ")");
+  if (!status.store_ok) pending.push_back("the database to recover (" + status.store_code + ")");
   if (status.next.generation != 0) {
-    const bool held = wait(Step::kSpread, status.next.generation, "take");
+    const bool held = wait(Step::kSpread, status.next.generation, "receive");
     if (held && status.next_automatic) {
       pending.push_back("generation " + std::to_string(status.next.generation) +
                         " to be activated");
     }
   }
-  if (status.active.generation != 0) wait(Step::kActivate, status.active.generation, "seal with");
-  if (!status.key_agreed && pending.empty()) pending.emplace_back("all to seal with one key");
+  if (status.active.generation != 0)
+    wait(Step::kActivate, status.active.generation, "encrypt with");
+  if (!status.key_agreed && pending.empty())
+    pending.emplace_back("all members to encrypt with the same key");
   if (status.security && pending.empty()) {
     const KeySecurity& security = *status.security;
-    if (!security.exposed.empty()) pending.emplace_back("the exposed key to be replaced");
+    if (!security.exposed.empty())
+      pending.emplace_back("the members to replace a key that an evicted host may have");
     if (security.has_leaked_keys || !security.unconfirmed.empty()) {
-      pending.emplace_back("the leaked keys to be destroyed");
+      pending.emplace_back("the members to destroy the leaked keys");
     }
   }
   return pending;
@@ -208,14 +218,15 @@ int DeadlinePassed(Context& context, double timeout_s, const std::vector<std::st
                    const absl::Status& last) {
   Complaint complaint{kExitDeadline,
                       "WAIT_DEADLINE",
-                      "the keys are not settled within " + HumanDuration(timeout_s),
+                      "the key change did not finish within " + HumanDuration(timeout_s),
                       {}};
   if (!last.ok()) {
     complaint.Add("state", Describe(last));
     return context.Fail(complaint.Add("do", "sotto explain " + ErrorCode(last)));
   }
   complaint.Add("what", "still waiting for " + JoinWords(pending));
-  return context.Fail(complaint.Add("do", "sotto keys status"));
+  return context.Fail(
+      complaint.Add("do", "run `sotto keys status` to see the state of each member"));
 }
 
 int ShowStatus(Context& context, const json::value& envelope) {
@@ -225,9 +236,11 @@ int ShowStatus(Context& context, const json::value& envelope) {
 }
 
 int Interrupted(Context& context, double seconds, const std::vector<std::string>& pending) {
-  Complaint complaint{kExitPartial, "INTERRUPTED", "stopped after " + HumanDuration(seconds), {}};
+  Complaint complaint{
+      kExitPartial, "INTERRUPTED", "interrupted after " + HumanDuration(seconds), {}};
   complaint.Add("what", "still waiting for " + JoinWords(pending));
-  return context.Fail(complaint.Add("do", "sotto keys status"));
+  return context.Fail(
+      complaint.Add("do", "run `sotto keys status` to see the state of each member"));
 }
 
 int WaitForKeys(Context& context, ApiClient& client) {
@@ -279,9 +292,12 @@ int RunStatus(Context& context, bool wait) {
 void AddKeysStatus(Verb& keys) {
   Context& context = keys.context();
   const auto wait = std::make_shared<bool>(false);
-  keys.Sub("status", "where a rotation stands, member by member")
-      .Switch("--wait", wait.get(), "until all living members hold and seal as they should")
-      .Example("sotto keys status --wait --timeout 2m", "for scripts: exit 6 if it takes longer")
+  keys.Sub("status", "Show the progress of a key rotation on each member")
+      .Switch("--wait", wait.get(),
+              "Wait until every live member has the newest key and encrypts with the active key")
+      .Example("sotto keys status", "Show which members lack a key, and why")
+      .Example("sotto keys status --wait --timeout 2m",
+               "Exits 6 if the rotation takes more than 2 minutes (default: 60s)")
       .Run([&context, wait] { return RunStatus(context, *wait); });
 }
 

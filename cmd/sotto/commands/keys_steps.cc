@@ -56,10 +56,10 @@ int RunPrepare(Context& context) {
   const std::string kek = TextOf(Member(data, "kek"));
   const int exit = PrintDone(
       context, *envelope,
-      KeyText(key) + (TrueOf(Member(data, "resumed")) ? " was PREPARED before" : " is PREPARED") +
-          (kek.empty() ? "" : ", wrapped by kek " + kek));
-  context.Note("next: sotto keys status --wait, then sotto keys activate " +
-               std::to_string(key.generation));
+      KeyText(key) + (TrueOf(Member(data, "resumed")) ? " is already PREPARED" : " is PREPARED") +
+          (kek.empty() ? "" : ", encrypted with KEK " + kek));
+  context.Note("Next, run `sotto keys status --wait`, then `sotto keys activate " +
+               std::to_string(key.generation) + "`.");
   return exit;
 }
 
@@ -77,14 +77,16 @@ absl::StatusOr<uint64_t> FindGeneration(const ApiClient& client, const std::stri
   if (found.size() == 1) return found[0];
   if (found.empty()) {
     return WithLine(
-        CodedError(absl::StatusCode::kNotFound, "KEY_UNKNOWN", "this store has no key " + id), "do",
-        "sotto keys ls shows those that it has; to bring it here: sotto keys import --prepared "
-        "--from FILE");
+        CodedError(absl::StatusCode::kNotFound, "KEY_UNKNOWN",
+                   "this node's database has no key " + id),
+        "do",
+        "list the keys with `sotto keys ls`, or add this key with `sotto keys import --prepared "
+        "--from FILE`");
   }
   std::vector<std::string> numbers;
   for (const uint64_t generation : found) numbers.push_back(std::to_string(generation));
   return UsageError(id + " is the fingerprint of generations " + JoinWords(numbers),
-                    "name the key by its number: sotto keys ls --removed");
+                    "give the generation number instead. `sotto keys ls --removed` lists all keys");
 }
 
 std::vector<KeyHolder> MembersWhere(const ApiClient& client,
@@ -127,14 +129,15 @@ void TellWhoLacksIt(Context& context, const ApiClient& client, uint64_t generati
   for (const KeyHolder& member : MembersWhere(client, IsKnown)) {
     const bool may_import = !member.in_store && (!member.living || member.answered);
     if (!may_import || member.held.value_or(0) >= generation) continue;
-    names.push_back(member.name + " (" + (member.state.empty() ? "away" : member.state) + ")");
+    names.push_back(member.name + " (" + (member.state.empty() ? "down" : member.state) + ")");
   }
   if (names.empty()) return;
   const bool is_one = names.size() == 1;
-  context.Note(JoinWords(names) + (is_one ? " lacks" : " lack") + " the key, and " +
-               (is_one ? "takes" : "take") +
-               " it from a member on returning. A host with an earlier release needs it by hand: "
-               "sotto keys export --to FILE here, sotto keys import --prepared --from FILE there");
+  context.Note(JoinWords(names) + (is_one ? " lacks" : " lack") +
+               " the key. A host gets it from any member when it reconnects.");
+  context.Note(
+      "A host that runs an earlier release may need a copy. Run `sotto keys export --to FILE` "
+      "here, then `sotto keys import --prepared --from FILE` on that host.");
 }
 
 int ActivateRefused(Context& context, const ApiClient& client, const Flags& flags,
@@ -144,26 +147,27 @@ int ActivateRefused(Context& context, const ApiClient& client, const Flags& flag
     const std::vector<KeyHolder> members = MembersWhere(client, [&](const KeyHolder& member) {
       return member.living && member.held.value_or(0) < generation;
     });
-    // No waiting brings the key into another store.
+    // With a separate database, a member of an earlier release gets the key only from a file.
     std::vector<KeyHolder> apart = members;
     std::erase_if(apart, [](const auto& member) { return member.in_store || !member.answered; });
     if (!apart.empty()) {
-      ReplaceDo(&complaint, {"on " + Who(NamesOf(apart)) +
-                             ": sotto keys import --prepared --from FILE. Once sotto keys status "
-                             "shows it there, run this again"});
+      ReplaceDo(&complaint,
+                {"run `sotto keys status --wait`, then run this command again",
+                 "if the key does not arrive, run `sotto keys import --prepared --from FILE` on " +
+                     Who(NamesOf(apart))});
       return context.Fail(complaint);
     }
     std::vector<std::string> lacking = NamesOf(members);
     if (lacking.size() > kNamesMax) lacking.clear();
     std::vector<std::string> lines = {
-        "wait for them: sotto keys status --wait, then run this again"};
+        "run `sotto keys status --wait`, then run this command again"};
     if (!lacking.empty()) {
       for (const std::string& name : flags.skip) {
         if (std::find(lacking.begin(), lacking.end(), name) == lacking.end()) {
           lacking.push_back(name);
         }
       }
-      lines.push_back("or go on without: sotto keys activate " + std::to_string(generation) +
+      lines.push_back("or skip those members: sotto keys activate " + std::to_string(generation) +
                       RepeatFlag("--skip", lacking));
     }
     ReplaceDo(&complaint, lines);
@@ -185,11 +189,12 @@ int RunActivate(Context& context, const Flags& flags) {
   if (!envelope.ok()) {
     return ActivateRefused(context, *client, flags, *generation, envelope.status());
   }
-  const int exit = PrintDone(context, *envelope,
-                             "generation " + std::to_string(*generation) +
-                                 " is ACTIVE: members seal with it as they learn of it");
+  const int exit =
+      PrintDone(context, *envelope,
+                "generation " + std::to_string(*generation) +
+                    " is ACTIVE. Each member encrypts with it as soon as it is notified.");
   TellWhoLacksIt(context, *client, *generation);
-  context.Note("next: sotto keys status --wait");
+  context.Note("Run `sotto keys status --wait` to wait until all live members use it.");
   return exit;
 }
 
@@ -209,8 +214,10 @@ int RemoveRefused(Context& context, const ApiClient& client, const Flags& flags,
         forget.push_back("`sotto forget " + ShellQuote(name) + "`");
       }
       ReplaceDo(&complaint,
-                {"bring " + JoinWords(needy) + " back first, or " + JoinWords(forget, ", ") +
-                 ", or add `" + RepeatFlag("--yes-lock-out", all).substr(1) + "`"});
+                {"start or repair " + JoinWords(needy) + ", then run this command again",
+                 "or forget a host that will not return: " + JoinWords(forget, ", "),
+                 "or lock out " + JoinWords(needy) + " by adding `" +
+                     RepeatFlag("--yes-lock-out", all).substr(1) + "`"});
     }
   }
   return context.Fail(complaint);
@@ -231,8 +238,9 @@ int RunRemove(Context& context, const Flags& flags) {
   if (!envelope.ok()) {
     return RemoveRefused(context, *client, flags, *generation, envelope.status());
   }
-  return PrintDone(context, *envelope,
-                   "generation " + std::to_string(*generation) + " is REMOVED, and never returns");
+  return PrintDone(
+      context, *envelope,
+      "generation " + std::to_string(*generation) + " is REMOVED and cannot be used again");
 }
 
 }  // namespace
@@ -244,8 +252,8 @@ absl::StatusOr<uint64_t> ParseGeneration(const std::string& word) {
   if (error == std::errc() && rest == end && generation > 0 && generation <= INT64_MAX) {
     return generation;
   }
-  return UsageError("GEN is a key's number, got \"" + word + "\"",
-                    "sotto keys ls shows it; or give the fingerprint beside it: 9f3c-21aa");
+  return UsageError("GEN must be a generation number or a fingerprint, got \"" + word + "\"",
+                    "run `sotto keys ls` to see both");
 }
 
 absl::StatusOr<std::optional<int64_t>> ParseRetireAfter(const std::string& text) {
@@ -254,8 +262,8 @@ absl::StatusOr<std::optional<int64_t>> ParseRetireAfter(const std::string& text)
   const absl::StatusOr<Duration> time = ParseDuration(text, BareNumber::kRefused);
   if (time.ok() && *time <= Duration::Hours(3650 * 24))
     return (*time + Duration::Millis(500)).seconds();
-  const std::string why =
-      time.ok() ? "want at most 3650d, got \"" + text + "\"" : std::string(time.status().message());
+  const std::string why = time.ok() ? "expected at most 3650d, got \"" + text + "\""
+                                    : std::string(time.status().message());
   return UsageError("--retire-after: " + why, "sotto keys rotate --retire-after 24h");
 }
 
@@ -266,33 +274,38 @@ absl::Status CheckMemberWords(const std::vector<std::string>& names) {
 
 void AddKeysPrepare(Verb& keys) {
   Context& context = keys.context();
-  keys.Sub("prepare", "step 1 by hand: a new key that all can open, and nobody seals with yet")
-      .Example("sotto keys prepare", "then: status --wait, activate GEN")
+  keys.Sub("prepare", "Store a new key without activating it (step 1 of a manual rotation)")
+      .Example("sotto keys prepare", "Members accept the new key, but do not encrypt with it yet")
       .Run([&context] { return RunPrepare(context); });
 }
 
 void AddKeysActivate(Verb& keys) {
   Context& context = keys.context();
   const auto flags = std::make_shared<Flags>();
-  keys.Sub("activate", "step 3 by hand: all seal with a prepared key; the old one retires")
-      .Word("GEN", &flags->key, true, "the key's number, or its fingerprint")
-      .List("--skip", &flags->skip, "MEMBER", "a living member that need not hold it (repeat)")
+  keys.Sub("activate", "Make all members encrypt with a prepared key (step 3 of a manual rotation)")
+      .Word("GEN", &flags->key, true,
+            "The key's generation number or fingerprint, as `sotto keys ls` shows them")
+      .List("--skip", &flags->skip, "MEMBER",
+            "Activate the key even if this live member lacks it (repeatable)")
       .Text("--retire-after", &flags->retire_after, "TIME",
-            "how long the old key stays readable; 0: until nobody needs it")
-      .Example("sotto keys activate 13", "refused while a living member lacks it")
-      .Example("sotto keys activate 9f3c-21aa", "the same on hosts that number it otherwise")
+            "How long nodes still accept the old key. With 0, they remove it as soon as no member "
+            "needs it (default: rotation.retire_after)")
+      .Example("sotto keys activate 13", "Refused while a live member lacks generation 13")
+      .Example("sotto keys activate 9f3c-21aa",
+               "Name the key by its fingerprint, which is the same on every host")
       .Run([&context, flags] { return RunActivate(context, *flags); });
 }
 
 void AddKeysRemove(Verb& keys) {
   Context& context = keys.context();
   const auto flags = std::make_shared<Flags>();
-  keys.Sub("remove", "wipe a retired key, or give a prepared one up; for ever")
-      .Word("GEN", &flags->key, true, "the key's number, or its fingerprint")
-      // Consent does not lie about in an environment.
+  keys.Sub("remove", "Destroy a retired key on every member, or abandon a prepared key")
+      .Word("GEN", &flags->key, true,
+            "The key's generation number or fingerprint, as `sotto keys ls` shows them")
+      // Consent must not come from the environment.
       .ListOfWords("--yes-lock-out", &flags->lock_out, "MEMBER",
-                   "a member that may lose its only key (repeat)")
-      .Example("sotto keys remove 12", "refused while a member seals with no newer one")
+                   "Remove the key even if that locks out this host (repeatable)")
+      .Example("sotto keys remove 12", "Refused while a known host may still need generation 12")
       .Run([&context, flags] { return RunRemove(context, *flags); });
 }
 

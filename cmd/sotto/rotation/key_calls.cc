@@ -85,7 +85,7 @@ bool IsKnown(const KeyHolder& member) {
 }
 
 bool NeedsKey(const KeyHolder& member, uint64_t generation) {
-  return IsKnown(member) && member.sealing.value_or(0) <= generation;
+  return member.state != "forgotten" && member.sealing.value_or(0) <= generation;
 }
 
 const KeyHolder* KeyStatus::Find(const std::string& name) const {

@@ -40,7 +40,7 @@ absl::Status CheckNames(const KeyStatus& status, const std::string& flag,
     return WithLine(CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
                                flag + " names \"" + name + "\", but there is no such member" +
                                    (near.empty() ? "" : "; did you mean \"" + near + "\"?")),
-                    "state", "nothing was done");
+                    "state", "nothing was changed");
   }
   return absl::OkStatus();
 }
@@ -67,7 +67,8 @@ RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generat
   progress.step = step;
   if (!status.store_ok) progress.store_code = status.store_code;
   for (const KeyHolder& member : status.members) {
-    if (!IsKnown(member)) continue;
+    // A host that stopped cleanly is down too, and needs the key when it starts.
+    if (member.state == "forgotten") continue;
     using Kind = NodeProgress::Kind;
     const bool there = IsThere(member, step, generation);
     const bool skipped = Contains(skip, member.name);
@@ -143,8 +144,9 @@ bool Rotation::Open() {
   const auto prepared = Patiently([this] { return Start(); });
   if (!prepared.ok()) return Stop(RotationEnd::kFailed, prepared.status());
   if (prepared->key.generation == 0) {
-    return Stop(RotationEnd::kFailed, CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
-                                                 "the daemon's answer names no generation"));
+    return Stop(RotationEnd::kFailed,
+                CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
+                           "the reply from sottod does not name the new key"));
   }
   record_.from = prepared->active;
   record_.to = prepared->key;
@@ -233,10 +235,11 @@ bool Rotation::Spread() {
       continue;
     }
     if (!activated && status_.store_ok && status_.next.generation != record_.to.generation) {
-      return Stop(RotationEnd::kFailed,
-                  CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
-                             "generation " + std::to_string(record_.to.generation) +
-                                 " waits no longer: somebody removed it, or prepared another"));
+      return Stop(
+          RotationEnd::kFailed,
+          CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
+                     "generation " + std::to_string(record_.to.generation) +
+                         " is no longer PREPARED. It was removed, or replaced by another key"));
     }
     const double activation_began = pause_->Now();
     if (!activated && record_.progress.IsThrough()) {
@@ -310,8 +313,9 @@ bool Rotation::AwaitDestruction() {
           return member == nullptr || !member->living || Contains(order_.skip, name);
         });
     if (is_one_down) {
-      return Stop(RotationEnd::kFailed, CodedError(absl::StatusCode::kFailedPrecondition,
-                                                   "KEY_STILL_NEEDED", "hosts need an older key"));
+      return Stop(RotationEnd::kFailed,
+                  CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
+                             "some hosts still need an older key"));
     }
     if (status_.store_ok && !security.has_leaked_keys && security.unconfirmed.empty()) {
       record_.removed = security.cannot_confirm.empty();

@@ -47,19 +47,18 @@ std::string AgeText(const KeyHolder& member) {
   return member.seen_s ? HumanDuration(*member.seen_s) : std::string();
 }
 
-// "dead, last seen 2h ago".
-std::string AbsentText(const KeyHolder& member) {
-  const std::string state = member.state.empty() ? "not in gossip" : member.state;
+// "down (dead), last seen 2h ago".
+std::string DownText(const KeyHolder& member) {
+  const std::string down = member.state.empty() ? "down" : "down (" + member.state + ")";
   const std::string age = AgeText(member);
-  if (age.empty()) return member.state.empty() ? state : state + ", never seen here";
-  return state + ", last seen " + age + " ago";
+  return age.empty() ? down : down + ", last seen " + age + " ago";
 }
 
 // How a host that is down gets the key.
 std::string NeedText(const KeyHolder& member, const RotationRecord& record) {
   if (member.held.value_or(0) >= record.to.generation) return "already has the new key";
   if (member.in_store) return "reads the new key from the database when it returns";
-  if (record.removed && record.kek.empty()) return "is locked out, and must rejoin with a token";
+  if (record.removed && record.kek.empty()) return "is locked out and must rejoin with a token";
   if (record.is_leak_recorded && record.kek.empty()) {
     return "gets the new key only if it returns before the old keys are destroyed";
   }
@@ -101,40 +100,86 @@ std::string CauseText(const KeyHolder& member, Step step) {
   return StandText(member, step) + (page == nullptr ? "" : ": " + Within(page->what));
 }
 
-// What stands, whatever happened.
-std::string StateText(const RotationRecord& record) {
-  if (record.to.generation == 0) return "nothing was done";
-  const std::string from = Generation(record.from), to = Generation(record.to);
-  if (record.activated) {
-    std::string text = to + " is ACTIVE";
-    if (record.progress.step == Step::kActivate && !record.progress.nodes.empty()) {
-      text += ", and " + Number(record.progress.living_reached) + " of " +
-              Plural(record.progress.living, "living member") + " " +
-              (record.progress.living == 1 ? "seals" : "seal") + " with it";
-    }
-    if (record.from.generation == 0) return text;
-    return text + "; " + from + " can still be read" +
-           (record.retire_at.empty() ? "" : " until " + MinuteText(record.retire_at));
+std::string ActiveStateText(const RotationRecord& record) {
+  const RotationProgress& progress = record.progress;
+  std::string text = Generation(record.to) + " is ACTIVE";
+  if (progress.step == Step::kActivate && !progress.nodes.empty()) {
+    text += ". " + Number(progress.living_reached) + " of " +
+            Plural(progress.living, "live member") +
+            (progress.living == 1 ? " encrypts" : " encrypt") + " with it";
   }
-  const bool unknown =
-      record.step == Step::kActivate && ErrorCode(record.status).rfind("DAEMON_", 0) == 0;
-  if (unknown) return "whether " + to + " was activated is not known; nobody lacks it";
-  return "All nodes still encrypt with " + from + ". The new key (" + to + ") is PREPARED" +
-         (record.automatic ? ", and the members activate it once every live member has it" : "");
+  if (record.from.generation == 0) return text;
+  if (record.is_leak_recorded) return text + ". The members still accept the leaked keys";
+  return text + ". The members still accept " + Generation(record.from) +
+         (record.retire_at.empty() ? "" : " until " + MinuteText(record.retire_at) + " UTC");
 }
 
-// The command that goes on, with what was asked of this one.
-std::string ResumeText(const RotationRecord& record, const RotationOrder& order) {
-  std::string command = "sotto keys rotate" + RepeatFlag("--skip", order.skip);
-  if (order.now) {
-    return "`" + command + " --now" + RepeatFlag("--yes-lock-out", order.lock_out) + "` again";
+// Which key the cluster uses after a rotation that did not finish.
+std::string StateText(const RotationRecord& record, const RotationOrder& order) {
+  if (record.to.generation == 0) {
+    if (!record.is_leak_recorded && !order.after_eviction) return "nothing was changed";
+    return std::string("the old key is still in use") +
+           (record.automatic ? ". The members replace it as soon as they can" : "");
   }
-  if (record.automatic && order.skip.empty())
-    return "`sotto keys status --wait` to wait for the end";
-  if (!order.now && order.retire_after_s) {
+  if (record.activated) return ActiveStateText(record);
+  const std::string to = Generation(record.to), code = ErrorCode(record.status);
+  if (record.step == Step::kActivate && code.starts_with("DAEMON_")) {
+    return "every live member has " + to + ", but sottod did not confirm that it activated the key";
+  }
+  std::string text = "all nodes still encrypt with " + Generation(record.from);
+  if (order.now) text += ", which has leaked";
+  if (order.after_eviction) text += ", which the evicted host may have";
+  if (code == "KEY_STATE") return text;
+  return text + ". The new key (" + to + ") is PREPARED" +
+         (record.automatic ? ". The members activate it once every live member has it" : "");
+}
+
+// The command line for `order`, in backquotes.
+std::string CommandText(const RotationOrder& order) {
+  std::string command = "`sotto keys rotate" + RepeatFlag("--skip", order.skip);
+  if (order.now) {
+    command += " --now" + RepeatFlag("--yes-lock-out", order.lock_out);
+  } else if (order.retire_after_s) {
     command += " --retire-after " + std::to_string(*order.retire_after_s) + "s";
   }
-  return "`" + command + "` again: it resumes at " + NumberText(record.step);
+  return command + "`";
+}
+
+// What to run to get the result that `order` asked for.
+std::string ResumeText(const RotationRecord& record, const RotationOrder& order) {
+  if (record.is_leak_recorded) {
+    return "run " + CommandText(order) + " again to confirm that the old keys are destroyed";
+  }
+  if (record.activated && order.now) {
+    return "run `sotto keys remove " + Number(record.from.generation) + "` to destroy the old key";
+  }
+  // After the activation, another `keys rotate` could create one more key. Before it, only the
+  // command applies --skip and --retire-after.
+  const bool has_options = !order.skip.empty() || order.retire_after_s.has_value();
+  if (record.activated || (record.automatic && !has_options)) {
+    // --wait would also wait for the skipped members.
+    return order.skip.empty() ? "run `sotto keys status --wait` to wait for the members to finish"
+                              : "run `sotto keys status` to see whether the members have finished";
+  }
+  const std::string text =
+      "run " + CommandText(order) + " to resume at step " + NumberText(record.step);
+  if (!order.after_eviction || !record.resumed) return text;
+  return text + ". The evicted host may have this key too, so rotate once more afterwards";
+}
+
+// How to finish step 2 without the members `names`.
+std::string SkipText(const RotationRecord& record, RotationOrder order,
+                     const std::vector<std::string>& names) {
+  order.skip.insert(order.skip.end(), names.begin(), names.end());
+  std::string effect;
+  if (record.is_leak_recorded) {
+    order.lock_out.insert(order.lock_out.end(), names.begin(), names.end());
+    effect = ". A host that is locked out may have to rejoin with a token";
+  } else if (!order.now && record.retire_after_s > 0) {
+    effect = ". The other members then accept the old key for at least " +
+             HumanDuration(static_cast<double>(record.retire_after_s));
+  }
+  return "or run " + CommandText(order) + " to continue without " + JoinNames(names) + effect;
 }
 
 // As many causes as there is room for, then what is true of them.
@@ -147,29 +192,31 @@ void AddCauses(const RotationRecord& record, const std::vector<const NodeProgres
     const auto& [cause, names] = groups[i];
     if (i + 1 == kCausesMax && groups.size() > kCausesMax) {
       complaint->Add("what", "and " + Plural(groups.size() - i, "other cause") +
-                                 ": `sotto keys status` names them");
+                                 ". Run `sotto keys status` to see all");
       continue;
     }
-    complaint->Add("what", JoinNames(names) + Is(names.size()) + cause);
+    complaint->Add("what", JoinNames(names) + (names.size() == 1 ? " is " : ": each is ") + cause);
   }
   if (waiting.empty() && !record.status.ok()) {
     complaint->Add("what", std::string(record.status.message()));
   }
-  if (waiting.empty() && record.status.ok()) complaint->Add("what", "no living member is known");
+  if (waiting.empty() && record.status.ok())
+    complaint->Add("what", "this node knows no live member");
 }
 
-// "read `sotto explain KEK_MISSING` on gw-3": what to mend first.
-std::string MendText(const std::vector<const NodeProgress*>& waiting) {
+// "fix KEK_MISSING on gw-3 (see `sotto explain KEK_MISSING`)": what to fix first.
+std::string FixText(const std::vector<const NodeProgress*>& waiting) {
   for (const NodeProgress* node : waiting) {
     if (node->member.trouble.empty()) continue;
     std::vector<std::string> same;
     for (const NodeProgress* other : waiting) {
       if (other->member.trouble == node->member.trouble) same.push_back(other->member.name);
     }
-    return "mend that on " + JoinNames(same) + " (`sotto explain " + node->member.trouble + "`)";
+    return "fix " + node->member.trouble + " on " + JoinNames(same) + " (see `sotto explain " +
+           node->member.trouble + "`)";
   }
-  if (waiting.empty()) return "`sotto keys status`";
-  return "look at sottod's log on " + JoinNames(NamesOf(waiting));
+  if (waiting.empty()) return "find the cause with `sotto keys status`";
+  return "check the sottod log on " + JoinNames(NamesOf(waiting));
 }
 
 Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& order) {
@@ -182,26 +229,13 @@ Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& or
   complaint.exit = kExitPartial;
   complaint.code = spread ? "KEY_SPREAD_STALLED" : "KEY_SEAL_STALLED";
   complaint.message =
-      spread ? who + " did not take " + Generation(record.to) + " within " + limit
-             : who + " did not go over to " + Generation(record.to) + " within " + limit;
+      spread ? who + " did not receive " + Generation(record.to) + " within " + limit
+             : who + " did not start encrypting with " + Generation(record.to) + " within " + limit;
   AddCauses(record, waiting, &complaint);
-  complaint.Add("state", StateText(record));
-  complaint.Add("do", MendText(waiting) + ", then run " + ResumeText(record, order));
-  if (names.empty() || names.size() > kNamesMax) return complaint;
-  std::vector<std::string> skip = order.skip;
-  skip.insert(skip.end(), names.begin(), names.end());
-  const std::string command = "`sotto keys rotate" + RepeatFlag("--skip", skip) + "`";
-  if (spread) {
-    const int64_t grace = order.now ? 0 : record.retire_after_s;
-    complaint.Add("do", "or " + command + " to go on without " +
-                            (names.size() == 1 ? "it" : "them") + " (" + JoinNames(names) +
-                            (names.size() == 1 ? " stays" : " stay") + " readable for " +
-                            HumanDuration(static_cast<double>(grace)) + ")");
-  } else {
-    complaint.Add("do", "or `sotto keys status --wait`: the old key still opens what " +
-                            std::string(names.size() == 1 ? "it seals" : "they seal"));
-  }
-  return complaint;
+  complaint.Add("state", StateText(record, order));
+  complaint.Add("do", FixText(waiting) + ", then " + ResumeText(record, order));
+  if (!spread || names.empty() || names.size() > kNamesMax) return complaint;
+  return complaint.Add("do", SkipText(record, order, names));
 }
 
 // --now has changed the key, but some member may still accept an older one.
@@ -210,88 +244,94 @@ Complaint NotDestroyedComplaint(const RotationRecord& record, const RotationOrde
   Complaint complaint{kExitPartial, "KEY_NOT_DESTROYED", "", {}};
   const std::string state = Generation(record.to) + " is ACTIVE. ";
   if (record.end == RotationEnd::kFailed) {
-    std::vector<std::string> lock_out = order.lock_out;
-    lock_out.insert(lock_out.end(), security.needing.begin(), security.needing.end());
+    RotationOrder forced = order;
+    forced.lock_out.insert(forced.lock_out.end(), security.needing.begin(), security.needing.end());
     complaint = {kExitRefused,
                  "KEY_STILL_NEEDED",
                  "destroying the old keys would lock out " + JoinNames(security.needing),
                  {}};
     complaint.Add("state", state + "The members still accept the leaked keys");
-    complaint.Add("do", "start " + JoinNames(security.needing) +
+    complaint.Add("do", (order.skip.empty() ? "start " : "start or repair ") +
+                            JoinNames(security.needing) +
                             ". The members then destroy the old keys automatically");
-    return complaint.Add("do", "or run `sotto keys rotate" + RepeatFlag("--skip", order.skip) +
-                                   " --now" + RepeatFlag("--yes-lock-out", lock_out) +
-                                   "`. A host that is locked out must rejoin with a token");
+    return complaint.Add("do", "or run " + CommandText(forced) +
+                                   ". A host that is locked out may have to rejoin with a token");
   }
-  if (security.has_leaked_keys || !security.unconfirmed.empty()) {
+  if (security.has_leaked_keys || !security.unconfirmed.empty() ||
+      security.cannot_confirm.empty()) {
     const auto& names = security.has_leaked_keys ? security.needing : security.unconfirmed;
     complaint.message =
         "the old keys were not destroyed everywhere within " + HumanDuration(order.timeout_s);
-    if (!names.empty()) complaint.Add("what", "waiting for " + JoinNames(names));
-    complaint.Add("state", state + "The members keep working on this without the command");
+    if (!names.empty()) complaint.Add("what", "still waiting for " + JoinNames(names));
+    complaint.Add("state", state + "The members keep trying to destroy the old keys");
     return complaint.Add("do", "run `sotto keys status` to see what is left");
   }
   complaint.message =
       JoinNames(security.cannot_confirm) + " cannot confirm that the old keys are destroyed";
   complaint.Add("why",
-                "An earlier release, or a program that manages its own keys, may still "
-                "accept them");
+                "A member that runs an earlier release, or a program that manages its own keys, "
+                "may still accept them");
   complaint.Add("state", state + "All other live members have destroyed the old keys");
   return complaint.Add("do", "upgrade or restart " + JoinNames(security.cannot_confirm) +
                                  ", then run `sotto keys rotate --now` again");
 }
 
 Complaint InterruptedComplaint(const RotationRecord& record, const RotationOrder& order) {
-  Complaint complaint{kExitPartial, "INTERRUPTED", "stopped at " + NumberText(record.step), {}};
+  Complaint complaint{
+      kExitPartial, "INTERRUPTED", "interrupted at step " + NumberText(record.step), {}};
   if (record.seconds >= 0.05) complaint.message += " after " + HumanDuration(record.seconds);
   const std::vector<std::string> waiting = NamesOf(record.progress.Of(Kind::kWaiting));
   if (!waiting.empty()) complaint.Add("what", "still waiting for " + JoinNames(waiting));
-  complaint.Add("state", StateText(record));
-  if (record.to.generation == 0) return complaint.Add("do", "sotto keys rotate");
+  complaint.Add("state", StateText(record, order));
+  if (record.to.generation == 0) return complaint.Add("do", "run " + CommandText(order));
   complaint.Add("do", ResumeText(record, order));
   if (record.step == Step::kSpread && !record.activated && !order.now && !order.after_eviction) {
-    complaint.Add(
-        "do", "or `sotto keys remove " + Number(record.to.generation) + "` to give the new key up");
+    complaint.Add("do", "or run `sotto keys remove " + Number(record.to.generation) +
+                            "` to abandon the new key");
   }
   return complaint;
 }
 
+void EraseLines(std::string_view label, Complaint* complaint) {
+  std::erase_if(complaint->lines, [&](const auto& line) { return line.first == label; });
+}
+
+// A daemon of an earlier release has refused to remove the old key for --now.
+void AddRemovalAdvice(const RotationRecord& record, Complaint* complaint) {
+  EraseLines("do", complaint);
+  std::vector<std::string> needy;
+  for (const NodeProgress& node : record.progress.nodes) {
+    if (IsKnown(node.member) && NeedsKey(node.member, record.from.generation)) {
+      needy.push_back(node.member.name);
+    }
+  }
+  const std::string remove = "`sotto keys remove " + Number(record.from.generation);
+  complaint->Add("do", "start or repair " + (needy.empty() ? "those members" : JoinNames(needy)) +
+                           ", then run " + remove + "`");
+  if (needy.size() != 1) return;
+  complaint->Add("do", "or lock " + needy[0] + " out with " + remove +
+                           RepeatFlag("--yes-lock-out", needy) + "`");
+  complaint->Add("do", "or, if " + needy[0] + " will not return, run `sotto forget " +
+                           ShellQuote(needy[0]) + "` and then " + remove + "`");
+}
+
 Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint = ComplaintOf(record.status);
-  if (record.to.generation == 0 && (record.is_leak_recorded || order.after_eviction)) {
-    std::erase_if(complaint.lines, [](const auto& line) { return line.first == "state"; });
-    complaint.Add("state",
-                  "The old key is still in use. The members replace it once this is fixed");
-  }
-  if (record.to.generation == 0) return complaint;
-  // The page's own line is about the call alone; what stands, and how to go on, matters more.
-  std::erase_if(complaint.lines, [](const auto& line) { return line.first == "state"; });
-  complaint.Add("state", StateText(record));
-  if (complaint.exit == kExitRefused) {
-    if (complaint.code == "KEY_STILL_NEEDED") {
-      std::erase_if(complaint.lines, [](const auto& line) { return line.first == "do"; });
-      std::vector<std::string> needy;
-      for (const NodeProgress& node : record.progress.nodes) {
-        if (NeedsKey(node.member, record.from.generation)) needy.push_back(node.member.name);
-      }
-      const std::string who = needy.empty() ? "them" : JoinNames(needy);
-      complaint.Add("do", "bring " + who + " back first, then `sotto keys remove " +
-                              Number(record.from.generation) + "`");
-      for (const std::string& name : needy) {
-        if (needy.size() > 1) break;
-        complaint.Add("do", "or `sotto forget " + ShellQuote(name) + "`, or `sotto keys remove " +
-                                Number(record.from.generation) + " --yes-lock-out " +
-                                ShellQuote(name) + "`");
-      }
-    }
-    return complaint;
-  }
+  const bool is_started = record.to.generation != 0;
+  const bool is_leak_recorded = record.is_leak_recorded && complaint.exit != kExitForbidden;
+  if (!is_started && !is_leak_recorded && !order.after_eviction) return complaint;
+  // The code's own line describes only the failed call. The state of the rotation matters more.
+  EraseLines("state", &complaint);
+  complaint.Add("state", StateText(record, order));
+  if (!is_started) return complaint;
+  if (complaint.code == "KEY_STILL_NEEDED") AddRemovalAdvice(record, &complaint);
+  if (complaint.exit == kExitRefused) return complaint;
   complaint.exit = kExitPartial;
-  if (complaint.code.rfind("DAEMON_", 0) == 0) {
-    std::erase_if(complaint.lines, [](const auto& line) { return line.first == "do"; });
-    complaint.Add("do", "journalctl -u sottod -n 20; or go on from another node with --target");
+  if (complaint.code.starts_with("DAEMON_")) {
+    EraseLines("do", &complaint);
+    complaint.Add("do", "check the sottod log and start sottod, or use another node with --target");
   }
-  return complaint.Add("do", ResumeText(record, order));
+  return complaint.Add("do", "then " + ResumeText(record, order));
 }
 
 }  // namespace
@@ -312,7 +352,9 @@ std::string_view NameOf(Step step) {
   return "";
 }
 
-std::string KeyText(const KeyName& key) { return Generation(key) + " (fp " + key.id + ")"; }
+std::string KeyText(const KeyName& key) {
+  return Generation(key) + " (fingerprint " + key.id + ")";
+}
 
 std::string MinuteText(const std::string& utc) {
   if (!ParseUtc(utc)) return utc;
@@ -320,13 +362,13 @@ std::string MinuteText(const std::string& utc) {
 }
 
 std::string StandText(const KeyHolder& member, Step step) {
-  if (member.state == "suspect") return "suspect, silent to probes";
-  if (!member.trouble.empty()) return "alive, but stopped by " + member.trouble;
+  if (member.state == "suspect") return "suspect and does not answer probes";
+  if (!member.trouble.empty()) return "alive but reports " + member.trouble;
   const bool seal = step == Step::kActivate;
   const std::optional<uint64_t>& has = seal ? member.sealing : member.held;
   const std::string age = AgeText(member);
-  if (!has) return "alive, silent about its keys";
-  return std::string("alive, ") + (seal ? "sealing with" : "holding") + " generation " +
+  if (!has) return "alive but has not reported its keys";
+  return std::string("alive but ") + (seal ? "still encrypts with" : "has only") + " generation " +
          Number(*has) + (age.empty() || *member.seen_s < kFreshS ? "" : " as of " + age + " ago");
 }
 
@@ -340,7 +382,7 @@ std::string NodeText(const NodeProgress& node, const RotationRecord& record) {
     case Kind::kSkipped:
       return "skipped   " + StandText(node.member, record.progress.step);
     case Kind::kAbsent:
-      return AbsentText(node.member) + "   " + NeedText(node.member, record);
+      return DownText(node.member) + "   " + NeedText(node.member, record);
   }
   return "";
 }
@@ -348,30 +390,32 @@ std::string NodeText(const NodeProgress& node, const RotationRecord& record) {
 std::string ReachedText(const RotationProgress& progress) {
   const bool seal = progress.step == Step::kActivate;
   return Number(progress.reached) + " of " + Plural(progress.nodes.size(), "known member") +
-         (progress.nodes.size() == 1 ? (seal ? " seals with it" : " holds it")
-                                     : (seal ? " seal with it" : " hold it")) +
-         (progress.store_code.empty() ? "" : "; the database: " + progress.store_code);
+         (progress.nodes.size() == 1 ? (seal ? " encrypts with" : " has")
+                                     : (seal ? " encrypt with" : " have")) +
+         " the new key" +
+         (progress.store_code.empty() ? "" : "; database error: " + progress.store_code);
 }
 
 std::string BeginText(const RotationRecord& record) {
-  std::string text = "Rotating " + record.cluster + ": ";
-  if (record.from.generation != 0) text += KeyText(record.from) + " -> ";
-  text += Number(record.to.generation) + " (fp " + record.to.id + "). ";
+  std::string text = "Rotating the key of " + record.cluster;
+  if (record.from.generation != 0) text += " from " + KeyText(record.from);
+  text += " to " + KeyText(record.to) + ". ";
   if (record.activated) {
-    return text + "It was activated before: going on at 3/4; run again for a newer key.";
+    return text + "That key is already active, so this command resumes at step 3/4. " +
+           "Run it again afterwards if you want a newer key.";
   }
-  text += record.automatic ? "The members finish this even if you interrupt the command."
-                           : "Safe to interrupt; run again to resume.";
-  return record.remark.empty() ? text : text + " Mind " + record.remark;
+  text += record.automatic ? "The members finish the rotation even if you interrupt this command."
+                           : "If you interrupt this command, run it again to resume.";
+  return record.remark.empty() ? text : text + " Warning: " + record.remark;
 }
 
 std::string DropsText(const RotationRecord& record) {
-  if (record.key_drops_members == 0) return "frames dropped for key reasons: no member tells";
+  if (record.key_drops_members == 0) return "no member reported its undecryptable frames";
   const size_t known = std::max(record.progress.nodes.size(), record.key_drops_members);
-  std::string text = HumanCount(record.key_drops) + (record.key_drops == 1 ? " frame" : " frames") +
-                     " dropped for key reasons";
+  std::string text = HumanCount(record.key_drops) + " undecryptable" +
+                     (record.key_drops == 1 ? " frame" : " frames") + " dropped";
   if (record.key_drops_members < known) {
-    text += " (" + Number(record.key_drops_members) + " of " + Number(known) + " tell)";
+    text += " (" + Number(record.key_drops_members) + " of " + Number(known) + " members reported)";
   }
   return text;
 }
@@ -380,32 +424,31 @@ std::string StepText(Step step, const RotationRecord& record) {
   const RotationProgress& progress = record.progress;
   const std::string to = Generation(record.to), from = Generation(record.from);
   if (step == Step::kPrepare) {
-    const std::string wrapped = record.kek.empty() ? "" : ", wrapped by kek " + record.kek;
-    return (record.resumed ? "the key was prepared before" : "new key stored") + wrapped;
+    const std::string kek = record.kek.empty() ? "" : ", encrypted with KEK " + record.kek;
+    return (record.resumed ? "new key already stored" : "new key stored") + kek;
   }
   if (step == Step::kRetire) {
-    if (record.from.generation == 0) return "there was no older key";
+    if (record.from.generation == 0) return "there is no older key to retire";
     if (record.removed && record.is_leak_recorded) return "all older keys are destroyed";
     if (record.removed) return from + " is removed";
     if (record.retire_at.empty() || record.retire_after_s == 0) {
-      return from + " is removed as soon as nobody needs it";
+      return from + " will be removed as soon as no member needs it";
     }
-    return from + " stays readable until " + MinuteText(record.retire_at) + " UTC (" +
-           HumanDuration(static_cast<double>(record.retire_after_s)) + "), then is removed";
+    return "members accept " + from + " until " + MinuteText(record.retire_at) + " UTC (" +
+           HumanDuration(static_cast<double>(record.retire_after_s)) + "), then remove it";
   }
-  std::string text;
+  const bool is_one = progress.living == 1;
+  std::string text =
+      Number(progress.living_reached) + " of " + Plural(progress.living, "live member");
   if (step == Step::kSpread) {
-    text = Number(progress.living_reached) + " of " + Plural(progress.living, "living member") +
-           (progress.living == 1 ? " holds it" : " hold it");
+    text += is_one ? " has the new key" : " have the new key";
   } else {
-    text = (progress.living == 1 ? "the only living member seals with "
-                                 : "all " + Number(progress.living) + " now seal with ") +
-           to;
+    text += (is_one ? " encrypts with " : " encrypt with ") + to;
   }
   const size_t skipped = progress.Of(Kind::kSkipped).size();
-  const size_t absent = progress.Of(Kind::kAbsent).size();
+  const size_t down = progress.Of(Kind::kAbsent).size();
   if (skipped > 0) text += ", " + Number(skipped) + " skipped";
-  if (absent > 0 && step == Step::kSpread) text += ", " + Number(absent) + " absent";
+  if (down > 0 && step == Step::kSpread) text += ", " + Number(down) + " down";
   return text;
 }
 
@@ -418,14 +461,18 @@ std::string DoneText(const RotationRecord& record) {
     text += (names.size() == 1 ? "It " : "Each ") + need + ".";
   }
   if (record.removed && record.is_leak_recorded) {
-    text += " Any other absent host that has only an old key is locked out.";
+    text += " A host that the cluster no longer knows cannot return with an old key.";
   }
   for (const auto& [stand, names] :
        Grouped(record.progress.Of(Kind::kSkipped),
                [&](const NodeProgress& node) { return StandText(node.member, Step::kSpread); })) {
-    text += " " + JoinNames(names) + (names.size() == 1 ? " was" : " were") + " skipped: " + stand;
-    text +=
-        record.removed ? "." : ", and readable only as long as " + Generation(record.from) + " is.";
+    text += " " + JoinNames(names) +
+            (names.size() == 1 ? " was skipped. It is " : " were skipped. Each is ") + stand + ".";
+  }
+  if (!record.progress.Of(Kind::kSkipped).empty()) {
+    text += record.removed ? " A skipped member is locked out until it has the new key."
+                           : " A skipped member needs the new key before " +
+                                 Generation(record.from) + " is removed.";
   }
   return text;
 }

@@ -15,26 +15,26 @@ namespace sotto::cli {
 std::string NumberText(Step step);
 // "spread".
 std::string_view NameOf(Step step);
-// "generation 12 (fp 9f3c-21aa)".
+// "generation 12 (fingerprint 9f3c-21aa)".
 std::string KeyText(const KeyName& key);
 // "2026-11-22T14:03:00.000Z" as "2026-11-22 14:03"; what is no time, as it is.
 std::string MinuteText(const std::string& utc);
 
-// What is known of a member that is not through: "alive, but stopped by KEK_MISSING".
+// What is known of a member that is not through: "alive but reports KEK_MISSING".
 std::string StandText(const KeyHolder& member, Step step);
-// "ok 0.1s", "waiting 9s   alive, holding generation 12".
+// "ok 0.1s", "waiting 9s   alive but has only generation 12".
 std::string NodeText(const NodeProgress& node, const RotationRecord& record);
-// "4 of 6 known members hold it".
+// "4 of 6 known members have the new key".
 std::string ReachedText(const RotationProgress& progress);
 
-// "Rotating edge-prod: generation 12 (fp 9f3c-21aa) -> 13 (fp 41d0-77be). …"
+// "Rotating the key of edge-prod from generation 12 (fingerprint 9f3c-21aa) to …"
 std::string BeginText(const RotationRecord& record);
-// "5 of 5 living members hold it, 1 absent".
+// "5 of 5 live members have the new key, 1 down".
 std::string StepText(Step step, const RotationRecord& record);
-// "0 frames dropped for key reasons (5 of 6 tell)".
+// "0 undecryptable frames dropped (5 of 6 members reported)".
 std::string DropsText(const RotationRecord& record);
 
-// "Done in 12s. gw-6 is absent: …"
+// "Done in 12s. gw-6 is down. …"
 std::string DoneText(const RotationRecord& record);
 // The data of sotto.key_rotation/1.
 boost::json::object RotationJson(const RotationRecord& record);

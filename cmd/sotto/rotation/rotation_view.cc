@@ -24,7 +24,7 @@ using Kind = NodeProgress::Kind;
 
 constexpr size_t kBarCells = 20;
 constexpr size_t kHeadColumns = 15;  // " 2/4 spread    "
-constexpr size_t kDoneColumn = 68;
+constexpr size_t kDoneColumn = 69;
 // The block must not be higher than the terminal, or it could not be drawn over.
 constexpr size_t kOkLinesMax = 4;
 constexpr size_t kOtherLinesMax = 10;
@@ -44,7 +44,7 @@ std::string BarOf(size_t part, size_t whole) {
   return "[" + std::string(full, '#') + std::string(kBarCells - full, '.') + "] ";
 }
 
-// The end of a step: " 2/4 spread    5 of 5 living members hold it, 1 absent      done 11s".
+// The end of a step: " 2/4 spread    5 of 5 live members have the new key      done 11s".
 std::string DoneLine(Step step, double seconds, const RotationRecord& record) {
   std::string line = HeadOf(step) + StepText(step, record);
   if (step == Step::kRetire && !record.removed) return line;
