@@ -50,8 +50,8 @@ Field PartOfKnown(const char* name, const char* key) {
   return field;
 }
 
-// "missing on: gw-6 (dead), gw-3 (KEK_MISSING)": who lacks the key; or, where it has another store and
-// was not `heard`, who may.
+// "missing on: gw-6 (dead), gw-3 (KEK_MISSING)": the members that lack the key. Without `heard`,
+// the members with a separate database that did not answer, and so may lack it.
 std::string MissingText(const json::value& row, bool heard) {
   std::string text;
   json::array missing;
