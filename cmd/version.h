@@ -2,6 +2,7 @@
 #ifndef SOTTO_CMD_VERSION_H_
 #define SOTTO_CMD_VERSION_H_
 
+#include <string>
 #include <string_view>
 
 #include "gossip/version.h"
@@ -9,6 +10,13 @@
 namespace sotto {
 
 inline constexpr std::string_view kVersion = SOTTO_VERSION;
+
+// The git commit of this build, such as "1f0c5a2". Empty after a plain `bazel build`.
+std::string_view BuildCommit();
+// "0.2.0+1f0c5a2", or "0.2.0" without a commit.
+std::string VersionText(std::string_view version, std::string_view commit);
+// The VersionText of this build.
+std::string BuildVersion();
 
 }  // namespace sotto
 

@@ -11,6 +11,7 @@
 #include "cmd/sottod/health.h"
 #include "cmd/sottod/json_parts.h"
 #include "cmd/sottod/text.h"
+#include "cmd/version.h"
 #include "crypto/frame_codec.h"
 #include "gossip/base/coded_error.h"
 
@@ -49,6 +50,8 @@ json::object MemberObject(const DaemonSnapshot& s, const MemberInfo& member) {
       member.claims->not_after_unix_s != 0
           ? json::value(Text(UtcSeconds(member.claims->not_after_unix_s)))
           : json::value(nullptr);
+  out["version"] = member.claims->software.empty() ? json::value(nullptr)
+                                                   : json::value(Text(member.claims->software));
   return out;
 }
 
@@ -221,10 +224,13 @@ json::object EventObject(const RingEvent& event) {
 }  // namespace
 
 std::string VersionJson(const Observer& observer, std::string_view version) {
-  return Serialize(Envelope(
-      "sotto.version/1", observer,
-      json::object{
-          {"version", Text(version)}, {"api", kApiVersion}, {"frame_version", kFrameVersion}}));
+  return Serialize(
+      Envelope("sotto.version/1", observer,
+               json::object{{"version", Text(version)},
+                            {"api", kApiVersion},
+                            {"frame_version", kFrameVersion},
+                            {"commit", BuildCommit().empty() ? json::value(nullptr)
+                                                             : json::value(Text(BuildCommit()))}}));
 }
 
 std::string StatusJson(const DaemonSnapshot& s) {

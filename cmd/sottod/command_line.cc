@@ -25,7 +25,7 @@ void DeclareCommandLine(CLI::App* app, DaemonFlags* flags) {
   app->add_flag("--accept-rollback", flags->accept_rollback,
                 "believe a database that was set back to an old backup; every node of the cluster "
                 "has to be started so, once");
-  app->set_version_flag("--version", absl::StrCat("sottod ", std::string(kVersion)));
+  app->set_version_flag("--version", absl::StrCat("sottod ", BuildVersion()));
 }
 
 }  // namespace sotto

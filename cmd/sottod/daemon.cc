@@ -38,6 +38,7 @@
 #include "cmd/sottod/peer_keeper.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/start_guard.h"
+#include "cmd/version.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -313,6 +314,7 @@ void Daemon::LogReady() {
                     {"boot", absl::StrCat(parts_.boot_number)},
                     {"admin", config.admin.socket}}};
   if (!config.http.bind.empty()) record.fields.emplace_back("http", config.http.bind);
+  record.fields.emplace_back("version", BuildVersion());
   log_->Write(record);
   NotifyReady();
 }

@@ -10,6 +10,7 @@
 #include "cmd/sottod/gift.h"
 #include "cmd/sottod/peer_keeper.h"
 #include "cmd/start_exit.h"
+#include "cmd/version.h"
 #include "crypto/certificate.h"
 #include "crypto/envelope.h"
 #include "gossip/base/clock.h"
@@ -318,6 +319,7 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
   SOTTO_ASSIGN_OR_RETURN(parts.boot_number, parts.state->Bump());
 
   NodeOptions options;
+  options.software = BuildVersion();
   options.cluster = config.node.cluster;
   options.name = config.node.name;
   options.bind = config.gossip.bind;

@@ -212,6 +212,8 @@ TEST_F(SottodTest, OneNodeAloneFromStartToEnd) {
     EXPECT_EQ(reply.status, 200) << target;
     EXPECT_EQ(CheckAnswer(reply.body), "") << target;
   }
+  EXPECT_THAT(node->Output(), HasSubstr(" version=0.2.0\n"));
+  EXPECT_THAT(http.Get("/v1/members").body, HasSubstr(R"("version":"0.2.0")"));
   node->Signal(SIGTERM);
   EXPECT_EQ(node->WaitForExit(), 0) << node->Output();
   EXPECT_NE(access(socket_.c_str(), F_OK), 0);

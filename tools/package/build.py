@@ -8,7 +8,7 @@ import subprocess
 import sys
 from typing import Iterable
 
-from package import contents, prefix
+from package import contents, prefix, stamp
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -30,6 +30,7 @@ def build(config: str, targets: Iterable[str]) -> str:
     """Builds the targets; the folder where they lie."""
     # Otherwise an optimised build compiles everything twice, for the programs and for the archive.
     flags = [] if config == "fastbuild" else [f"--config={config}", "--force_pic"]
+    flags += stamp.bazel_flags(ROOT)
     quiet = ["--noshow_loading_progress", "--ui_event_filters=-info,-debug", "--show_result=0"]
     if not sys.stderr.isatty():
         quiet += ["--color=no", "--curses=no", "--show_progress_rate_limit=60"]

@@ -163,15 +163,12 @@ endif()""")
 
 
 def cmake_version(numbers):
-    """sottoConfigVersion.cmake: before 1.0 a minor version is another interface."""
-    same = "${PACKAGE_FIND_VERSION_MAJOR}.${PACKAGE_FIND_VERSION_MINOR}"
-    interface = f"{numbers[0]}.{numbers[1]}"
-    if numbers[0] > 0:
-        same, interface = "${PACKAGE_FIND_VERSION_MAJOR}", str(numbers[0])
+    """sottoConfigVersion.cmake: any later version with the same major number is compatible."""
     return f"""\
 set(PACKAGE_VERSION "{_dotted(numbers)}")
 if(PACKAGE_FIND_VERSION STREQUAL "" OR
-   ("{same}" STREQUAL "{interface}" AND NOT PACKAGE_FIND_VERSION VERSION_GREATER PACKAGE_VERSION))
+   ("${{PACKAGE_FIND_VERSION_MAJOR}}" STREQUAL "{numbers[0]}" AND
+    NOT PACKAGE_FIND_VERSION VERSION_GREATER PACKAGE_VERSION))
   set(PACKAGE_VERSION_COMPATIBLE TRUE)
   if(PACKAGE_FIND_VERSION VERSION_EQUAL PACKAGE_VERSION)
     set(PACKAGE_VERSION_EXACT TRUE)

@@ -14,7 +14,7 @@ import unittest
 import unittest.mock
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import contents, prefix, staging  # noqa: E402
+from package import contents, prefix, staging, stamp  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -89,7 +89,7 @@ class Contents(unittest.TestCase):
 
     def test_cmake_takes_a_version_of_the_same_interface(self):
         for ours, asked, fits in (((0, 1, 2), "0.1", True), ((0, 1, 2), "0.1.3", False),
-                                  ((0, 1, 2), "0.2", False), ((0, 2, 0), "0.1", False),
+                                  ((0, 1, 2), "0.2", False), ((0, 2, 0), "0.1", True),
                                   ((1, 4, 0), "1.2", True), ((1, 4, 0), "2.0", False),
                                   ((1, 4, 0), "0.9", False), ((1, 4, 0), "", True)):
             self.assertEqual(self.cmake_accepts(ours, asked), fits, (ours, asked))
@@ -119,6 +119,18 @@ class Version(unittest.TestCase):
     def git(self, *words):
         subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@b.c", *words], check=True,
                        cwd=self.root, stdout=subprocess.DEVNULL)
+
+    def test_the_stamp_names_the_commit_of_this_tree_only(self):
+        self.assertEqual(stamp.bazel_flags(self.root), [])
+        self.git("init", "--quiet")
+        self.assertEqual(stamp.commit(self.root), "")
+        self.git("add", ".")
+        self.git("commit", "--quiet", "-m", "first")
+        commit = stamp.commit(self.root)
+        self.assertRegex(commit, "^[0-9a-f]{7}$")
+        self.assertEqual(stamp.commit(self.root + "/gossip"), "")
+        os.remove(self.root + "/gossip/version.h")
+        self.assertEqual(stamp.commit(self.root), commit + ".changed")
 
     def test_it_rises_with_each_build(self):
         self.git("init", "--quiet")

@@ -42,7 +42,7 @@ def version(root: str) -> str:
                                      "count, but this clone is shallow",
                                      "git fetch --unshallow, or give --version")
         count = _told("git", "rev-list", "--count", "HEAD", cwd=root)
-        commit = _told("git", "rev-parse", "--short=7", "HEAD", cwd=root)
+        commit = _told("git", "rev-parse", "HEAD", cwd=root)[:7]
         changed = _told("git", "status", "--porcelain", cwd=root)
     except (OSError, subprocess.CalledProcessError) as error:
         raise prefix.PrefixError("PACKAGE_NO_COMMIT", f"git could not identify the commit: {error}",
