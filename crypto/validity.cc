@@ -1,17 +1,21 @@
 #include "crypto/validity.h"
 
+#include <openssl/x509v3.h>
+
 #include <algorithm>
 #include <ctime>
 #include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/certificate_internal.h"
 
 namespace sotto {
 namespace {
 
 constexpr int64_t kDayS = 86'400;
 constexpr int64_t kCertificateAlarmS = 60 * kDayS;
+constexpr int64_t kLifeMaxS = kMemberValidS + 30 * kDayS;
 constexpr int64_t kListAlarmS = 14 * kDayS;
 
 std::string Day(int64_t unix_s) {
@@ -83,28 +87,35 @@ class Judge {
     const std::string renew =
         is_node   ? absl::StrCat("sotto certs issue ", std::string(node_), " --renew --dir DIR")
         : is_root ? "sotto certs ca create --cluster NAME --dir NEW"
-                  : absl::StrCat("renew it at its issuer, ", item.issuer);
+                  : absl::StrCat("have it renewed by its issuer, ", item.issuer);
     const std::string then =
-        is_node ? "; renew it where the CA's key lies, in DIR, put both files in place, and reload"
-        : is_root ? "; docs/certificates.md has the steps to a new CA"
+        is_node
+            ? ". To renew it manually, run this where the CA key is, install both files and reload"
+        : is_root ? ". Replace the CA with `sotto ca rotate` on an issuer, or manually "
+                    "(docs/certificates.md)"
                   : "";
+    const std::string rejoin =
+        is_node ? absl::StrCat(". If the cluster has an issuer, run `sotto invite ",
+                               std::string(node_), "` there and `sotto join TOKEN` here")
+                : "";
     const int64_t left = item.not_after_unix_s - now_;
     if (item.not_before_unix_s > now_) {
       Add(item, is_needed ? ValidityLevel::kWarning : ValidityLevel::kNote, "CERT_NOT_YET_VALID",
-          absl::StrCat(who, " is valid from ", Day(item.not_before_unix_s),
-                       ", and this machine's clock says ", Day(now_),
-                       "; once the clock is right, so is this"),
+          absl::StrCat(who, " is not valid before ", Day(item.not_before_unix_s),
+                       ", and this host's clock says ", Day(now_),
+                       ". If that date is correct, the certificate must be replaced. Otherwise set "
+                       "the clock"),
           "timedatectl");
     } else if (left <= 0) {
       Add(item, is_needed ? ValidityLevel::kBroken : ValidityLevel::kNote, "CERT_EXPIRED",
-          absl::StrCat(
-              who, " ended on ", Day(item.not_after_unix_s),
-              is_needed ? ", and the others refuse this node" : "; nothing here stands under it",
-              is_needed ? then : ""),
-          is_needed ? renew : "take it out of sync.tls.ca");
+          absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
+                       is_needed ? ", so the other members reject this node"
+                                 : ", but this node does not depend on it",
+                       rejoin, is_needed ? then : ""),
+          is_needed ? renew : "remove it from sync.tls.ca");
     } else if (is_needed && EndsSoon(item.not_before_unix_s, item.not_after_unix_s, now_)) {
       Add(item, ValidityLevel::kWarning, "CERT_EXPIRES_SOON",
-          absl::StrCat(who, " ends in ", Left(left), ", on ", Day(item.not_after_unix_s), then),
+          absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s), then),
           renew);
     }
   }
@@ -117,8 +128,8 @@ class Judge {
             return other.kind == ValidityKind::kList && other.counts;
           });
       Add(item, is_alone ? ValidityLevel::kWarning : ValidityLevel::kNote, "CRL_WITHOUT_CA",
-          who + " is signed by no CA of sync.tls.ca, and revokes nobody",
-          "take it out of sync.tls.crl, or put its CA into sync.tls.ca");
+          who + " is not signed by a CA in sync.tls.ca, so it has no effect",
+          "remove it from sync.tls.crl, or add its CA to sync.tls.ca");
       return;
     }
     if (item.not_after_unix_s == 0) return;
@@ -126,13 +137,12 @@ class Judge {
     const int64_t life = item.not_after_unix_s - item.not_before_unix_s;
     if (left <= 0) {
       Add(item, ValidityLevel::kWarning, "CRL_EXPIRED",
-          absl::StrCat(who, " is past its date, ", Day(item.not_after_unix_s),
-                       "; it still revokes whom it names"),
+          absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
+                       ". It still revokes the certificates on it. Renew it"),
           "sotto certs revoke --dir DIR");
     } else if (left < std::min(kListAlarmS, life / 2)) {
       Add(item, ValidityLevel::kWarning, "CRL_EXPIRES_SOON",
-          absl::StrCat(who, " is to be renewed in ", Left(left), ", by ",
-                       Day(item.not_after_unix_s)),
+          absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s)),
           "sotto certs revoke --dir DIR");
     }
   }
@@ -160,8 +170,20 @@ bool EndsSoon(int64_t not_before_unix_s, int64_t not_after_unix_s, int64_t now_u
   return not_after_unix_s - now_unix_s < std::min(kCertificateAlarmS, life / 3);
 }
 
+bool IsValidAt(const Certificate& certificate, int64_t now_unix_s) {
+  return certificate.not_before_unix_s() <= now_unix_s &&
+         now_unix_s < certificate.not_after_unix_s();
+}
+
+bool HaveSameSigner(const Certificate& one, const Certificate& other) {
+  const ASN1_OCTET_STRING* first = X509_get0_authority_key_id(one.native().x509.get());
+  const ASN1_OCTET_STRING* second = X509_get0_authority_key_id(other.native().x509.get());
+  return first != nullptr && second != nullptr && ASN1_OCTET_STRING_cmp(first, second) == 0;
+}
+
 int64_t RenewalDueAt(const Certificate& certificate) {
-  const int64_t begin = certificate.not_before_unix_s();
+  const int64_t begin =
+      std::max(certificate.not_before_unix_s(), certificate.not_after_unix_s() - kLifeMaxS);
   const int64_t life = certificate.not_after_unix_s() - begin;
   return begin + life / 3 + life / 12 * certificate.sha256().bytes[0] / 256;
 }

@@ -42,8 +42,17 @@ struct ValidityFinding {
 // 60 days ahead, or in the last third of a shorter life.
 bool EndsSoon(int64_t not_before_unix_s, int64_t not_after_unix_s, int64_t now_unix_s);
 
+// The time from the issue of a node's certificate to its expiry.
+inline constexpr int64_t kMemberValidS = 800 * 86'400LL;
+
+bool IsValidAt(const Certificate& certificate, int64_t now_unix_s);
+
+// Whether both name the same CA key as their signer. No signature is checked.
+bool HaveSameSigner(const Certificate& one, const Certificate& other);
+
 // When a certificate's renewal is due: after a third of its life, later by up to a twelfth, which
-// its fingerprint decides, so that nodes made in one hour do not all ask in one hour.
+// its fingerprint decides, so that nodes made in one hour do not all ask in one hour. Only the last
+// 830 days count as its life, because an issuer sets the start date to that of the CA.
 int64_t RenewalDueAt(const Certificate& certificate);
 
 // What a node called `node` uses: its certificate, the authorities above it and those of its

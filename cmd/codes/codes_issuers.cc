@@ -9,6 +9,38 @@ constexpr CodeInfo kPages[] = {
      "The receiver restarted or renewed its certificate during the transfer, another host uses "
      "its name, or it does not trust this CA. The daemons try again.",
      "Run sotto certs on both hosts and compare the certificates"},
+    {"EVICTED_ISSUER", "An evicted host has a copy of a CA key that the cluster still trusts.",
+     "The host was an issuer. Eviction revokes its own certificate, but its CA key can sign new "
+     "ones. The warning stays until the CA is replaced.",
+     "Run sotto ca rotate --compromised on an issuer"},
+    {"ISSUER_ABSENT", "No issuer has been reachable for more than 3 days.",
+     "Every member that has the CA key is down or unreachable, so no certificate is renewed.",
+     "Start an issuer; sotto certs lists them. If they are lost, run sotto issuer add --recovery "
+     "FILE on another member"},
+    {"ISSUER_PENDING", "A member was made an issuer and has not received the CA key yet.",
+     "The member is down, runs an earlier release, or cannot write its state directory. The "
+     "daemons keep trying.",
+     "Start or repair the member. If it is gone for good, run sotto evict NAME"},
+    {"ISSUER_UNSUPPORTED", "The key of this CA cannot be transferred between members.",
+     "The CA has neither a P-256 nor an Ed25519 key, or it is an intermediate CA that is not "
+     "listed in sync.tls.ca.",
+     "Copy the CA directory to the member and run sotto issuer add --ca-dir DIR there"},
+    {"ISSUER_UNUSABLE", "This node is an issuer but cannot use its CA key.",
+     "The files in the directory authority, in the state directory, are damaged, are missing, "
+     "have unsafe permissions, or belong to a CA that is no longer trusted.",
+     "Fix the permissions, or run sotto issuer add NAME on another issuer. If this node should no "
+     "longer be an issuer, delete the directory"},
+    {"RENEWAL_BLOCKED", "A change of CA is waiting for members that do not trust the new CA.",
+     "Those members would reject every certificate of the new CA, so the issuer signs none.",
+     "Add the new CA to sync.tls.ca on the named members, then run systemctl reload sottod there"},
+    {"RENEWAL_FAILED", "A renewed certificate could not be signed, stored or loaded.",
+     "The disk is full or read-only, or renewed.pem in the state directory is damaged. The daemon "
+     "keeps trying.",
+     "Free disk space or fix the permissions of the file that sotto status names"},
+    {"RENEWAL_OVERDUE", "A certificate has been due for renewal for more than 3 days.",
+     "No issuer is running, a clock is wrong, a disk is full, or the member runs a release that "
+     "does not renew certificates.",
+     "Run sotto certs to find the issuers, then sotto status on an issuer and on the member"},
 };
 
 }  // namespace

@@ -39,6 +39,12 @@ struct MemberCertificate {
   bool is_self = false;
   CertificateSummary certificate;
   int64_t renewal_unix_s = 0;  // from when on the member asks for the next one
+  std::string ca_key = "no";   // whether it is an issuer: "yes", "pending" or "no"
+};
+
+struct IssuerOutcome {
+  bool is_done = false;
+  std::string waiting_for;  // why the member does not have the CA key yet
 };
 
 // The Systems table as it was found at the last read.
@@ -169,6 +175,8 @@ class AdminBackend {
   virtual std::vector<SuspicionCase> Cases(std::string_view member) = 0;
   // Sorted by name.
   virtual std::vector<MemberCertificate> MemberCertificates() = 0;
+  // Makes a member an issuer. The codes of IssuerService::Add.
+  virtual absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) = 0;
   // A token for further hosts. The codes of JoinServer::Invite.
   virtual absl::StatusOr<std::string> Invite(const InviteParams& params) = 0;
   // Ends all invitations that are open here; how many there were.

@@ -225,6 +225,13 @@ Answer PostInviteEnd(const Call& call) {
   return InvitationsEndedJson(ObserverOf(call.backend), ended);
 }
 
+Answer PostIssuer(const Call& call) {
+  SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
+  SOTTO_ASSIGN_OR_RETURN(const std::string name, ParseNameBody(call.request.body));
+  SOTTO_ASSIGN_OR_RETURN(const IssuerOutcome outcome, call.backend.AddIssuer(name));
+  return IssuerAddedJson(ObserverOf(call.backend), name, outcome);
+}
+
 Answer PostLeave(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds timeout,
                          ParseTimeoutBody(call.request.body));
@@ -266,6 +273,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/keys", GetKeys},
     {"GET", "/v1/certs", GetCerts},
     {"GET", "/v1/certs/members", GetMemberCerts},
+    {"POST", "/v1/issuers", PostIssuer},
     {"POST", "/v1/join", PostJoin},
     {"POST", "/v1/invite", PostInvite},
     {"POST", "/v1/invite/end", PostInviteEnd},

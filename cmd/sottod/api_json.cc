@@ -367,9 +367,16 @@ std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCe
     row["self"] = one.is_self;
     row["state"] = Text(ToString(one.state));
     row["renewal"] = Text(UtcSeconds(one.renewal_unix_s));
+    row["ca_key"] = Text(one.ca_key);
     certs.push_back(std::move(row));
   }
   return Serialize(Envelope("sotto.member_certs/1", observer, std::move(certs)));
+}
+
+std::string IssuerAddedJson(const Observer& observer, std::string_view name,
+                            const IssuerOutcome& outcome) {
+  const json::object data{{"name", Text(name)}, {"waiting_for", NullIfEmpty(outcome.waiting_for)}};
+  return Serialize(Envelope("sotto.issuer_added/1", observer, data, outcome.is_done));
 }
 
 std::string ReloadJson(const Observer& observer, const ReloadSummary& summary) {

@@ -38,6 +38,8 @@ std::string ForgetJson(const Observer& observer, std::string_view name);
 std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags);
 std::string CertsJson(const DaemonSnapshot& snapshot);
 std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCertificate>& all);
+std::string IssuerAddedJson(const Observer& observer, std::string_view name,
+                            const IssuerOutcome& outcome);
 std::string ReloadJson(const Observer& observer, const ReloadSummary& summary);
 
 // A problem+json text; `title` and `fix` come from the page of the status's code, with `values`

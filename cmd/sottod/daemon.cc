@@ -33,6 +33,7 @@
 #include "cmd/sottod/evidence_text.h"
 #include "cmd/sottod/handler_runner.h"
 #include "cmd/sottod/health.h"
+#include "cmd/sottod/issuer_service.h"
 #include "cmd/sottod/key_operations.h"
 #include "cmd/sottod/node_backend.h"
 #include "cmd/sottod/peer_keeper.h"
@@ -43,7 +44,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/certificate_keeper.h"
-#include "store/certificates/issuer_rounds.h"
 #include "store/database.h"
 #include "store/file_rules.h"
 #include "store/keys/key_keeper.h"
@@ -113,6 +113,7 @@ class Daemon {
   void WaitForTick();
   void Tick();
   void BeginDiscovery();
+  IssuerService* MakeIssuerService();
   void ServeMembers();
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenViewSocket(const Config::Admin& admin);
@@ -147,7 +148,7 @@ class Daemon {
   std::unique_ptr<KeyOperations> key_operations_;
   std::unique_ptr<DiscoveryKeeper> discovery_;
   std::unique_ptr<NodeBackend> backend_;
-  std::unique_ptr<IssuerRounds> issuer_rounds_;
+  std::unique_ptr<IssuerService> issuers_;
   struct GuestStop {
     JoinServer* server = nullptr;
     ~GuestStop() {
@@ -228,6 +229,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
       [this](const Event& event, const NodeView& seen) { OnEvent(event, seen); });
   view.flapping = [this] { return gate_->Held(); };
   view.certificate_keeper = parts_.certificate_keeper.get();
+  view.issuers = MakeIssuerService();
   view.join_server = parts_.join_server.get();
   backend_ = std::make_unique<NodeBackend>(std::move(view), sources_, loaded_,
                                            std::move(parts_.tls_files));
@@ -268,6 +270,14 @@ void Daemon::BeginDiscovery() {
       std::make_unique<DiscoveryKeeper>(std::move(options), parts_.database, parts_.node.get());
 }
 
+IssuerService* Daemon::MakeIssuerService() {
+  const Config::Node& node = loaded_.config.node;
+  issuers_ = std::make_unique<IssuerService>(IssuerService::Options{
+      node.cluster, node.name, node.state_dir, parts_.node.get(), parts_.certificate_keeper.get(),
+      parts_.agent_queries.get(), [log = log_](const LogRecord& record) { log->Write(record); }});
+  return issuers_.get();
+}
+
 // Renews certificates, and lets hosts in that have a token.
 void Daemon::ServeMembers() {
   agent_queries_stop_.queries = parts_.agent_queries.get();
@@ -275,9 +285,7 @@ void Daemon::ServeMembers() {
   parts_.join_server->Begin(parts_.node.get());
   renewal_stop_.keeper = parts_.certificate_keeper.get();
   parts_.certificate_keeper->ApplyBy([this] { return backend_->UseRenewed(); });
-  issuer_rounds_ = std::make_unique<IssuerRounds>(
-      loaded_.config.node.cluster, loaded_.config.node.state_dir, parts_.node.get(),
-      [log = log_](const LogRecord& record) { log->Write(record); });
+  issuers_->Begin();
 }
 
 // What is odd about this start; told in the log, too.
@@ -437,7 +445,7 @@ void Daemon::WaitForTick() {
 void Daemon::Tick() {
   log_->Tick();
   parts_.callbacks->Tick();
-  issuer_rounds_->Tick();
+  issuers_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));

@@ -178,6 +178,7 @@ DaemonSnapshot NodeBackend::Snapshot() const {
     out.refusals = last_refusals_;
     return out;
   }
+  parts_.issuers->AddNotes(&out.lasting_notes);
   out.stats = parts_.node->Stats();
   out.refusals = parts_.node->Refusals();
   std::lock_guard lock(mutex_);
@@ -387,7 +388,12 @@ std::vector<MemberCertificate> NodeBackend::MemberCertificates() {
     out.push_back({member.name, member.state, member.is_self, std::move(summary),
                    RenewalDueAt(*own->second)});
   }
+  parts_.issuers->MarkIssuers(&out);
   return out;
+}
+
+absl::StatusOr<IssuerOutcome> NodeBackend::AddIssuer(const std::string& name) {
+  return parts_.issuers->Add(name);
 }
 
 void NodeBackend::Audit(std::string_view call, int64_t uid, int64_t pid,
@@ -410,6 +416,7 @@ absl::Status NodeBackend::ApplyTls(const TlsFiles& files) {
                          SummarizeCertificates(files, config_.node.cluster));
   SOTTO_RETURN_IF_ERROR(parts_.node->ReloadTls(ToMaterial(files)));
   parts_.certificate_keeper->SetConfigured(files.configured);
+  parts_.certificate_keeper->SetInUse(files.cert_pem, files.key_pem);
   std::lock_guard lock(mutex_);
   certificates_ = std::move(certificates);
   return absl::OkStatus();

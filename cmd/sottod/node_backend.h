@@ -18,6 +18,7 @@
 #include "cmd/sottod/admin_backend.h"
 #include "cmd/sottod/discovery_keeper.h"
 #include "cmd/sottod/handler_runner.h"
+#include "cmd/sottod/issuer_service.h"
 #include "cmd/sottod/key_operations.h"
 #include "cmd/sottod/log.h"
 #include "cmd/sottod/peer_keeper.h"
@@ -38,6 +39,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     KeyOperations* key_operations = nullptr;
     KeyCacheKeeper* key_cache = nullptr;
     CertificateKeeper* certificate_keeper = nullptr;
+    IssuerService* issuers = nullptr;
     JoinServer* join_server = nullptr;
     KekLoader kek_loader;
     DiscoveryKeeper* discovery = nullptr;  // null: it is not enabled
@@ -79,6 +81,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) override;
   std::vector<SuspicionCase> Cases(std::string_view member) override;
   std::vector<MemberCertificate> MemberCertificates() override;
+  absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override;
   absl::StatusOr<std::string> Invite(const InviteParams& params) override;
   absl::StatusOr<size_t> EndInvitations() override;
   KeyAdmin& keys() override { return *parts_.key_operations; }

@@ -340,6 +340,7 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
   parts.certificate_keeper = std::make_shared<CertificateKeeper>(
       config.node.cluster, config.node.name, config.node.state_dir, log);
   parts.certificate_keeper->SetConfigured(parts.tls_files.configured);
+  parts.certificate_keeper->SetInUse(parts.tls_files.cert_pem, parts.tls_files.key_pem);
   options.certificates = parts.certificate_keeper;
   parts.join_server = std::make_shared<JoinServer>(
       JoinServer::Options{config.node.cluster, config.node.state_dir,

@@ -3,6 +3,7 @@
 #include <span>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/succession.h"
 #include "crypto/validity.h"
@@ -10,6 +11,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
+#include "store/certificates/renewal_rules.h"
 #include "store/certificates/renewed_pair.h"
 #include "store/file_rules.h"
 
@@ -29,6 +31,23 @@ absl::Status Refused(std::string_view why) {
   return CodedError(absl::StatusCode::kInvalidArgument, "RENEWAL_REFUSED", why);
 }
 
+absl::Status WithAdvice(const absl::Status& status, std::string_view before,
+                        std::string_view after) {
+  if (status.ok()) return status;
+  return CodedError(status.code(), ErrorCode(status),
+                    std::string(before).append(std::string(status.message())).append(after));
+}
+
+absl::Status NotStored(const absl::Status& status) {
+  return WithAdvice(status, "this node cannot store its renewed certificate: ",
+                    ". Free disk space or fix the permissions; the daemon retries");
+}
+
+void Replace(PemPair* pair, PemPair next) {
+  WipeText(&pair->key_pem);
+  *pair = std::move(next);
+}
+
 }  // namespace
 
 CertificateKeeper::CertificateKeeper(std::string cluster, std::string name, std::string state_dir,
@@ -38,11 +57,89 @@ CertificateKeeper::CertificateKeeper(std::string cluster, std::string name, std:
       state_dir_(std::move(state_dir)),
       log_(std::move(log)) {}
 
-CertificateKeeper::~CertificateKeeper() { WipeText(&key_pem_); }
+CertificateKeeper::~CertificateKeeper() {
+  WipeText(&key_pem_);
+  WipeText(&in_use_.key_pem);
+  WipeText(&unwritten_.key_pem);
+}
 
 void CertificateKeeper::SetConfigured(std::string fingerprint) {
   const std::lock_guard lock(mutex_);
   configured_ = std::move(fingerprint);
+}
+
+void CertificateKeeper::SetInUse(const std::string& certificate_pem, const std::string& key_pem) {
+  const std::lock_guard lock(mutex_);
+  if (certificate_pem == in_use_.certificate_pem) return;
+  Replace(&in_use_, {certificate_pem, key_pem});
+  Replace(&unwritten_, {});
+  credentials_ = Credentials::FromPem(certificate_pem, key_pem).value_or(nullptr);
+  in_use_fingerprint_ = FingerprintOf(in_use_);
+}
+
+CredentialsRef CertificateKeeper::InUse() const {
+  const std::lock_guard lock(mutex_);
+  return credentials_;
+}
+
+bool CertificateKeeper::UsesRenewed() const {
+  const std::lock_guard lock(mutex_);
+  return in_use_fingerprint_ != configured_;
+}
+
+absl::Status CertificateKeeper::Problem() const {
+  const std::lock_guard lock(mutex_);
+  return problem_;
+}
+
+void CertificateKeeper::Repair() {
+  bool must_apply = false;
+  absl::Status status = RepairFile(&must_apply);
+  if (must_apply) {
+    const std::lock_guard lock(apply_mutex_);
+    if (apply_ != nullptr) {
+      status = WithAdvice(apply_(), "this node cannot load its renewed certificate: ",
+                          ". Run `sotto config check`");
+    }
+  }
+  const std::lock_guard lock(mutex_);
+  problem_ = status;
+}
+
+absl::Status CertificateKeeper::RepairFile(bool* must_apply) {
+  const std::lock_guard file_lock(file_mutex_);
+  std::unique_lock lock(mutex_);
+  const std::string configured = configured_, in_use = in_use_fingerprint_;
+  const CertificateRef present = credentials_->certificate();
+  const bool has_unwritten = !unwritten_.key_pem.empty();
+  PemPair pair = has_unwritten ? unwritten_ : in_use_;
+  lock.unlock();
+  absl::StatusOr<PemPair> stored = ReadRenewedPair(state_dir_, configured);
+  const absl::Cleanup wipe = [&] {
+    WipeText(&pair.key_pem);
+    if (stored.ok()) WipeText(&stored->key_pem);
+  };
+  if (has_unwritten || (!stored.ok() && in_use != configured)) {
+    SOTTO_RETURN_IF_ERROR(NotStored(KeepRenewedPair(state_dir_, configured, pair)));
+    if (has_unwritten) Close(absl::OkStatus());
+    if (!has_unwritten && log_ != nullptr) {
+      log_({LogLevel::kWarn, "renewed_pair_restored", {{"message", Describe(stored.status())}}});
+    }
+    *must_apply = has_unwritten;
+    return absl::OkStatus();
+  }
+  if (absl::IsNotFound(stored.status())) return absl::OkStatus();
+  if (!stored.ok()) {
+    return WithAdvice(stored.status(), "this node cannot read its renewed certificate: ",
+                      ". It uses the configured one until an issuer renews that. If the "
+                      "configured one is not due in `sotto certs`, delete the file");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef renewed,
+                         Certificate::FromPem(stored->certificate_pem));
+  // The clock or the file's permissions may have changed since the node chose its pair.
+  *must_apply = FingerprintOf(*stored) == in_use ? UnixSeconds() < present->not_before_unix_s()
+                                                 : IsValidAt(*renewed, UnixSeconds());
+  return absl::OkStatus();
 }
 
 void CertificateKeeper::ApplyBy(std::function<absl::Status()> apply) {
@@ -51,7 +148,7 @@ void CertificateKeeper::ApplyBy(std::function<absl::Status()> apply) {
 }
 
 std::string CertificateKeeper::Request(const Certificate& used, bool succeeds) {
-  if (!succeeds && UnixSeconds() < RenewalDueAt(used)) return {};
+  if (!succeeds && !NeedsRenewal(used, UnixSeconds())) return {};
   const std::lock_guard lock(mutex_);
   if (!succeeds && SteadyNanos() < rests_until_ns_) return {};
   if (!request_.empty()) return request_;
@@ -85,8 +182,12 @@ std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificat
   // Without the lock: Request() must not wait for the disk.
   absl::StatusOr<PemPair> renewed = Judge(certificate, used, asked.key_pem);
   if (renewed.ok()) {
-    if (const absl::Status kept = KeepRenewedPair(state_dir_, asked.configured, *renewed);
-        !kept.ok()) {
+    const std::lock_guard file_lock(file_mutex_);
+    const absl::Status kept = KeepRenewedPair(state_dir_, asked.configured, *renewed);
+    if (!kept.ok()) {
+      const std::lock_guard lock(mutex_);
+      problem_ = NotStored(kept);
+      Replace(&unwritten_, *std::move(renewed));
       renewed = kept;
     }
   }
@@ -121,6 +222,7 @@ void CertificateKeeper::Close(const absl::Status& kept) {
   if (!kept.ok()) return;
   WipeText(&key_pem_);
   request_.clear();
+  Replace(&unwritten_, {});
 }
 
 absl::StatusOr<PemPair> CertificateKeeper::Judge(const std::string& der, const TlsMaterial& used,
@@ -137,12 +239,9 @@ absl::StatusOr<PemPair> CertificateKeeper::Judge(const std::string& der, const T
   SOTTO_ASSIGN_OR_RETURN(
       const CertificateIdentity who,
       trust->Verify(*pair->certificate(), pair->chain(), CertificateRole::kNode, UnixSeconds()));
-  if (who.name != name_) return Refused("it names node " + who.name);
+  if (who.name != name_) return Refused("the new certificate is for node " + who.name);
   const bool succeeds = IsSuccessor(SignerNameOf(*offered, *trust), *present, trust->authorities());
-  if (!succeeds && offered->not_after_unix_s() <= present->not_after_unix_s()) {
-    return CodedError(absl::StatusCode::kOutOfRange, "RENEWAL_REFUSED",
-                      "it holds no longer than the present one");
-  }
+  SOTTO_RETURN_IF_ERROR(CheckRenewal(*present, *offered, succeeds, UnixSeconds()));
   PemPair renewed{ToPem(*offered), key_pem};
   for (const CertificateRef& above : pair->chain()) renewed.certificate_pem += ToPem(*above);
   return renewed;

@@ -28,6 +28,15 @@ class CertificateKeeper final : public CertificateCourier {
 
   // What UseRenewedPair has said of the configured pair: at the start, and after each reload.
   void SetConfigured(std::string fingerprint);
+  // The pair that the node uses now; call it after SetConfigured. The next four need it.
+  void SetInUse(const std::string& certificate_pem, const std::string& key_pem);
+  CredentialsRef InUse() const;
+  bool UsesRenewed() const;
+  // Rewrites a damaged, missing or unwritten renewed.pem, and makes the node use the pair that a
+  // restart would use. Blocks on the disk.
+  void Repair();
+  // What Repair or Take could not do, with advice. Call Repair again until it is OK.
+  absl::Status Problem() const;
   // How the node is made to use what is kept. Null: the node sees to it itself. Waits for a call
   // that is under way.
   void ApplyBy(std::function<absl::Status()> apply);
@@ -45,6 +54,7 @@ class CertificateKeeper final : public CertificateCourier {
   // The renewed pair, checked as others will check it.
   absl::StatusOr<PemPair> Judge(const std::string& der, const TlsMaterial& used,
                                 const std::string& key_pem) const;
+  absl::Status RepairFile(bool* must_apply);
   void Close(const absl::Status& kept);
   void LogRefusal(const absl::Status& status) const;
 
@@ -52,7 +62,13 @@ class CertificateKeeper final : public CertificateCourier {
   const LogSink log_;
   std::mutex apply_mutex_;  // guards apply_, and is held while it runs
   std::function<absl::Status()> apply_;
-  std::mutex mutex_;  // guards what follows
+  std::mutex file_mutex_;     // held while renewed.pem is read or written
+  mutable std::mutex mutex_;  // guards what follows
+  PemPair in_use_;
+  CredentialsRef credentials_;  // of in_use_
+  std::string in_use_fingerprint_;
+  PemPair unwritten_;  // a renewal that could not be stored
+  absl::Status problem_;
   std::string configured_;
   std::string key_pem_;  // of the request, until it is answered
   std::string request_;

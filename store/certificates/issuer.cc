@@ -11,16 +11,24 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/certificate_request.h"
-#include "crypto/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
+#include "store/certificates/renewal_rules.h"
 #include "store/file_rules.h"
 
 namespace sotto {
 
 std::string AuthorityFolderIn(const std::string& state_dir) { return state_dir + "/authority"; }
+
+absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority) {
+  const std::string folder = AuthorityFolderIn(state_dir);
+  SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
+  const AuthorityLock lock(folder);
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(folder + "/ca.crt", authority.certificate_pem, 0644));
+  return AtomicWrite(folder + "/ca.key", authority.key_pem, 0600);
+}
 
 absl::Status SetFormerAside(const std::string& folder, const std::string& name) {
   const absl::StatusOr<std::string> pem = ReadPlainFile(absl::StrCat(folder, "/", name, ".crt"));
@@ -35,7 +43,7 @@ absl::Status SetFormerAside(const std::string& folder, const std::string& name) 
 absl::Status CheckIssuedName(std::string_view name) {
   if (name != "ca") return absl::OkStatus();
   return CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
-                    "ca is the authority's own name: give the node another one");
+                    "the name \"ca\" is reserved for the CA; choose another node name");
 }
 
 absl::Status CheckTrustedAuthority(std::string_view authority_pem, std::string_view ca_pem) {
@@ -50,7 +58,7 @@ absl::Status CheckTrustedAuthority(std::string_view authority_pem, std::string_v
     }
   }
   return CodedError(absl::StatusCode::kFailedPrecondition, "ISSUER_NOT_TRUSTED",
-                    "the members do not trust this authority: they take nothing that it signs");
+                    "the cluster does not trust this CA, so members would reject what it signs");
 }
 
 AuthorityLock::AuthorityLock(const std::string& folder)
@@ -62,9 +70,6 @@ AuthorityLock::AuthorityLock(const std::string& folder)
 AuthorityLock::~AuthorityLock() {
   if (fd_ >= 0) close(fd_);
 }
-
-// Another authority says an eviction again, up to a moment later.
-constexpr int64_t kAfterEvictedMs = 1'000;
 
 Issuer::Issuer(std::string folder, std::string evicted, PemPair authority)
     : folder_(std::move(folder)), evicted_(std::move(evicted)), authority_(std::move(authority)) {}
@@ -83,6 +88,9 @@ absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<
 
 absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::string_view ca_pem) {
   SOTTO_ASSIGN_OR_RETURN(Issuer issuer, Open(state_dir));
+  const absl::Status pair =
+      Credentials::FromPem(issuer.authority_.certificate_pem, issuer.authority_.key_pem).status();
+  if (!pair.ok()) return WithContext(pair, issuer.folder_);
   SOTTO_RETURN_IF_ERROR(CheckTrustedAuthority(issuer.authority_.certificate_pem, ca_pem));
   return issuer;
 }
@@ -90,9 +98,9 @@ absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::st
 absl::StatusOr<Issuer> Issuer::Require(const std::string& state_dir, std::string_view ca_pem) {
   absl::StatusOr<Issuer> issuer = OpenTrusted(state_dir, ca_pem);
   if (issuer.ok() || ErrorCode(issuer.status()) == "ISSUER_NOT_TRUSTED") return issuer;
-  return CodedError(absl::StatusCode::kFailedPrecondition, "NO_ISSUER",
-                    absl::StrCat("this node does not have the authority's key: ",
-                                 std::string(issuer.status().message())));
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "NO_ISSUER",
+      absl::StrCat("this node does not have the CA key: ", std::string(issuer.status().message())));
 }
 
 absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
@@ -102,20 +110,20 @@ absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
                          Certificate::AllFromPem(authority_.certificate_pem));
   Evictions out;
   out.Add(evicted_, member.cluster, authorities);
-  // After whoever had the name before was thrown out, whatever clock said when.
-  return SignFor(member, request, challenge,
-                 std::max(UnixMillis(), out.UntilMs(member.name) + kAfterEvictedMs));
+  return SignFor(
+      member, request, challenge, nullptr,
+      PlanAdmissionMs(out.UntilMs(member.name), LastAdmittedMs(member.name), UnixMillis()));
 }
 
 absl::StatusOr<CertificateRef> Issuer::Renew(const CertificateIdentity& member,
                                              const Certificate& present,
                                              std::string_view request) const {
-  return SignFor(member, request, {}, AdmittedMs(present));
+  return SignFor(member, request, {}, &present, AdmittedMs(present));
 }
 
 absl::StatusOr<std::string> Issuer::Evict(const CertificateIdentity& member,
                                           int64_t admitted_ms) const {
-  return EvictUntil(member, std::max(UnixMillis(), admitted_ms));
+  return EvictUntil(member, std::max({UnixMillis(), admitted_ms, LastAdmittedMs(member.name)}));
 }
 
 absl::StatusOr<std::string> Issuer::EvictUntil(const CertificateIdentity& member,
@@ -134,6 +142,7 @@ absl::StatusOr<std::string> Issuer::SignEntry(const std::string& cluster,
 
 absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member,
                                                std::string_view request, std::string_view challenge,
+                                               const Certificate* present,
                                                int64_t admitted_ms) const {
   SOTTO_RETURN_IF_ERROR(CheckIssuedName(member.name));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef above,
@@ -141,7 +150,7 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
   const int64_t now = UnixSeconds();
   if (above->not_after_unix_s() <= now) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_EXPIRED",
-                      "the authority's certificate has ended: it signs no more");
+                      "the CA certificate has expired, so the CA cannot sign certificates");
   }
   SOTTO_ASSIGN_OR_RETURN(const std::string key, PublicKeyOf(request, challenge));
   const AuthorityLock lock(folder_);
@@ -150,13 +159,14 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
     const absl::Status verdict = Judge(*last, member.cluster);
     if (ErrorCode(verdict) == "CERT_REVOKED") return verdict;
     // Asked for once more: one answer was lost, or is under way.
-    if (verdict.ok() && now < RenewalDueAt(*last)) return last;
+    if (verdict.ok() && !NeedsRenewal(*last, now)) return last;
   }
   IssueRequest issue;
   issue.identity = member;
   issue.admitted_unix_ms = admitted_ms;
-  issue.not_before_unix_s = std::max(now - kBackdateS, above->not_before_unix_s());
-  issue.not_after_unix_s = std::min(now + kMemberValidS, above->not_after_unix_s());
+  const ValidityPeriod period = PlanValidity(*above, present, now);
+  issue.not_before_unix_s = period.not_before_unix_s;
+  issue.not_after_unix_s = period.not_after_unix_s;
   SOTTO_ASSIGN_OR_RETURN(const std::string pem,
                          SignCertificateRequest(authority_, request, issue, challenge));
   SOTTO_RETURN_IF_ERROR(SetFormerAside(folder_, member.name));
@@ -168,6 +178,11 @@ CertificateRef Issuer::LastIssued(const std::string& name) const {
   const absl::StatusOr<std::string> pem = ReadPlainFile(absl::StrCat(folder_, "/", name, ".crt"));
   if (name == "ca" || !pem.ok()) return nullptr;
   return Certificate::FromPem(*pem).value_or(nullptr);
+}
+
+int64_t Issuer::LastAdmittedMs(const std::string& name) const {
+  const CertificateRef last = LastIssued(name);
+  return last == nullptr ? 0 : AdmittedMs(*last);
 }
 
 absl::Status Issuer::Judge(const Certificate& certificate, const std::string& cluster) const {

@@ -19,10 +19,10 @@
 
 namespace sotto {
 
-// How long a certificate holds.
-inline constexpr int64_t kMemberValidS = 800 * 86'400LL;
-
 std::string AuthorityFolderIn(const std::string& state_dir);
+
+// Makes this node an issuer, or replaces its CA. Codes of MakeFolders and AtomicWrite.
+absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority);
 
 // Copies DIR/NAME.crt to DIR/former/NAME-SERIAL.crt, where it can still be revoked; OK where there
 // is none. One that cannot be read stays.
@@ -56,7 +56,7 @@ class Issuer {
   static absl::StatusOr<Issuer> Open(const std::string& state_dir,
                                      std::optional<uid_t> also_owner = std::nullopt);
   // … and FAILED_PRECONDITION ISSUER_NOT_TRUSTED where members, who trust `ca_pem`, would take
-  // nothing that it signs.
+  // nothing that it signs. Codes of Credentials::FromPem: the files are damaged.
   static absl::StatusOr<Issuer> OpenTrusted(const std::string& state_dir, std::string_view ca_pem);
   // … for whoever cannot go on without one: FAILED_PRECONDITION NO_ISSUER where this node is none.
   static absl::StatusOr<Issuer> Require(const std::string& state_dir, std::string_view ca_pem);
@@ -96,7 +96,8 @@ class Issuer {
   Issuer(std::string folder, std::string evicted, PemPair authority);
   absl::StatusOr<CertificateRef> SignFor(const CertificateIdentity& member,
                                          std::string_view request, std::string_view challenge,
-                                         int64_t admitted_ms) const;
+                                         const Certificate* present, int64_t admitted_ms) const;
+  int64_t LastAdmittedMs(const std::string& name) const;
   absl::Status Judge(const Certificate& certificate, const std::string& cluster) const;
 
   std::string folder_;

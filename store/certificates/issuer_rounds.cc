@@ -7,12 +7,12 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/eviction.h"
 #include "crypto/succession.h"
-#include "crypto/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/said.h"
+#include "store/certificates/renewal_rules.h"
 
 namespace sotto {
 namespace {
@@ -20,6 +20,7 @@ namespace {
 // A node that has just started finds others soon; later there is time.
 constexpr std::chrono::seconds kFirstPause{3};
 constexpr std::chrono::seconds kLongestPause{300};
+constexpr std::chrono::seconds kRetryPause{10};
 constexpr std::chrono::seconds kAskTimeout{5};
 // A query holds a kilobyte, and a line is at most 180 bytes.
 constexpr size_t kLinesBytesMax = 700;
@@ -27,6 +28,13 @@ constexpr size_t kLinesBytesMax = 700;
 absl::Status Revoked(const std::string& name) {
   return CodedError(absl::StatusCode::kPermissionDenied, "CERT_REVOKED",
                     "the certificate of " + name + " was revoked, and is not renewed");
+}
+
+LogRecord NotIssued(const std::string& name, const absl::Status& status) {
+  return {
+      LogLevel::kWarn,
+      "certificate_not_issued",
+      {{"member", name}, {"code", ErrorCode(status)}, {"message", std::string(status.message())}}};
 }
 
 }  // namespace
@@ -45,15 +53,29 @@ void IssuerRounds::Tick() {
   const std::lock_guard lock(mutex_);
   if (is_under_way_ || Clock::now() < next_) return;
   is_under_way_ = worker_.Post([this] {
-    if (!stop_.stop_requested()) GoRound(stop_.get_token());
+    Report report;
+    if (!stop_.stop_requested()) GoRound(stop_.get_token(), &report);
     const std::lock_guard done(mutex_);
-    pause_ = std::min(pause_ * 2, kLongestPause);
+    const bool is_done = report.blocked_by.empty() && report.failure.ok();
+    report_ = std::move(report);
+    pause_ = std::min(pause_ * 2, is_done ? kLongestPause : kRetryPause);
     next_ = Clock::now() + pause_;
     is_under_way_ = false;
   });
 }
 
-void IssuerRounds::GoRound(const std::stop_token& stop) {
+void IssuerRounds::Wake() {
+  const std::lock_guard lock(mutex_);
+  pause_ = kFirstPause;
+  next_ = Clock::now();
+}
+
+IssuerRounds::Report IssuerRounds::LastRound() const {
+  const std::lock_guard lock(mutex_);
+  return report_;
+}
+
+void IssuerRounds::GoRound(const std::stop_token& stop, Report* report) {
   const absl::StatusOr<Issuer> issuer = Issuer::OpenTrusted(state_dir_, node_->Tls().ca_pem);
   is_issuer_ = issuer.ok();
   const std::string code = ErrorCode(issuer.status());
@@ -97,6 +119,7 @@ void IssuerRounds::GoRound(const std::stop_token& stop) {
     if (requests.contains(member.name) || !succeeds(*used->second)) continue;
     absl::StrAppend(&unready, unready.empty() ? "" : ",", member.name);
   }
+  report->blocked_by = unready;
   const bool is_told = unready == std::exchange(unready_, unready);
   if (!unready.empty() && !is_told) {
     log_({LogLevel::kWarn, "authority_waits", {{"members", unready}}});
@@ -104,21 +127,18 @@ void IssuerRounds::GoRound(const std::stop_token& stop) {
   for (const auto& [name, request] : requests) {
     const auto used = present.find(name);
     if (used == present.end()) continue;
-    const bool is_due =
-        succeeds(*used->second) ? unready.empty() : UnixSeconds() >= RenewalDueAt(*used->second);
+    const bool is_due = succeeds(*used->second)
+                            ? unready.empty()
+                            : ShouldRenew(**authority, *used->second, UnixSeconds());
     if (!is_due) continue;
     const absl::Status status = issuer->IsRevoked(*used->second, cluster_)
                                     ? Revoked(name)
                                     : Bring(*issuer, name, *used->second, request);
     // The rest hears of it in a later round.
     if (ErrorCode(status) == "EVENT_RATE_LIMITED" || ErrorCode(status) == "QUERY_LIMIT") return;
-    if (!status.ok()) {
-      log_({LogLevel::kWarn,
-            "certificate_not_issued",
-            {{"member", name},
-             {"code", ErrorCode(status)},
-             {"message", std::string(status.message())}}});
-    }
+    if (status.ok()) continue;
+    report->failure = WithContext(status, name);
+    log_(NotIssued(name, status));
   }
 }
 

@@ -34,11 +34,21 @@ class IssuerRounds {
   // Begins a round if one is due. Call it every few seconds.
   void Tick();
 
+  // Makes a round due, because there may be new work.
+  void Wake();
+
+  // What the last round left undone. Rounds repeat every few seconds while there is something.
+  struct Report {
+    std::string blocked_by;  // the members that do not trust this issuer's new CA yet
+    absl::Status failure;    // of a certificate that could not be signed or stored
+  };
+  Report LastRound() const;
+
   // Whether this node has an authority's key, as of the last look.
   bool is_issuer() const { return is_issuer_; }
 
  private:
-  void GoRound(const std::stop_token& stop);
+  void GoRound(const std::stop_token& stop, Report* report);
   // Who was thrown out by another authority's word stays out when that authority is gone.
   void KeepEvicted(const Issuer& issuer, std::span<const CertificateRef> trusted);
   // Signs the request, and sends the certificate on its way.
@@ -50,7 +60,8 @@ class IssuerRounds {
   Node* const node_;
   const LogSink log_;
   using Clock = std::chrono::steady_clock;
-  std::mutex mutex_;  // guards the next three
+  mutable std::mutex mutex_;  // guards the next four
+  Report report_;
   std::chrono::seconds pause_;
   Clock::time_point next_;
   bool is_under_way_ = false;

@@ -7,6 +7,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "crypto/certificate.h"
+#include "crypto/validity.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "store/crc32.h"
 #include "store/file_rules.h"
 
@@ -16,40 +20,66 @@ namespace {
 constexpr char kFor[] = "in place of ";
 constexpr std::string_view kKeyBegins = "-----BEGIN PRIVATE KEY-----";
 
-std::string PathIn(const std::string& state_dir) { return state_dir + "/renewed.pem"; }
-
 std::string LastLineFor(std::string_view text) {
   return absl::StrFormat("crc32 %08x\n", Crc32(text));
 }
 
-std::string FingerprintOf(const PemPair& pair) {
+// Null: the pair is not usable.
+CertificateRef LeafOf(const PemPair& pair) {
   const absl::StatusOr<CredentialsRef> read =
       Credentials::FromPem(pair.certificate_pem, pair.key_pem);
-  if (!read.ok()) return {};
-  const Hash256& hash = (*read)->certificate()->sha256();
-  return absl::BytesToHexString(
-      absl::string_view(reinterpret_cast<const char*>(hash.bytes.data()), hash.bytes.size()));
+  return read.ok() ? (*read)->certificate() : nullptr;
 }
 
 }  // namespace
 
+std::string RenewedPairPath(const std::string& state_dir) { return state_dir + "/renewed.pem"; }
+
+std::string FingerprintOf(const PemPair& pair) {
+  const CertificateRef leaf = LeafOf(pair);
+  if (leaf == nullptr) return {};
+  const Hash256& hash = leaf->sha256();
+  return absl::BytesToHexString(
+      absl::string_view(reinterpret_cast<const char*>(hash.bytes.data()), hash.bytes.size()));
+}
+
+absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std::string& configured,
+                                        std::optional<uid_t> also_owner) {
+  const std::string path = RenewedPairPath(state_dir);
+  const auto damaged = [&path] {
+    return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", path + " is damaged");
+  };
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes read, ReadSecretFile(path, {.also_owner = also_owner}));
+  const std::string_view file(reinterpret_cast<const char*>(read.view().data()), read.size());
+  const std::string_view text = file.substr(0, file.rfind('\n', file.size() - 2) + 1);
+  const size_t begin = text.find('\n') + 1;
+  const size_t key = text.find(kKeyBegins);
+  // A damaged certificate may still parse, but no member would accept it.
+  if (file.substr(text.size()) != LastLineFor(text) || key == text.npos) return damaged();
+  if (text.substr(0, begin) != absl::StrCat(kFor, configured, "\n")) {
+    return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+                      path + " renews another certificate than the configured one");
+  }
+  PemPair renewed{std::string(text.substr(begin, key - begin)), std::string(text.substr(key))};
+  if (!FingerprintOf(renewed).empty()) return renewed;
+  WipeText(&renewed.key_pem);
+  return damaged();
+}
+
+bool PrefersRenewed(const Certificate& configured, const Certificate& renewed, int64_t now_unix_s) {
+  // After a change of CA, the configured certificate is no longer trusted.
+  return renewed.not_before_unix_s() <= now_unix_s || !IsValidAt(configured, now_unix_s) ||
+         !HaveSameSigner(configured, renewed);
+}
+
 std::string UseRenewedPair(const std::string& state_dir, PemPair* pair,
                            std::optional<uid_t> also_owner) {
   std::string fingerprint = FingerprintOf(*pair);
-  const absl::StatusOr<SecretBytes> read =
-      ReadSecretFile(PathIn(state_dir), {.also_owner = also_owner});
-  if (fingerprint.empty() || !read.ok()) return fingerprint;
-  const std::string_view file(reinterpret_cast<const char*>(read->view().data()), read->size());
-  const std::string_view text = file.substr(0, file.rfind('\n', file.size() - 2) + 1);
-  // A damaged certificate may well be read, and nobody would believe it.
-  if (file.substr(text.size()) != LastLineFor(text)) return fingerprint;
-  const size_t begin = text.find('\n') + 1;
-  const size_t key = text.find(kKeyBegins);
-  const bool is_for_it = text.substr(0, begin) == absl::StrCat(kFor, fingerprint, "\n");
-  if (!is_for_it || key == std::string_view::npos) return fingerprint;
-  PemPair renewed{std::string(text.substr(begin, key - begin)), std::string(text.substr(key))};
-  if (!FingerprintOf(renewed).empty()) std::swap(*pair, renewed);
-  WipeText(&renewed.key_pem);
+  if (fingerprint.empty()) return fingerprint;
+  absl::StatusOr<PemPair> renewed = ReadRenewedPair(state_dir, fingerprint, also_owner);
+  if (!renewed.ok()) return fingerprint;
+  if (PrefersRenewed(*LeafOf(*pair), *LeafOf(*renewed), UnixSeconds())) std::swap(*pair, *renewed);
+  WipeText(&renewed->key_pem);
   return fingerprint;
 }
 
@@ -57,7 +87,7 @@ absl::Status KeepRenewedPair(const std::string& state_dir, const std::string& co
                              const PemPair& renewed) {
   std::string text = absl::StrCat(kFor, configured, "\n", renewed.certificate_pem, renewed.key_pem);
   text += LastLineFor(text);
-  const absl::Status written = AtomicWrite(PathIn(state_dir), text, 0600);
+  const absl::Status written = AtomicWrite(RenewedPairPath(state_dir), text, 0600);
   WipeText(&text);
   return written;
 }

@@ -8,13 +8,29 @@
 
 #include <sys/types.h>
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "crypto/authority.h"
 
 namespace sotto {
+
+std::string RenewedPairPath(const std::string& state_dir);
+
+// The SHA-256 of the pair's certificate, in hex. Empty: the pair is not usable.
+std::string FingerprintOf(const PemPair& pair);
+
+// The stored pair for the configured certificate with that fingerprint. The caller wipes the key.
+// NOT_FOUND FILE_MISSING: there is none for it. STATE_CORRUPT, and the codes of ReadSecretFile.
+absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std::string& configured,
+                                        std::optional<uid_t> also_owner = std::nullopt);
+
+// Whether a node uses `renewed`. It does not if a wrong clock has dated it into the future and
+// `configured` can still serve.
+bool PrefersRenewed(const Certificate& configured, const Certificate& renewed, int64_t now_unix_s);
 
 // Puts the renewed pair in the place of `pair`, the configured one, where there is one for it;
 // gives the fingerprint of the configured certificate, or nothing where that pair is none: who uses

@@ -403,6 +403,10 @@ class FakeBackend final : public AdminBackend {
     return {{"gw-1", MemberState::kAlive, true, shown, shown.not_before_unix_s + 86'400}};
   }
 
+  absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override {
+    return name == "gw-2" ? IssuerOutcome{true, ""} : IssuerOutcome{false, name + " is down"};
+  }
+
   std::vector<SuspicionCase> Cases(std::string_view member) override {
     if (member != "gw-3") return {};
     const Instant now = MakeSnapshot().now;

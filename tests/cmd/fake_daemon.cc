@@ -327,10 +327,10 @@ const char kMemberCertsJson[] = R"json({"schema":"sotto.member_certs/1","observe
   {"use":"node","subject":"sotto://edge-prod/node/gw-1","issuer":"O=edge-prod","serial":"1f2e",
    "key":"EC P-256","not_before":"2026-11-12T00:00:00Z","not_after":"2029-01-20T00:00:00Z",
    "valid_s":68248669,"sha256":"ab12","member":"gw-1","self":true,"state":"alive",
-   "renewal":"2027-08-05T08:00:00Z"},
+   "renewal":"2027-08-05T08:00:00Z","ca_key":"yes"},
   {"use":"node","subject":"sotto://edge-prod/node/gw-2","issuer":"O=edge-prod","serial":"1f2f",
    "key":"EC P-256","not_before":"2026-10-22T00:00:00Z","not_after":"2026-11-22T00:00:00Z",
    "valid_s":35869,"sha256":"cd34","member":"gw-2","self":false,"state":"dead",
-   "renewal":"2026-11-02T00:00:00Z"}]})json";
+   "renewal":"2026-11-02T00:00:00Z","ca_key":"no"}]})json";
 
 }  // namespace sotto::testing

@@ -378,7 +378,7 @@ TEST_F(Certs, RevokingANameTakesAllThatWasIssuedToItAndKeepsTheRest) {
   ASSERT_EQ(Sotto({"certs", "revoke", "gw"}).exit, 0);
   const RunResult revoked = Sotto({"certs", "revoke", "gw-2"});
   ASSERT_EQ(revoked.exit, 0) << revoked.err;
-  EXPECT_TRUE(Has(revoked.out, "4 certificates revoked in all")) << revoked.out;
+  EXPECT_TRUE(Has(revoked.out, "4 certificates revoked in total")) << revoked.out;
   const auto trust =
       TrustStore::Create(ReadFile(Pki() + "/ca.crt"), ReadFile(Pki() + "/ca.crl"), "edge-prod", 1);
   ASSERT_TRUE(trust.ok()) << trust.status();
@@ -464,9 +464,8 @@ TEST_F(Certs, ARevokedCertificateIsShownAsRevokedWithTheDate) {
   Create();
   ASSERT_EQ(Sotto({"certs", "issue", "gw-1", "gw-2"}).exit, 0);
   const RunResult revoked = Sotto({"certs", "revoke", "gw-2"});
-  // `sotto keys rotate` alone is refused where each host has a file.
-  EXPECT_TRUE(Has(revoked.err, "sotto keys import --prepared --from")) << revoked.err;
-  EXPECT_TRUE(Has(revoked.err, "sotto keys activate")) << revoked.err;
+  EXPECT_TRUE(Has(revoked.err, "sotto keys rotate")) << revoked.err;
+  EXPECT_TRUE(Has(revoked.err, "no daemon confirmed")) << revoked.err;
   const json::value rows = DataOf(Sotto({"certs", "ls", "-o", "json"}));
   ASSERT_EQ(rows.as_array().size(), 3u);
   EXPECT_EQ(rows.at(1).at("state"), "valid");

@@ -67,7 +67,7 @@ TEST(Usage, NamesTheWrongWordAndTheNearestRightOne) {
       {{"members", "show", "a b"}, "is no member's name"},
       {{"forget", "a/b"}, "is no member's name"},
       {{"join", "a:b:c"}, "ADDRESS_INVALID"},
-      {{"certs", "issue", "a", "a"}, "\"a\" is named twice"},
+      {{"certs", "issue", "a", "a"}, "\"a\" is given twice"},
       {{"certs", "issue", "a b"}, "MEMBER_NAME_INVALID"},
       {{"config", "init", "--bind", "127.0.0.1:7950"}, "needs --cluster NAME"},
       {{"config", "init", "--cluster", "c"}, "needs --bind ADDR"},

@@ -111,6 +111,7 @@ TEST_F(AdminServerTest, EveryCallAnswersByItsSchema) {
   }
   const std::pair<std::string, std::string> posts[] = {
       {"/v1/join", R"({"contacts":["gw-2:7950"],"timeout_s":2})"},
+      {"/v1/issuers", R"({"name":"gw-3"})"},
       {"/v1/leave", ""},
       {"/v1/forget", R"({"name":"gw-2"})"},
       {"/v1/evict", R"({"name":"gw-2"})"},
@@ -133,13 +134,13 @@ TEST_F(AdminServerTest, EveryCallAnswersByItsSchema) {
   EXPECT_THAT(http.Get("/v1/tags").body, HasSubstr(R"("data":{"zone":"a"})"));
   const std::string uid = std::to_string(geteuid());
   EXPECT_THAT(backend_.audit(),
-              ElementsAre("/v1/join " + uid + " ok", "/v1/leave " + uid + " ok",
-                          "/v1/forget " + uid + " ok", "/v1/evict " + uid + " ok",
-                          "/v1/tags " + uid + " ok", "/v1/reload " + uid + " ok",
-                          "/v1/invite " + uid + " ok", "/v1/invite/end " + uid + " ok",
-                          "/v1/event " + uid + " ok", "/v1/keys/prepare " + uid + " ok",
-                          "/v1/keys/activate " + uid + " ok", "/v1/keys/remove " + uid + " ok",
-                          "/v1/keys/verify " + uid + " ok"));
+              ElementsAre("/v1/join " + uid + " ok", "/v1/issuers " + uid + " ok",
+                          "/v1/leave " + uid + " ok", "/v1/forget " + uid + " ok",
+                          "/v1/evict " + uid + " ok", "/v1/tags " + uid + " ok",
+                          "/v1/reload " + uid + " ok", "/v1/invite " + uid + " ok",
+                          "/v1/invite/end " + uid + " ok", "/v1/event " + uid + " ok",
+                          "/v1/keys/prepare " + uid + " ok", "/v1/keys/activate " + uid + " ok",
+                          "/v1/keys/remove " + uid + " ok", "/v1/keys/verify " + uid + " ok"));
   EXPECT_THAT(backend_.fake_keys().calls(),
               ElementsAre("prepare by uid " + uid, "activate 13 by uid " + uid + " without gw-3",
                           "remove 12 by uid " + uid));

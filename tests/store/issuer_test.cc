@@ -51,14 +51,14 @@ class IssuerTest : public ::testing::Test {
   const std::string folder_ = AuthorityFolderIn(state_.path());
 };
 
-TEST_F(IssuerTest, SignsForEightHundredDaysFromThirtyAgo) {
+TEST_F(IssuerTest, SignsFromTheStartOfTheCaForEightHundredDaysFromNow) {
   PutAuthority(-100, 5'000);
   const int64_t before = UnixSeconds();
   const auto certificate = Sign("gw-1");
   const int64_t after = UnixSeconds();
   SOTTO_ASSERT_OK(certificate);
-  EXPECT_GE((*certificate)->not_before_unix_s(), before - 30 * kDayS);
-  EXPECT_LE((*certificate)->not_before_unix_s(), after - 30 * kDayS);
+  EXPECT_EQ((*certificate)->not_before_unix_s(),
+            (*Certificate::FromPem(ReadFile(folder_ + "/ca.crt")))->not_before_unix_s());
   EXPECT_GE((*certificate)->not_after_unix_s(), before + 800 * kDayS);
   EXPECT_LE((*certificate)->not_after_unix_s(), after + 800 * kDayS);
   const auto trust = TrustStore::Create(ReadFile(folder_ + "/ca.crt"), "", "edge", 1);
@@ -115,6 +115,24 @@ TEST_F(IssuerTest, WhoAsksOnceMoreIsGivenTheSame) {
   std::ofstream(folder_ + "/ca.crl") << *list;
   EXPECT_THAT(Sign("gw-1", request), HasCode("CERT_REVOKED"));
   SOTTO_EXPECT_OK(Sign("gw-1"));
+}
+
+// As after an admission while the clock was ahead.
+TEST_F(IssuerTest, AnAdmissionInTheFutureIsEvictedAndSucceeded) {
+  PutAuthority(-100, 5'000);
+  const auto issuer = Issuer::Open(state_.path());
+  SOTTO_ASSERT_OK(issuer);
+  IssueRequest ahead;
+  ahead.identity = {"edge", CertificateRole::kNode, "gw-1"};
+  ahead.not_after_unix_s = UnixSeconds() + 1'200 * kDayS;
+  ahead.admitted_unix_ms = UnixMillis() + 400 * kDayS * 1'000;
+  std::ofstream(folder_ + "/gw-1.crt")
+      << IssueCertificate(issuer->authority(), ahead)->certificate_pem;
+  Evictions evictions;
+  evictions.Add(*issuer->Evict(ahead.identity, 0), "edge",
+                *Certificate::AllFromPem(issuer->authority().certificate_pem));
+  EXPECT_GE(evictions.UntilMs("gw-1"), ahead.admitted_unix_ms);
+  EXPECT_GT(AdmittedMs(**Sign("gw-1")), evictions.UntilMs("gw-1"));
 }
 
 // Otherwise they could not be revoked by name.

@@ -83,13 +83,28 @@ json::object Describe(const Found& found) {
 }
 
 // Every certificate of a file, the first that of the node.
-absl::StatusOr<std::vector<Found>> ReadFile(const std::string& path) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPlainFile(path));
+absl::StatusOr<std::vector<Found>> Parse(const std::string& path, const std::string& pem) {
   const auto certificates = Certificate::AllFromPem(pem);
   if (!certificates.ok()) return WithContext(certificates.status(), path);
   std::vector<Found> all;
   for (const CertificateRef& one : *certificates) all.push_back({path, one, std::nullopt});
   return all;
+}
+
+absl::StatusOr<std::vector<Found>> ReadFile(const std::string& path) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPlainFile(path));
+  return Parse(path, pem);
+}
+
+bool IsReplaced(const std::string& path, const CertsPlaces& places) {
+  std::error_code ignored;
+  return !places.replaced_file.empty() &&
+         std::filesystem::equivalent(path, places.replaced_file, ignored);
+}
+
+// The same, with the renewed certificate in place of the configured one.
+absl::StatusOr<std::vector<Found>> ReadInUse(const std::string& path, const CertsPlaces& places) {
+  return IsReplaced(path, places) ? Parse(places.renewed_file, places.renewed_pem) : ReadFile(path);
 }
 
 // False if a revocation list cannot be read; that is told.
@@ -106,7 +121,8 @@ bool MarkRevoked(Context& context, const std::vector<std::string>& lists,
     if (one.certificate != nullptr) one.revoked_unix_s = *date++;
   }
   if (!unreadable.ok()) {
-    context.Note("who was revoked is not known: " + sotto::Describe(unreadable));
+    context.Note("Revocations are not shown, because a revocation list cannot be read: " +
+                 sotto::Describe(unreadable));
   }
   return unreadable.ok();
 }
@@ -130,12 +146,12 @@ int RunMembers(Context& context) {
   if (!client.ok()) return context.Fail(client.status());
   const auto envelope = client->Get("/v1/certs/members");
   if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintList(context, *envelope, MemberCertificatesView());
+  return PrintList(context, *envelope, MemberCertificatesView(Member(*envelope, "data")));
 }
 
 int RunList(Context& context, const CertsFlags& flags) {
   ListView view = CertificatesView();
-  view.empty = "no certificate here";
+  view.empty = "No certificates found";
   if (flags.running) {
     const auto client = context.Client();
     if (!client.ok()) return context.Fail(client.status());
@@ -150,7 +166,7 @@ int RunList(Context& context, const CertsFlags& flags) {
   std::vector<Found> found;
   bool complete = true;
   for (const std::string& file : *files) {
-    const auto all = ReadFile(file);
+    const auto all = ReadInUse(file, *places);
     complete = complete && all.ok();
     if (all.ok()) found.insert(found.end(), all->begin(), all->end());
     if (!all.ok()) found.push_back({file, nullptr, std::nullopt});
@@ -202,7 +218,13 @@ int RunShow(Context& context, const CertsFlags& flags) {
   const auto places = PlacesOf(context, flags);
   if (!places.ok()) return context.Fail(places.status());
   const std::string path = PathOf(flags.file, *places);
-  auto found = ReadFile(path);
+  // A path means exactly that file.
+  const bool is_path = path == flags.file;
+  if (is_path && IsReplaced(path, *places)) {
+    context.Note("The node no longer uses this certificate. Its renewed one is in " +
+                 places->renewed_file + ".");
+  }
+  auto found = is_path ? ReadFile(path) : ReadInUse(path, *places);
   if (!found.ok()) return context.Fail(found.status());
   std::vector<std::string> lists = places->lists;
   std::vector<std::string> bundles = places->files;
@@ -237,49 +259,60 @@ int RunShow(Context& context, const CertsFlags& flags) {
 void AddCerts(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<CertsFlags>();
-  const std::string dir_help = "the folder (/etc/sotto/pki)";
-  Verb verb = root.Sub("certs", "who has which certificate; the authority, and what it issues");
-  verb.Example("sotto certs", "each member's, until when, and by whom")
+  const std::string dir_help = "CA directory (default: /etc/sotto/pki)";
+  Verb verb =
+      root.Sub("certs", "Show the members' certificates and the issuers, or run a CA manually");
+  verb.Example("sotto certs", "Show each member's expiry date and which members have the CA key")
       .Example("sotto certs ca create --cluster edge-prod",
-               "once, on the machine that keeps the CA")
-      .Example("sotto certs issue gw-1 gw-2 gw-3", "one for each node")
-      .Example("sotto certs ls", "the files here")
+               "Create a CA on the machine that will keep it")
+      .Example("sotto certs issue gw-1 gw-2 gw-3", "Issue one certificate for each node")
+      .Example("sotto certs ls", "List the certificates on this host")
       .Run([&context] { return RunMembers(context); });
-  Verb ca = verb.Sub("ca", "the authority itself");
-  ca.Sub("create", "a new authority: ca.crt and ca.key")
-      .Text("--cluster", &flags->cluster, "NAME", "the only cluster it can speak for")
+  Verb ca = verb.Sub("ca", "Manage a CA that is kept in a directory");
+  ca.Example("sotto certs ca create --cluster edge-prod --dir ./pki", "Create a CA in ./pki");
+  ca.Sub("create", "Create a CA and write ca.crt and ca.key")
+      .Text("--cluster", &flags->cluster, "NAME",
+            "The only cluster that the CA can sign for (required)")
       .Text("--dir", &flags->dir, "DIR", dir_help)
-      .Choice("--kind", &flags->kind, {"p256", "ed25519"}, "of its key (p256)")
-      .Number("--days", &flags->ca_days, 1, 36'500, "N", "how long it is valid (7300)")
+      .Choice("--kind", &flags->kind, {"p256", "ed25519"}, "Key type (default: p256)")
+      .Number("--days", &flags->ca_days, 1, 36'500, "N",
+              "Days until the CA expires (default: 7300)")
+      .Example("sotto certs ca create --cluster edge-prod --dir ./pki", "Create a CA in ./pki")
       .Run([&context, flags] { return RunCreateCa(context, *flags); });
-  verb.Sub("issue", "certificates and keys for nodes, by name")
-      .Words("NAME", &flags->names, 1, 256, "the member's name")
+  verb.Sub("issue", "Issue a certificate and a private key for each named node")
+      .Words("NAME", &flags->names, 1, 256, "Node name")
       .Text("--dir", &flags->dir, "DIR", dir_help)
       .Switch("--renew", &flags->renew,
-              "replace what is there; the old certificate goes to former/")
-      .Switch("--admin", &flags->admin,
-              "for a person, to show to services of yours that trust this CA; nodes refuse it")
-      .Choice("--kind", &flags->kind, {"p256", "ed25519"}, "of the key (p256)")
-      .Number("--days", &flags->days, 1, 825, "N", "how long it is valid (800)")
-      .Example("sotto certs issue gw-1 --dir ./pki", "writes ./pki/gw-1.crt and ./pki/gw-1.key")
-      .Example("sotto certs issue gw-1 --renew --dir ./pki", "a new pair in their place")
+              "Replace existing files, and keep the old certificate in former/")
+      .Switch("--admin", &flags->admin, "Issue a client certificate for a person; nodes reject it")
+      .Choice("--kind", &flags->kind, {"p256", "ed25519"}, "Key type (default: p256)")
+      .Number("--days", &flags->days, 1, 825, "N",
+              "Days until the certificate expires (default: 800)")
+      .Example("sotto certs issue gw-1 --dir ./pki", "Write ./pki/gw-1.crt and ./pki/gw-1.key")
+      .Example("sotto certs issue gw-1 --renew --dir ./pki", "Replace both files with new ones")
       .Run([&context, flags] { return RunIssue(context, *flags); });
-  verb.Sub("revoke", "certificates that members refuse from now on: ca.crl")
-      .Words("NAME|SERIAL|FILE", &flags->names, 0, 256,
-             "a member, with all that was issued to it; nothing: only a new date for the list")
+  verb.Sub("revoke", "Add certificates to the revocation list ca.crl")
+      .Words(
+          "NAME|SERIAL|FILE", &flags->names, 0, 256,
+          "What to revoke; a name covers all its known certificates (default: only renew the list)")
       .Text("--dir", &flags->dir, "DIR", dir_help)
       .Number("--days", &flags->list_days, 1, 36'500, "N",
-              "until when the list is to be renewed (the CA's end)")
-      .Example("sotto certs revoke gw-2 --dir ./pki", "what was revoked before stays so")
+              "Days until the list must be renewed (default: until the CA expires)")
+      .Example("sotto certs revoke gw-2 --dir ./pki",
+               "Add the certificates of gw-2 to ./pki/ca.crl")
       .Run([&context, flags] { return RunRevoke(context, *flags); });
-  const std::string look_help = "the folder (what the configuration names, and /etc/sotto/pki)";
-  verb.Sub("ls", "the certificates of the node or a folder, or of the running daemon")
+  const std::string look_help =
+      "Directory to read (default: the configured files and /etc/sotto/pki)";
+  verb.Sub("ls", "List the certificates of this node or of a directory")
       .Text("--dir", &flags->look_dir, "DIR", look_help)
-      .Switch("--running", &flags->running, "those that the daemon uses now")
+      .Switch("--running", &flags->running, "List the certificates that the running daemon uses")
+      .Example("sotto certs ls", "List this node's certificate and its CAs")
+      .Example("sotto certs ls --dir ./pki", "List everything that the CA in ./pki has issued")
       .Run([&context, flags] { return RunList(context, *flags); });
-  verb.Sub("show", "all about one certificate")
-      .Word("FILE", &flags->file, true, "a path, a file here, or a name in the folder")
+  verb.Sub("show", "Show the details of one certificate")
+      .Word("FILE", &flags->file, true, "A path, or the name of a certificate in the directory")
       .Text("--dir", &flags->look_dir, "DIR", look_help)
+      .Example("sotto certs show gw-1 --dir ./pki", "Show ./pki/gw-1.crt")
       .Run([&context, flags] { return RunShow(context, *flags); });
 }
 

@@ -31,8 +31,8 @@ constexpr int64_t kDayS = 86'400;
 absl::Status MustNotExist(const std::string& path) {
   if (!FileExists(path)) return absl::OkStatus();
   return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
-                             path + " is there already, and stays"),
-                  "do", "another folder for another authority: --dir PATH");
+                             path + " already exists; nothing was changed"),
+                  "do", "to create another CA, choose another directory with --dir PATH");
 }
 
 absl::Status CreateCa(const CertsFlags& flags) {
@@ -62,7 +62,7 @@ absl::StatusOr<std::string> ClusterOf(const Certificate& ca) {
     at = end + 1;
   }
   return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE",
-                    "the CA's subject \"" + subject + "\" names no cluster");
+                    "the CA's subject \"" + subject + "\" does not contain a cluster name");
 }
 
 std::vector<std::string> FilesOf(DIR* folder, const std::string& path, const std::string& prefix) {
@@ -96,7 +96,7 @@ int RunCreateCa(Context& context, const CertsFlags& flags) {
       {{"cluster", flags.cluster}, {"certificate", stem + ".crt"}, {"key", stem + ".key"}});
   const int exit = PrintDone(context, envelope, "wrote " + stem + ".crt and " + stem + ".key");
   context.Note(
-      "next: `sotto certs issue NAME...`. Keep ca.key off the nodes: who has it can make "
+      "Next, run `sotto certs issue NAME...`. Keep ca.key secret: anyone who has it can add "
       "members.");
   return exit;
 }
@@ -106,7 +106,7 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
   const auto certificate = ReadPlainFile(stem + ".crt");
   if (!certificate.ok()) {
     return WithLine(
-        WithLine(certificate.status(), "do", "name the folder of your authority: --dir PATH"), "do",
+        WithLine(certificate.status(), "do", "give the directory of your CA with --dir PATH"), "do",
         "for a new cluster: sotto certs ca create --cluster NAME --dir " + ShellQuote(dir));
   }
   FileRules rules;
@@ -114,8 +114,9 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
   const absl::StatusOr<SecretBytes> key = ReadSecretFile(stem + ".key", rules);
   if (!key.ok()) {
     if (ErrorCode(key.status()) != "FILE_MISSING") return key.status();
-    return WithLine(key.status(), "do",
-                    "run it where the authority's key lies, and name that folder: --dir PATH");
+    return WithLine(
+        key.status(), "do",
+        "run this on the host that has the CA key, and give its directory with --dir PATH");
   }
   authority->pem.pair.certificate_pem = *certificate;
   authority->pem.pair.key_pem.assign(key->view().begin(), key->view().end());
@@ -127,9 +128,10 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
 absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir) {
   const Folder folder(opendir(dir.c_str()));
   if (folder == nullptr) {
-    return WithLine(CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
-                               "there is no folder " + dir + " that this user may read"),
-                    "do", "sotto certs ls --dir PATH");
+    return WithLine(
+        CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+                   "the directory " + dir + " does not exist, or this user cannot read it"),
+        "do", "sotto certs ls --dir PATH");
   }
   return FilesOf(folder.get(), dir, "");
 }

@@ -16,7 +16,9 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "store/certificates/evicted_file.h"
 #include "store/certificates/issuer.h"
+#include "store/certificates/renewal_rules.h"
 #include "store/file_rules.h"
 
 namespace sotto::cli {
@@ -33,13 +35,13 @@ absl::Status MustBeFree(const CertsFlags& flags, const std::string& name) {
     // The authority's own files are named as a node's of that name would be.
     if (name == "ca") {
       return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
-                                 stem + end + " is the authority's, and stays"),
+                                 stem + end + " belongs to the CA; nothing was changed"),
                       "do", "give the node another name");
     }
     if (flags.renew) continue;
     return WithLine(
         CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
-                   stem + end + " is there already, and stays"),
+                   stem + end + " already exists; nothing was changed"),
         "do",
         "to replace it: sotto certs issue " + name + " --renew --dir " + ShellQuote(flags.dir));
   }
@@ -53,12 +55,12 @@ absl::Status CheckNames(const CertsFlags& flags) {
     if (!IsValidMemberName(name)) {
       return CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
                         "\"" + name +
-                            "\" is no member's name: 1 to 128 of A-Z a-z 0-9 . _ -, the "
-                            "first a letter or a digit");
+                            "\" is not a valid node name: use 1 to 128 characters from A-Z a-z 0-9 "
+                            ". _ -, starting with a letter or a digit");
     }
     if (std::count(flags.names.begin(), flags.names.end(), name) > 1) {
       return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
-                        "\"" + name + "\" is named twice");
+                        "\"" + name + "\" is given twice");
     }
     SOTTO_RETURN_IF_ERROR(MustBeFree(flags, name));
   }
@@ -95,7 +97,8 @@ absl::Status WritePair(const CertsFlags& flags, const std::string& name,
 
 // What is asked for; a renewal keeps the role and the kind of key.
 IssueRequest RequestFor(const Authority& authority, const CertsFlags& flags,
-                        const std::string& name, const CertificateRef& former) {
+                        const std::string& name, const CertificateRef& former,
+                        const Evictions& evictions) {
   const int64_t now = NowUnixMs() / 1000;
   IssueRequest request;
   request.identity = {authority.cluster,
@@ -110,7 +113,8 @@ IssueRequest RequestFor(const Authority& authority, const CertsFlags& flags,
       request.kind = SigningKeyKind::kEd25519;
     }
   }
-  request.admitted_unix_ms = NowUnixMs();
+  request.admitted_unix_ms =
+      PlanAdmissionMs(evictions.UntilMs(name), former ? AdmittedMs(*former) : 0, NowUnixMs());
   request.not_before_unix_s =
       std::max(now - kBackdateS, authority.certificate->not_before_unix_s());
   // A certificate that outlives its CA is refused with it; say the truth in it.
@@ -120,12 +124,12 @@ IssueRequest RequestFor(const Authority& authority, const CertsFlags& flags,
 }
 
 absl::StatusOr<json::object> IssueOne(const Authority& authority, const CertsFlags& flags,
-                                      const std::string& name) {
+                                      const std::string& name, const Evictions& evictions) {
   const CertificateRef former = FindFormer(flags, name);
-  const IssueRequest request = RequestFor(authority, flags, name, former);
+  const IssueRequest request = RequestFor(authority, flags, name, former, evictions);
   if (request.not_after_unix_s <= NowUnixMs() / 1000) {
     return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CERT_EXPIRED",
-                               "the CA itself ended on " + FormatDay(request.not_after_unix_s)),
+                               "the CA expired on " + FormatDay(request.not_after_unix_s)),
                     "do", "sotto certs ca create --cluster " + authority.cluster + " --dir NEW");
   }
   WipedPair leaf;
@@ -138,6 +142,16 @@ absl::StatusOr<json::object> IssueOne(const Authority& authority, const CertsFla
                       {"not_after", FormatUtc(request.not_after_unix_s * 1000)}};
 }
 
+// A wrong clock can date an eviction into the future, where it would revoke the new certificate.
+Evictions KnownEvictions(const Context& context, const Authority& authority) {
+  Evictions evictions;
+  if (const absl::StatusOr<Config> config = LoadSettings(context); config.ok()) {
+    evictions.Add(ReadEvicted(config->node.state_dir), authority.cluster,
+                  {&authority.certificate, 1});
+  }
+  return evictions;
+}
+
 }  // namespace
 
 int RunIssue(Context& context, const CertsFlags& flags) {
@@ -147,9 +161,10 @@ int RunIssue(Context& context, const CertsFlags& flags) {
   Authority authority;
   status = LoadAuthority(flags.dir, &authority);
   if (!status.ok()) return context.Fail(status);
+  const Evictions evictions = KnownEvictions(context, authority);
   json::array issued;
   for (const std::string& name : flags.names) {
-    auto one = IssueOne(authority, flags, name);
+    auto one = IssueOne(authority, flags, name, evictions);
     if (!one.ok()) {
       Complaint complaint = ComplaintOf(one.status());
       if (!issued.empty()) {
@@ -178,12 +193,12 @@ int RunIssue(Context& context, const CertsFlags& flags) {
   }
   if (flags.renew) {
     context.Note(
-        "next: on each node put its NAME.crt in place as node.crt and its NAME.key as node.key, "
-        "then `systemctl reload sottod`");
+        "Next, on each node, install NAME.crt as node.crt and NAME.key as node.key, then run "
+        "`systemctl reload sottod`.");
   } else if (!flags.admin) {
     context.Note(
-        "next: to each node go ca.crt, its NAME.crt as node.crt, and its NAME.key as "
-        "node.key, into /etc/sotto/pki");
+        "Next, copy three files to /etc/sotto/pki on each node: ca.crt, NAME.crt as node.crt, and "
+        "NAME.key as node.key.");
   }
   return kExitOk;
 }

@@ -1,11 +1,17 @@
 #include "cmd/sotto/commands/certs_look.h"
 
-#include <algorithm>
+#include <unistd.h>
 
+#include <algorithm>
+#include <cerrno>
+
+#include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "crypto/authority.h"
 #include "gossip/base/coded_error.h"
+#include "store/certificates/renewed_pair.h"
 #include "store/file_rules.h"
+#include "store/secret_text.h"
 
 namespace sotto::cli {
 namespace {
@@ -21,6 +27,24 @@ void AddFolder(const std::string& folder, CertsPlaces* places) {
   if (FileExists(folder + "/ca.crl")) AddOnce(folder + "/ca.crl", &places->lists);
 }
 
+void AddRenewed(Context& context, const Config& config, CertsPlaces* places) {
+  const std::string path = RenewedPairPath(config.node.state_dir);
+  const bool is_readable = access(path.c_str(), R_OK) == 0;
+  const bool is_hidden = !is_readable && errno == EACCES;
+  absl::StatusOr<TlsFiles> used = ReadTlsFiles(config, ServiceOwner(config));
+  if (is_hidden || (is_readable && !used.ok())) {
+    context.Note(
+        "The node may use a renewed certificate that cannot be read here. To see it, run "
+        "`sotto certs ls --running`.");
+  }
+  if (!used.ok()) return;
+  WipeText(&used->key_pem);
+  if (used->cert_pem == ReadPemFile(config.tls.cert).value_or("")) return;
+  places->replaced_file = config.tls.cert;
+  places->renewed_file = is_readable ? path : config.node.state_dir;
+  places->renewed_pem = used->cert_pem;
+}
+
 }  // namespace
 
 absl::StatusOr<CertsPlaces> PlacesOf(Context& context, const CertsFlags& flags) {
@@ -34,11 +58,12 @@ absl::StatusOr<CertsPlaces> PlacesOf(Context& context, const CertsFlags& flags) 
     AddOnce(config->tls.ca, &places.files);
     AddOnce(config->tls.cert, &places.files);
     AddOnce(config->tls.crl, &places.lists);
+    AddRenewed(context, *config, &places);
   } else if (!context.flags().config.empty()) {
     return config.status();
   } else if (ErrorCode(config.status()) != "FILE_MISSING") {
-    context.Note("the configuration cannot be used, so this is of " + flags.dir +
-                 " alone: " + Describe(config.status()));
+    context.Note("Only " + flags.dir + " is shown, because the configuration cannot be used: " +
+                 Describe(config.status()));
   }
   AddFolder(flags.dir, &places);
   return places;

@@ -19,6 +19,8 @@ struct CertsPlaces {
   std::vector<std::string> folders;
   std::vector<std::string> files;  // certificates that the configuration names
   std::vector<std::string> lists;  // revocation lists
+  // Where an issuer has renewed the configured certificate: its file, and what the node uses now.
+  std::string replaced_file, renewed_file, renewed_pem;
 };
 
 // The folder of --dir; without it what the configuration names, and /etc/sotto/pki. An error: the

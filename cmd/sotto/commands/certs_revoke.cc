@@ -8,12 +8,15 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
+#include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/certs.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
+#include "crypto/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
@@ -54,11 +57,43 @@ absl::Status AddFile(const std::string& path, const Authority& authority, const 
   const auto verdict = trust.Verify(**certificate, {}, identity->role, kAnyTime);
   if (!verdict.ok()) {
     return WithLine(WithContext(verdict.status(), path), "why",
-                    "only the authority that issued a certificate can revoke it, and this is " +
+                    "only the CA that issued a certificate can revoke it, and this CA is " +
                         authority.certificate->SubjectText());
   }
   revoked->push_back({ToUri(*identity), (*certificate)->SerialHex()});
   return absl::OkStatus();
+}
+
+// The certificates that members use now. An issuer may have renewed them without leaving a copy in
+// this directory. Null: this host has no daemon of this cluster that answers.
+json::value CertificatesInUse(const Context& context, const Authority& authority) {
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  const bool is_member = config.ok() && config->node.cluster == authority.cluster;
+  if (!is_member && context.flags().target.empty()) return nullptr;
+  const auto client = context.Client();
+  const auto answer = client.ok() ? client->Get("/v1/certs/members") : client.status();
+  return answer.ok() ? Member(*answer, "data") : nullptr;
+}
+
+// Adds the certificate that member `name` uses. False: that is unknown, or of another CA.
+bool AddInUse(const std::string& name, const json::value& in_use, const Authority& authority,
+              std::vector<Revoked>* revoked) {
+  const std::string subject = ToUri({authority.cluster, CertificateRole::kNode, name});
+  // With several CAs, the daemon appends the start of the signer's fingerprint.
+  const std::string signer = authority.certificate->SubjectText();
+  const std::string mark =
+      absl::BytesToHexString(AuthorityName(*authority.certificate).substr(0, 4));
+  for (const json::value& row : ArrayOf(in_use)) {
+    if (TextOf(Member(row, "subject")) != subject) continue;
+    const std::string issuer = TextOf(Member(row, "issuer"));
+    if (issuer != signer && issuer != signer + " " + mark) return false;
+    const std::string serial = TextOf(Member(row, "serial"));
+    const auto is_same = [&](const Revoked& one) { return one.serial == serial; };
+    if (std::none_of(revoked->begin(), revoked->end(), is_same))
+      revoked->push_back({subject, serial});
+    return true;
+  }
+  return false;
 }
 
 // Everything that `word` stands for.
@@ -81,8 +116,8 @@ absl::Status Resolve(const std::string& word, const CertsFlags& flags, const Aut
   return WithLine(CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
                              "there is no certificate of \"" + word + "\" in " + flags.dir),
                   "do",
-                  "see what is there: sotto certs ls --dir " + ShellQuote(flags.dir) +
-                      "; or name it by its serial, which `sotto certs show` tells on its node");
+                  "list the certificates with `sotto certs ls --dir " + ShellQuote(flags.dir) +
+                      "`, or give a serial number from `sotto certs -o wide`");
 }
 
 // Writes the new list, and returns its text.
@@ -102,9 +137,8 @@ absl::StatusOr<std::string> WriteList(const CertsFlags& flags, const Authority& 
   const absl::StatusOr<std::string> list =
       CreateRevocationList(authority.pem.pair, serials, now, valid_s, former);
   if (!list.ok()) {
-    return WithLine(
-        WithContext(list.status(), path), "do",
-        "put back the list that the nodes have; a new one would forget whom it revokes");
+    return WithLine(WithContext(list.status(), path), "do",
+                    "restore ca.crl from a node; a new list would lose the earlier revocations");
   }
   SOTTO_RETURN_IF_ERROR(AtomicWrite(path, *list, 0644));
   return list;
@@ -135,9 +169,16 @@ int RunRevoke(Context& context, const CertsFlags& flags) {
   const auto trust = TrustStore::Create(ca_pem, "", authority.cluster, 1);
   if (!trust.ok()) return context.Fail(trust.status());
   std::vector<Revoked> revoked;
+  std::vector<std::string> unchecked;
+  const json::value in_use = flags.names.empty() ? nullptr : CertificatesInUse(context, authority);
   for (const std::string& word : flags.names) {
     const absl::Status found = Resolve(word, flags, authority, **trust, &revoked);
-    if (!found.ok()) return context.Fail(found);
+    const bool is_in_use = AddInUse(word, in_use, authority, &revoked);
+    if (!found.ok() && !(is_in_use && absl::IsNotFound(found))) return context.Fail(found);
+    const bool is_node =
+        !revoked.empty() &&
+        revoked.back().subject == ToUri({authority.cluster, CertificateRole::kNode, word});
+    if (is_node && !is_in_use) unchecked.push_back(word);
   }
   const auto list = WriteList(flags, authority, revoked);
   if (!list.ok()) return context.Fail(list.status());
@@ -151,15 +192,17 @@ int RunRevoke(Context& context, const CertsFlags& flags) {
           << '\n';
     }
     out << Escape("wrote " + flags.dir + "/ca.crl: " + Plural(info.revoked, "certificate") +
-                  " revoked in all, to be renewed by " + FormatDay(info.next_update_unix_s))
+                  " revoked in total; renew the list by " + FormatDay(info.next_update_unix_s))
         << '\n';
   });
+  for (const std::string& name : unchecked) {
+    context.Note("Warning: no daemon confirmed that " + name +
+                 " still uses one of these certificates. If an issuer has renewed it, " + name +
+                 " stays a member. `sotto evict " + name + "` revokes all its certificates.");
+  }
   context.Note(
-      "next: put ca.crl on every node, name it there as sync.tls.crl, and `systemctl reload "
-      "sottod`. Who was thrown out still knows the cluster's key. To change it: `sotto keys "
-      "rotate`. Where each host has a database file of its own: `sotto keys generate --to "
-      "next.key`, on each host `sotto keys import --prepared --from next.key`, and on one of them "
-      "`sotto keys activate FINGERPRINT` with the fingerprint that each of these prints");
+      "Next, copy ca.crl to every node, set sync.tls.crl to it, and run `systemctl reload sottod`. "
+      "A revoked host still knows the cluster key, so then run `sotto keys rotate`.");
   return exit;
 }
 

@@ -37,7 +37,7 @@ std::string ValidText(const json::value& row) {
   if (!revoked.empty()) return "revoked " + revoked.substr(0, 10);
   const auto left = NumberOf(Member(row, "valid_s"));
   if (!left) return {};
-  return *left > 0 ? HumanDuration(*left) : "ended " + HumanDuration(-*left) + " ago";
+  return *left > 0 ? HumanDuration(*left) : "expired " + HumanDuration(-*left) + " ago";
 }
 
 std::string ValidRaw(const json::value& row) {
@@ -55,6 +55,17 @@ std::string ValidColor(const json::value& row) {
 
 Field Valid() { return {.name = "VALID", .text = ValidText, .raw = ValidRaw, .color = ValidColor}; }
 
+std::string IssuersLine(const json::value& rows) {
+  std::string names;
+  for (const json::value& row : ArrayOf(rows)) {
+    if (TextOf(Member(row, "ca_key")) != "yes") continue;
+    const std::string state = TextOf(Member(row, "state"));
+    names += (names.empty() ? "" : ", ") + TextOf(Member(row, "member"));
+    if (state != "alive") names += " (" + state + ")";
+  }
+  return names.empty() ? "Issuers: none known." : "Issuers (members with the CA key): " + names;
+}
+
 }  // namespace
 
 ListView CertificatesView() {
@@ -70,7 +81,7 @@ ListView CertificatesView() {
   return view;
 }
 
-ListView MemberCertificatesView() {
+ListView MemberCertificatesView(const json::value& rows) {
   ListView view;
   Field node = Plain("NODE", "member");
   node.raw = node.text;
@@ -85,8 +96,9 @@ ListView MemberCertificatesView() {
                  Plain("ISSUER", "issuer"),
                  Plain("KEY", "key", true),
                  Plain("SERIAL", "serial", true),
-                 Plain("SHA256", "sha256", true)};
-  view.footer = {"from RENEWAL on a member asks whoever has the authority's key for the next one"};
+                 Plain("SHA256", "sha256", true),
+                 Plain("CA-KEY", "ca_key")};
+  view.footer = {IssuersLine(rows), "An issuer renews each certificate from its RENEWAL date on."};
   return view;
 }
 

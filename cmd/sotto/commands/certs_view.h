@@ -9,7 +9,7 @@ namespace sotto::cli {
 // Of files, or of what a daemon uses.
 ListView CertificatesView();
 // Of the members: who has which, and until when.
-ListView MemberCertificatesView();
+ListView MemberCertificatesView(const boost::json::value& rows);
 
 }  // namespace sotto::cli
 

@@ -3,10 +3,10 @@
 
 #include <boost/json/object.hpp>
 #include <memory>
-#include <ostream>
 #include <string>
 
 #include "absl/cleanup/cleanup.h"
+#include "cmd/config/check_config.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/certs.h"
 #include "cmd/sotto/commands/commands.h"
@@ -19,67 +19,112 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/file_rules.h"
+#include "store/secret_text.h"
 
 namespace sotto::cli {
 namespace {
 
 struct Flags {
-  std::string dir = "ca", recovery;
+  std::string name, dir = "ca", recovery;
   bool replace = false;
 };
+
+// The daemon waits for up to five answers of 3 s each.
+constexpr double kTransferTimeoutS = 30;
 
 // The authority's two files, or the one of `sotto init`, which holds both.
 absl::Status ReadAuthority(const Flags& flags, Authority* authority) {
   if (flags.recovery.empty()) return LoadAuthority(flags.dir, authority);
   FileRules rules;
   rules.also_owner = FolderOwner(FolderOf(flags.recovery));
-  SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadSecretFile(flags.recovery, rules));
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes,
+                         ReadSecretText(flags.recovery, SecretForm::kPem, rules));
   std::string text(bytes.view().begin(), bytes.view().end());
   const absl::Cleanup wipe = [&text] { WipeText(&text); };
   const size_t key = text.find("-----BEGIN PRIVATE KEY-----");
+  // The certificate may come before or after the key.
+  const size_t after = text.find("-----BEGIN CERTIFICATE-----", key);
   authority->pem.pair.certificate_pem = text.substr(0, key);
-  if (key != std::string::npos) authority->pem.pair.key_pem = text.substr(key);
+  if (after != std::string::npos) authority->pem.pair.certificate_pem += text.substr(after);
+  if (key != std::string::npos) authority->pem.pair.key_pem = text.substr(key, after - key);
   return Credentials::FromPem(authority->pem.pair.certificate_pem, authority->pem.pair.key_pem)
       .status();
 }
 
-// Members have to take what it will sign.
-absl::Status CheckForCluster(const Authority& authority, const Config& config) {
-  const absl::StatusOr<std::string> trusted = ReadPlainFile(config.tls.ca);
+// Members must accept what the CA will sign.
+absl::Status CheckForCluster(const Config& config, const Authority& authority) {
+  // The daemon's CAs can differ from the configured file.
+  absl::StatusOr<TlsFiles> used = ReadTlsFiles(config, ServiceOwner(config));
+  if (used.ok()) WipeText(&used->key_pem);
+  const absl::StatusOr<std::string> trusted = used.ok() ? used->ca_pem : ReadPemFile(config.tls.ca);
   if (!trusted.ok()) return WithContext(trusted.status(), "sync.tls.ca");
   const absl::Status status = CheckTrustedAuthority(authority.pem.pair.certificate_pem, *trusted);
   if (status.ok()) return status;
-  return WithLine(status, "do",
-                  "put it into " + config.tls.ca +
-                      " on every host first, and reload them (docs/certificates.md, A new CA)");
+  return WithLine(
+      WithLine(status, "do", "if the CA was replaced, use the recovery file of the new CA"), "do",
+      "if this is a new CA, first add it to " + config.tls.ca + " on every host and reload them");
 }
 
-absl::Status AddIssuer(const Context& context, const Flags& flags, std::string* folder) {
-  SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+absl::Status Install(const Config& config, const Flags& flags) {
   Authority authority;
   SOTTO_RETURN_IF_ERROR(ReadAuthority(flags, &authority));
-  SOTTO_RETURN_IF_ERROR(CheckForCluster(authority, config));
-  *folder = AuthorityFolderIn(config.node.state_dir);
-  if (FileExists(*folder + "/ca.key") && !flags.replace) {
+  SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));
+  const std::string folder = AuthorityFolderIn(config.node.state_dir);
+  if (FileExists(folder + "/ca.key") && !flags.replace) {
     return WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
-                                        *folder + " holds an authority already, and stays"),
-                             "do", "sotto certs ls --dir " + ShellQuote(*folder)),
-                    "do", "after a change of authority: the same line with --replace");
+                                        folder + " already contains a CA key; nothing was changed"),
+                             "do", "sotto certs ls --dir " + ShellQuote(folder)),
+                    "do", "to overwrite it, run the same command with --replace");
   }
-  SOTTO_RETURN_IF_ERROR(MakeFolders(*folder, 0700));
-  const AuthorityLock lock(*folder);
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(*folder + "/ca.crt", authority.pem.pair.certificate_pem, 0644));
-  return AtomicWrite(*folder + "/ca.key", authority.pem.pair.key_pem, 0600);
+  return InstallAuthority(config.node.state_dir, authority.pem.pair);
 }
 
-int RunAddIssuer(Context& context, const Flags& flags) {
-  std::string folder;
-  const absl::Status status = AddIssuer(context, flags, &folder);
+absl::StatusOr<boost::json::value> PostIssuer(Context& context, const std::string& name) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  if (context.flags().timeout_s <= 0) client.set_timeout_s(kTransferTimeoutS);
+  return client.Post("/v1/issuers", boost::json::object{{"name", name}});
+}
+
+int RunAddThisNode(Context& context, const Flags& flags) {
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  if (!config.ok()) return context.Fail(config.status());
+  const absl::Status status = Install(*config, flags);
   if (!status.ok()) return context.Fail(status);
-  const int exit = PrintDone(context, LocalEnvelope("sotto.issuer/1", {{"folder", folder}}),
-                             "this node renews the members' certificates, and can invite hosts");
-  context.Note("its key lies in " + folder + ": who can read that can make members");
+  // This only saves a few seconds: the daemon also finds the key without being asked.
+  ApiClient(config->admin.socket, 5)
+      .Post("/v1/issuers", boost::json::object{{"name", config->node.name}})
+      .status()
+      .IgnoreError();
+  const std::string folder = AuthorityFolderIn(config->node.state_dir);
+  const int exit =
+      PrintDone(context, LocalEnvelope("sotto.issuer/1", {{"folder", folder}}),
+                "This node is now an issuer: it renews certificates and can invite hosts.");
+  context.Note("The CA key is in " + folder + ". Anyone who can read it can add members.");
   return exit;
+}
+
+int RunAddMember(Context& context, const Flags& flags) {
+  if (!flags.recovery.empty() || flags.dir != Flags().dir) {
+    Complaint complaint{
+        kExitUsage, "USAGE", "NAME cannot be combined with --recovery or --ca-dir", {}};
+    return context.Fail(
+        complaint.Add("do", "on an issuer: sotto issuer add " + ShellQuote(flags.name))
+            .Add("do", "to install a CA key from a file on this node, omit NAME"));
+  }
+  const auto envelope = PostIssuer(context, flags.name);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  if (TrueOf(Member(*envelope, "complete"))) {
+    return PrintDone(context, *envelope,
+                     flags.name +
+                         " is an issuer: it has the CA key, renews certificates and can "
+                         "invite hosts.");
+  }
+  PrintDone(context, *envelope,
+            flags.name + " does not have the CA key yet. " +
+                TextOf(Member(Member(*envelope, "data"), "waiting_for")) + ".");
+  context.Note(
+      "The request is recorded, and the daemons will finish it. Check with `sotto certs`.");
+  return kExitPartial;
 }
 
 }  // namespace
@@ -87,13 +132,23 @@ int RunAddIssuer(Context& context, const Flags& flags) {
 void AddIssuerVerbs(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb issuer = root.Sub("issuer", "let this node renew certificates and invite hosts");
-  issuer.Sub("add", "give it the authority's key")
-      .Text("--ca-dir", &flags->dir, "DIR", "the folder of `sotto certs ca create` (ca)")
-      .Text("--recovery", &flags->recovery, "FILE", "instead: the file that `sotto init` wrote")
-      .Switch("--replace", &flags->replace, "the authority that is there has given way to this one")
-      .Example("sotto issuer add --ca-dir ca", "existing clusters: on one member or two, once")
-      .Run([&context, flags] { return RunAddIssuer(context, *flags); });
+  Verb issuer = root.Sub("issuer", "Manage the members that hold the CA key");
+  issuer.Example("sotto issuer add gw-2", "On an issuer: make gw-2 a second issuer");
+  issuer.Sub("add", "Give a member the CA key, so that it can renew certificates, invite and evict")
+      .Word("NAME", &flags->name, false,
+            "Member that gets this issuer's CA key (default: this node, from a file)")
+      .Text("--ca-dir", &flags->dir, "DIR", "Directory with ca.crt and ca.key (default: ca)")
+      .Text("--recovery", &flags->recovery, "FILE",
+            "Read the CA from the recovery file of `sotto init`")
+      .Switch("--replace", &flags->replace, "Overwrite the CA key that this node already has")
+      .Example("sotto issuer add gw-2", "On an issuer: make gw-2 a second issuer")
+      .Example("sotto issuer add --recovery edge.recovery",
+               "Restore an issuer after losing the last one")
+      .Example("sotto issuer add --ca-dir ca", "Turn on automatic renewal with your own CA")
+      .Run([&context, flags] {
+        return flags->name.empty() ? RunAddThisNode(context, *flags)
+                                   : RunAddMember(context, *flags);
+      });
 }
 
 }  // namespace sotto::cli
