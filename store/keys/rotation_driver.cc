@@ -207,13 +207,22 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
 absl::StatusOr<KeyTable::Prepared> RotationDriver::Prepare(KeyTable& table,
                                                            KeyTable::PrepareParams params) {
   params.own_store = context_.is_apart;
-  params.before_row = [this](const ClusterKey& key) { return context_.NoteMade(key); };
+  std::optional<KeyId> drawn;
+  params.before_row = [this, &drawn](const ClusterKey& key) {
+    if (context_.agent->NumberOf(key.id()) == 0) drawn = key.id();
+    return context_.NoteMade(key);
+  };
   const KeyPolicy policy = context_.agent->policy();
   absl::StatusOr<KeyTable::Prepared> prepared = table.Prepare(policy, params);
   if (ErrorCode(prepared.status()) == "ROW_CHANGED") {
     // Somebody wrote a key into the Systems row. That key comes first.
     SOTTO_RETURN_IF_ERROR(table.TakeExternal(policy));
     prepared = table.Prepare(policy, params);
+  }
+  if (!prepared.ok() && drawn) {
+    // Otherwise the retries on a full disk would push the real keys out of the lineage.
+    const absl::StatusOr<KeyRows> rows = table.Read();
+    if (rows.ok() && rows->Find(*drawn) == nullptr) context_.agent->ForgetSecretOf(*drawn);
   }
   if (!prepared.ok()) return prepared;
   const std::lock_guard lock(mutex_);
