@@ -226,9 +226,8 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
   // A mark with a number from the future would outlast the marks of all real keys.
   const uint64_t highest = agent_->HighestKnownNumber();
   for (KeyMarks::Entry& mark : marks) {
-    const bool is_known = ring.Find(mark.id) != nullptr || agent_->NumberOf(mark.id) != 0;
-    if (is_known) mark.number = std::min(mark.number, highest);
-    if (mark.number <= highest) changed = Raise(mark, ring) || changed;
+    mark.number = std::min(mark.number, highest);
+    changed = Raise(mark, ring) || changed;
   }
   for (const Words& words : keys) {
     const KeyId id = *ParseKeyId(words[1]);

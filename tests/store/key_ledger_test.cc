@@ -217,13 +217,21 @@ TEST(KeyLedger, TheKeysAgeSpreadsWhateverTheClocksSay) {
   EXPECT_EQ(old.ledger->ActiveSince(active, kNow), kNow) << "its clock is right again";
 }
 
+// Otherwise the two could never confirm each other's marks.
+TEST(KeyLedger, TakesAMarkWithAnUnknownNumberAndLowersTheNumber) {
+  Host host(1, 2);
+  host.ledger->Merge(absl::StrCat("mark ", ToString(Id(7)), " 99 3\n"), kNow);
+  EXPECT_EQ(host.ledger->marks().Text(),
+            absl::StrCat("mark ", ToString(Id(7)), " ", host.agent->HighestKnownNumber(), " 3\n"));
+}
+
 TEST(KeyLedger, SkipsLinesThatItCannotUse) {
   Host host(1, 2);
   const uint64_t digest = host.ledger->Digest();
   const std::string other = ToString(Id(7));
   host.ledger->Merge(absl::StrCat("\n\nkey\nmark x y z\nkey ", other, " 1 !!\nkey ", other, " 99 ",
-                                  std::string(43, 'B'), "=\nmark ", other, " 99 3\nmark ", other,
-                                  " 1 7\nage ", other, " -5\nnew kind 1\n"),
+                                  std::string(43, 'B'), "=\nmark ", other, " 1 7\nage ", other,
+                                  " -5\nnew kind 1\n"),
                      kNow);
   EXPECT_EQ(host.ledger->Digest(), digest);
 }
