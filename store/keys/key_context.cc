@@ -58,7 +58,10 @@ StoreSharing KeyContext::Sharing(bool for_operator) const {
   out.living = census.live.size() + 1;
   out.known = out.living + census.dead.size();
   for (const std::string& name : census.legacy) {
-    if (out.apart.contains(name) && !out.programs.contains(name)) out.legacy.insert(name);
+    // A host that had left before this node met it is not in `apart`, whatever store it has.
+    const bool may_be_apart =
+        out.apart.contains(name) || (!out.apart.empty() && census.left.contains(name));
+    if (may_be_apart && !out.programs.contains(name)) out.legacy.insert(name);
   }
   return out;
 }
