@@ -84,6 +84,20 @@ bool SharingWatch::IsToAsk(const SeenMember& member) const {
   return member.row != RowSays::kShared && !takers_.contains(member.name);
 }
 
+// A member that restarted may have been upgraded, so its last answer no longer counts.
+void SharingWatch::NoteBoot(const MemberInfo& member) {
+  const auto answered = answered_.find(member.name);
+  if (answered == answered_.end()) return;
+  const uint32_t boot = member.incarnation.boot_number();
+  if (answered->second.value_or(boot) == boot) {
+    answered->second = boot;
+    return;
+  }
+  answered_.erase(answered);
+  programs_.erase(member.name);
+  to_ask_.erase(member.name);
+}
+
 absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
                                 const std::function<bool(const std::string&)>& is_gone) {
   if (!is_kept()) return absl::OkStatus();
@@ -94,6 +108,7 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
   for (const MemberInfo& member : view.members) {
     if (member.is_self) continue;
     seen.push_back({member.name, member.state, Judge(member, rows, now_ms)});
+    NoteBoot(member);
     const bool is_new = IsLiving(seen.back()) && !member.claims->software.empty();
     if (is_new && options_.one_machine && !answered_.contains(member.name)) {
       presumed_takers_.insert(member.name);
@@ -114,9 +129,10 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
   std::set<std::string> apart = apart_.names();
   if (is_gone) {
     std::erase_if(seen, [&](const SeenMember& member) { return is_gone(member.name); });
-    for (auto* names : {&apart, &answered_, &programs_, &readers_, &takers_}) {
+    for (auto* names : {&apart, &programs_, &readers_, &takers_}) {
       std::erase_if(*names, is_gone);
     }
+    std::erase_if(answered_, [&](const auto& member) { return is_gone(member.first); });
   }
   // On a server nobody waits for who has gone.
   unsure_ = StillUnsure(options_.one_machine ? unsure_ : std::set<std::string>(), seen);
@@ -154,7 +170,7 @@ void SharingWatch::NoteAnswer(const std::string& name, const KeyClaim* claim) {
     }
   };
   presumed_takers_.erase(name);
-  set(&answered_, true);
+  if (answered_.size() < kNamesMax) answered_.try_emplace(name);
   set(&programs_, claim == nullptr);
   set(&readers_, claim != nullptr && claim->trouble.empty());
   set(&takers_, claim != nullptr && claim->takes_keys);

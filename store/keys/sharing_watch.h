@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -71,6 +72,7 @@ class SharingWatch {
   RowSays Judge(const MemberInfo& member, const KeyRows& rows, int64_t now_ms) const;
   bool Counts(const SeenMember& member) const;
   bool IsToAsk(const SeenMember& member) const;
+  void NoteBoot(const MemberInfo& member);
 
   const Options options_;
   mutable std::mutex mutex_;  // guards what follows
@@ -81,7 +83,8 @@ class SharingWatch {
   std::set<std::string> programs_;  // that embed a node without a keeper of keys
   std::set<std::string> readers_;   // that read their store, and had no trouble with it
   std::set<std::string> takers_;    // that take keys from members
-  std::set<std::string> answered_;
+  // The members that have answered, with their boot number once a step has seen it.
+  std::map<std::string, std::optional<uint32_t>> answered_;
   // Live members of this version that have not answered. They count as takers until they do.
   std::set<std::string> presumed_takers_;
   // Members without a fresh row who are in neither.
