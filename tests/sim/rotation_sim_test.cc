@@ -1,5 +1,5 @@
-// Rotations in virtual time under loss and partitions: what becomes of every frame.
-// SOTTO_ROTATION_FRAMES=1000000 goes the long way, SOTTO_ROTATION_SEED another one.
+// Key rotation, eviction and `keys rotate --now` under faults. SIM_SEED=N runs that seed instead of
+// the fixed ones, and SIM_SEEDS=M runs M seeds from there.
 #include "tests/sim/rotation_sim.h"
 
 #include <gtest/gtest.h>
@@ -7,78 +7,76 @@
 #include <cstdlib>
 #include <iostream>
 
-#include "tests/support/status_matchers.h"
-
 namespace sotto {
 namespace {
 
-uint64_t Number(const char* variable, uint64_t otherwise) {
+uint64_t NumberFrom(const char* variable, uint64_t otherwise) {
   const char* const text = std::getenv(variable);
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-void Print(const RotationSimResult& r) {
-  std::cout << r.sealed << " sealed, " << r.opened << " opened, " << r.lost << " lost, " << r.parted
-            << " parted; dropped for a key reason " << r.key_drops << ", excused "
-            << r.excused_drops << "; " << r.prepared << " prepared, " << r.activated
-            << " activated, " << r.removed << " removed; " << r.taken << " taken from members, "
-            << r.recordings << " recordings, " << r.restarts << " restarts\n";
-}
-
-TEST(RotationSim, KeepsEveryPromise) {
-  const uint64_t frames = Number("SOTTO_ROTATION_FRAMES", 100'000);
-  const auto run = RunRotationSim({Number("SOTTO_ROTATION_SEED", 7), 16, frames});
-  SOTTO_ASSERT_OK(run);
-  Print(*run);
-  EXPECT_EQ(run->key_drops, 0u);
-  EXPECT_EQ(run->other_drops, 0u);
-  EXPECT_EQ(run->late_drops, 0u);
-  EXPECT_EQ(run->early_seals, 0u);
-  EXPECT_EQ(run->repeated_nonces, 0u);
-  EXPECT_EQ(run->removed_opened, 0u);
-  EXPECT_EQ(run->trouble, 0u);
-  EXPECT_TRUE(run->agreed);
-  // It was no idle run.
-  EXPECT_GE(run->sealed, frames);
-  EXPECT_GE(run->activated, 3u);
-  EXPECT_GE(run->removed, 3u);
-  EXPECT_GT(run->taken, 0u);
-  EXPECT_GT(run->recordings, 0u);
-  EXPECT_GT(run->lost, run->sealed / 10);
-}
-
-// SOTTO_ROTATION_SEEDS: so many runs.
-TEST(RotationSim, HostsWithAStoreEachEndWithOneKey) {
-  const uint64_t seeds = Number("SOTTO_ROTATION_SEEDS", 5);
-  const uint64_t first = Number("SOTTO_ROTATION_SEED", 7);
-  uint64_t taken = 0, restarts = 0;
+TEST(RotationSim, KeepsEveryInvariant) {
+  const uint64_t chosen = NumberFrom("SIM_SEED", 0);
+  const uint64_t first = chosen == 0 ? 1 : chosen;
+  const uint64_t seeds = NumberFrom("SIM_SEEDS", chosen == 0 ? 4 * kRotationSimVariants : 1);
+  std::map<std::string, uint64_t> counts;
   for (uint64_t seed = first; seed < first + seeds; ++seed) {
-    SCOPED_TRACE(seed);
-    const auto run = RunRotationSim({seed, 3 + seed % 6, 20'000, /*own_stores=*/true});
-    SOTTO_ASSERT_OK(run);
-    Print(*run);
-    EXPECT_TRUE(run->agreed);
-    EXPECT_EQ(run->key_drops, 0u);
-    EXPECT_EQ(run->late_drops, 0u);
-    EXPECT_EQ(run->other_drops, 0u);
-    EXPECT_EQ(run->repeated_nonces, 0u);
-    EXPECT_EQ(run->removed_opened, 0u);
-    taken += run->taken;
-    restarts += run->restarts;
+    const RotationSimResult run = RunRotationSim(seed);
+    if (seeds == 1) std::cout << run.history;
+    if (!run.violation.empty()) {
+      ADD_FAILURE() << "SIM_SEED=" << seed << " shows the history of: " << run.violation;
+    }
+    for (const auto& [kind, count] : run.counts) counts[kind] += count;
   }
-  EXPECT_GT(taken, 0u);
-  EXPECT_GT(restarts, seeds);
+  for (const auto& [kind, count] : counts) std::cout << kind << "=" << count << " ";
+  std::cout << "\n";
+  if (chosen != 0) return;
+  // A run in which nothing happened would prove nothing.
+  for (const char* kind : {"evict",
+                           "rotate_now_done",
+                           "key_activated",
+                           "key_taken",
+                           "partition",
+                           "crash",
+                           "stop",
+                           "lost_power",
+                           "disk_full",
+                           "database_away",
+                           "restore",
+                           "file_damaged",
+                           "file_deleted",
+                           "clock_jump",
+
+                           "join",
+                           "vanish",
+                           "forged_record",
+                           "false_history",
+                           "false_claim",
+                           "false_order",
+                           "leaked_key_tried",
+                           "removed_key_tried",
+                           "frame",
+                           "lost"}) {
+    EXPECT_GT(counts[kind], 0u) << kind;
+  }
+}
+
+TEST(RotationSim, MessagesGrowLinearly) {
+  for (const bool has_shared_store : {false, true}) {
+    for (const size_t hosts : {4u, 24u}) {
+      RotationSimResult run = RunOneRotation(hosts, has_shared_store);
+      EXPECT_EQ(run.violation, "") << run.history;
+      EXPECT_EQ(run.counts["frame_dropped"], 0u);
+      EXPECT_GE(run.counts["message"], hosts - 1);
+      EXPECT_LE(run.counts["message"], 20 * hosts) << run.history;
+    }
+  }
 }
 
 TEST(RotationSim, RepeatsItselfBySeed) {
-  const auto first = RunRotationSim({3, 6, 20'000});
-  const auto again = RunRotationSim({3, 6, 20'000});
-  const auto other = RunRotationSim({4, 6, 20'000});
-  SOTTO_ASSERT_OK(first);
-  SOTTO_ASSERT_OK(again);
-  SOTTO_ASSERT_OK(other);
-  EXPECT_EQ(first->trace, again->trace);
-  EXPECT_NE(first->trace, other->trace);
+  const std::string history = RunRotationSim(2).history;
+  EXPECT_EQ(RunRotationSim(2).history, history);
+  EXPECT_NE(RunRotationSim(2 + kRotationSimVariants).history, history);
 }
 
 }  // namespace

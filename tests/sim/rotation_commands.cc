@@ -1,0 +1,208 @@
+// rotation_actions.h: the hosts and the operator's commands.
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "crypto/removal.h"
+#include "crypto/secure_random.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/certificates/evicted_file.h"
+#include "store/systems_table.h"
+#include "tests/sim/rotation_actions.h"
+#include "tests/sim/rotation_checks.h"
+#include "tests/sim/rotation_network.h"
+
+namespace sotto::rotation_sim {
+namespace {
+
+constexpr char kActor[] = "operator";
+
+// An operator works on a host that belongs to the cluster.
+bool TakesCommands(const Host& host) {
+  return host.node && host.is_honest() && !host.may_be_locked_out;
+}
+
+absl::Status ImportKey(World& world, const std::shared_ptr<SqlConnection>& file,
+                       const ClusterKeyRef& key) {
+  Storage storage;
+  SystemsTable systems(AccessDatabase(file, &storage, true));
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef first, WithGeneration(key, 1));
+  return ImportClusterKey(systems, first, world.policy, false).status();
+}
+
+Host& AddHost(World& world, const ClusterKeyRef& key) {
+  Host& host = world.hosts.emplace_back();
+  host.index = world.hosts.size() - 1;
+  // The lowest name leads, so most new hosts become the leader.
+  host.name = absl::StrCat(world.rng.Chance(3, 4) ? "a" : "b", 99 - host.index);
+  host.directory = absl::StrCat(world.directory, "/", host.name);
+  std::filesystem::create_directory(host.directory);
+  std::filesystem::permissions(host.directory, std::filesystem::perms::owner_all);
+  host.database = world.shared_database;
+  if (host.database) return host;
+  host.database = OpenSqliteFile(host.directory + "/keys.db").value();
+  world.Require(ImportKey(world, host.database, key), "importing the key");
+  return host;
+}
+
+// The second half of `evict` and of `keys rotate --now`.
+void ReplaceKey(SimNode& node) {
+  const StorageScope scope(&node.host().storage);
+  const auto prepared = node.reconciler()->driver().Replace(node.table(), kActor, {});
+  node.world().Note("replace", node.host().name + " " + ErrorCode(prepared.status()));
+}
+
+// Polls as `keys rotate --now` does, and checks its promise when it would exit with 0.
+void AwaitDestruction(SimNode& node, const std::set<KeyId>& older) {
+  World& world = node.world();
+  if (!node.host().is_honest()) return;
+  bool is_done = node.reconciler()->context().ledger.marks().With(KeyMark::kLeaked).empty();
+  if (is_done) {
+    const absl::StatusOr<KeyRows> rows = node.Rows();
+    is_done = rows.ok() && node.reconciler()->cleanup().Unconfirmed(*rows).empty();
+  }
+  if (!is_done) return node.After(500, [older](SimNode& self) { AwaitDestruction(self, older); });
+  world.Note("rotate_now_done", node.host().name);
+  for (Host& host : world.hosts) {
+    if (&host != &node.host() && !node.SeesAlive(host)) continue;
+    // A restore can undo what the host confirmed a moment ago.
+    const bool is_restored = host.has_lost_state && world.now_ms - host.disturbed_ms < kGraceMs;
+    if (!host.is_honest() || is_restored) continue;
+    host.confirmed.destroyed.insert(older.begin(), older.end());
+    if (host.node) CheckRejects(*host.node, older);
+  }
+}
+
+}  // namespace
+
+void Found(World& world, size_t hosts, bool has_shared_store, Role last_role) {
+  if (last_role != Role::kLegacy && world.rng.Chance(has_shared_store ? 2 : 1, 4)) {
+    SecretBytes secret(Kek::kKeyBytes);
+    world.Require(FillRandom(secret.mutable_view()), "drawing the KEK");
+    world.policy.keks = KekRing::Create(Kek::Create(std::move(secret)).value(), {}).value();
+  }
+  world.Note("found", absl::StrCat(has_shared_store ? "shared store" : "own stores",
+                                   world.policy.keks ? ", KEK" : ""));
+  const ClusterKeyRef key = DrawClusterKey(kCluster, 1).value();
+  if (has_shared_store) {
+    world.shared_database = OpenSqliteFile(world.directory + "/keys.db").value();
+    world.Require(ImportKey(world, world.shared_database, key), "importing the key");
+  }
+  for (size_t i = 0; i < hosts; ++i) {
+    Host& host = AddHost(world, key);
+    if (i + 1 == hosts) host.role = last_role;
+    StartHost(world, host);
+    if (world.has_failed()) return;
+    if (i > 0) RunStream(*host.node, *world.hosts[0].node, false);
+  }
+}
+
+void StartHost(World& world, Host& host) {
+  // An evicted host has lost its access to a shared database, and cannot start without it.
+  if (host.node || host.is_gone || (host.is_evicted && world.shared_database)) return;
+  host.storage = {};
+  host.is_losing_power = false;
+  host.disturbed_ms = world.now_ms;
+  world.Note("start", host.name);
+  const absl::Status status = SimNode::Start(&world, &host);
+  if (host.is_honest()) world.Require(status, "disk: " + host.name + " does not start");
+}
+
+void Remove(World& world, Host& host) {
+  world.Note("vanish", host.name);
+  host.is_gone = true;
+  host.node = nullptr;
+}
+
+void Forget(World& world, const Host& host) {
+  for (Host& other : world.hosts) {
+    if (!other.node || !other.is_honest()) continue;
+    other.peers.erase(host.name);
+    other.node->SetMember(host.index, {MemberState::kForgotten, host.boots, false, world.now_ms});
+    world.Require(other.node->reconciler()->Forget(host.name).status(), "forgetting a host");
+  }
+}
+
+void Rotate(World& world) {
+  // The evicted host also rotates, together with the members that have not heard of it.
+  Host* host = world.Pick([](const Host& one) { return one.node && one.is_evicted; });
+  if (host == nullptr || world.rng.Chance(1, 2)) {
+    host = world.Pick([](const Host& one) { return one.node && one.role != Role::kLegacy; });
+  }
+  if (host == nullptr) return;
+  const StorageScope scope(&host->storage);
+  const auto prepared =
+      host->node->reconciler()->driver().Prepare(host->node->table(), {nullptr, true, kActor});
+  world.Note("rotate", host->name + " " + ErrorCode(prepared.status()));
+}
+
+void RotateNow(World& world) {
+  Host* host = world.Pick(TakesCommands);
+  if (host == nullptr) return;
+  SimNode& node = *host->node;
+  const absl::StatusOr<KeyRows> rows = node.Rows();
+  if (!rows.ok()) return;
+  std::set<std::string> lock_out;
+  if (world.rng.Chance(1, 2)) {
+    for (const std::string& name : node.reconciler()->context().Down(*rows)) {
+      lock_out.insert(name);
+      world.Find(name)->may_be_locked_out = true;
+    }
+  }
+  std::set<KeyId> older;
+  const int64_t active_ms = world.keys[node.sealing()].first_used_ms;
+  for (const auto& [id, key] : world.keys) {
+    const bool is_former = key.first_used_ms != 0 && key.first_used_ms < active_ms;
+    if (is_former || node.ring().Find(id) != nullptr) older.insert(id);
+  }
+  world.Note("rotate_now", absl::StrCat(host->name, " lock-out=", absl::StrJoin(lock_out, ",")));
+  const StorageScope scope(&host->storage);
+  if (!node.reconciler()->cleanup().Begin(lock_out).ok()) return;
+  if (world.rng.Chance(2, 3)) node.After(world.Between(1, 50), ReplaceKey);
+  AwaitDestruction(node, older);
+}
+
+void EvictHost(World& world, Host& victim) {
+  Host* host = world.Pick([&](const Host& one) { return TakesCommands(one) && &one != &victim; });
+  if (host == nullptr) return;
+  SimNode& node = *host->node;
+  const Credentials& authority = *ClusterAuthority().credentials;
+  const int64_t until_ms = node.UnixMs();
+  const RecordEntry entry = EntryFor({victim.name, until_ms, until_ms}, node.record());
+  const std::string lines =
+      absl::StrCat(SignEviction(authority, kCluster, victim.name, until_ms).value(), "\n",
+                   SignRecordEntry(authority, kCluster, entry).value(), "\n");
+  world.Note("evict", absl::StrCat(victim.name, " on ", host->name));
+  victim.is_evicted = true;
+  victim.storage.is_database_away = world.shared_database != nullptr;
+  node.LearnRecord(lines);
+  if (world.rng.Chance(1, 4)) return;
+  for (Host& other : world.hosts) {
+    if (node.SeesAlive(other)) Gossip(node, other, [lines](SimNode& to) { to.LearnRecord(lines); });
+  }
+  if (world.rng.Chance(2, 3)) node.After(world.Between(1, 200), ReplaceKey);
+}
+
+void Evict(World& world) {
+  const auto is_honest = [](const Host& one) { return one.is_honest(); };
+  if (std::count_if(world.hosts.begin(), world.hosts.end(), is_honest) < 3) return;
+  EvictHost(world, *world.Pick([](const Host& one) { return !one.is_evicted; }));
+}
+
+void Join(World& world) {
+  Host* inviter = world.Pick(TakesCommands);
+  if (inviter == nullptr) return;
+  Host& host = AddHost(world, inviter->node->ring().sealing());
+  world.Note("join", absl::StrCat(host.name, " through ", inviter->name));
+  host.side = inviter->side;
+  host.has_lost_state = inviter->has_lost_state;
+  const std::string record = inviter->node->record().Text();
+  if (!record.empty()) world.Require(WriteEvicted(host.directory, record), "writing the record");
+  StartHost(world, host);
+  if (host.node) RunStream(*host.node, *inviter->node, false);
+}
+
+}  // namespace sotto::rotation_sim
