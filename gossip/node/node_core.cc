@@ -273,7 +273,10 @@ void NodeCore::CheckClocks() {
   const ClockReading reading = ClockReading::Now();
   CheckSuspended(reading);
   const Duration moved = clocks_.TakeJump(reading);
-  if (moved > kClockJump || Duration() - moved > kClockJump) Reboot("clock_jump");
+  if (moved <= kClockJump && Duration() - moved <= kClockJump) return;
+  // Otherwise certificates would be judged by the former time for another minute.
+  if (moved < Duration()) protocol_->HandleWallClock(Now(), UnixSeconds());
+  Reboot("clock_jump");
 }
 
 // Called ahead of any input after a suspension: what others said meanwhile is lost, and silence

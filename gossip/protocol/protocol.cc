@@ -195,7 +195,14 @@ void Protocol::HandleStatement(Instant now, const StatementRef& statement) {
 
 void Protocol::HandleWallClock(Instant now, int64_t unix_s) {
   Enter(now);
+  const bool is_set_back = unix_s < wall_unix_s_ || clock_suspect_;
   wall_unix_s_ = unix_s;
+  if (is_set_back) {
+    // The clock was wrong. These members are now told that they are dead, so they can refute it.
+    for (const auto& member : members_.rows()) {
+      if (member->alive && !member->refused && !HasExpired(*member)) member->expired = false;
+    }
+  }
   std::vector<MemberEntry*> expired;
   for (MemberEntry* member : living_) {
     if (HasExpired(*member)) expired.push_back(member);

@@ -495,6 +495,17 @@ TEST_F(Expiry, AnHourPastTheEndAMemberNoLongerCounts) {
   EXPECT_EQ(d.StateOf("a"), MemberState::kAlive);
 }
 
+TEST_F(Expiry, AMemberCanRefuteItOnceTheClockIsSetBack) {
+  d.Meet({"a", "b", "c"});
+  d.Tell("a", Until("a", kEnd));
+  d.core.HandleWallClock(d.now, kEnd + 90'000);
+  d.Settle();
+  ASSERT_EQ(d.StateOf("a"), MemberState::kDead);
+  d.core.HandleWallClock(d.now, kEnd - 90'000);
+  d.Receive("a", {});
+  EXPECT_EQ(d.Signed(StatementKind::kDead, "a"), 1u);
+}
+
 TEST_F(Expiry, IfMostWouldEndAtOnceTheClockIsDoubted) {
   d.Meet({"a", "b", "c"});
   for (const char* name : {"a", "b"}) d.Tell(name, Until(name, kEnd));
