@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/base64.h"
+#include "crypto/removal.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto::rotation_sim {
@@ -62,9 +63,10 @@ void CheckAfterStart(SimNode& node) {
   Host& host = node.host();
   World& world = node.world();
   if (!host.is_honest()) return;
-  std::erase_if(host.held_at_eviction,
-                [&](const auto& held) { return !node.Refuses(*world.Find(held.first)); });
-  for (const std::string& name : node.record().evictions().Names()) host.held_at_eviction[name];
+  std::erase_if(host.held_at_eviction, [&](const auto& held) {
+    return !MustReplaceKeysOf(node, *world.Find(held.first));
+  });
+  for (const Removal& removal : Removals(node.record())) host.held_at_eviction[removal.name];
   const Confirmed& confirmed = host.confirmed;
   if (!confirmed.record.empty() && !node.record().Covers(confirmed.record)) {
     world.Fail("disk: " + host.name + " has lost an eviction that it confirmed");
@@ -95,8 +97,9 @@ void CheckAfterStep(SimNode& node) {
     world.Fail(absl::StrCat("eviction: ", host.name, " does not report that ", evicted,
                             " may have its key"));
   }
-  // Each crash can leave one key that was drawn and never stored.
-  if (node.reconciler()->context().agent->lineage().ids().size() > world.keys.size() + host.boots &&
+  // Each crash can leave one key that was never stored, and the newest key may be in no ring yet.
+  if (node.reconciler()->context().agent->lineage().ids().size() >
+          world.keys.size() + host.boots + 1 &&
       world.result.counts["false_history"] == 0) {
     world.Fail("disk: " + host.name + " remembers keys that never existed");
   }
@@ -110,6 +113,7 @@ void CheckNewRecord(SimNode& node) {
     if (!node.world().Find(name)->is_evicted) {
       return node.world().Fail("eviction: " + node.host().name + " accepted a forged record");
     }
+    if (!MustReplaceKeysOf(node, *node.world().Find(name))) continue;
     const auto [held, is_new] = node.host().held_at_eviction.try_emplace(name);
     if (!is_new) continue;
     for (const ClusterKeyRef& key : node.ring().keys()) held->second.insert(key->id());
@@ -199,10 +203,16 @@ bool Reports(const SimNode& node, std::string_view code) {
                      [&](const Unmet& one) { return one.code == code; });
 }
 
+bool MustReplaceKeysOf(const SimNode& node, const Host& other) {
+  if (!other.is_evicted) return false;
+  const std::vector<Removal> removals = Removals(node.record());
+  return std::any_of(removals.begin(), removals.end(),
+                     [&](const Removal& removal) { return removal.name == other.name; });
+}
+
 const Host* EvictedHolder(const SimNode& node) {
   for (const Host& other : node.world().hosts) {
-    if (other.is_evicted && node.Refuses(other) && other.had.contains(node.sealing()))
-      return &other;
+    if (other.had.contains(node.sealing()) && MustReplaceKeysOf(node, other)) return &other;
   }
   return nullptr;
 }

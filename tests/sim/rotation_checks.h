@@ -43,6 +43,9 @@ void CheckRejects(SimNode& node, const std::set<KeyId>& keys);
 // Checks removed keys, and what a host with only a certificate can obtain.
 void CheckKeysOf(SimNode& node);
 bool Reports(const SimNode& node, std::string_view code);
+// Whether the node's record orders a key change because of `other`. A damaged file can keep an
+// eviction and lose that order.
+bool MustReplaceKeysOf(const SimNode& node, const Host& other);
 // An evicted host that had the node's key, if the node knows of the eviction; otherwise null.
 const Host* EvictedHolder(const SimNode& node);
 // Why the honest hosts have not reached their final state; empty if they have.

@@ -19,7 +19,11 @@ constexpr int64_t kHourMs = 3'600'000, kDayMs = 24 * kHourMs;
 bool IsRunning(const Host& host) { return host.node != nullptr; }
 bool IsRunningHonestly(const Host& host) { return host.node && host.is_honest(); }
 
-int64_t FaultMs(World& world) { return world.Between(1, world.rng.Chance(1, 2) ? 8'000 : 40'000); }
+int64_t FaultMs(World& world) {
+  const int64_t duration_ms = world.Between(1, world.rng.Chance(1, 2) ? 8'000 : 40'000);
+  world.faults_end_ms = std::max(world.faults_end_ms, world.now_ms + duration_ms);
+  return duration_ms;
+}
 
 void StartLater(World& world, Host& host) {
   world.After(FaultMs(world), [&world, &host] { StartHost(world, host); });
@@ -68,7 +72,7 @@ void LosePower(World& world) {
   world.Note("losing_power", host->name);
   host->is_losing_power = true;
   host->storage.writes_left = static_cast<int>(world.Between(1, 12));
-  world.After(15'000, [&world, host] {
+  world.After(FaultMs(world), [&world, host] {
     host->is_losing_power = false;
     host->storage.writes_left = Storage::kUnlimited;
     StartHost(world, *host);

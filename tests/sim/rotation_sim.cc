@@ -9,6 +9,7 @@
 #include "tests/sim/rotation_checks.h"
 #include "tests/sim/rotation_liar.h"
 #include "tests/sim/rotation_network.h"
+#include "tests/sim/rotation_renewal.h"
 
 namespace sotto {
 namespace rotation_sim {
@@ -17,8 +18,6 @@ namespace {
 constexpr int64_t kIntervalMs = 60'000;
 // The schedule's jitter, the delay before a minority rotates, and time to detect failures.
 constexpr int64_t kAgeMaxMs = kIntervalMs * 135 / 100 + 40'000;
-// Every fault has ended by itself after this time.
-constexpr int64_t kFaultMaxMs = 40'000;
 // Enough for a few routine syncs.
 constexpr int64_t kHealMaxMs = 240'000;
 
@@ -103,8 +102,7 @@ class Run {
       if (host.role == Role::kLiar && !host.is_evicted) EvictHost(world_, host);
     }
     world_.is_lossy = false;
-    const int64_t end_ms = world_.now_ms + kFaultMaxMs;
-    world_.RunUntil(end_ms);
+    world_.RunUntil(std::max(world_.now_ms + 1'000, world_.faults_end_ms));
     world_.Note("heal", "");
     for (Host& host : world_.hosts) {
       if (host.role == Role::kLegacy) {
@@ -117,7 +115,7 @@ class Run {
     for (Host& host : world_.hosts) {
       if (host.is_gone && !scenario_.has_schedule) Forget(world_, host);
       const auto knows = [&](const Host& one) {
-        return one.is_honest() && one.node->Refuses(host);
+        return one.is_honest() && MustReplaceKeysOf(*one.node, host);
       };
       // No member had stored the eviction, so the operator repeats the command.
       if (host.is_evicted && world_.Pick(knows) == nullptr) EvictHost(world_, host);
@@ -175,6 +173,8 @@ class Run {
 
   void CheckEnd() {
     CheckKeys();
+    if (world_.result.counts["clock_jump"] == 0) return;
+    for (const int64_t days : {400, 800, 1'200}) renewals_.RunRound(days);
   }
 
   void CheckKeys() {
@@ -192,6 +192,7 @@ class Run {
     for (const Host& host : world_.hosts) {
       if (host.role == Role::kLiar && host.node && world_.rng.Chance(1, 2)) Lie(*host.node);
     }
+    if (world_.result.counts["clock_jump"] != 0) renewals_.RunRound();
     if (scenario_.has_schedule) CheckSchedule();
     CheckExposureIsReported();
   }
@@ -257,6 +258,7 @@ class Run {
   World world_;
   const Scenario& scenario_;
   const bool has_shared_store_;
+  Renewals renewals_{&world_};
   int64_t schedule_free_ms_ = kStartMs;  // since then nothing may delay the schedule
   int64_t reported_ms_ = kStartMs;
 };

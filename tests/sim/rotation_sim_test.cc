@@ -46,7 +46,7 @@ TEST(RotationSim, KeepsEveryInvariant) {
                            "file_damaged",
                            "file_deleted",
                            "clock_jump",
-
+                           "renewal",
                            "join",
                            "vanish",
                            "forged_record",

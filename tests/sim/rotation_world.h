@@ -112,6 +112,7 @@ struct World {
   Rng rng;
   const std::string directory;
   int64_t now_ms = kStartMs;
+  int64_t faults_end_ms = 0;  // when the last fault ends by itself
   KeyPolicy policy;
   RotationSettings rotation;
   std::shared_ptr<SqlConnection> shared_database;  // null: each host has its own

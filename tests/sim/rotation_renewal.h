@@ -1,0 +1,31 @@
+// Certificate renewal in the rotation simulator, by the rules of store/certificates/renewal_rules.h
+// and with each host's own clock. The first host is the issuer. Threads: none.
+#ifndef SOTTO_TESTS_SIM_ROTATION_RENEWAL_H_
+#define SOTTO_TESTS_SIM_ROTATION_RENEWAL_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "tests/sim/rotation_world.h"
+
+namespace sotto::rotation_sim {
+
+class Renewals {
+ public:
+  explicit Renewals(World* world) : world_(*world) {}
+
+  // Renews what is due, `days_later` than the world's time. Every certificate must stay valid at
+  // the true time.
+  void RunRound(int64_t days_later = 0);
+
+ private:
+  CertificateRef Issue(const Host& host, const Certificate* present, int64_t issuer_now_s);
+
+  World& world_;
+  std::map<std::string, CertificateRef> certificates_;
+};
+
+}  // namespace sotto::rotation_sim
+
+#endif  // SOTTO_TESTS_SIM_ROTATION_RENEWAL_H_
