@@ -50,8 +50,14 @@ std::string FindUnfinished(SimNode& node) {
   }
   const KeyReport report = node.reconciler()->Report();
   if (!report.status.ok()) return absl::StrCat("agreement: ", name, ": ", Describe(report.status));
-  if (!report.unmet.empty())
-    return absl::StrCat("agreement: ", name, ": ", report.unmet[0].message);
+  const auto is_other = [&](const Host& one) { return one.is_honest() && one.name != name; };
+  const bool is_alone =
+      std::none_of(node.world().hosts.begin(), node.world().hosts.end(), is_other);
+  for (const Unmet& unmet : report.unmet) {
+    // Only another member can replace what a damaged file has lost.
+    if (is_alone && unmet.code == "STATE_CORRUPT") continue;
+    return absl::StrCat("agreement: ", name, ": ", unmet.message);
+  }
   const NodeKeys ring = node.reconciler()->context().agent->ring();
   if (ring.newest() == ring.sealing_generation()) return {};
   return absl::StrCat("agreement: ", name, " has a key that is not activated");

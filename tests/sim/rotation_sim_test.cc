@@ -26,6 +26,7 @@ TEST(RotationSim, KeepsEveryInvariant) {
     if (!run.violation.empty()) {
       ADD_FAILURE() << "SIM_SEED=" << seed << " shows the history of: " << run.violation;
     }
+    if ((seed - first) % 100 == 99) std::cout << "done up to seed " << seed << "\n" << std::flush;
     for (const auto& [kind, count] : run.counts) counts[kind] += count;
   }
   for (const auto& [kind, count] : counts) std::cout << kind << "=" << count << " ";
