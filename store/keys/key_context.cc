@@ -58,9 +58,9 @@ StoreSharing KeyContext::Sharing(bool for_operator) const {
   out.living = census.live.size() + 1;
   out.known = out.living + census.dead.size();
   for (const std::string& name : census.legacy) {
-    // A host that had left before this node met it is not in `apart`, whatever store it has.
-    const bool may_be_apart =
-        out.apart.contains(name) || (!out.apart.empty() && census.left.contains(name));
+    // A host that was gone before this node met it is not in `apart`, whatever store it has.
+    const bool is_unmet = census.left.contains(name) || census.take_none.contains(name);
+    const bool may_be_apart = out.apart.contains(name) || (!out.apart.empty() && is_unmet);
     if (may_be_apart && !out.programs.contains(name)) out.legacy.insert(name);
   }
   return out;

@@ -136,10 +136,11 @@ void KeyGossip::OnRecord(const ClusterRecord& record) {
 }
 
 std::string KeyGossip::HistoryFor(uint64_t digest) {
-  return context_.ledger.Export(digest, context_.host.UnixMs());
+  return context_.ledger.Export(digest, context_.host.UnixMs()) + context_.roster.ExportLegacy();
 }
 
 void KeyGossip::MergeHistory(std::string_view history) {
+  context_.roster.InheritLegacy(history, context_.host.UnixMs());
   if (context_.ledger.Merge(history, context_.host.UnixMs())) context_.host.Wake(KeyWake::kAsked);
 }
 

@@ -17,6 +17,8 @@ namespace {
 constexpr char kHeader[] = "sotto-roster 1";
 // The stored time of last contact is this coarse, so that an idle node writes once an hour.
 constexpr int64_t kSeenStepMs = 3'600'000;
+// One such host is enough to pause the schedule, and the key history must fit into one message.
+constexpr size_t kLegacyBytesMax = 1'024;
 
 std::string PathIn(const std::string& state_dir) { return state_dir + "/roster"; }
 
@@ -31,6 +33,7 @@ Roster::Roster(Options options) : options_(std::move(options)) {
     const absl::StatusOr<std::string> body = ReadCheckedFile(PathIn(options_.state_dir), kHeader);
     if (body.ok()) {
       Parse(*body);
+      is_new_ = hosts_.empty();
       return;
     }
     if (ErrorCode(body.status()) != "FILE_MISSING") damage_ = body.status();
@@ -166,9 +169,31 @@ Roster::Census Roster::Get() const {
     const bool is_live = host.state == State::kLive;
     (is_live ? census.live : host.state == State::kLeft ? census.left : census.dead).insert(name);
     if (host.keys != Keys::kTakes) census.legacy.insert(name);
+    if (host.keys == Keys::kTakesNone) census.take_none.insert(name);
     if (is_live && host.asked_boot != host.boot) census.unasked.insert(name);
   }
   return census;
+}
+
+std::string Roster::ExportLegacy() const {
+  std::string text;
+  for (const std::string& name : Get().take_none) {
+    if (text.size() < kLegacyBytesMax) absl::StrAppend(&text, "legacy ", name, "\n");
+  }
+  return text;
+}
+
+void Roster::InheritLegacy(std::string_view history, int64_t now_ms) {
+  const std::lock_guard lock(mutex_);
+  if (!std::exchange(is_new_, false)) return;
+  for (const absl::string_view line :
+       absl::StrSplit(absl::string_view(history.data(), history.size()), '\n')) {
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    if (words.size() != 2 || words[0] != "legacy" || !IsValidMemberName(words[1])) continue;
+    if (hosts_.size() >= kHostsMax) return;
+    Host& host = hosts_.try_emplace(words[1], Host{.seen_ms = now_ms}).first->second;
+    if (host.keys == Keys::kUnknown) host.keys = Keys::kTakesNone;
+  }
 }
 
 absl::Status Roster::Save() {

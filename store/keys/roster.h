@@ -17,6 +17,7 @@
 #include <mutex>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -45,6 +46,7 @@ class Roster {
     std::set<std::string> gone;
     // Run an earlier release, and are not known to receive keys from members.
     std::set<std::string> legacy;
+    std::set<std::string> take_none;  // of `legacy`: have another store, and said that they cannot
     // Live members of an earlier release that were not asked since their start.
     std::set<std::string> unasked;
     bool has_met_member = false;  // since this node's start
@@ -71,6 +73,12 @@ class Roster {
   // Whether the record evicts this name, and no later host with the name was seen.
   bool IsEvicted(const std::string& name) const;
   Census Get() const;
+
+  // Lines for the key history that name the hosts which cannot receive keys. The member table may
+  // have dropped such a host before a new node joins.
+  std::string ExportLegacy() const;
+  // Only a new node reads them, and only once, so that a forgotten host does not return.
+  void InheritLegacy(std::string_view history, int64_t now_ms);
 
   // Writes the file if it changed. STATE_UNWRITABLE.
   absl::Status Save();
@@ -99,6 +107,7 @@ class Roster {
   std::map<std::string, int64_t> evicted_until_;
   std::set<std::string> gone_;
   bool has_met_member_ = false;
+  bool is_new_ = true;     // it knew no host at its start, and has not received a key history
   std::mutex save_mutex_;  // held during Save; guards on_disk_
   std::string on_disk_ = "none";
 };

@@ -38,6 +38,8 @@ void RestoreSnapshot(World& world);
 void DamageFile(World& world);
 void JumpClock(World& world);
 void Vanish(World& world);
+// The member of an earlier release stays down until the cluster heals.
+void CrashLegacy(World& world);
 // A new host joins and the oldest one vanishes.
 void ReplaceOldest(World& world);
 

@@ -168,6 +168,13 @@ void Vanish(World& world) {
     Remove(world, *world.Pick([](const Host& one) { return one.is_honest(); }));
 }
 
+void CrashLegacy(World& world) {
+  Host* host = world.Pick([](const Host& one) { return one.node && one.role == Role::kLegacy; });
+  if (host == nullptr) return;
+  world.Note("crash", host->name);
+  host->node = nullptr;
+}
+
 void ReplaceOldest(World& world) {
   Join(world);
   if (!MayLoseHost(world)) return;

@@ -141,6 +141,12 @@ void ExchangeRecords(SimNode& client, SimNode& server) {
 
 // ---- the member table ---------------------------------------------------------------------------
 
+// A real table drops a member after days. Only a member of an earlier release must count longer.
+bool HasExpired(const World& world, const SimNode::Member& member) {
+  return member.is_legacy && member.state != MemberState::kAlive &&
+         world.now_ms - member.since_ms > 20'000;
+}
+
 // `talks[i]`: whether `peer` exchanges frames with host i.
 void LearnMembers(SimNode& node, const SimNode& peer, const std::vector<char>& talks) {
   for (const auto& [index, member] : peer.members()) {
@@ -148,7 +154,7 @@ void LearnMembers(SimNode& node, const SimNode& peer, const std::vector<char>& t
     if (&host == &node.host() || node.Refuses(host)) continue;
     if (member.state == MemberState::kAlive && talks[index] != 0) {
       node.SeeAlive(host);
-    } else if (!node.members().contains(index)) {
+    } else if (!node.members().contains(index) && !HasExpired(node.world(), member)) {
       node.SetMember(index, member);
     }
   }

@@ -54,7 +54,12 @@ const std::vector<Scenario>& Scenarios() {
        Role::kLiar},
       {"churn", {ReplaceOldest, ReplaceOldest, ReplaceOldest, Restart}, 30'000, 150'000, true},
       {"clock", {JumpClock, JumpClock, JumpClock, Restart, Partition}, 20'000, 40'000, true},
-      {"legacy", {Restart, Restart, Partition, Join}, 30'000, 110'000, true, Role::kLegacy},
+      {"legacy",
+       {Restart, Restart, Partition, Join, CrashLegacy},
+       30'000,
+       110'000,
+       true,
+       Role::kLegacy},
   };
   return scenarios;
 }

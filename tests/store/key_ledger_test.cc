@@ -283,6 +283,16 @@ TEST_F(RosterTest, KeepsAnEarlierReleaseUntilItIsForgotten) {
   EXPECT_THAT(See({{"a", kAlive}}, kNow + 400 * kDay).legacy, IsEmpty());
 }
 
+TEST(Roster, OnlyANewNodeInheritsTheHostsThatTakeNoKeys) {
+  Roster first({}), second({});
+  first.InheritLegacy("age 1 2\nlegacy old\nlegacy \x1b\nlegacy a b\n", kNow);
+  second.InheritLegacy(first.ExportLegacy(), kNow);
+  second.InheritLegacy("legacy later\n", kNow);
+  EXPECT_THAT(second.Get().take_none, ElementsAre("old"));
+  EXPECT_TRUE(second.Forget("old"));
+  EXPECT_THAT(second.ExportLegacy(), IsEmpty());
+}
+
 TEST_F(RosterTest, ForgetsAHostThatLeftUntilItReturns) {
   See({{"a", MemberState::kLeft}});
   roster_->Forget("a");
