@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <tuple>
+#include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
@@ -62,6 +63,46 @@ std::vector<absl::string_view> LinesOf(std::string_view text) {
   return absl::StrSplit(absl::string_view(text.data(), text.size()), '\n', absl::SkipEmpty());
 }
 
+// ---- CA rotation; ca_rotation.h describes its entries -------------------------------------------
+
+constexpr size_t kFingerprintDigits = 64;
+
+// Whether the entry only links a retired CA to its successor. A host needs such entries if its
+// configured CA is that old. Hosts that joined later cannot verify them, so they are not compared.
+bool IsCaHistory(const ClusterRecord& record, const RecordEntry& entry) {
+  return (entry.kind == "ca-new" || entry.kind == "ca-retired") &&
+         record.Find("ca-retired", entry.value.substr(0, kFingerprintDigits)) != nullptr;
+}
+
+// During a rotation the new CA signs every line again, and members must agree on the signatures.
+bool IsRotating(const ClusterRecord& record) {
+  const std::vector<RecordEntry> added = record.Entries("ca-new");
+  return std::any_of(added.begin(), added.end(),
+                     [&](const RecordEntry& entry) { return !IsCaHistory(record, entry); });
+}
+
+// The lines of `text` that repeat an eviction with a better signature: that of `newest`, or the
+// greater of two such signatures.
+std::string BetterEvictions(const Evictions& held, std::string_view text, std::string_view cluster,
+                            const CertificateRef& newest) {
+  const auto signed_line = [&](const std::string& name, std::string_view line) {
+    Evictions one;
+    one.Add(line, cluster, std::span(&newest, 1));
+    return one.UntilMs(name) == held.UntilMs(name) ? one.LineOf(name) : std::string();
+  };
+  std::map<std::string, std::string> best;
+  for (const absl::string_view line : LinesOf(text)) {
+    const std::string name(line.substr(0, line.find(' ')));
+    const std::string former = held.LineOf(name);
+    if (former.empty() || former == absl::StrCat(line, "\n")) continue;
+    std::string offered = signed_line(name, {line.data(), line.size()});
+    if (offered > signed_line(name, former) && offered > best[name]) best[name] = offered;
+  }
+  std::string lines;
+  for (const auto& [name, line] : best) lines += line;
+  return lines;
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> SignRecordEntry(const Credentials& authority, std::string_view cluster,
@@ -87,6 +128,28 @@ bool ClusterRecord::Merge(std::string_view text, std::string_view cluster,
         });
     if (!is_signed) continue;
     changed = Insert({std::move(parsed->entry), absl::Base64Escape(parsed->signature)}) || changed;
+  }
+  if (!authorities.empty() && IsRotating(*this)) {
+    // TrustStore lists the newest CA last.
+    const CertificateRef& newest = authorities.back();
+    for (const absl::string_view line : LinesOf(text)) {
+      const std::optional<Parsed> parsed = Parse(line);
+      const RecordEntry* same = parsed ? Find(parsed->entry.kind, parsed->entry.subject) : nullptr;
+      if (same == nullptr || *same != parsed->entry) continue;
+      std::string& held = kinds_[same->kind][same->subject].signature;
+      std::string former;
+      if (!absl::Base64Unescape(held, &former) || former == parsed->signature) continue;
+      const std::string content = SignedText(cluster, *same);
+      if (!newest->VerifySignature(content, parsed->signature)) continue;
+      if (former > parsed->signature && newest->VerifySignature(content, former)) continue;
+      held = absl::Base64Escape(parsed->signature);
+      changed = true;
+    }
+    const std::string better = BetterEvictions(evictions_, text, cluster, newest);
+    if (!better.empty()) {
+      const std::string all = better + std::exchange(evictions_, {}).Text();
+      changed = evictions_.Add(all, cluster, authorities) || changed;
+    }
   }
   if (changed) digest_ = ComputeDigest();
   return changed;
@@ -117,7 +180,7 @@ bool ClusterRecord::Covers(std::string_view text) const {
   bool has_line = false;
   for (const absl::string_view line : LinesOf(text)) {
     if (const std::optional<Parsed> parsed = Parse(line)) {
-      if (IsNews(parsed->entry)) return false;
+      if (IsNews(parsed->entry) && !IsCaHistory(*this, parsed->entry)) return false;
       has_line = true;
     } else if (std::count(line.begin(), line.end(), ' ') == 2) {
       if (!evictions_.Covers({line.data(), line.size()})) return false;
@@ -149,17 +212,29 @@ std::string ClusterRecord::LineOf(std::string_view kind, std::string_view subjec
 }
 
 std::string ClusterRecord::Text() const {
-  std::string text = evictions_.Text();
+  // A long record is sent in parts. The lines that introduce a CA precede those that it signed.
+  std::string cas, text = evictions_.Text();
   for (const auto& [kind, subjects] : kinds_) {
-    for (const auto& [subject, one] : subjects) text += Line(one.entry, one.signature);
+    for (const auto& [subject, one] : subjects) {
+      (kind == "ca-new" || kind == "ca-retired" ? cas : text) += Line(one.entry, one.signature);
+    }
   }
-  return text;
+  return cas + text;
 }
 
 uint64_t ClusterRecord::ComputeDigest() const {
+  const bool with_signatures = IsRotating(*this);
   std::string text = absl::StrCat(evictions_.Digest(), "\n");
+  if (with_signatures) text += evictions_.Text();
   for (const auto& [kind, subjects] : kinds_) {
-    for (const auto& [subject, one] : subjects) absl::StrAppend(&text, Unsigned(one.entry), "\n");
+    // The new CA does not sign these again, so members could not agree on one signature.
+    const bool is_final =
+        kind == "ca-new" || kind == "ca-retired" || kind == "ca-cross" || kind == "issuer";
+    for (const auto& [subject, one] : subjects) {
+      if (IsCaHistory(*this, one.entry)) continue;
+      absl::StrAppend(&text, Unsigned(one.entry), with_signatures && !is_final ? one.signature : "",
+                      "\n");
+    }
   }
   const Hash256 hash = Sha256(text);
   uint64_t digest = 0;

@@ -5,6 +5,7 @@
 #include <array>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "crypto/certificate_internal.h"
@@ -110,7 +111,21 @@ absl::Status Failed(std::string_view what) {
   return internal::OpenSslError(absl::StatusCode::kInternal, "TLS_SELF_TEST", what);
 }
 
-absl::Status UseCredentials(SSL* ssl, const Credentials& credentials) {
+// The new CAs of a rotation, certified by the old one (ca_rotation.h). A peer that has missed the
+// start of the rotation needs them to accept this node's certificate.
+std::vector<CertificateRef> CrossCertificatesFor(const Credentials& own, const TrustStore& trust) {
+  std::vector<CertificateRef> crosses;
+  for (const RecordEntry& entry : trust.record().Entries("ca-cross")) {
+    const absl::StatusOr<CertificateRef> cross = Certificate::FromDer(
+        {reinterpret_cast<const uint8_t*>(entry.value.data()), entry.value.size()});
+    const bool fits = own.chain().size() + crosses.size() + 1 < internal::kChainMax;
+    if (cross.ok() && fits) crosses.push_back(*cross);
+  }
+  return crosses;
+}
+
+absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
+                            const std::vector<CertificateRef>& crosses = {}) {
   if (SSL_use_certificate(ssl, credentials.certificate()->native().x509.get()) != 1) {
     return Failed("the certificate was not taken");
   }
@@ -118,6 +133,7 @@ absl::Status UseCredentials(SSL* ssl, const Credentials& credentials) {
   for (const CertificateRef& intermediate : credentials.chain()) {
     sk_X509_push(chain.get(), intermediate->native().x509.get());
   }
+  for (const CertificateRef& cross : crosses) sk_X509_push(chain.get(), cross->native().x509.get());
   if (SSL_set1_chain(ssl, chain.get()) != 1) {
     return Failed("an intermediate certificate was not taken");
   }
@@ -186,6 +202,7 @@ class TlsContext::Impl {
   SSL_CTX* context = nullptr;  // SharedContext's
   CredentialsRef credentials;
   TrustStoreRef trust;
+  std::vector<CertificateRef> crosses;
   std::string alpn;
   std::string offer;  // `alpn` as TLS writes it
 };
@@ -248,6 +265,7 @@ absl::StatusOr<TlsContextRef> TlsContext::Create(CredentialsRef credentials, Tru
                             .status());
   std::shared_ptr<TlsContext> tls(new TlsContext());
   SOTTO_ASSIGN_OR_RETURN(tls->impl_->context, SharedContext());
+  tls->impl_->crosses = CrossCertificatesFor(*credentials, *trust);
   tls->impl_->credentials = std::move(credentials);
   tls->impl_->trust = std::move(trust);
   tls->impl_->alpn = alpn;
@@ -272,7 +290,7 @@ void TlsContext::Prepare(SSL* ssl, bool is_server, std::string expected_name, Tl
   // SSL_new takes the mode over, but a caller's own SSL_set_verify may have come between.
   SSL_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   // SelfTest has seen that both are taken. Should memory be out, the other end refuses us.
-  (void)UseCredentials(ssl, *impl_->credentials);
+  (void)UseCredentials(ssl, *impl_->credentials, impl_->crosses);
   SSL_set_alpn_protos(ssl, reinterpret_cast<const uint8_t*>(impl_->offer.data()),
                       static_cast<unsigned int>(impl_->offer.size()));
   if (is_server) {

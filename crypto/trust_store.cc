@@ -1,7 +1,12 @@
 #include <algorithm>
+#include <set>
+#include <tuple>
 #include <utility>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "crypto/certificate.h"
 #include "crypto/certificate_internal.h"
 #include "crypto/issuer_pool.h"
@@ -43,7 +48,7 @@ Refusal ChainRefusal(X509_STORE_CTX* context) {
                                   X509_STORE_CTX_get_error_depth(context), ")");
   const X509* last = X509_STORE_CTX_get_current_cert(context);
   if (IsIssuerMissing(error) && last != nullptr) {
-    text = absl::StrCat("there is no certificate of its issuer, ",
+    text = absl::StrCat("no trusted CA signed it; its issuer is ",
                         NameText(X509_get_issuer_name(last)));
   }
   for (const CodeOfError& entry : kCodes) {
@@ -90,19 +95,20 @@ Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
     return OwnRefusal("CERT_UNTRUSTED", "the certificate's extensions cannot be read");
   }
   if (X509_check_ca(leaf) != 0) {
-    return OwnRefusal("CERT_WRONG_USAGE", "a CA's certificate does not speak for a member",
+    return OwnRefusal("CERT_WRONG_USAGE", "a CA certificate cannot be used as a member certificate",
                       X509_V_ERR_INVALID_PURPOSE);
   }
   // Without the extension OpenSSL takes every purpose as granted.
   if ((flags & EXFLAG_XKUSAGE) == 0) {
-    return OwnRefusal("CERT_NO_USAGE",
-                      "the certificate names no extended key usage, want serverAuth and clientAuth",
-                      X509_V_ERR_INVALID_PURPOSE);
+    return OwnRefusal(
+        "CERT_NO_USAGE",
+        "the certificate has no extended key usage; it needs serverAuth and clientAuth",
+        X509_V_ERR_INVALID_PURPOSE);
   }
   const uint32_t usage = X509_get_extended_key_usage(leaf);
   if ((usage & XKU_SSL_SERVER) == 0 || (usage & XKU_SSL_CLIENT) == 0) {
     return OwnRefusal("CERT_WRONG_USAGE",
-                      "the extended key usage lacks serverAuth or clientAuth, want both",
+                      "the extended key usage must include both serverAuth and clientAuth",
                       X509_V_ERR_INVALID_PURPOSE);
   }
   if ((X509_get_key_usage(leaf) & KU_DIGITAL_SIGNATURE) == 0) {
@@ -113,14 +119,15 @@ Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
     X509* authority = sk_X509_value(chain, i);
     if (X509_check_purpose(authority, X509_PURPOSE_SSL_SERVER, 1) <= 0 ||
         X509_check_purpose(authority, X509_PURPOSE_SSL_CLIENT, 1) <= 0) {
-      return OwnRefusal("CERT_WRONG_USAGE", "a CA above it may not issue for servers and clients",
+      return OwnRefusal("CERT_WRONG_USAGE",
+                        "a CA in its chain may not issue server and client certificates",
                         X509_V_ERR_INVALID_PURPOSE);
     }
   }
   EVP_PKEY* key = X509_get0_pubkey(leaf);
   if (!IsP256(key) && !IsEd25519(key)) {
-    return OwnRefusal("CERT_KEY_KIND",
-                      absl::StrCat("a key of kind ", KeyTextOf(key), ", want EC P-256 or ED25519"));
+    return OwnRefusal("CERT_KEY_KIND", absl::StrCat("the key type is ", KeyTextOf(key),
+                                                    "; it must be EC P-256 or ED25519"));
   }
   return {};
 }
@@ -134,13 +141,14 @@ Refusal CheckIdentity(const TrustStore& trust, CertificateRole role,
   }
   if (identity->cluster != trust.cluster()) {
     return OwnRefusal("CERT_OTHER_CLUSTER",
-                      absl::StrCat("the certificate is of cluster ", identity->cluster,
-                                   ", ours is ", trust.cluster()));
+                      absl::StrCat("the certificate is for cluster ", identity->cluster,
+                                   ", but this cluster is ", trust.cluster()));
   }
   if (identity->role != role) {
-    return OwnRefusal("CERT_WRONG_ROLE", absl::StrCat("the certificate is of role ",
-                                                      std::string(ToString(identity->role)),
-                                                      ", want ", std::string(ToString(role))));
+    return OwnRefusal(
+        "CERT_WRONG_ROLE",
+        absl::StrCat("the certificate has the role ", std::string(ToString(identity->role)),
+                     "; it must be ", std::string(ToString(role))));
   }
   return {};
 }
@@ -152,7 +160,7 @@ Refusal CheckEviction(const TrustStore& trust, const X509* leaf,
       identity.role == CertificateRole::kNode && until_ms != 0 && AdmittedMsOf(leaf) <= until_ms;
   if (!is_out) return {};
   return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",
-                     absl::StrCat(identity.name, " was thrown out of the cluster")),
+                     absl::StrCat(identity.name, " was evicted from the cluster")),
           X509_V_ERR_CERT_REVOKED};
 }
 
@@ -190,7 +198,7 @@ Refusal CheckRevocation(const TrustStore& trust, STACK_OF(X509) * chain) {
     if (!trust.native().revoked.Names(certificate, issuer)) continue;
     return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",
                        i == 0 ? "the certificate was revoked"
-                              : absl::StrCat("the certificate of the CA above it, ",
+                              : absl::StrCat("a CA in its chain, ",
                                              NameText(X509_get_subject_name(certificate)),
                                              ", was revoked")),
             X509_V_ERR_CERT_REVOKED};
@@ -226,7 +234,7 @@ X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * show
   if (!context) {
     refusal->x509_error = X509_V_ERR_UNSPECIFIED;
     refusal->status =
-        OpenSslError(absl::StatusCode::kInternal, "CERT_UNTRUSTED", "verification could not begin");
+        OpenSslError(absl::StatusCode::kInternal, "CERT_UNTRUSTED", "verification could not start");
     return nullptr;
   }
   X509Chain chain(X509_STORE_CTX_get1_chain(context.get()));
@@ -248,7 +256,8 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
                                                Refusal* refusal) {
   if (leaf == nullptr || (untrusted != nullptr && sk_X509_num(untrusted) > kChainMax)) {
     *refusal = {CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
-                           absl::StrCat("no certificate, or more than ", kChainMax)),
+                           absl::StrCat("the chain is empty or has more than ", kChainMax,
+                                        " certificates")),
                 X509_V_ERR_CERT_CHAIN_TOO_LONG};
     return refusal->status;
   }
@@ -265,6 +274,131 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
 }
 
 }  // namespace internal
+
+namespace {
+
+// ---- CA rotation; ca_rotation.h describes its entries -------------------------------------------
+
+constexpr size_t kFingerprintDigits = 64;
+
+std::string FingerprintOf(const Certificate& ca) {
+  return absl::BytesToHexString(std::string(ca.sha256().bytes.begin(), ca.sha256().bytes.end()));
+}
+
+// The CA that a `ca-new` entry introduces; null if the entry is malformed.
+CertificateRef IntroducedBy(const RecordEntry& entry) {
+  const std::string_view der = std::string_view(entry.value).substr(kFingerprintDigits);
+  const CertificateRef ca =
+      Certificate::FromDer({reinterpret_cast<const uint8_t*>(der.data()), der.size()})
+          .value_or(nullptr);
+  const bool is_valid =
+      ca && ca->IsAuthority() && ca->IsSelfIssued() && FingerprintOf(*ca) == entry.subject;
+  return is_valid ? ca : nullptr;
+}
+
+// Follows the CA entries of `text` from the configured CAs.
+class CaChain {
+ public:
+  CaChain(std::string_view text, std::string_view cluster, std::vector<CertificateRef> configured)
+      : cluster_(cluster), cas_(std::move(configured)) {
+    for (const absl::string_view line :
+         absl::StrSplit(absl::string_view(text.data(), text.size()), '\n')) {
+      const bool is_ca =
+          absl::StartsWith(line, "+ca-new ") || absl::StartsWith(line, "+ca-retired ");
+      if (is_ca) {
+        lines_.emplace(line);
+      } else {
+        absl::StrAppend(&others_, line, "\n");
+      }
+    }
+    for (size_t i = 0; i < cas_.size(); ++i) ReadLinesOf(CertificateRef(cas_[i]));
+  }
+
+  // Fills `record`, and returns the CAs that are trusted now. The newest introduced one is last.
+  std::vector<CertificateRef> Resolve(ClusterRecord* record) const {
+    const std::set<std::string> abandoned = Abandoned();
+    std::set<std::string> introduced;
+    for (const Link& link : links_) {
+      const bool is_new = link.entry.kind == "ca-new";
+      if (abandoned.contains(is_new ? link.entry.subject : FingerprintOf(*link.signer))) continue;
+      record->Merge(link.line, cluster_, std::span(&link.signer, 1));
+      if (is_new) introduced.insert(link.entry.subject);
+    }
+    std::vector<CertificateRef> trusted = cas_;
+    std::erase_if(trusted, [&](const CertificateRef& ca) {
+      const std::string name = FingerprintOf(*ca);
+      return abandoned.contains(name) || record->Find("ca-retired", name) != nullptr;
+    });
+    const auto age = [&](const CertificateRef& ca) {
+      const std::string name = FingerprintOf(*ca);
+      return introduced.contains(name) ? std::tuple(true, ca->not_before_unix_s(), name)
+                                       : std::tuple(false, int64_t{0}, std::string());
+    };
+    std::stable_sort(trusted.begin(), trusted.end(),
+                     [&](const auto& a, const auto& b) { return age(a) < age(b); });
+    record->Merge(others_, cluster_, trusted);
+    return trusted;
+  }
+
+ private:
+  struct Link {
+    RecordEntry entry;
+    std::string line;
+    CertificateRef signer;
+  };
+
+  void ReadLinesOf(const CertificateRef& signer) {
+    const std::string name = FingerprintOf(*signer);
+    // The value starts with the signer, so most lines are skipped without checking a signature.
+    const std::string mark = " :" + absl::Base64Escape(name.substr(0, kFingerprintDigits - 1));
+    for (const std::string& line : lines_) {
+      ClusterRecord one;
+      if (!absl::StrContains(line, mark) || !one.Merge(line, cluster_, std::span(&signer, 1))) {
+        continue;
+      }
+      const bool is_new = line.starts_with("+ca-new ");
+      const RecordEntry entry = one.Entries(is_new ? "ca-new" : "ca-retired").front();
+      if (entry.version != 1 || entry.subject == name || !entry.value.starts_with(name)) continue;
+      const CertificateRef added = is_new ? IntroducedBy(entry) : nullptr;
+      if (is_new && added == nullptr) continue;
+      links_.push_back({entry, line, signer});
+      const auto is_added = [&](const CertificateRef& ca) { return ca->der() == added->der(); };
+      if (is_new && std::none_of(cas_.begin(), cas_.end(), is_added)) cas_.push_back(added);
+    }
+  }
+
+  // The CAs of rotations that have lost to a concurrent one: their predecessor is retired or
+  // abandoned, and they have retired no CA themselves. A predecessor's links come first.
+  std::set<std::string> Abandoned() const {
+    std::set<std::string> gone, finished, abandoned;
+    for (const Link& link : links_) {
+      if (link.entry.kind != "ca-retired") continue;
+      gone.insert(link.entry.subject);
+      finished.insert(FingerprintOf(*link.signer));
+    }
+    // A rotation that was restarted leads through a CA that has finished nothing.
+    for (auto link = links_.rbegin(); link != links_.rend(); ++link) {
+      if (link->entry.kind == "ca-new" && finished.contains(link->entry.subject)) {
+        finished.insert(FingerprintOf(*link->signer));
+      }
+    }
+    for (const Link& link : links_) {
+      if (link.entry.kind != "ca-new" || finished.contains(link.entry.subject)) continue;
+      if (!gone.contains(FingerprintOf(*link.signer))) continue;
+      gone.insert(link.entry.subject);
+      abandoned.insert(link.entry.subject);
+    }
+    return abandoned;
+  }
+
+  const std::string cluster_;
+  std::vector<CertificateRef> cas_;  // configured, then introduced
+  std::set<std::string> lines_;      // of the CA entries
+  std::string others_;
+  std::vector<Link> links_;
+};
+
+}  // namespace
 
 TrustStore::TrustStore() : native_(std::make_unique<Native>()) {}
 TrustStore::~TrustStore() = default;
@@ -288,28 +422,32 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
   if (!trust->native_->store) return unreadable("out of memory");
   absl::StatusOr<std::vector<CertificateRef>> found = Certificate::AllFromPem(ca_pem);
   if (!found.ok()) return unreadable(internal::MessageOf(found.status()));
+  std::vector<CertificateRef> configured;
   for (CertificateRef& authority : *found) {
     if (!authority->IsAuthority()) {
       return unreadable(absl::StrCat(authority->SubjectText(), " is not a CA"));
     }
-    if (std::any_of(trust->authorities_.begin(), trust->authorities_.end(),
-                    [&](const CertificateRef& one) { return one->der() == authority->der(); })) {
-      continue;
-    }
+    const auto is_same = [&](const CertificateRef& one) { return one->der() == authority->der(); };
+    if (std::any_of(configured.begin(), configured.end(), is_same)) continue;
+    configured.push_back(std::move(authority));
+  }
+  trust->authorities_ = CaChain(evicted, cluster, std::move(configured)).Resolve(&trust->record_);
+  if (trust->authorities_.empty()) return unreadable("the cluster record retires every CA");
+  std::string trusted;
+  for (const CertificateRef& authority : trust->authorities_) {
     if (X509_STORE_add_cert(trust->native_->store.get(), authority->native().x509.get()) != 1) {
-      return unreadable("a certificate of the CA bundle was not taken");
+      return unreadable("OpenSSL rejected a certificate of the CA bundle");
     }
     trust->native_->has_anchor_below_root |= !authority->IsSelfIssued();
-    trust->authorities_.push_back(std::move(authority));
+    trusted += FingerprintOf(*authority);
   }
   if (!crl_pem.empty()) {
     SOTTO_RETURN_IF_ERROR(trust->native_->revoked.Read(crl_pem, trust->authorities_));
   }
-  trust->record_.Merge(evicted, cluster, trust->authorities_);
   // The lengths in front: the parts have one reading.
-  trust->fingerprint_ =
-      Sha256(absl::StrCat(trust->record_.Digest(), " ", cluster.size(), " ", ca_pem.size(), " ",
-                          std::string(cluster), std::string(ca_pem), std::string(crl_pem)));
+  trust->fingerprint_ = Sha256(
+      absl::StrCat(trust->record_.Digest(), " ", trusted, " ", cluster.size(), " ", ca_pem.size(),
+                   " ", std::string(cluster), std::string(ca_pem), std::string(crl_pem)));
   return TrustStoreRef(std::move(trust));
 }
 

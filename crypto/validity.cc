@@ -16,6 +16,8 @@ namespace {
 constexpr int64_t kDayS = 86'400;
 constexpr int64_t kCertificateAlarmS = 60 * kDayS;
 constexpr int64_t kLifeMaxS = kMemberValidS + 30 * kDayS;
+// Longer than a member's certificate is valid, so the warning precedes the first shortened one.
+constexpr int64_t kRootAlarmS = 3 * 365 * kDayS;
 constexpr int64_t kListAlarmS = 14 * kDayS;
 
 std::string Day(int64_t unix_s) {
@@ -117,6 +119,12 @@ class Judge {
       Add(item, ValidityLevel::kWarning, "CERT_EXPIRES_SOON",
           absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s), then),
           renew);
+    } else if (is_needed && !is_node && is_root &&
+               left < std::min(kRootAlarmS, (item.not_after_unix_s - item.not_before_unix_s) / 5)) {
+      Add(item, ValidityLevel::kWarning, "CA_EXPIRES_SOON",
+          absl::StrCat("the CA ", item.subject, " expires in ", Left(left), ", on ",
+                       Day(item.not_after_unix_s), ". Replace it on an issuer"),
+          "sotto ca rotate");
     }
   }
 

@@ -25,8 +25,8 @@ std::vector<CodeInfo> Collect() {
        {internal::KekPages(), internal::KeysPages(), internal::RotationPages(),
         internal::TrustPages(), internal::JoiningPages(), internal::IssuerPages(),
         internal::DaemonPages(), internal::HandlerPages(), internal::MessagePages(),
-        internal::ReachPages(), internal::SaidPages(), internal::WebPages(),
-        internal::WordsPages()}) {
+        internal::ReachPages(), internal::SaidPages(), internal::WebPages(), internal::WordsPages(),
+        internal::CaPages()}) {
     all.insert(all.end(), pages.begin(), pages.end());
   }
   std::sort(all.begin(), all.end(),

@@ -49,8 +49,8 @@ constexpr CodeInfo kPages[] = {
     {"ISSUER_NOT_TRUSTED",
      "The members do not trust the CA that this node uses to issue certificates.",
      "The cluster's CA was replaced, or this CA belongs to another cluster.",
-     "Run `sotto issuer add --replace --ca-dir DIR` with the CA that signed the members' "
-     "certificates."},
+     "Run `sotto issuer add NAME` on a current issuer, or `sotto issuer add --replace --recovery "
+     "FILE` here with the newest recovery file."},
     {"JOIN_BUSY", "Too many hosts are joining at the same time.",
      "Every join is broadcast to all members, and broadcasts are rate-limited.",
      "Wait a few seconds, then run the same `sotto join` command again."},

@@ -19,6 +19,7 @@
 #include "crypto/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/certificates/effective_ca.h"
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/renewed_pair.h"
 #include "store/cluster_key.h"
@@ -167,6 +168,13 @@ class Checker {
     return std::nullopt;
   }
 
+  void UseEffectiveCa(std::string* ca_pem, PemPair* pair) {
+    const std::string& state_dir = config_.node.state_dir;
+    const absl::Status status = UseReplacedCa(state_dir, ca_pem, pair, ServiceOwner(config_));
+    if (!status.ok()) AddStatus("node.state_dir", status);
+    *ca_pem = EffectiveCaPem(state_dir, config_.node.cluster, std::move(*ca_pem));
+  }
+
   void CheckTls() {
     TlsTexts texts{ReadFile("sync.tls.ca", config_.tls.ca, false),
                    ReadFile("sync.tls.cert", config_.tls.cert, false),
@@ -174,6 +182,7 @@ class Checker {
                    ReadFile("sync.tls.crl", config_.tls.crl, false)};
     if (texts.cert && texts.key) {
       PemPair pair{*std::move(texts.cert), *std::move(texts.key)};
+      if (texts.ca) UseEffectiveCa(&*texts.ca, &pair);
       UseRenewedPair(config_.node.state_dir, &pair, ServiceOwner(config_));
       texts.cert = std::move(pair.certificate_pem);
       texts.key = std::move(pair.key_pem);
@@ -377,6 +386,7 @@ std::vector<ConfigFinding> CheckConfig(const ConfigResult& loaded, const CheckOp
 absl::StatusOr<TlsFiles> ReadTlsFiles(const Config& config, std::optional<uid_t> also_owner) {
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadConfiguredTlsFiles(config, also_owner));
   PemPair pair{std::move(files.cert_pem), std::move(files.key_pem)};
+  SOTTO_RETURN_IF_ERROR(UseReplacedCa(config.node.state_dir, &files.ca_pem, &pair, also_owner));
   files.configured = UseRenewedPair(config.node.state_dir, &pair, also_owner);
   files.evicted = ReadEvicted(config.node.state_dir);
   files.cert_pem = std::move(pair.certificate_pem);

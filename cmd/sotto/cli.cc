@@ -54,6 +54,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddKek(root);
   AddStore(root);
   AddCerts(root);
+  AddCa(root);
   AddIssuerVerbs(root);
   AddConfig(root);
   AddWait(root);

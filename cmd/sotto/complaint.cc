@@ -56,10 +56,10 @@ std::vector<std::pair<std::string, std::string>> LinesOf(const absl::Status& sta
 }
 
 bool IsRefusal(std::string_view code) {
-  constexpr std::string_view kRefusals[] = {"KEY_IN_USE",    "KEY_NOT_SPREAD",   "KEY_RETURNS",
-                                            "KEY_RING_FULL", "KEY_ROLLBACK",     "KEY_STATE",
-                                            "KEY_EXISTS",    "KEY_STILL_NEEDED", "STORE_NOT_SHARED",
-                                            "STORE_MOVED",   "NOT_CONFIRMED"};
+  constexpr std::string_view kRefusals[] = {
+      "KEY_IN_USE",       "KEY_NOT_SPREAD", "KEY_RETURNS",   "KEY_RING_FULL",
+      "KEY_ROLLBACK",     "KEY_STATE",      "KEY_EXISTS",    "KEY_STILL_NEEDED",
+      "STORE_NOT_SHARED", "STORE_MOVED",    "NOT_CONFIRMED", "CA_ROTATION_REFUSED"};
   return std::find(std::begin(kRefusals), std::end(kRefusals), code) != std::end(kRefusals);
 }
 

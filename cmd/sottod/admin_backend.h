@@ -137,6 +137,8 @@ struct EvictOutcome {
   std::vector<std::string> issuers_pending;  // issuers that have not confirmed revoking the tokens
 };
 
+class CaAdmin;
+
 class AdminBackend {
  public:
   virtual ~AdminBackend() = default;
@@ -182,6 +184,8 @@ class AdminBackend {
   // Ends all invitations that are open here; how many there were.
   virtual absl::StatusOr<size_t> EndInvitations() = 0;
   virtual KeyAdmin& keys() = 0;
+  // Null: this backend does not manage a CA.
+  virtual CaAdmin* ca() { return nullptr; }
   // A command that came in over the socket and how it ended, for the log.
   virtual void Audit(std::string_view call, int64_t uid, int64_t pid,
                      const absl::Status& outcome) = 0;

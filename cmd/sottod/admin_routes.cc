@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
+#include "cmd/sottod/api_ca.h"
 #include "cmd/sottod/api_json.h"
 #include "cmd/sottod/api_keys_json.h"
 #include "cmd/sottod/api_request.h"
@@ -232,6 +233,39 @@ Answer PostIssuer(const Call& call) {
   return IssuerAddedJson(ObserverOf(call.backend), name, outcome);
 }
 
+absl::StatusOr<CaAdmin*> CaOf(const Call& call) {
+  if (call.request.method == "POST") SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
+  if (CaAdmin* const ca = call.backend.ca()) return ca;
+  return CodedError(absl::StatusCode::kNotFound, "API_UNKNOWN_CALL", "this daemon manages no CA");
+}
+
+Answer GetCa(const Call& call) {
+  SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({}));
+  SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
+  return CaJson(ObserverOf(call.backend), ca->Status());
+}
+
+Answer PostCaPrepare(const Call& call) {
+  SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
+  SOTTO_ASSIGN_OR_RETURN(const bool is_compromised, ParseCaPrepareBody(call.request.body));
+  SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Prepare(is_compromised));
+  return CaRecoveryJson(ObserverOf(call.backend), recovery);
+}
+
+Answer PostCaRotate(const Call& call) {
+  SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
+  SOTTO_ASSIGN_OR_RETURN(const CaRotateOrder order, ParseCaRotateBody(call.request.body));
+  SOTTO_RETURN_IF_ERROR(ca->Rotate(order));
+  return CaJson(ObserverOf(call.backend), ca->Status());
+}
+
+Answer PostCaRecovery(const Call& call) {
+  SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
+  SOTTO_RETURN_IF_ERROR(ParseEmptyBody(call.request.body));
+  SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Recovery());
+  return CaRecoveryJson(ObserverOf(call.backend), recovery);
+}
+
 Answer PostLeave(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds timeout,
                          ParseTimeoutBody(call.request.body));
@@ -283,6 +317,10 @@ constexpr Route kRoutes[] = {
     {"POST", "/v1/tags", PostTags},
     {"POST", "/v1/reload", PostReload},
     {"POST", "/v1/event", PostEvent},
+    {"GET", "/v1/ca", GetCa},
+    {"POST", "/v1/ca/prepare", PostCaPrepare},
+    {"POST", "/v1/ca/rotate", PostCaRotate},
+    {"POST", "/v1/ca/recovery", PostCaRecovery},
     {"GET", "/v1/rtt", GetRtt},
     {"GET", kReachPath, GetReach},
     {"GET", "/v1/keys/status", GetKeyStatus},
@@ -386,7 +424,7 @@ Pace PaceOf(const ApiRequest& request) {
   const std::string_view path = target.substr(0, target.find('?'));
   if (path == kReachPath || path.starts_with(kPingPath)) return Pace::kCommand;
   // These ask the database, too.
-  if (path.starts_with("/v1/keys")) return Pace::kCommand;
+  if (path.starts_with("/v1/keys") || path == "/v1/ca") return Pace::kCommand;
   const bool asks_node = path == "/v1/status" || path == "/v1/rtt" || path == "/v1/certs/members" ||
                          path.starts_with(kMemberPath);
   return asks_node ? Pace::kSlowLook : Pace::kAtOnce;

@@ -24,8 +24,9 @@ absl::StatusOr<std::vector<CertificateSummary>> SummarizeCertificates(const TlsF
   std::vector<CertificateSummary> out;
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef own,
                          Credentials::FromPem(files.cert_pem, files.key_pem));
-  SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust,
-                         TrustStore::Create(files.ca_pem, files.crl_pem, cluster, 0));
+  SOTTO_ASSIGN_OR_RETURN(
+      const TrustStoreRef trust,
+      TrustStore::Create(files.ca_pem, files.crl_pem, cluster, 0, nullptr, files.evicted));
   // Verify keeps the intermediates, by which their revocation lists count.
   (void)trust->Verify(*own->certificate(), own->chain(), CertificateRole::kNode, kAnyTime);
   out.push_back(Summarize("node", *own->certificate()));

@@ -114,6 +114,7 @@ class Daemon {
   void Tick();
   void BeginDiscovery();
   IssuerService* MakeIssuerService();
+  void MakeCaKeeper();
   void ServeMembers();
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenViewSocket(const Config::Admin& admin);
@@ -147,6 +148,7 @@ class Daemon {
   RunningParts parts_;
   std::unique_ptr<KeyOperations> key_operations_;
   std::unique_ptr<DiscoveryKeeper> discovery_;
+  std::unique_ptr<CaKeeper> ca_keeper_;
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<IssuerService> issuers_;
   struct GuestStop {
@@ -162,6 +164,13 @@ class Daemon {
       if (keeper != nullptr) keeper->ApplyBy(nullptr);
     }
   } renewal_stop_;
+  // The CA keeper's thread uses the parts above.
+  struct CaStop {
+    CaKeeper* keeper = nullptr;
+    ~CaStop() {
+      if (keeper != nullptr) keeper->Stop();
+    }
+  } ca_stop_;
   // Handlers of agent queries use the parts above.
   struct AgentQueriesStop {
     AgentQueries* queries = nullptr;
@@ -231,6 +240,8 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   view.certificate_keeper = parts_.certificate_keeper.get();
   view.issuers = MakeIssuerService();
   view.join_server = parts_.join_server.get();
+  MakeCaKeeper();
+  view.ca = ca_keeper_.get();
   backend_ = std::make_unique<NodeBackend>(std::move(view), sources_, loaded_,
                                            std::move(parts_.tls_files));
   ServeMembers();
@@ -276,6 +287,19 @@ IssuerService* Daemon::MakeIssuerService() {
       node.cluster, node.name, node.state_dir, parts_.node.get(), parts_.certificate_keeper.get(),
       parts_.agent_queries.get(), [log = log_](const LogRecord& record) { log->Write(record); }});
   return issuers_.get();
+}
+
+void Daemon::MakeCaKeeper() {
+  CaKeeper::Parts parts;
+  parts.host = {loaded_.config, parts_.node.get(), parts_.keeper.get(), parts_.join_server.get(),
+                [this] { return backend_->ReloadTlsFiles(); }};
+  parts.renew_soon = [this] {
+    issuers_->WakeRounds();
+    asio::post(io_, [this] { issuers_->Tick(); });
+  };
+  parts.log = [log = log_](const LogRecord& record) { log->Write(record); };
+  ca_keeper_ = std::make_unique<CaKeeper>(std::move(parts));
+  ca_stop_.keeper = ca_keeper_.get();
 }
 
 // Renews certificates, and lets hosts in that have a token.
@@ -446,6 +470,7 @@ void Daemon::Tick() {
   log_->Tick();
   parts_.callbacks->Tick();
   issuers_->Tick();
+  ca_keeper_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));

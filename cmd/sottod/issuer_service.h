@@ -43,6 +43,8 @@ class IssuerService {
   void Begin();
   // Starts background work if something has changed or has failed. Call it every few seconds.
   void Tick();
+  // Makes the next Tick start a round of renewals.
+  void WakeRounds() { rounds_.Wake(); }
 
   // The next three wait for the node's strand.
   void AddNotes(std::vector<HealthNote>* notes) const;

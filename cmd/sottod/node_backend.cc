@@ -23,6 +23,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "store/certificates/certificate_keeper.h"
+#include "store/file_rules.h"
 #include "store/schema.h"
 
 namespace sotto {
@@ -94,6 +95,7 @@ DaemonSnapshot NodeBackend::Look() const {
                         key.key->id() == ring.sealing ? report.kek : ""});
   }
   AddDiscoveryNote(&out);
+  for (HealthNote& note : parts_.ca->Notes()) out.lasting_notes.push_back(std::move(note));
   for (HealthNote& note :
        FindLostAddresses(out.view->advertised, interfaces_, LookAtThisHost().addresses)) {
     out.lasting_notes.push_back(std::move(note));
@@ -224,7 +226,8 @@ absl::Status NodeBackend::Forget(std::string_view name) {
   // One whom gossip no longer knows may still have a row that keeps a key in use.
   if (!status.ok() && ErrorCode(status) != "MEMBER_UNKNOWN") return status;
   const absl::StatusOr<bool> had_row = parts_.keeper->reconciler().Forget(std::string(name));
-  if (!status.ok()) return had_row.ok() && *had_row ? absl::OkStatus() : status;
+  const bool was_awaited = parts_.ca->Forget(name);
+  if (!status.ok()) return was_awaited || (had_row.ok() && *had_row) ? absl::OkStatus() : status;
   if (!had_row.ok()) {
     return WithContext(had_row.status(),
                        absl::StrCat("gossip has forgotten ", std::string(name),
@@ -301,12 +304,18 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
 }
 
 absl::StatusOr<std::string> NodeBackend::Invite(const InviteParams& params) {
+  SOTTO_RETURN_IF_ERROR(parts_.ca->CheckNotExpired());
   SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.join_server->Invite(params));
   return ToString(token);
 }
 
 absl::StatusOr<size_t> NodeBackend::EndInvitations() {
   return parts_.join_server->EndInvitations();
+}
+
+absl::Status NodeBackend::ReloadTlsFiles() {
+  const std::lock_guard change(change_mutex_);
+  return reloader_.RunTls();
 }
 
 absl::Status NodeBackend::UseRenewed() {
@@ -412,13 +421,19 @@ void NodeBackend::Audit(std::string_view call, int64_t uid, int64_t pid,
 }
 
 absl::Status NodeBackend::ApplyTls(const TlsFiles& files) {
-  SOTTO_ASSIGN_OR_RETURN(std::vector<CertificateSummary> certificates,
-                         SummarizeCertificates(files, config_.node.cluster));
+  // The node's record may have changed the CAs since it was last stored.
+  TlsFiles current = files;
+  current.evicted += "\n" + parts_.node->Tls().evicted;
+  absl::StatusOr<std::vector<CertificateSummary>> certificates =
+      SummarizeCertificates(current, config_.node.cluster);
+  WipeText(&current.key_pem);
+  SOTTO_RETURN_IF_ERROR(certificates.status());
   SOTTO_RETURN_IF_ERROR(parts_.node->ReloadTls(ToMaterial(files)));
-  parts_.certificate_keeper->SetConfigured(files.configured);
+  // In this order, a concurrent repair cannot store the former pair in place of the new one.
   parts_.certificate_keeper->SetInUse(files.cert_pem, files.key_pem);
+  parts_.certificate_keeper->SetConfigured(files.configured);
   std::lock_guard lock(mutex_);
-  certificates_ = std::move(certificates);
+  certificates_ = *std::move(certificates);
   return absl::OkStatus();
 }
 

@@ -16,6 +16,7 @@
 
 #include "cmd/config/own_address.h"
 #include "cmd/sottod/admin_backend.h"
+#include "cmd/sottod/ca_keeper.h"
 #include "cmd/sottod/discovery_keeper.h"
 #include "cmd/sottod/handler_runner.h"
 #include "cmd/sottod/issuer_service.h"
@@ -41,6 +42,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     CertificateKeeper* certificate_keeper = nullptr;
     IssuerService* issuers = nullptr;
     JoinServer* join_server = nullptr;
+    CaKeeper* ca = nullptr;
     KekLoader kek_loader;
     DiscoveryKeeper* discovery = nullptr;  // null: it is not enabled
     PeerKeeper* peers = nullptr;
@@ -85,10 +87,13 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   absl::StatusOr<std::string> Invite(const InviteParams& params) override;
   absl::StatusOr<size_t> EndInvitations() override;
   KeyAdmin& keys() override { return *parts_.key_operations; }
+  CaAdmin* ca() override { return parts_.ca; }
   void Audit(std::string_view call, int64_t uid, int64_t pid, const absl::Status& outcome) override;
 
   // Makes the node use the certificate that was renewed.
   absl::Status UseRenewed();
+  // Makes the node read its certificates from the disk again.
+  absl::Status ReloadTlsFiles();
 
  private:
   absl::Status ApplyTls(const TlsFiles& files) override;

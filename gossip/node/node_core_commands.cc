@@ -170,8 +170,18 @@ absl::Status NodeCore::SetTags(std::vector<Tag> tags) {
   return absl::OkStatus();
 }
 
+// The configured text, unless the cluster record has replaced a CA.
+static std::string TrustedPem(const TrustStore& trust, const std::string& configured) {
+  const ClusterRecord& record = trust.record();
+  if (record.Entries("ca-new").empty() && record.Entries("ca-retired").empty()) return configured;
+  std::string pem;
+  for (const CertificateRef& ca : trust.authorities()) pem += ToPem(*ca);
+  return pem;
+}
+
 TlsMaterial NodeCore::TlsInUse() const {
   TlsMaterial used = options_.tls;
+  used.ca_pem = TrustedPem(*trust_, options_.tls.ca_pem);
   used.key_pem.clear();
   return used;
 }
@@ -187,7 +197,11 @@ std::map<std::string, CertificateRef> NodeCore::MemberCertificates() {
 }
 
 absl::Status NodeCore::ReloadTls(const TlsMaterial& material) {
-  return InTlsMaterial(ReplaceTls(material), material);
+  // The caller may pass back what TlsInUse returned. The node keeps the configured CAs then: they
+  // verify the record's path to the current CA, which the next start needs.
+  TlsMaterial next = material;
+  if (next.ca_pem == TrustedPem(*trust_, options_.tls.ca_pem)) next.ca_pem = options_.tls.ca_pem;
+  return InTlsMaterial(ReplaceTls(next), material);
 }
 
 absl::Status NodeCore::ReplaceTls(const TlsMaterial& material) {
@@ -363,12 +377,15 @@ void NodeCore::LearnEvicted(std::string_view lines) {
   if (!known.Merge(lines, options_.cluster, trust_->authorities())) return;
   TlsMaterial next = options_.tls;
   next.evicted = known.Text();
+  const size_t known_cas = trust_->record().Entries("ca-new").size();
   // This fails if the lines evict this node. The other members enforce that.
   if (const absl::Status status = ReloadTls(next); !status.ok()) {
     Log(LogLevel::kError, "eviction_not_taken", {{"error", Describe(status)}});
     return;
   }
   Log(LogLevel::kInfo, "evictions", {{"known", absl::StrCat(known.evictions().size())}});
+  // A CA that these lines have introduced may have signed some of the others.
+  if (trust_->record().Entries("ca-new").size() > known_cas) LearnEvicted(lines);
 }
 
 std::optional<std::string> NodeCore::AnswerRecordQuery(const ReceivedQuery& query) {
@@ -431,7 +448,9 @@ std::string NodeCore::AnswerCertificateQuery(const ReceivedQuery& query) {
 void NodeCore::TakeOverTls(TlsMaterial renewed) {
   asio::post(executor_, [self = shared_from_this(), renewed = std::move(renewed)] {
     if (self->stopped_) return;
-    const absl::Status status = self->ReloadTls(renewed);
+    TlsMaterial next = renewed;
+    next.ca_pem = self->options_.tls.ca_pem;  // a renewal does not change the CAs
+    const absl::Status status = self->ReloadTls(next);
     if (status.ok()) return;
     self->Log(LogLevel::kError, "certificate_not_renewed", {{"error", Describe(status)}});
   });

@@ -1,5 +1,8 @@
 #include "store/certificates/evicted_file.h"
 
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "store/checked_file.h"
 #include "store/file_rules.h"
@@ -12,6 +15,24 @@ constexpr char kHeader[] = "sotto-record 1";
 constexpr size_t kBytesMax = 16 << 20;
 
 std::string PathIn(const std::string& state_dir) { return state_dir + "/evicted"; }
+
+// A second copy of the entries that replace CAs (crypto/ca_rotation.h). The loss of one file must
+// neither make a retired CA trusted again nor leave the node without the CA of its certificate.
+std::string CaCopyIn(const std::string& state_dir) { return state_dir + "/ca-history"; }
+
+std::string CaLinesOf(const std::string& text) {
+  std::string lines;
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) {
+    if (absl::StartsWith(line, "+ca-new ") || absl::StartsWith(line, "+ca-retired ")) {
+      absl::StrAppend(&lines, line, "\n");
+    }
+  }
+  return lines;
+}
+
+std::string ReadCaCopy(const std::string& state_dir) {
+  return CaLinesOf(ReadPlainFile(CaCopyIn(state_dir)).value_or(""));
+}
 
 // Release de741cc wrote one or more lines of three printable words.
 bool IsFormat2(const std::string& text) {
@@ -40,15 +61,19 @@ std::string ReadEvicted(const std::string& state_dir, absl::Status* problem) {
                    ? text.status()
                    : CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
                                 std::string(text.status().message()));
-    return {};
+    return ReadCaCopy(state_dir);
   }
   const absl::StatusOr<std::string> body = CheckedBody(kHeader, *text);
   const bool is_whole = body.ok() || IsFormat2(*text);
   *problem = is_whole ? absl::OkStatus() : WithContext(body.status(), PathIn(state_dir));
-  return body.value_or(*text);
+  return (is_whole ? "" : ReadCaCopy(state_dir)) + body.value_or(*text);
 }
 
 absl::Status WriteEvicted(const std::string& state_dir, const std::string& lines) {
+  if (const std::string cas = CaLinesOf(lines); cas != ReadCaCopy(state_dir)) {
+    const absl::Status copied = WriteCheckedFile(CaCopyIn(state_dir), kHeader, cas, 0644);
+    if (!copied.ok()) return copied;
+  }
   return WriteCheckedFile(PathIn(state_dir), kHeader, lines, 0644);
 }
 

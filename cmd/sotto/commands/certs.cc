@@ -102,8 +102,12 @@ bool IsReplaced(const std::string& path, const CertsPlaces& places) {
          std::filesystem::equivalent(path, places.replaced_file, ignored);
 }
 
-// The same, with the renewed certificate in place of the configured one.
+// The same, with the renewed certificate and the current CAs in place of the configured ones.
 absl::StatusOr<std::vector<Found>> ReadInUse(const std::string& path, const CertsPlaces& places) {
+  std::error_code ignored;
+  if (std::filesystem::equivalent(path, places.replaced_ca_file, ignored)) {
+    return Parse(places.state_dir, places.ca_pem);
+  }
   return IsReplaced(path, places) ? Parse(places.renewed_file, places.renewed_pem) : ReadFile(path);
 }
 

@@ -9,6 +9,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "crypto/authority.h"
 #include "gossip/base/coded_error.h"
+#include "store/certificates/effective_ca.h"
 #include "store/certificates/renewed_pair.h"
 #include "store/file_rules.h"
 #include "store/secret_text.h"
@@ -39,6 +40,12 @@ void AddRenewed(Context& context, const Config& config, CertsPlaces* places) {
   }
   if (!used.ok()) return;
   WipeText(&used->key_pem);
+  std::string cas = EffectiveCaPem(config.node.state_dir, config.node.cluster, used->ca_pem);
+  if (cas != ReadPemFile(config.tls.ca).value_or("")) {
+    places->replaced_ca_file = config.tls.ca;
+    places->state_dir = config.node.state_dir;
+    places->ca_pem = std::move(cas);
+  }
   if (used->cert_pem == ReadPemFile(config.tls.cert).value_or("")) return;
   places->replaced_file = config.tls.cert;
   places->renewed_file = is_readable ? path : config.node.state_dir;

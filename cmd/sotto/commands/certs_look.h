@@ -21,6 +21,8 @@ struct CertsPlaces {
   std::vector<std::string> lists;  // revocation lists
   // Where an issuer has renewed the configured certificate: its file, and what the node uses now.
   std::string replaced_file, renewed_file, renewed_pem;
+  // Where the CA was replaced: the configured file, and the CAs that the node trusts now.
+  std::string replaced_ca_file, state_dir, ca_pem;
 };
 
 // The folder of --dir; without it what the configuration names, and /etc/sotto/pki. An error: the

@@ -13,6 +13,7 @@ namespace sotto::cli {
 
 class Verb;
 
+void AddCa(Verb& root);
 void AddCerts(Verb& root);
 void AddCheck(Verb& root);
 void AddCompletion(Verb& root);

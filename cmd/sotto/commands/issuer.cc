@@ -18,6 +18,7 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/certificates/effective_ca.h"
 #include "store/file_rules.h"
 #include "store/secret_text.h"
 
@@ -58,10 +59,15 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
   if (used.ok()) WipeText(&used->key_pem);
   const absl::StatusOr<std::string> trusted = used.ok() ? used->ca_pem : ReadPemFile(config.tls.ca);
   if (!trusted.ok()) return WithContext(trusted.status(), "sync.tls.ca");
-  const absl::Status status = CheckTrustedAuthority(authority.pem.pair.certificate_pem, *trusted);
+  const absl::Status status =
+      CheckTrustedAuthority(authority.pem.pair.certificate_pem,
+                            EffectiveCaPem(config.node.state_dir, config.node.cluster, *trusted));
   if (status.ok()) return status;
   return WithLine(
-      WithLine(status, "do", "if the CA was replaced, use the recovery file of the new CA"), "do",
+      WithLine(status, "do",
+               "if the CA was replaced, use the newest recovery file, or run sotto issuer add " +
+                   config.node.name + " on an issuer"),
+      "do",
       "if this is a new CA, first add it to " + config.tls.ca + " on every host and reload them");
 }
 

@@ -1,0 +1,43 @@
+#include "store/certificates/awaited_hosts.h"
+
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "gossip/base/status_macros.h"
+#include "store/checked_file.h"
+
+namespace sotto {
+namespace {
+
+// The body is the CA's fingerprint, then one name on each line.
+constexpr char kHeader[] = "sotto-awaited-hosts 1";
+
+}  // namespace
+
+AwaitedHosts::AwaitedHosts(std::string path) : path_(std::move(path)) {
+  const std::string body = ReadCheckedFile(path_, kHeader).value_or("");
+  const std::vector<std::string> lines = absl::StrSplit(body, '\n', absl::SkipEmpty());
+  if (lines.empty()) return;
+  ca_ = lines.front();
+  names_.insert(lines.begin() + 1, lines.end());
+}
+
+absl::Status AwaitedHosts::Set(std::string ca, std::set<std::string> names) {
+  if (names == names_ && (ca == ca_ || names.empty())) return absl::OkStatus();
+  std::string body = ca + "\n";
+  for (const std::string& name : names) absl::StrAppend(&body, name, "\n");
+  SOTTO_RETURN_IF_ERROR(WriteCheckedFile(path_, kHeader, body, 0600));
+  ca_ = std::move(ca);
+  names_ = std::move(names);
+  return absl::OkStatus();
+}
+
+absl::Status AwaitedHosts::Remove(const std::string& name) {
+  std::set<std::string> names = names_;
+  names.erase(name);
+  return Set(ca_, std::move(names));
+}
+
+}  // namespace sotto

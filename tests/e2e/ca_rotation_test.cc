@@ -1,0 +1,147 @@
+// `sotto ca rotate` with real daemons that were set up by `sotto init` and `sotto join`.
+#include <gmock/gmock.h>
+#include <signal.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/serialize.hpp>
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tests/e2e/tool.h"
+#include "tests/support/daemon_cluster.h"
+
+namespace sotto {
+namespace {
+
+using testing::HasSubstr;
+
+class CaRotation : public DaemonTest {
+ protected:
+  void SetUp() override {
+    LabOptions options;
+    options.sotto = std::filesystem::current_path().string() + "/cmd/sotto/sotto";
+    options.relay = false;
+    MakeLab(options);
+    for (int i = 0; i < 3; ++i) {
+      ASSERT_TRUE(lab_->AddMember({}).ok());
+      Start(i);
+    }
+    ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
+  }
+
+  void Start(int node) {
+    ASSERT_TRUE(lab_->Start(node).ok());
+    ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return lab_->Get(node, "/v1/version").ok(); }))
+        << lab_->LogOf(node);
+  }
+
+  std::optional<int> Sotto(int node, std::vector<std::string> words) {
+    words.insert(words.begin(), {"--config", lab_->File(node, "sottod.toml"), "--target",
+                                 "unix:" + lab_->File(node, "admin.sock"), "--yes"});
+    std::filesystem::remove(folder_.File("tool.log"));
+    Tool tool(words, folder_.File("tool.log"));
+    const std::optional<int> exit = tool.Wait(Seconds(90));
+    said_ = tool.Output();
+    return exit;
+  }
+
+  // The fingerprints of the CAs that the node trusts.
+  std::vector<std::string> Cas(int node) const {
+    std::vector<std::string> cas;
+    const auto answer = lab_->Get(node, "/v1/ca");
+    if (!answer.ok()) return cas;
+    for (const auto& ca : At(*answer, "data.cas")->as_array()) {
+      cas.emplace_back(ca.at("fingerprint").as_string().c_str());
+    }
+    return cas;
+  }
+
+  bool HaveOnlyOneNewCa(const std::vector<int>& nodes, const std::vector<std::string>& old) const {
+    const std::vector<std::string> first = Cas(nodes.front());
+    return first.size() == 1 && first != old &&
+           std::all_of(nodes.begin(), nodes.end(), [&](int node) { return Cas(node) == first; });
+  }
+
+  std::string StatusOf(int node) const {
+    return boost::json::serialize(lab_->Get(node, "/v1/status").value_or(nullptr));
+  }
+
+  std::string said_;
+};
+
+TEST_F(CaRotation, ReplacesTheCaAndSurvivesADamagedRecord) {
+  const std::vector<std::string> old = Cas(0);
+  const std::string recovery = folder_.File("new.recovery");
+  EXPECT_NE(Sotto(1, {"ca", "rotate"}), 0);
+  EXPECT_THAT(said_, HasSubstr("NO_ISSUER"));
+  ASSERT_EQ(Sotto(0, {"ca", "rotate", "--recovery", recovery}), 0) << said_;
+  EXPECT_TRUE(HaveOnlyOneNewCa(All(), old));
+
+  for (const int node : All()) lab_->Kill(node);
+  std::filesystem::remove(lab_->File(1, "state/evicted"));
+  std::ofstream(lab_->File(2, "state/evicted")) << "garbage";
+  for (const int node : {2, 1}) Start(node);
+  EXPECT_TRUE(HaveOnlyOneNewCa({1, 2}, old));
+  Start(0);
+  EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
+  EXPECT_EQ(Sotto(1, {"issuer", "add", "--recovery", recovery}), 0) << said_;
+}
+
+TEST_F(CaRotation, WaitsForAHostThatIsDownAndFinishesWithoutTheCommand) {
+  const std::vector<std::string> old = Cas(0);
+  lab_->Kill(2);
+  ASSERT_EQ(Sotto(0, {"ca", "rotate"}), 3) << said_;
+  EXPECT_THAT(said_, HasSubstr("--yes-lock-out " + lab_->name(2)));
+  EXPECT_THAT(StatusOf(0), HasSubstr("CA_ROTATION_PENDING"));
+  lab_->Kill(0);
+  Start(0);
+  ASSERT_TRUE(lab_->WaitAgree({0, 1}, {0, 1}, Seconds(30))) << Views();
+  EXPECT_EQ(Cas(0).size(), 2u);
+  Start(2);
+  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] { return HaveOnlyOneNewCa(All(), old); }))
+      << StatusOf(0) << lab_->LogOf(2);
+  EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
+}
+
+TEST_F(CaRotation, LocksOutOnlyANamedHost) {
+  const std::vector<std::string> old = Cas(0);
+  lab_->Kill(2);
+  ASSERT_EQ(Sotto(0, {"ca", "rotate", "--yes-lock-out", lab_->name(2)}), 0) << said_;
+  EXPECT_TRUE(HaveOnlyOneNewCa({0, 1}, old));
+  Start(2);
+  EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
+    return lab_->LogOf(2).find("CERT_UNTRUSTED") != std::string::npos;
+  })) << lab_->LogOf(2);
+  EXPECT_TRUE(lab_->AllAgree({0, 1}, {0, 1})) << Views();
+}
+
+TEST_F(CaRotation, AfterATheftAnyMemberStartsOver) {
+  const std::vector<std::string> old = Cas(1);
+  const std::string key = lab_->StatusText(1, "key.id");
+  ASSERT_EQ(Sotto(1, {"ca", "rotate", "--compromised"}), 0) << said_;
+  lab_->Kill(1);
+  Start(1);
+  EXPECT_TRUE(HaveOnlyOneNewCa({1}, old));
+  EXPECT_NE(lab_->StatusText(1, "key.id"), key);
+  EXPECT_TRUE(lab_->WaitAgree({0, 2}, {0, 2}, Seconds(30))) << Views();
+  EXPECT_TRUE(lab_->AllAgree({1}, {1})) << Views();
+  EXPECT_EQ(Cas(0), old);
+  EXPECT_EQ(lab_->StatusText(0, "key.id"), key);
+  EXPECT_THAT(StatusOf(1), HasSubstr("CA_REJOIN_PENDING"));
+  EXPECT_EQ(Sotto(1, {"invite", lab_->name(2)}), 0) << said_;
+  for (const int gone : {0, 2}) EXPECT_EQ(Sotto(1, {"forget", lab_->name(gone)}), 0) << said_;
+  EXPECT_THAT(StatusOf(1), testing::Not(HasSubstr("CA_REJOIN_PENDING")));
+
+  // The configured CA is the stolen one, so a damaged replacement must stop the start.
+  lab_->Kill(1);
+  std::ofstream(lab_->File(1, "state/replaced-ca.pem")) << "garbage";
+  ASSERT_TRUE(lab_->Start(1).ok());
+  EXPECT_EQ(lab_->process(1)->Wait(Seconds(20)), 78) << lab_->LogOf(1);
+}
+
+}  // namespace
+}  // namespace sotto
