@@ -38,7 +38,8 @@ constexpr double kCallTimeoutS = 30;
 constexpr double kWaitS = 300;
 constexpr std::chrono::milliseconds kPoll{200};
 // A condition that only the operator can end is reported once it has lasted this long.
-constexpr std::chrono::seconds kStuckAfter{3};
+// That is longer than the daemon waits before it retries a failed step.
+constexpr std::chrono::seconds kStuckAfter{7};
 
 struct Flags {
   std::string recovery;
@@ -214,6 +215,7 @@ bool IsStuck(const json::value& data) {
   if (!TextOf(Member(data, "problem")).empty() || !HostsAt(data, "earlier_release").empty()) {
     return true;
   }
+  if (TextOf(Member(data, "phase")) == "resetting") return false;
   return !HostsAt(data, "down").empty() && HostsAt(data, "renewing").empty() &&
          HostsAt(data, "storing").empty() && HostsAt(data, "needs_key").empty();
 }
