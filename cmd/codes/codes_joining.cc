@@ -9,9 +9,10 @@ constexpr CodeInfo kPages[] = {
      "The clock is wrong. This is common on a new host without NTP or with a dead clock battery.",
      "Set the clock with `timedatectl`, then run the same `sotto join` command again."},
     {"EVICTED", "This node has been evicted from the cluster.",
-     "`sotto evict` was run for this node, or its certificate is in a revocation list.",
-     "To readmit this host, run `sotto invite NAME` on an issuer. Then move this host's "
-     "configuration and state directory away and run `sotto join TOKEN`."},
+     "`sotto evict` was run for this node, another host replaced it, or its certificate is in a "
+     "revocation list. The node admits no hosts and runs no failover handlers.",
+     "To rejoin, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. The "
+     "host keeps its configuration."},
     {"EVICTIONS_FULL", "No more members can be evicted.",
      "The list of evicted members has reached its size limit.",
      "Replace the CA, which invalidates the certificates of all evicted hosts. See "
@@ -33,8 +34,8 @@ constexpr CodeInfo kPages[] = {
      "which host has the address."},
     {"HOST_SET_UP", "This host already has a sotto configuration, so nothing was changed.",
      "The host has already joined a cluster or was configured manually.",
-     "Check `sotto status`. To run a second node on this host, add --dir DIR. To start over, stop "
-     "sottod and move its configuration and state directory away."},
+     "Check `sotto status`. To rejoin, use a new token from `sotto invite NAME` on an issuer. To "
+     "run a second node on this host, add --dir DIR."},
     {"INVITATIONS_CORRUPT", "The file that records issued join tokens is corrupt.",
      "A disk fault or an incomplete copy damaged the file.",
      "Delete the file on the inviting host, then create a new token with `sotto invite`. Earlier "
@@ -98,7 +99,7 @@ constexpr CodeInfo kPages[] = {
      "Run the command on an issuer whose CA the members trust. sotto certs lists the issuers."},
     {"TOKEN_ENDED", "The join token has expired or was revoked.",
      "Tokens expire after one hour unless `sotto invite --valid` sets another period. `sotto "
-     "invite --end` and `sotto evict` revoke tokens.",
+     "invite --revoke-all` and `sotto evict` revoke tokens.",
      "Create a new token with `sotto invite` on an issuer."},
     {"TOKEN_INCOMPLETE", "The join token is incomplete.",
      "The token was truncated or mistyped when it was copied.",

@@ -58,10 +58,12 @@ constexpr CodeInfo kPages[] = {
      "Find the process and finish its transaction. Use `fuser -v FILE` for SQLite, "
      "pg_stat_activity for PostgreSQL, or SHOW PROCESSLIST for MySQL."},
     {"DB_MISSING", "The SQLite database file does not exist.",
-     "store.url is wrong, a disk is not mounted, or this is the node's first start. sottod does "
-     "not create the file by default, because a new database would get a different cluster key.",
-     "Check store.url with `sotto config show --origin`. If the file was lost, see "
-     "docs/backup-restore.md. Only for a new node, set store.create = true."},
+     "store.url is wrong, a disk is not mounted, the state directory was lost, or this is the "
+     "node's first start. sottod does not create the file by default, because a new database would "
+     "get a different cluster key.",
+     "If this host was a member, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on "
+     "this host. Otherwise, check store.url with `sotto config show --origin`. Set store.create = "
+     "true only on the first node of a new cluster."},
     {"DB_NOT_A_DATABASE", "The file is not an SQLite database.",
      "store.url refers to the wrong file, or the file was overwritten.",
      "Check the file type with `file PATH`. Correct store.url, or restore the database from a "
@@ -182,8 +184,9 @@ constexpr CodeInfo kPages[] = {
     {"KEY_BEHIND", "This node does not have the cluster's active key.",
      "The cluster rotated its key, and this node has not yet received the new key from its "
      "database or from another member.",
-     "If this persists, run `sotto keys export --to FILE` on an up-to-date node. Copy the file to "
-     "this host and run `sotto keys import --from FILE --replace`."},
+     "If this persists, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. "
+     "Without an issuer, run `sotto keys export --to FILE` on an up-to-date node and `sotto keys "
+     "import --from FILE --replace` here."},
     {"KEY_CHANGED", "The key in the Systems table differs from the key that this node uses.",
      "Someone changed the row. sottod keeps the old key, because a safe rotation needs sotto's "
      "own tables and its database user may not create them.",
@@ -214,15 +217,17 @@ constexpr CodeInfo kPages[] = {
      "Convert it with `xxd -r -p HEXFILE | base64 -w0`. If it really is base64, set "
      "encryption.allow_hex_looking_key = true."},
     {"KEY_MISMATCH", "This node and its peer use different cluster keys.",
-     "The key was changed in only one node's database, or the key belongs to another cluster.",
-     "Compare `sotto keys ls` on all nodes. On a node with the correct key, run `sotto keys "
-     "export --to FILE`. On each of the others, run `sotto keys import --from FILE --replace`. No "
-     "restart is needed."},
+     "One node missed `sotto keys rotate --now`, its key was changed in its database alone, or the "
+     "key belongs to another cluster.",
+     "Compare `sotto keys ls` on both nodes. If this node has the wrong key, run `sotto invite "
+     "NAME` on an issuer and `sotto join TOKEN` on this host. Without an issuer, run `sotto keys "
+     "export --to FILE` on a member and `sotto keys import --from FILE --replace` here."},
     {"KEY_MISSING", "The database contains no key for this cluster.",
      "The key's row was deleted, or this node has a new database. A node that joins an existing "
      "cluster does not generate a key, because that key would not match the cluster's.",
-     "Run `sotto keys export --to FILE` on a running node. Copy the file to this host and run "
-     "`sotto keys import --from FILE`."},
+     "To rejoin, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. Without "
+     "an issuer, run `sotto keys export --to FILE` on a member and `sotto keys import --from FILE` "
+     "here."},
     {"KEY_RING_FULL", "The key ring is full, so no new key can be added.",
      "Old keys are kept for rotation.retire_after, and longer if a member still needs them.",
      "Find the oldest key with `sotto keys ls`, and remove it with `sotto keys remove GEN`. If a "

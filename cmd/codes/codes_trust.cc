@@ -49,9 +49,9 @@ constexpr CodeInfo kPages[] = {
     {"CERT_EXPIRED", "A certificate has expired.",
      "The certificate was not renewed, or a clock is wrong. The node keeps running, but the other "
      "members reject it until it has a valid certificate.",
-     "Check the clocks on both nodes. On the host with the CA private key, run `sotto certs issue "
-     "NAME --renew --dir DIR`. Install the new certificate and key on the node, and run "
-     "`systemctl reload sottod`."},
+     "Check the clocks on both nodes. Then run `sotto invite NAME` on an issuer and `sotto join "
+     "TOKEN` on the expired host. Without an issuer, run `sotto certs issue NAME --renew --dir "
+     "DIR`, install both files, and run `systemctl reload sottod`."},
     {"CERT_EXPIRES_SOON",
      "A certificate expires within 60 days, or is short-lived and in the last third of its "
      "lifetime.",
@@ -96,8 +96,7 @@ constexpr CodeInfo kPages[] = {
     {"CERT_REVOKED", "The certificate has been revoked.",
      "It is in the revocation list (sync.tls.crl), or the member was evicted with `sotto evict`.",
      "To readmit the host, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on the "
-     "host, after moving its old configuration and state away. In a manual setup, use `sotto "
-     "certs issue NAME --renew --dir DIR`."},
+     "host. Without an issuer, use `sotto certs issue NAME --renew --dir DIR`."},
     {"CERT_UNREADABLE", "The certificate cannot be parsed.",
      "The file is not PEM or is corrupt, or the certificate is larger than 4096 bytes.",
      "Copy the file again, or issue a new certificate with `sotto certs issue NAME --renew --dir "
@@ -246,18 +245,19 @@ constexpr CodeInfo kPages[] = {
      "certs show FILE`."},
     {"TLS_REFUSED_EXPIRED", "The peer rejected this node's certificate as expired.",
      "The certificate has expired, or the peer's clock is wrong.",
-     "Check the expiry date with `sotto certs show FILE`, and the clocks with `timedatectl` on "
-     "both nodes."},
+     "Check the clocks with `timedatectl` on both nodes. If the certificate has expired, run "
+     "`sotto invite NAME` on an issuer and `sotto join TOKEN` on this host."},
     {"TLS_REFUSED_NO_CERT", "The peer reports that this node presented no certificate.",
      "This node has not loaded the certificate in sync.tls.cert.", "Run `sotto config check`."},
     {"TLS_REFUSED_REVOKED", "The peer rejected this node's certificate as revoked.",
      "The certificate is in the peer's revocation list, or this host was evicted with `sotto "
      "evict`.",
-     "To readmit this host, run `sotto invite NAME` on an issuer. Then move this host's "
-     "configuration and state directory away and run `sotto join TOKEN`."},
+     "To rejoin, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host."},
     {"TLS_REFUSED_UNKNOWN_CA",
      "The peer does not trust the CA that signed this node's certificate.",
-     "The two nodes have different ca.crt files.", "Compare `sha256sum ca.crt` on both nodes."},
+     "The two nodes have different ca.crt files, or this host missed a CA replacement.",
+     "Compare `sha256sum ca.crt` on both nodes. If the cluster's CA was replaced, run `sotto "
+     "invite NAME` on an issuer and `sotto join TOKEN` on this host."},
     {"TLS_SELF_TEST", "The new TLS configuration failed a test handshake and was not applied.",
      "The certificate, private key and CA do not work together.", "Run `sotto config check`."},
     {"TLS_VERSION", "The peer does not support TLS 1.3.", "The peer is probably not sottod.",

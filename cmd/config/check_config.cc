@@ -61,6 +61,13 @@ std::string FixFor(std::string_view code, const std::string& path) {
   return absl::StrCat("sotto explain ", std::string(code));
 }
 
+// A member that creates an empty store would end up with a second cluster key.
+std::string MissingStoreFix(const std::string& file) {
+  return "If this host was a member, run `sotto invite NAME` on an issuer and `sotto join TOKEN` "
+         "here. Only for a new node: " +
+         CreateStoreFix(file);
+}
+
 class Checker {
  public:
   Checker(const ConfigResult& loaded, const CheckOptions& options)
@@ -339,7 +346,7 @@ class Checker {
       const absl::StatusOr<std::string> path = SqlitePath(config_.store.url);
       const bool is_new = code == "DB_MISSING" || code == "DB_TABLE_MISSING";
       AddStatus("store.url", status,
-                is_new      ? CreateStoreFix(loaded_.files.empty() ? "" : loaded_.files.front())
+                is_new      ? MissingStoreFix(loaded_.files.empty() ? "" : loaded_.files.front())
                 : path.ok() ? FixFor(code, *path)
                             : "");
       return;

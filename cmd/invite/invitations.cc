@@ -1,9 +1,11 @@
 #include "cmd/invite/invitations.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/invite/admission_entries.h"
 #include "cmd/invite/invite.pb.h"
 #include "crypto/guest_channel.h"
 #include "crypto/secure_random.h"
@@ -42,7 +44,9 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const std::string& path) {
   if (file.substr(bytes.size()) != HashOf(bytes) ||
       !book.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "INVITATIONS_CORRUPT",
-                      path + " is damaged: remove it, and invite anew");
+                      path +
+                          " is corrupt, so this node accepts no join token. Delete the file "
+                          "and create new tokens with `sotto invite`");
   }
   return book;
 }
@@ -100,6 +104,46 @@ bool IsIn(const invite::Invitation& invitation, const Invitations::Guest& guest)
                      });
 }
 
+bool IsOpen(const invite::Invitation& invitation, int64_t now_unix_s) {
+  return invitation.revoked_ends_unix_s() == 0 && invitation.ends_unix_s() > now_unix_s;
+}
+
+// Returns false if the token was already expired or revoked.
+bool Revoke(invite::Invitation* invitation, const std::string& evicted, int64_t now_unix_s) {
+  if (!IsOpen(*invitation, now_unix_s)) return false;
+  invitation->set_revoked_ends_unix_s(invitation->ends_unix_s());
+  invitation->set_revoked_for(evicted);
+  invitation->set_ends_unix_s(now_unix_s);
+  return true;
+}
+
+// Returns whether the invitation changed.
+bool ApplyRecord(const ClusterRecord& record, invite::Invitation* invitation, int64_t now_unix_s) {
+  const int64_t created_ms =
+      std::max(invitation->created_unix_ms(), invitation->created_unix_s() * 1'000);
+  bool changed = false;
+  if (const RecordEntry* entry = FindRevokedToken(record, invitation->secret_hash())) {
+    changed = Revoke(invitation, entry->value, now_unix_s);
+  }
+  if (!invitation->name().empty() && created_ms <= EvictedUntilMs(record, invitation->name())) {
+    changed = Revoke(invitation, invitation->name(), now_unix_s) || changed;
+  }
+  for (invite::Invitation::Guest& guest : *invitation->mutable_guests()) {
+    const int64_t admitted_ms =
+        guest.admitted_unix_ms() > 0 ? guest.admitted_unix_ms() : created_ms;
+    if (admitted_ms > record.evictions().UntilMs(guest.name())) continue;
+    // The host cannot repeat its request any more, and it still counts against the token's limit.
+    changed = changed || !guest.key_hash().empty();
+    guest.clear_key_hash();
+    if (admitted_ms > EvictedUntilMs(record, guest.name())) continue;
+    Revoke(invitation, guest.name(), now_unix_s);
+    guest.set_evicted_name(guest.name());
+    guest.clear_name();
+    changed = true;
+  }
+  return changed;
+}
+
 // The invitation by which the guest may come in.
 absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::string_view secret,
                                          const Invitations::Guest& guest, int64_t now_unix_s) {
@@ -109,22 +153,23 @@ absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::stri
   const auto found = std::find_if(all->begin(), all->end(),
                                   [&](const auto& one) { return one.secret_hash() == hash; });
   if (found == all->end()) {
-    return Refused("TOKEN_UNKNOWN", "this host has not made this token, or has forgotten it");
+    return Refused("TOKEN_UNKNOWN", "the inviting host does not recognize this token");
   }
+  if (found->revoked_ends_unix_s() != 0) return Refused("TOKEN_ENDED", "the token was revoked");
   if (now_unix_s >= found->ends_unix_s()) {
-    return Refused(
-        "TOKEN_ENDED",
-        absl::StrCat("the token ended ", (now_unix_s - found->ends_unix_s()) / 60, " minutes ago"));
+    return Refused("TOKEN_ENDED",
+                   absl::StrCat("the token expired ", (now_unix_s - found->ends_unix_s()) / 60,
+                                " minutes ago"));
   }
   if (!found->name().empty() && found->name() != guest.name) {
-    return Refused("TOKEN_OTHER_NAME",
-                   absl::StrCat("the token is for ", found->name(), ", not for ", guest.name));
+    return Refused("TOKEN_OTHER_NAME", absl::StrCat("the token was issued for ", found->name(),
+                                                    ", not for ", guest.name));
   }
   if (IsIn(*found, guest)) return &*found;
   if (static_cast<uint32_t>(found->guests_size()) >= found->uses()) {
-    return Refused("TOKEN_USED_UP", absl::StrCat("the token was for ", found->uses(),
-                                                 found->uses() == 1 ? " host" : " hosts",
-                                                 ", and as many have joined with it"));
+    return Refused("TOKEN_USED_UP",
+                   absl::StrCat("the token is valid for ", found->uses(),
+                                found->uses() == 1 ? " host" : " hosts", " and has been used up"));
   }
   const bool is_taken = std::any_of(all->begin(), all->end(), [&](const auto& one) {
     return std::any_of(one.guests().begin(), one.guests().end(), [&](const auto& other) {
@@ -132,7 +177,7 @@ absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::stri
     });
   });
   if (is_taken && found->name().empty()) {
-    return Refused("NAME_TAKEN", absl::StrCat("another host has joined as ", guest.name));
+    return Refused("NAME_TAKEN", absl::StrCat("another host has already joined as ", guest.name));
   }
   return &*found;
 }
@@ -142,23 +187,24 @@ absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::stri
 Invitations::Invitations(std::string state_dir) : path_(std::move(state_dir) + "/invitations") {}
 
 absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
-                                             std::vector<Endpoint> addresses, int64_t now_unix_s) {
+                                             std::vector<Endpoint> addresses, int64_t now_unix_s,
+                                             int64_t created_unix_ms) {
   if (params.uses < 1 || params.uses > kUsesMax || params.valid_s < 1 || addresses.empty() ||
       (!params.name.empty() && !IsValidMemberName(params.name))) {
     return CodedError(absl::StatusCode::kInvalidArgument, "INVITATION_INVALID",
-                      absl::StrCat("want 1 to ", kUsesMax,
-                                   " hosts, a time to come, a member's name or none, and an "
-                                   "address that leads here"));
+                      absl::StrCat("a token needs 1 to ", kUsesMax,
+                                   " hosts, a positive lifetime, a valid node name or none, and an "
+                                   "advertised address on this node"));
   }
   const std::lock_guard lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   FollowClock(&book, now_unix_s);
   DropOld(&book, now_unix_s);
   const auto open = std::count_if(book.invitations().begin(), book.invitations().end(),
-                                  [&](const auto& one) { return one.ends_unix_s() > now_unix_s; });
+                                  [&](const auto& one) { return IsOpen(one, now_unix_s); });
   if (static_cast<size_t>(open) >= kOpenMax) {
     return CodedError(absl::StatusCode::kResourceExhausted, "INVITATIONS_FULL",
-                      absl::StrCat(open, " invitations are open; one has to end first"));
+                      absl::StrCat("this node already has ", open, " unexpired tokens"));
   }
   SOTTO_RETURN_IF_ERROR(AddHostKey(&book, now_unix_s));
   InviteToken token;
@@ -169,6 +215,7 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
   invite::Invitation* made = book.add_invitations();
   made->set_secret_hash(HashOf(std::string(token.secret.begin(), token.secret.end())));
   made->set_created_unix_s(now_unix_s);
+  made->set_created_unix_ms(created_unix_ms);
   made->set_ends_unix_s(now_unix_s + params.valid_s);
   made->set_uses(params.uses);
   made->set_name(params.name);
@@ -181,32 +228,47 @@ absl::StatusOr<size_t> Invitations::EndAll(int64_t now_unix_s) {
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   size_t ended = 0;
   for (invite::Invitation& one : *book.mutable_invitations()) {
-    if (one.ends_unix_s() <= now_unix_s) continue;
-    one.set_ends_unix_s(now_unix_s);
-    ++ended;
+    if (Revoke(&one, "", now_unix_s)) ++ended;
   }
   if (ended > 0) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
   return ended;
 }
 
-absl::StatusOr<size_t> Invitations::ForgetGuest(const std::string& name, int64_t now_unix_s) {
+absl::StatusOr<std::vector<RecordEntry>> Invitations::Reconcile(const ClusterRecord& record,
+                                                                int64_t now_unix_s) {
   const std::lock_guard lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
-  size_t ended = 0;
-  bool was_here = false;
+  bool changed = false;
+  std::vector<RecordEntry> missing;
   for (invite::Invitation& one : *book.mutable_invitations()) {
-    bool has_used = false;
-    for (invite::Invitation::Guest& guest : *one.mutable_guests()) {
-      if (guest.name() != name) continue;
-      guest.clear_name();  // its place stays taken
-      has_used = was_here = true;
-    }
-    if (!has_used || one.ends_unix_s() <= now_unix_s) continue;
-    one.set_ends_unix_s(now_unix_s);
-    ++ended;
+    changed = ApplyRecord(record, &one, now_unix_s) || changed;
+    if (one.revoked_ends_unix_s() <= now_unix_s) continue;
+    if (FindRevokedToken(record, one.secret_hash()) != nullptr) continue;
+    missing.push_back(
+        RevokedTokenEntry(one.secret_hash(), one.revoked_ends_unix_s(), one.revoked_for()));
   }
-  if (was_here) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
-  return ended;
+  if (changed) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
+  return missing;
+}
+
+absl::StatusOr<RevokedTokens> Invitations::RevokedFor(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
+  RevokedTokens revoked;
+  std::set<std::string> admitted;
+  for (const invite::Invitation& one : book.invitations()) {
+    const bool is_revoked = one.revoked_for() == name;
+    const bool was_used =
+        std::any_of(one.guests().begin(), one.guests().end(),
+                    [&](const auto& guest) { return guest.evicted_name() == name; });
+    if (is_revoked) ++revoked.tokens;
+    if (!is_revoked && !was_used) continue;
+    for (const invite::Invitation::Guest& guest : one.guests()) {
+      if (!guest.name().empty() && guest.name() != name) admitted.insert(guest.name());
+    }
+  }
+  revoked.admitted.assign(admitted.begin(), admitted.end());
+  return revoked;
 }
 
 absl::StatusOr<bool> Invitations::Check(std::string_view secret, const Guest& guest,
@@ -223,8 +285,15 @@ absl::Status Invitations::Use(std::string_view secret, const Guest& guest, int64
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   FollowClock(&book, now_unix_s);
   SOTTO_ASSIGN_OR_RETURN(invite::Invitation * found, Find(&book, secret, guest, now_unix_s));
-  if (IsIn(*found, guest)) return absl::OkStatus();
-  invite::Invitation::Guest* added = found->add_guests();
+  auto* guests = found->mutable_guests();
+  const auto same = std::find_if(guests->begin(), guests->end(), [&](const auto& one) {
+    return one.name() == guest.name && one.key_hash() == guest.key_hash;
+  });
+  if (same != guests->end() && same->admitted_unix_ms() == guest.admitted_ms) {
+    return absl::OkStatus();
+  }
+  invite::Invitation::Guest* added = same != guests->end() ? &*same : found->add_guests();
+  added->set_admitted_unix_ms(guest.admitted_ms);
   added->set_name(guest.name);
   added->set_key_hash(guest.key_hash);
   return WriteBook(path_, book);

@@ -1,8 +1,8 @@
-// The invitations of one host: who may join with which token, until when, and who has.
+// The join tokens of one issuer: who may join with each, until when, and who has joined.
 //
-// They lie in the file `invitations` of the state folder, written before anybody hears of a change;
-// of a token's secret only the hash does. Ended ones are dropped. Threads: safe; blocks on the
-// disk.
+// They are stored in the file `invitations` in the state directory, with a checksum. Every change
+// is written before it is reported. Only the hash of a token's secret is stored. While the file is
+// damaged, every method fails with INVITATIONS_CORRUPT. Threads: safe; blocks on the disk.
 #ifndef SOTTO_CMD_INVITE_INVITATIONS_H_
 #define SOTTO_CMD_INVITE_INVITATIONS_H_
 
@@ -16,6 +16,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/invite/token.h"
 #include "crypto/authority.h"
+#include "crypto/cluster_record.h"
 
 namespace sotto {
 
@@ -23,6 +24,12 @@ struct InviteParams {
   int64_t valid_s = 3'600;
   uint32_t uses = 1;
   std::string name;  // who may join with it; empty: any name that is free
+};
+
+// What the eviction of one host did to the tokens of one issuer.
+struct RevokedTokens {
+  size_t tokens = 0;                  // revoked before their expiry
+  std::vector<std::string> admitted;  // other hosts that joined with the evicted host's tokens
 };
 
 class Invitations {
@@ -33,20 +40,25 @@ class Invitations {
   explicit Invitations(std::string state_dir);
 
   // A new token for hosts that find this one at `addresses`. INVALID_ARGUMENT INVITATION_INVALID;
-  // RESOURCE_EXHAUSTED INVITATIONS_FULL; codes of AtomicWrite.
+  // RESOURCE_EXHAUSTED INVITATIONS_FULL; codes of AtomicWrite. Evictions up to `created_unix_ms`
+  // (0: now) do not revoke a token for a name.
   absl::StatusOr<InviteToken> Add(const InviteParams& params, std::vector<Endpoint> addresses,
-                                  int64_t now_unix_s);
+                                  int64_t now_unix_s, int64_t created_unix_ms = 0);
 
-  // Ends all that are open: their tokens are good for nobody any more. How many there were.
+  // Revokes all unexpired tokens and returns their number.
   absl::StatusOr<size_t> EndAll(int64_t now_unix_s);
 
-  // A host was thrown out that came in under this name: the tokens that it knows are good for
-  // nobody any more, and the name is free. How many ended.
-  absl::StatusOr<size_t> ForgetGuest(const std::string& name, int64_t now_unix_s);
+  // Applies the record. It revokes the tokens that an evicted host used or that were issued for its
+  // name, and frees the name. Returns the entries of revoked tokens that the record lacks.
+  absl::StatusOr<std::vector<RecordEntry>> Reconcile(const ClusterRecord& record,
+                                                     int64_t now_unix_s);
+  // What Reconcile has done for this name. Available until 30 days after a token's end.
+  absl::StatusOr<RevokedTokens> RevokedFor(const std::string& name);
 
   struct Guest {
     std::string name;
-    std::string key_hash;  // of its public key
+    std::string key_hash;     // of its public key
+    int64_t admitted_ms = 0;  // for Use: at most the admission time in its certificate
   };
   // Whether the guest may come in. True: the invitation is for just this name. PERMISSION_DENIED
   // TOKEN_UNKNOWN, TOKEN_ENDED, TOKEN_USED_UP, TOKEN_OTHER_NAME; NAME_TAKEN: another guest has it.

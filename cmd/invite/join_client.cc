@@ -7,9 +7,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/invite/invite.pb.h"
+#include "crypto/authority.h"
 #include "crypto/certificate.h"
 #include "crypto/certificate_request.h"
 #include "crypto/guest_channel.h"
+#include "crypto/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -51,7 +53,7 @@ int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endp
 }
 
 absl::StatusOr<invite::JoinAnswer> Ask(int fd, const InviteToken& token, const std::string& name,
-                                       const std::string& key_pem,
+                                       const std::string& key_pem, const JoinOptions& options,
                                        GuestChannel::Clock::time_point deadline) {
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<GuestChannel> channel,
                          GuestChannel::Connect(fd, token.host_key, deadline));
@@ -62,13 +64,19 @@ absl::StatusOr<invite::JoinAnswer> Ask(int fd, const InviteToken& token, const s
   request.set_unix_s(UnixSeconds());
   SOTTO_ASSIGN_OR_RETURN(*request.mutable_certificate_request(),
                          CreateCertificateRequest(key_pem, channel->session()));
+  request.set_check_only(options.check_only);
+  if (!options.previous_key_pem.empty()) {
+    // A damaged key proves nothing, and the host can still rejoin without the proof.
+    request.set_previous_key_proof(
+        CreateCertificateRequest(options.previous_key_pem, channel->session()).value_or(""));
+  }
   SOTTO_RETURN_IF_ERROR(channel->Write(request.SerializeAsString()));
   SOTTO_ASSIGN_OR_RETURN(std::string bytes, channel->Read(kAnswerBytesMax));
   invite::JoinAnswer answer;
   const bool is_whole = answer.ParseFromString(bytes);
   WipeText(&bytes);
   if (!is_whole) {
-    return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the answer makes no sense");
+    return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the response is malformed");
   }
   if (answer.code().empty()) return answer;
   return CodedError(absl::StatusCode::kPermissionDenied, answer.code(), answer.message());
@@ -78,6 +86,10 @@ void Take(invite::JoinAnswer answer, Joined* joined) {
   joined->cluster = answer.cluster();
   joined->certificate_pem = answer.certificate();
   joined->contacts.assign(answer.contacts().begin(), answer.contacts().end());
+  joined->contact_names.assign(answer.contact_names().begin(), answer.contact_names().end());
+  joined->is_check = answer.is_check();
+  joined->uses_kek = answer.uses_kek() || !answer.kek().empty();
+  joined->knows_previous_key = answer.knows_previous_key();
   joined->authority_pem = std::move(*answer.mutable_authority());
   joined->revoked_pem = std::move(*answer.mutable_revoked());
   joined->evicted = std::move(*answer.mutable_evicted());
@@ -86,12 +98,16 @@ void Take(invite::JoinAnswer answer, Joined* joined) {
 }
 
 absl::Status CheckClock(const invite::JoinAnswer& answer) {
-  SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
-                         Certificate::FromPem(answer.certificate()));
   const int64_t now = UnixSeconds();
-  if (certificate->not_before_unix_s() <= now && now < certificate->not_after_unix_s()) {
-    return absl::OkStatus();
+  // A check has no certificate. A new certificate is valid for at least this period.
+  int64_t begin = answer.unix_s() - kBackdateS, end = answer.unix_s() + kMemberValidS;
+  if (!answer.is_check()) {
+    SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
+                           Certificate::FromPem(answer.certificate()));
+    begin = certificate->not_before_unix_s();
+    end = certificate->not_after_unix_s();
   }
+  if (begin <= now && now < end) return absl::OkStatus();
   const int64_t off = now - answer.unix_s();
   return CodedError(absl::StatusCode::kFailedPrecondition, "CLOCK_WRONG",
                     absl::StrCat("this host's clock is ", std::abs(off) / 86'400, " days ",
@@ -100,8 +116,14 @@ absl::Status CheckClock(const invite::JoinAnswer& answer) {
 
 }  // namespace
 
+void WipeGift(Joined* joined) {
+  WipeText(&joined->gift.key);
+  WipeText(&joined->gift.kek);
+}
+
 absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& name,
-                                 const std::string& key_pem, std::chrono::milliseconds within) {
+                                 const std::string& key_pem, std::chrono::milliseconds within,
+                                 const JoinOptions& options) {
   const auto end = GuestChannel::Clock::now() + within;
   std::string tried;
   absl::Status wrong_host;
@@ -114,7 +136,7 @@ absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& na
     std::string why;
     const int fd = Dial(joined.found_at, deadline, &joined.own, &why);
     if (fd >= 0) {
-      absl::StatusOr<invite::JoinAnswer> answer = Ask(fd, token, name, key_pem, deadline);
+      absl::StatusOr<invite::JoinAnswer> answer = Ask(fd, token, name, key_pem, options, deadline);
       if (answer.ok()) {
         SOTTO_RETURN_IF_ERROR(CheckClock(*answer));
         Take(*std::move(answer), &joined);
@@ -132,7 +154,7 @@ absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& na
   }
   if (!wrong_host.ok()) return wrong_host;
   return CodedError(absl::StatusCode::kUnavailable, "JOIN_UNREACHABLE",
-                    absl::StrCat("the inviting host does not answer at ", tried));
+                    absl::StrCat("cannot reach the inviting host at ", tried));
 }
 
 }  // namespace sotto

@@ -19,7 +19,9 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/invite/admission_entries.h"
 #include "cmd/invite/invite.pb.h"
+#include "cmd/invite/replacement.h"
 #include "crypto/certificate.h"
 #include "crypto/certificate_request.h"
 #include "crypto/guest_channel.h"
@@ -43,7 +45,7 @@ constexpr int kGuestsPerAddressMax = 8;
 constexpr int kFirstByteWithinMs = 1'000;
 // Shorter than the end of a daemon may take, which waits for guests.
 constexpr std::chrono::seconds kGuestWithin{4};
-constexpr size_t kContactsMax = 5;
+constexpr int kContactsMax = 5;
 // Members take a few events a second from one of them.
 constexpr std::chrono::seconds kTellWithin{2};
 constexpr std::chrono::milliseconds kTellPause{100};
@@ -65,19 +67,41 @@ std::string AddressOf(int fd) {
 }
 
 // This node first, which the guest reaches already.
-std::vector<std::string> ContactsFor(const NodeView& view) {
-  std::vector<std::string> contacts;
+void AddContacts(const NodeView& view, invite::JoinAnswer* answer) {
   for (const bool want_self : {true, false}) {
     for (const MemberInfo& member : view.members) {
       const bool is_wanted = member.is_self == want_self && member.state == MemberState::kAlive;
       if (!is_wanted || member.claims->addresses.empty()) continue;
-      if (contacts.size() < kContactsMax) {
-        contacts.push_back(ToString(member.claims->addresses.front()));
-      }
+      if (answer->contacts_size() >= kContactsMax) return;
+      answer->add_contacts(ToString(member.claims->addresses.front()));
+      answer->add_contact_names(member.name);
     }
   }
-  return contacts;
 }
+
+// The certificate, followed by the intermediate CAs above it.
+absl::StatusOr<std::string> ChainOf(const Certificate& certificate, const Issuer& issuer) {
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> above,
+                         Certificate::AllFromPem(issuer.authority().certificate_pem));
+  std::string pem = ToPem(certificate);
+  for (const CertificateRef& authority : above) {
+    if (!authority->IsSelfIssued()) pem += ToPem(*authority);
+  }
+  return pem;
+}
+
+bool HasKey(const CertificateRef& certificate, const std::string& key) {
+  return certificate != nullptr && certificate->PublicKeyDer() == key;
+}
+
+// What the server knows about a host with a valid token.
+struct Applicant {
+  Invitations::Guest guest;
+  std::string key, previous_key;  // public keys; the second is empty unless it was proved
+  bool is_invited_by_name = false;
+  CertificateRef last_issued;  // for the name, by this issuer; may be null
+  CertificateRef in_use;       // by the member with the name; may be null
+};
 
 }  // namespace
 
@@ -89,9 +113,11 @@ class JoinServer::Impl {
   void Stop();
   absl::StatusOr<InviteToken> Invite(const InviteParams& params);
   void Receive(int fd);
-  absl::StatusOr<size_t> EndInvitations() { return invitations_.EndAll(UnixSeconds()); }
-  absl::StatusOr<size_t> ForgetGuest(const std::string& name) {
-    return invitations_.ForgetGuest(name, UnixSeconds());
+  absl::StatusOr<size_t> EndInvitations();
+  absl::Status Reconcile();
+  absl::StatusOr<RevokedTokens> RevokeTokensOf(const std::string& name) {
+    SOTTO_RETURN_IF_ERROR(Reconcile());
+    return invitations_.RevokedFor(name);
   }
 
  private:
@@ -101,12 +127,22 @@ class JoinServer::Impl {
                                                      invite::JoinRequest* request);
   absl::StatusOr<invite::JoinAnswer> Answer(const invite::JoinRequest& request,
                                             const std::string& session);
-  absl::Status CheckName(const std::string& name, bool is_invited_by_name) const;
+  absl::StatusOr<Applicant> CheckRequest(const invite::JoinRequest& request,
+                                         const std::string& session);
+  absl::Status CheckName(const Applicant& applicant, const Issuer& issuer) const;
+  absl::StatusOr<std::string> Admit(const invite::JoinRequest& request, const std::string& session,
+                                    Applicant applicant);
+  absl::Status ReconcileWith(Node& node);
+  Node* node() {
+    const std::lock_guard lock(mutex_);
+    return node_;
+  }
   absl::StatusOr<Issuer> OpenIssuer() const;  // the node is there
   absl::Status TellMembers(const std::string& name, const Certificate& certificate) const;
 
   const Options options_;
   Invitations invitations_;
+  std::mutex replace_mutex_;  // one admission by name at a time
   std::mutex mutex_;  // guards what follows; a guest that is served may read node_ without it
   bool is_open_ = false;
   Node* node_ = nullptr;
@@ -142,12 +178,42 @@ void JoinServer::Impl::Stop() {
 
 absl::StatusOr<InviteToken> JoinServer::Impl::Invite(const InviteParams& params) {
   std::vector<Endpoint> addresses;
-  {
-    const std::lock_guard lock(mutex_);
-    if (node_ != nullptr) addresses = node_->View()->advertised;
-    if (node_ != nullptr) SOTTO_RETURN_IF_ERROR(OpenIssuer().status());
+  int64_t created_ms = UnixMillis();
+  if (Node* const running = node()) {
+    if (options_.may_admit) SOTTO_RETURN_IF_ERROR(options_.may_admit(*running));
+    SOTTO_RETURN_IF_ERROR(Issuer::Require(options_.state_dir, running->Tls().ca_pem).status());
+    addresses = running->View()->advertised;
+    created_ms = std::max(created_ms, EarliestAdmissionMs(running->Trust()->record(), params.name));
   }
-  return invitations_.Add(params, std::move(addresses), UnixSeconds());
+  return invitations_.Add(params, std::move(addresses), UnixSeconds(), created_ms);
+}
+
+absl::StatusOr<size_t> JoinServer::Impl::EndInvitations() {
+  SOTTO_ASSIGN_OR_RETURN(const size_t ended, invitations_.EndAll(UnixSeconds()));
+  SOTTO_RETURN_IF_ERROR(Reconcile());
+  return ended;
+}
+
+absl::Status JoinServer::Impl::Reconcile() {
+  Node* const running = node();
+  return running == nullptr ? absl::OkStatus() : ReconcileWith(*running);
+}
+
+absl::Status JoinServer::Impl::ReconcileWith(Node& node) {
+  const TrustStoreRef trust = node.Trust();
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<RecordEntry> missing,
+                         invitations_.Reconcile(trust->record(), UnixSeconds()));
+  if (missing.empty()) return absl::OkStatus();
+  // The tokens are revoked on disk. The entries only protect against a restore of that file, and
+  // the next call tries again.
+  const absl::StatusOr<Issuer> issuer = Issuer::OpenTrusted(options_.state_dir, node.Tls().ca_pem);
+  if (!issuer.ok()) return absl::OkStatus();
+  std::string lines;
+  for (const RecordEntry& entry : missing) {
+    lines += issuer->SignEntry(options_.cluster, entry).value_or("");
+  }
+  if (node.MergeRecord(lines).ok()) node.SeekKeys();  // the connection carries the record
+  return absl::OkStatus();
 }
 
 absl::StatusOr<Issuer> JoinServer::Impl::OpenIssuer() const {
@@ -208,14 +274,15 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> JoinServer::Impl::Hear(int fd,
   pollfd first{fd, POLLIN, 0};
   if (poll(&first, 1, kFirstByteWithinMs) <= 0) {
     close(fd);
-    return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT", "the guest is silent");
+    return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
+                      "the joining host sent nothing");
   }
   SOTTO_ASSIGN_OR_RETURN(
       std::unique_ptr<GuestChannel> channel,
       GuestChannel::Accept(fd, host_key, GuestChannel::Clock::now() + kGuestWithin));
   SOTTO_ASSIGN_OR_RETURN(const std::string bytes, channel->Read());
   if (!request->ParseFromString(bytes)) {
-    return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the request makes no sense");
+    return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the request is malformed");
   }
   return channel;
 }
@@ -231,8 +298,9 @@ void JoinServer::Impl::Serve(int fd) {
   // Whoever it was has no token, or no patience: nothing to say, and nothing to log for ever.
   if (!channel.ok()) return;
   absl::StatusOr<invite::JoinAnswer> answer = Answer(request, (*channel)->session());
+  const char* const outcome = request.check_only() ? "host_checked" : "host_admitted";
   LogRecord record{answer.ok() ? LogLevel::kInfo : LogLevel::kWarn,
-                   answer.ok() ? "host_admitted" : "host_refused",
+                   answer.ok() ? outcome : "host_refused",
                    {{"member", request.name().substr(0, kMemberNameBytesMax)}}};
   if (!answer.ok()) {
     invite::JoinAnswer refusal;
@@ -254,22 +322,39 @@ void JoinServer::Impl::Serve(int fd) {
   options_.log(record);
 }
 
-absl::Status JoinServer::Impl::CheckName(const std::string& name, bool is_invited_by_name) const {
+absl::Status JoinServer::Impl::CheckName(const Applicant& applicant, const Issuer& issuer) const {
+  const std::string& name = applicant.guest.name;
   SOTTO_RETURN_IF_ERROR(CheckIssuedName(name));
   const std::shared_ptr<const NodeView> view = node_->View();
   const auto member = std::find_if(view->members.begin(), view->members.end(),
                                    [&](const MemberInfo& one) { return one.name == name; });
-  if (member == view->members.end() || member->state == MemberState::kForgotten) {
-    return absl::OkStatus();
+  const bool is_known = member != view->members.end() && member->state != MemberState::kForgotten;
+  if (is_known && member->is_self) {
+    return Refused("NAME_TAKEN", absl::StrCat(name, " is the name of the inviting host"));
   }
-  if (member->state <= MemberState::kSuspect) {
+  const bool is_same_host =
+      applicant.is_invited_by_name && HasKey(applicant.in_use, applicant.previous_key);
+  if (is_known && member->state <= MemberState::kSuspect && !is_same_host) {
     return Refused("NAME_TAKEN", absl::StrCat("a member named ", name,
-                                              " is there; if its host is gone, try again once the "
-                                              "members call it dead"));
+                                              " is alive. If its host is gone, try again when "
+                                              "`sotto members` shows it as dead"));
   }
-  if (is_invited_by_name) return absl::OkStatus();
-  return Refused("NAME_TAKEN", absl::StrCat("there was a member named ", name,
-                                            "; its place is given to whom an invitation names"));
+  const CertificateRef& last = applicant.last_issued;
+  const bool is_revoked = last != nullptr && issuer.IsRevoked(*last, options_.cluster);
+  if (is_revoked && HasKey(last, applicant.key)) {
+    return Refused("CERT_REVOKED", "the certificate for this host's private key was revoked");
+  }
+  if (applicant.is_invited_by_name) return absl::OkStatus();
+  // An evicted member stays in the table until it is forgotten, but without a certificate.
+  const bool is_evicted =
+      applicant.in_use == nullptr && EvictedUntilMs(node_->Trust()->record(), name) != 0;
+  const bool has_other_certificate = last != nullptr && !HasKey(last, applicant.key) &&
+                                     last->not_after_unix_s() > UnixSeconds() && !is_revoked;
+  if ((!is_known || is_evicted) && !has_other_certificate) return absl::OkStatus();
+  return Refused("NAME_TAKEN", absl::StrCat("the name ", name,
+                                            " belongs to an existing member. "
+                                            "Only a token from `sotto invite ",
+                                            name, "` can reuse it"));
 }
 
 // Who has found a token does not join unseen: without the event there is no answer.
@@ -281,63 +366,105 @@ absl::Status JoinServer::Impl::TellMembers(const std::string& name,
     const absl::Status told = node_->SendEvent(kAdmittedEvent, text, /*coalesce=*/false);
     if (ErrorCode(told) != "EVENT_RATE_LIMITED") return told;
     if (GuestChannel::Clock::now() > end) {
-      return Refused("JOIN_BUSY", "too many hosts join at once");
+      return Refused("JOIN_BUSY", "too many hosts are joining at the same time");
     }
     std::this_thread::sleep_for(kTellPause);
   }
 }
 
-absl::StatusOr<invite::JoinAnswer> JoinServer::Impl::Answer(const invite::JoinRequest& request,
-                                                            const std::string& session) {
+// Changes nothing for the guest: a refusal costs no token.
+absl::StatusOr<Applicant> JoinServer::Impl::CheckRequest(const invite::JoinRequest& request,
+                                                         const std::string& session) {
   if (request.version() != kVersion) {
-    return Refused("JOIN_VERSION",
-                   "this host speaks another version of joining: upgrade the older");
+    return Refused("JOIN_VERSION", "the two hosts use different versions of the join protocol");
   }
   if (!IsValidMemberName(request.name())) {
     return Refused("MEMBER_NAME_INVALID",
-                   "want 1 to 128 of A-Z a-z 0-9 . _ -, a letter or a digit first");
+                   "a node name has 1 to 128 characters from A-Z a-z 0-9 . _ - and starts with a "
+                   "letter or a digit");
   }
-  SOTTO_ASSIGN_OR_RETURN(const std::string key,
-                         PublicKeyOf(request.certificate_request(), session));
-  const Hash256 hash = Sha256(key);
-  const Invitations::Guest guest{request.name(), std::string(hash.bytes.begin(), hash.bytes.end())};
-  SOTTO_ASSIGN_OR_RETURN(const bool is_by_name,
-                         invitations_.Check(request.secret(), guest, UnixSeconds()));
-  // Who gets here has a token: nobody else hears anything about this host.
-  SOTTO_RETURN_IF_ERROR(CheckName(request.name(), is_by_name));
+  Applicant applicant;
+  SOTTO_ASSIGN_OR_RETURN(applicant.key, PublicKeyOf(request.certificate_request(), session));
+  const Hash256 hash = Sha256(applicant.key);
+  applicant.guest = {request.name(), std::string(hash.bytes.begin(), hash.bytes.end())};
+  // Only a guest with a known token causes work, or learns anything about this host.
+  const absl::Status known =
+      invitations_.Check(request.secret(), applicant.guest, UnixSeconds()).status();
+  if (ErrorCode(known) == "TOKEN_UNKNOWN") return known;
+  if (options_.may_admit) SOTTO_RETURN_IF_ERROR(options_.may_admit(*node_));
+  SOTTO_RETURN_IF_ERROR(ReconcileWith(*node_));
+  SOTTO_ASSIGN_OR_RETURN(applicant.is_invited_by_name,
+                         invitations_.Check(request.secret(), applicant.guest, UnixSeconds()));
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
-  const CertificateRef last = issuer.LastIssued(request.name());
-  const bool is_anothers = last != nullptr && last->PublicKeyDer() != key &&
-                           last->not_after_unix_s() > UnixSeconds() &&
-                           !issuer.IsRevoked(*last, options_.cluster);
-  if (is_anothers && !is_by_name) {
-    return Refused("NAME_TAKEN", absl::StrCat("another host has a certificate as ", request.name(),
-                                              "; its place is given to whom an invitation names"));
+  if (!request.previous_key_proof().empty()) {
+    applicant.previous_key = PublicKeyOf(request.previous_key_proof(), session).value_or("");
   }
-  SOTTO_ASSIGN_OR_RETURN(ClusterGift gift, options_.gift());
-  // From here on the place is the guest's: it may ask again if this answer is lost.
-  SOTTO_RETURN_IF_ERROR(invitations_.Use(request.secret(), guest, UnixSeconds()));
+  applicant.last_issued = issuer.LastIssued(request.name());
+  applicant.in_use = node_->MemberCertificates()[request.name()];
+  SOTTO_RETURN_IF_ERROR(CheckName(applicant, issuer));
+  return applicant;
+}
+
+// Uses the token and returns the new certificate with its chain.
+absl::StatusOr<std::string> JoinServer::Impl::Admit(const invite::JoinRequest& request,
+                                                    const std::string& session,
+                                                    Applicant applicant) {
+  const CertificateIdentity member{options_.cluster, CertificateRole::kNode, request.name()};
+  const bool may_replace = applicant.is_invited_by_name || !applicant.previous_key.empty();
+  std::unique_lock one_at_a_time(replace_mutex_, std::defer_lock);
+  if (may_replace) one_at_a_time.lock();
+  SOTTO_ASSIGN_OR_RETURN(const Issuer before, OpenIssuer());
+  const CertificateRef last = before.LastIssued(member.name);
+  const TrustStoreRef trust = node_->Trust();
+  const bool is_repeat = HasKey(last, applicant.key);
+  const int64_t until_ms = is_repeat || !may_replace
+                               ? 0
+                               : ReplacementUntilMs(trust->record(), member.name,
+                                                    {last, applicant.in_use}, UnixMillis());
+  applicant.guest.admitted_ms = is_repeat
+                                    ? AdmittedMs(*last)
+                                    : std::max({UnixMillis(), until_ms + kAdmissionMarginMs,
+                                                EarliestAdmissionMs(trust->record(), member.name)});
+  // From here on the guest may repeat its request if the answer is lost.
+  SOTTO_RETURN_IF_ERROR(invitations_.Use(request.secret(), applicant.guest, UnixSeconds()));
+  if (until_ms != 0) SOTTO_RETURN_IF_ERROR(RevokeReplaced(*node_, before, member, until_ms));
+  // The issuer dates the admission after the evictions that it reads from the disk.
+  if (!is_repeat) SOTTO_RETURN_IF_ERROR(AwaitStoredEviction(*node_, options_.state_dir, member));
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
-                         issuer.Sign({options_.cluster, CertificateRole::kNode, request.name()},
-                                     request.certificate_request(), session));
-  SOTTO_RETURN_IF_ERROR(TellMembers(request.name(), *certificate));
+                         issuer.Sign(member, request.certificate_request(), session));
+  SOTTO_RETURN_IF_ERROR(TellMembers(member.name, *certificate));
+  return ChainOf(*certificate, issuer);
+}
+
+absl::StatusOr<invite::JoinAnswer> JoinServer::Impl::Answer(const invite::JoinRequest& request,
+                                                            const std::string& session) {
+  SOTTO_ASSIGN_OR_RETURN(const Applicant applicant, CheckRequest(request, session));
+  SOTTO_ASSIGN_OR_RETURN(ClusterGift gift, options_.gift());
+  const absl::Cleanup wipe = [&gift] {
+    WipeText(&gift.key);
+    WipeText(&gift.kek);
+  };
   invite::JoinAnswer answer;
-  answer.set_cluster(options_.cluster);
-  answer.set_certificate(ToPem(*certificate));
-  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> above,
-                         Certificate::AllFromPem(issuer.authority().certificate_pem));
-  for (const CertificateRef& authority : above) {
-    if (!authority->IsSelfIssued()) answer.mutable_certificate()->append(ToPem(*authority));
+  answer.set_is_check(request.check_only());
+  if (!request.check_only()) {
+    SOTTO_ASSIGN_OR_RETURN(*answer.mutable_certificate(), Admit(request, session, applicant));
+    AddContacts(*node_->View(), &answer);
+    answer.set_key(gift.key);
+    answer.set_kek(gift.kek);
   }
   const TlsMaterial trust = node_->Tls();
+  answer.set_cluster(options_.cluster);
   answer.set_authority(trust.ca_pem);
   answer.set_revoked(trust.crl_pem);
   answer.set_evicted(trust.evicted);
-  for (const std::string& contact : ContactsFor(*node_->View())) answer.add_contacts(contact);
-  answer.set_key(std::move(gift.key));
-  answer.set_kek(std::move(gift.kek));
-  answer.set_profile(std::move(gift.profile));
-  answer.set_store_url(std::move(gift.store_url));
+  answer.set_uses_kek(!gift.kek.empty());
+  // The new key is known if the host repeats an interrupted rejoin.
+  answer.set_knows_previous_key(HasKey(applicant.last_issued, applicant.previous_key) ||
+                                HasKey(applicant.last_issued, applicant.key) ||
+                                HasKey(applicant.in_use, applicant.previous_key));
+  answer.set_profile(gift.profile);
+  answer.set_store_url(gift.store_url);
   return answer;
 }
 
@@ -349,8 +476,9 @@ absl::StatusOr<InviteToken> JoinServer::Invite(const InviteParams& params) {
   return impl_->Invite(params);
 }
 void JoinServer::Receive(int fd) { impl_->Receive(fd); }
-absl::StatusOr<size_t> JoinServer::ForgetGuest(const std::string& name) {
-  return impl_->ForgetGuest(name);
+absl::Status JoinServer::Reconcile() { return impl_->Reconcile(); }
+absl::StatusOr<RevokedTokens> JoinServer::RevokeTokensOf(const std::string& name) {
+  return impl_->RevokeTokensOf(name);
 }
 absl::StatusOr<size_t> JoinServer::EndInvitations() { return impl_->EndInvitations(); }
 

@@ -1,8 +1,9 @@
-// Lets hosts in that have a token: judges the request, signs the certificate, and hands over what a
-// new member needs, the cluster's key among it.
+// Admits hosts that have a join token: checks the request, signs a certificate, and sends what a
+// new member needs, including the cluster key. A host that is admitted under an existing name
+// revokes the former host's certificate.
 //
-// Threads: safe; a few of its own, one guest on each, and more than can wait in line are turned
-// away. Ownership: the node is borrowed from Begin() to Stop().
+// Threads: safe. A few threads of its own serve one guest each, and excess guests are disconnected.
+// Ownership: the node is borrowed from Begin() to Stop().
 #ifndef SOTTO_CMD_INVITE_JOIN_SERVER_H_
 #define SOTTO_CMD_INVITE_JOIN_SERVER_H_
 
@@ -32,6 +33,8 @@ class JoinServer {
     // Asked for each guest. May block.
     std::function<absl::StatusOr<ClusterGift>()> gift;
     LogSink log;
+    // Asked before each token and each admission. An error refuses it. May block; may be null.
+    std::function<absl::Status(Node&)> may_admit = nullptr;
   };
   explicit JoinServer(Options options);
   ~JoinServer();
@@ -45,10 +48,13 @@ class JoinServer {
   // A token that leads here. FAILED_PRECONDITION NO_ISSUER: this node cannot sign certificates;
   // codes of Invitations::Add.
   absl::StatusOr<InviteToken> Invite(const InviteParams& params);
-  // Ends all that are open; how many there were. Codes of Invitations::Add.
+  // Revokes all unexpired tokens and returns their number. Codes of Invitations::Add.
   absl::StatusOr<size_t> EndInvitations();
-  // As Invitations::ForgetGuest.
-  absl::StatusOr<size_t> ForgetGuest(const std::string& name);
+  // Applies the node's record to the tokens, as Invitations::Reconcile, and adds the revoked tokens
+  // to the record. Every admission does this first. Call it between Begin() and Stop().
+  absl::Status Reconcile();
+  // Reconciles, then reports what the eviction of `name` did to this node's tokens.
+  absl::StatusOr<RevokedTokens> RevokeTokensOf(const std::string& name);
   // Takes over what NodeOptions::on_guest is given. Any thread.
   void Receive(int fd);
 

@@ -53,7 +53,7 @@ std::string Checksum(std::string_view bytes) {
 
 absl::Status Incomplete() {
   return CodedError(absl::StatusCode::kInvalidArgument, "TOKEN_INCOMPLETE",
-                    "a part of the token is missing or mistyped");
+                    "the token is truncated or mistyped");
 }
 
 }  // namespace
@@ -76,7 +76,7 @@ absl::StatusOr<InviteToken> ParseToken(std::string_view text) {
       std::string(absl::StripAsciiWhitespace(absl::string_view(text.data(), text.size()))));
   if (!word.starts_with(kTokenPrefix)) {
     return CodedError(absl::StatusCode::kInvalidArgument, "TOKEN_INVALID",
-                      absl::StrCat("a token begins with ", std::string(kTokenPrefix)));
+                      absl::StrCat("a join token starts with ", std::string(kTokenPrefix)));
   }
   const std::string bytes = Decode(std::string_view(word).substr(kTokenPrefix.size()));
   InviteToken token;

@@ -153,7 +153,9 @@ class Daemon {
   std::unique_ptr<IssuerService> issuers_;
   struct GuestStop {
     JoinServer* server = nullptr;
+    EvictionGuard* guard = nullptr;
     ~GuestStop() {
+      if (guard != nullptr) guard->Stop();
       if (server != nullptr) server->Stop();
     }
   } guest_stop_;
@@ -240,6 +242,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   view.certificate_keeper = parts_.certificate_keeper.get();
   view.issuers = MakeIssuerService();
   view.join_server = parts_.join_server.get();
+  view.eviction_guard = parts_.eviction_guard.get();
   MakeCaKeeper();
   view.ca = ca_keeper_.get();
   backend_ = std::make_unique<NodeBackend>(std::move(view), sources_, loaded_,
@@ -307,6 +310,9 @@ void Daemon::ServeMembers() {
   agent_queries_stop_.queries = parts_.agent_queries.get();
   guest_stop_.server = parts_.join_server.get();
   parts_.join_server->Begin(parts_.node.get());
+  guest_stop_.guard = parts_.eviction_guard.get();
+  parts_.eviction_guard->Begin(parts_.node.get(), parts_.join_server.get(),
+                               parts_.agent_queries.get());
   renewal_stop_.keeper = parts_.certificate_keeper.get();
   parts_.certificate_keeper->ApplyBy([this] { return backend_->UseRenewed(); });
   issuers_->Begin();
@@ -469,7 +475,8 @@ void Daemon::WaitForTick() {
 void Daemon::Tick() {
   log_->Tick();
   parts_.callbacks->Tick();
-  issuers_->Tick();
+  parts_.eviction_guard->Tick();
+  if (!parts_.eviction_guard->is_evicted()) issuers_->Tick();
   ca_keeper_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
@@ -534,7 +541,7 @@ void Daemon::OnEvent(const Event& event, const NodeView& view) {
   for (const MemberInfo& row : view.members) {
     if (row.name == event.member) member = &row;
   }
-  handlers_->OnEvent(record.event, event, member);
+  if (parts_.eviction_guard->MayRunHandlers(event)) handlers_->OnEvent(record.event, event, member);
 }
 
 void Daemon::OnUserEvent(const UserEvent& event) {

@@ -23,7 +23,7 @@ absl::StatusOr<ClusterGift> GiftOf(const Config& config, const KeyAgent& agent) 
   const NodeKey* sealing = ring.Find(ring.sealing);
   if (sealing == nullptr) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_MISSING",
-                      "this node has no key to hand over");
+                      "the inviting host has no cluster key");
   }
   gift.key = EncodeBase64(sealing->key->secret().view());
   return gift;

@@ -270,6 +270,30 @@ void AddRefusals(const DaemonSnapshot& s, Notes& notes) {
       absl::StrCat("refused in the last 10 minutes: ", counts, "; the last from ", last->peer));
 }
 
+// Names the way back in the notes of a node that the cluster may have locked out.
+void AddRejoinAdvice(const DaemonSnapshot& s, Notes& notes) {
+  const auto is_evicted = [](const HealthNote& note) { return note.code == "EVICTED"; };
+  // The daemon's own note comes first and says more than the one from the refusals.
+  const auto first = std::find_if(notes.begin(), notes.end(), is_evicted);
+  if (first != notes.end()) {
+    notes.erase(std::remove_if(first + 1, notes.end(), is_evicted), notes.end());
+  }
+  const bool is_locked_out =
+      (IsAlone(*s.view) || s.view->standing.isolated) &&
+      std::any_of(s.refusals.begin(), s.refusals.end(), [](const Refusal& refusal) {
+        return refusal.code == "KEY_MISMATCH" || refusal.code == "CERT_UNTRUSTED" ||
+               refusal.code == "TLS_REFUSED_UNKNOWN_CA" || refusal.code == "TLS_REFUSED_EXPIRED";
+      });
+  for (HealthNote& note : notes) {
+    const bool helps = note.code == "EVICTED" || (note.code == "PEERS_REFUSED" && is_locked_out) ||
+                       (note.code == "CERT_EXPIRED" && note.level == NoteLevel::kRed);
+    if (!helps || note.text.find("sotto join") != std::string::npos) continue;
+    absl::StrAppend(&note.text, note.text.ends_with('.') ? "" : ".",
+                    " If this host is locked out, run `sotto invite ", s.node,
+                    "` on an issuer and `sotto join TOKEN` here");
+  }
+}
+
 void AddHandlers(const DaemonSnapshot& s, Notes& notes) {
   for (const HandlerStats& handler : s.handlers) {
     if (!handler.last_error.empty()) {
@@ -323,6 +347,7 @@ std::vector<HealthNote> FindHealthNotes(const DaemonSnapshot& snapshot) {
   AddStore(snapshot, notes);
   AddCertificates(snapshot, notes);
   AddRefusals(snapshot, notes);
+  AddRejoinAdvice(snapshot, notes);
   AddViews(snapshot, notes);
   AddHandlers(snapshot, notes);
   std::stable_sort(notes.begin(), notes.end(), [](const HealthNote& a, const HealthNote& b) {

@@ -96,6 +96,9 @@ DaemonSnapshot NodeBackend::Look() const {
   }
   AddDiscoveryNote(&out);
   for (HealthNote& note : parts_.ca->Notes()) out.lasting_notes.push_back(std::move(note));
+  for (HealthNote& note : parts_.eviction_guard->Notes()) {
+    out.lasting_notes.push_back(std::move(note));
+  }
   for (HealthNote& note :
        FindLostAddresses(out.view->advertised, interfaces_, LookAtThisHost().addresses)) {
     out.lasting_notes.push_back(std::move(note));
@@ -252,9 +255,9 @@ absl::StatusOr<EvictOutcome> NodeBackend::Evict(const EvictOrder& order) {
                         {"code", ErrorCode(status)},
                         {"message", std::string(status.message())}}});
   };
-  const absl::StatusOr<size_t> ended = parts_.join_server->ForgetGuest(order.name);
+  const absl::StatusOr<RevokedTokens> ended = parts_.join_server->RevokeTokensOf(order.name);
   if (!ended.ok()) not_done("invitations_not_ended", ended.status());
-  outcome.ended_invitations = ended.value_or(0);
+  outcome.ended_invitations = ended.ok() ? ended->tokens : 0;
   // Its place is free. Whom gossip does not know has none.
   const absl::Status forgotten = Forget(order.name);
   if (!forgotten.ok() && ErrorCode(forgotten) != "MEMBER_UNKNOWN") {

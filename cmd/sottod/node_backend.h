@@ -43,6 +43,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     IssuerService* issuers = nullptr;
     JoinServer* join_server = nullptr;
     CaKeeper* ca = nullptr;
+    EvictionGuard* eviction_guard = nullptr;
     KekLoader kek_loader;
     DiscoveryKeeper* discovery = nullptr;  // null: it is not enabled
     PeerKeeper* peers = nullptr;

@@ -270,6 +270,15 @@ void MakeKeeper(const Config& config, const LogSink& log, RunningParts* parts) {
   parts->keeper = std::make_shared<KeyKeeper>(std::move(options), parts->database, parts->agent);
 }
 
+void MakeJoinServer(const Config& config, const LogSink& log, RunningParts* parts) {
+  parts->eviction_guard = std::make_shared<EvictionGuard>(config.node.name, config.node.state_dir,
+                                                          parts->tls_files.cert_pem, log);
+  parts->join_server = std::make_shared<JoinServer>(JoinServer::Options{
+      config.node.cluster, config.node.state_dir,
+      [config, agent = parts->agent] { return GiftOf(config, *agent); }, log,
+      [guard = parts->eviction_guard](Node& node) { return guard->CheckMayAdmit(node); }});
+}
+
 }  // namespace
 
 DaemonExit ExitCodeOf(const absl::Status& status) {
@@ -342,9 +351,7 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
   parts.certificate_keeper->SetConfigured(parts.tls_files.configured);
   parts.certificate_keeper->SetInUse(parts.tls_files.cert_pem, parts.tls_files.key_pem);
   options.certificates = parts.certificate_keeper;
-  parts.join_server = std::make_shared<JoinServer>(
-      JoinServer::Options{config.node.cluster, config.node.state_dir,
-                          [config, agent = parts.agent] { return GiftOf(config, *agent); }, log});
+  MakeJoinServer(config, log, &parts);
   options.on_guest = [server = parts.join_server](int fd) { server->Receive(fd); };
   options.on_agent_query = [queries = parts.agent_queries](const ReceivedQuery& query) {
     return queries->Answer(query);

@@ -14,6 +14,7 @@
 #include "cmd/sottod/admin_backend.h"
 #include "cmd/sottod/agent_queries.h"
 #include "cmd/sottod/callback_thread.h"
+#include "cmd/sottod/eviction_guard.h"
 #include "gossip/base/log.h"
 #include "gossip/node.h"
 #include "store/certificates/certificate_keeper.h"
@@ -56,7 +57,8 @@ struct RunningParts {
   std::unique_ptr<KeyCacheKeeper> key_cache;
   std::shared_ptr<KeyKeeper> keeper;
   std::shared_ptr<CertificateKeeper> certificate_keeper;
-  std::shared_ptr<JoinServer> join_server;  // begun by the daemon
+  std::shared_ptr<EvictionGuard> eviction_guard;  // begun by the daemon
+  std::shared_ptr<JoinServer> join_server;        // begun by the daemon
   std::shared_ptr<AgentQueries> agent_queries = std::make_shared<AgentQueries>();
   uint32_t boot_number = 0;
   // The log needs no thread beside it: writing to it never blocks.

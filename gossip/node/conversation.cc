@@ -529,7 +529,14 @@ awaitable<std::shared_ptr<Conversation>> Dial(std::shared_ptr<SyncHost> host,
   *status = co_await talk->Open();
   if (status->ok()) co_return talk;
   channel->Close();
-  if (IsRefusal(*status)) host->Refuse(*status, target.text);
+  if (ErrorCode(*status) == "TLS_REFUSED_REVOKED") {
+    // A stranger can send this alert during the handshake. Only a proven member is named.
+    const bool is_proven = !channel->tls_description().empty();
+    host->Refuse(*status,
+                 is_proven ? channel->peer().identity.name : AddressText(channel->remote()));
+  } else if (IsRefusal(*status)) {
+    host->Refuse(*status, target.text);
+  }
   co_return nullptr;
 }
 

@@ -131,7 +131,7 @@ TEST_F(Founding, ThreeHostsTakeThreeCommands) {
     const Result joined = Join(host, token);
     EXPECT_EQ(joined.exit, 0) << joined.said;
     EXPECT_THAT(joined.said,
-                HasSubstr("edge, found at 10.77.0.1:7950. This host is " + Name(host)));
+                HasSubstr("Joined cluster edge as " + Name(host) + " through 10.77.0.1:7950."));
   }
   const auto end = std::chrono::steady_clock::now() + seconds(10);
   const std::set<std::string> all = {"gw-1", "gw-2", "gw-3"};

@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include "cmd/invite/admission_entries.h"
 #include "cmd/invite/invite.pb.h"
 #include "crypto/guest_channel.h"
 #include "crypto/sha256.h"
@@ -25,6 +26,7 @@
 namespace sotto {
 namespace {
 
+using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using Guest = Invitations::Guest;
 
@@ -135,7 +137,7 @@ TEST_F(InvitationsTest, AnEndedOneSaysSinceWhen) {
   for (const Guest& guest : {Host("gw-2"), Host("gw-3")}) {
     EXPECT_THAT(invitations_.Use(secret, guest, kNow + kHourS), HasCode("TOKEN_ENDED"));
     const absl::Status refused = invitations_.Use(secret, guest, kNow + kHourS + 7 * 60);
-    EXPECT_THAT(std::string(refused.message()), HasSubstr("ended 7 minutes ago"));
+    EXPECT_THAT(std::string(refused.message()), HasSubstr("expired 7 minutes ago"));
   }
   // Others are made, and it is still known for what it was.
   Invite({}, kNow + 20 * kDayS);
@@ -234,19 +236,105 @@ TEST_F(InvitationsTest, AllCanBeEndedAtOnce) {
   SOTTO_EXPECT_OK(invitations_.Check(Invite({}, kNow + 60), Host("gw-2"), kNow + 61));
 }
 
-// It knows the token, and its name is to be free.
-TEST_F(InvitationsTest, WhoWasThrownOutLeavesNoWayIn) {
-  const std::string known = Invite({.uses = 5});
-  const std::string other = Invite();
-  SOTTO_EXPECT_OK(invitations_.Use(known, Host("gw-2"), kNow));
-  EXPECT_THAT(invitations_.ForgetGuest("gw-9", kNow), IsOkAndHolds(0u));
-  EXPECT_THAT(invitations_.ForgetGuest("gw-2", kNow + 1), IsOkAndHolds(1u));
-  for (const char* name : {"gw-2", "gw-7"}) {
-    EXPECT_THAT(invitations_.Check(known, Host(name), kNow + 1), HasCode("TOKEN_ENDED")) << name;
+class RevocationTest : public InvitationsTest {
+ protected:
+  void Merge(const std::string& lines) {
+    ASSERT_TRUE(record_.Merge(lines, "edge", std::vector{ca_->certificate()}));
   }
+  void Evict(const std::string& name, int64_t unix_s) {
+    Merge(*SignEviction(*ca_, "edge", name, unix_s * 1'000));
+  }
+  void Replace(const std::string& name, int64_t unix_s) {
+    Merge(*SignRecordEntry(*ca_, "edge", ReplacementEntry(record_, name, unix_s * 1'000)));
+    Evict(name, unix_s);
+  }
+  // Also adds the revoked tokens to the record, as an issuer does.
+  void Reconcile(int64_t now = kNow + 60) {
+    const auto missing = invitations_.Reconcile(record_, now);
+    SOTTO_ASSERT_OK(missing);
+    for (const RecordEntry& entry : *missing) Merge(*SignRecordEntry(*ca_, "edge", entry));
+  }
+  void Use(const std::string& secret, const std::string& name, int64_t unix_s) {
+    Guest guest = Host(name);
+    guest.admitted_ms = unix_s * 1'000;
+    SOTTO_ASSERT_OK(invitations_.Use(secret, guest, unix_s));
+  }
+  absl::Status Check(const std::string& secret, const std::string& name = "gw-7") {
+    return invitations_.Check(secret, Host(name), kNow + 60).status();
+  }
+
+  const PemPair pem_ = *CreateAuthority("edge", SigningKeyKind::kP256, kNow);
+  const CredentialsRef ca_ = *Credentials::FromPem(pem_.certificate_pem, pem_.key_pem);
+  ClusterRecord record_;
+};
+
+TEST_F(RevocationTest, AnEvictionRevokesTheHostsTokensAndFreesItsName) {
+  const std::string used = Invite({.uses = 5}), named = Invite({.name = "gw-2"}), other = Invite();
+  Use(used, "gw-2", kNow + 1);
+  Use(used, "gw-3", kNow + 1);
+  Evict("gw-9", kNow + 2);
+  Reconcile();
+  SOTTO_EXPECT_OK(Check(used));
+  Evict("gw-2", kNow + 2);
+  for (int repeat = 0; repeat < 2; ++repeat) {
+    Reconcile();
+    const auto revoked = invitations_.RevokedFor("gw-2");
+    SOTTO_ASSERT_OK(revoked);
+    EXPECT_EQ(revoked->tokens, 2u);
+    EXPECT_THAT(revoked->admitted, ElementsAre("gw-3"));
+  }
+  for (const char* name : {"gw-2", "gw-7"}) EXPECT_THAT(Check(used, name), HasCode("TOKEN_ENDED"));
+  EXPECT_THAT(Check(named, "gw-2"), HasCode("TOKEN_ENDED"));
+  EXPECT_THAT(invitations_.Check(used, Host("gw-7"), kNow + 3), HasCode("TOKEN_ENDED"))
+      << "a clock that is set back does not revive it";
   Guest another = Host("gw-2");
   another.key_hash = "of another host";
-  SOTTO_EXPECT_OK(invitations_.Use(other, another, kNow + 1));
+  SOTTO_EXPECT_OK(invitations_.Use(other, another, kNow + 60));
+}
+
+TEST_F(RevocationTest, AnEarlierEvictionOfTheNameRevokesNothing) {
+  const std::string shared = Invite({.uses = 5});
+  Evict("gw-2", kNow + 1);
+  const std::string named = Invite({.name = "gw-2"}, kNow + 2);
+  Use(shared, "gw-2", kNow + 3);
+  Reconcile();
+  SOTTO_EXPECT_OK(Check(shared));
+  SOTTO_EXPECT_OK(Check(named, "gw-2"));
+}
+
+TEST_F(RevocationTest, AReplacementKeepsASharedTokenUntilTheNameIsEvicted) {
+  const std::string shared = Invite({.uses = 5});
+  Use(shared, "gw-2", kNow + 1);
+  Replace("gw-2", kNow + 5);
+  Reconcile();
+  SOTTO_EXPECT_OK(Check(shared));
+  EXPECT_THAT(Check(shared, "gw-2"), HasCode("NAME_TAKEN")) << "the replaced host asks again";
+  Evict("gw-2", kNow + 10);
+  Reconcile();
+  EXPECT_THAT(Check(shared), HasCode("TOKEN_ENDED"));
+}
+
+TEST_F(RevocationTest, AReplacementDoesNotHideAnEvictionFromAnIssuerThatWasDown) {
+  const std::string shared = Invite({.uses = 5});
+  Use(shared, "gw-2", kNow + 1);
+  Evict("gw-2", kNow + 5);
+  Replace("gw-2", kNow + 10);
+  Reconcile();
+  EXPECT_THAT(Check(shared), HasCode("TOKEN_ENDED"));
+}
+
+TEST_F(RevocationTest, ARestoredFileRevivesNoToken) {
+  const std::string used = Invite({.uses = 5}), unused = Invite();
+  const std::string backup = ReadFile(Path());
+  Use(used, "gw-2", kNow + 1);
+  Evict("gw-2", kNow + 5);
+  Reconcile();
+  EXPECT_THAT(invitations_.EndAll(kNow + 60), IsOkAndHolds(1u));
+  Reconcile();
+  SOTTO_ASSERT_OK(AtomicWrite(Path(), backup, 0600));
+  Reconcile();
+  EXPECT_THAT(Check(used), HasCode("TOKEN_ENDED"));
+  EXPECT_THAT(Check(unused), HasCode("TOKEN_ENDED"));
 }
 
 TEST_F(InvitationsTest, AllTokensNameOneHostKey) {

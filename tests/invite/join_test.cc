@@ -11,6 +11,7 @@
 #include <atomic>
 #include <chrono>
 #include <csignal>
+#include <filesystem>
 #include <functional>
 #include <future>
 #include <memory>
@@ -23,9 +24,13 @@
 #include "cmd/invite/invite.pb.h"
 #include "cmd/invite/join_client.h"
 #include "cmd/invite/join_server.h"
+#include "cmd/sottod/agent_queries.h"
+#include "cmd/sottod/token_revocation.h"
 #include "crypto/certificate_request.h"
 #include "crypto/guest_channel.h"
 #include "gossip/base/clock.h"
+#include "store/certificates/certificate_keeper.h"
+#include "store/certificates/evicted_file.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
 #include "tests/crypto/free_guest.h"
@@ -99,11 +104,18 @@ class JoinTest : public NodeTest {
     server_ = std::make_unique<JoinServer>(std::move(options));
     NodeOptions node = Options("gw-1");
     node.on_guest = [this](int fd) { server_->Receive(fd); };
+    node.certificates =
+        std::make_shared<CertificateKeeper>(kCluster, "gw-1", folder_.path(), nullptr);
+    node.on_agent_query = [this](const ReceivedQuery& query) { return queries_.Answer(query); };
+    queries_.Register(std::string(kRevokeTokensTopic), [this](auto&, const std::string& body) {
+      return AnswerTokenRevocation(*node_, *server_, folder_.path(), body, [](auto&) {});
+    });
     node_ = Start(std::move(node));
     ASSERT_NE(node_, nullptr);
     server_->Begin(node_.get());
   }
   void TearDown() override {
+    queries_.Clear();
     if (server_) server_->Stop();
     node_ = nullptr;
     server_ = nullptr;
@@ -120,6 +132,22 @@ class JoinTest : public NodeTest {
     auto token = server_->Invite(params);
     SOTTO_EXPECT_OK(token);
     return token.value_or(InviteToken());
+  }
+  void Evict(const std::string& name) {
+    const auto issuer = Issuer::Open(folder_.path());
+    SOTTO_ASSERT_OK(issuer);
+    SOTTO_ASSERT_OK(node_->MergeRecord(*issuer->Evict({kCluster, CertificateRole::kNode, name},
+                                                      AdmittedMs(*issuer->LastIssued(name)))));
+    ASSERT_TRUE(Eventually([&] { return ReadEvicted(folder_.path()) == node_->Tls().evicted; }));
+  }
+  // By the record on the issuer's disk.
+  absl::Status Verify(const Joined& joined) const {
+    const auto trust = TrustStore::Create(joined.authority_pem, "", kCluster, 1, nullptr,
+                                          ReadEvicted(folder_.path()));
+    return (*trust)
+        ->Verify(**sotto::Certificate::FromPem(joined.certificate_pem), {}, CertificateRole::kNode,
+                 UnixSeconds())
+        .status();
   }
   // It is written once the answer is on its way.
   bool HasAdmitted(const std::string& name) {
@@ -173,6 +201,7 @@ class JoinTest : public NodeTest {
   std::atomic<int> gifts_{0};
   std::mutex mutex_;
   std::vector<std::string> log_;
+  AgentQueries queries_;
   std::unique_ptr<JoinServer> server_;
   std::unique_ptr<Node> node_;
 };
@@ -386,6 +415,89 @@ TEST_F(JoinTest, WhoHasACertificateKeepsItsNameWhileAway) {
                                *CreateCertificateRequest(NewKey())));
   EXPECT_THAT(AskToJoin(Invite(), "gw-9", NewKey(), kWithin), HasCode("NAME_TAKEN"));
   SOTTO_EXPECT_OK(AskToJoin(Invite({.name = "gw-9"}), "gw-9", NewKey(), kWithin));
+}
+
+TEST_F(JoinTest, ACheckUsesNoTokenAndRevealsNoSecret) {
+  const InviteToken token = Invite({.name = "gw-2"});
+  const auto offer = AskToJoin(token, "gw-2", NewKey(), kWithin, {.check_only = true});
+  SOTTO_ASSERT_OK(offer);
+  EXPECT_TRUE(offer->is_check);
+  EXPECT_TRUE(offer->uses_kek);
+  EXPECT_EQ(offer->cluster, kCluster);
+  EXPECT_EQ(offer->gift.key + offer->gift.kek + offer->certificate_pem + offer->evicted, "");
+  SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin));
+}
+
+TEST_F(JoinTest, AReplacementRevokesTheFormerCertificateBeforeTheAnswer) {
+  const InviteToken shared = Invite({.uses = 3});
+  const auto former = AskToJoin(shared, "gw-2", NewKey(), kWithin);
+  SOTTO_ASSERT_OK(former);
+  const InviteToken token = Invite({.name = "gw-2"});
+  const std::string key = NewKey();
+  for (int repeat = 0; repeat < 2; ++repeat) {
+    const auto next = AskToJoin(token, "gw-2", key, kWithin);
+    SOTTO_ASSERT_OK(next);
+    EXPECT_THAT(Verify(*former), HasCode("CERT_REVOKED"));
+    SOTTO_EXPECT_OK(Verify(*next));
+  }
+  SOTTO_EXPECT_OK(AskToJoin(shared, "gw-3", NewKey(), kWithin));
+}
+
+TEST_F(JoinTest, AReplacementThatCannotBeStoredIsRefused) {
+  const InviteToken token = Invite({.name = "gw-2"});
+  const std::string key = NewKey();
+  std::filesystem::create_directory(folder_.File("evicted"));
+  EXPECT_THAT(AskToJoin(token, "gw-2", key, kWithin), HasCode("STATE_UNWRITABLE"));
+  std::filesystem::remove(folder_.File("evicted"));
+  ASSERT_TRUE(Eventually([&] { return !ReadEvicted(folder_.path()).empty(); }));
+  const auto joined = AskToJoin(token, "gw-2", key, kWithin);
+  SOTTO_ASSERT_OK(joined);
+  SOTTO_EXPECT_OK(Verify(*joined));
+}
+
+TEST_F(JoinTest, OnlyTheHolderOfItsKeyReplacesALiveMember) {
+  NodeOptions options = Options("gw-2");
+  const std::string own_key = options.tls.key_pem, other_key = NewKey();
+  options.join = {Address(*node_)};
+  const std::unique_ptr<Node> node = Start(std::move(options));
+  ASSERT_TRUE(Eventually([&] { return Alive(*node_) == 2; }));
+  const InviteToken token = Invite({.name = "gw-2"});
+  EXPECT_THAT(AskToJoin(token, "gw-2", NewKey(), kWithin, {.previous_key_pem = other_key}),
+              HasCode("NAME_TAKEN"));
+  EXPECT_THAT(AskToJoin(Invite(), "gw-2", NewKey(), kWithin, {.previous_key_pem = own_key}),
+              HasCode("NAME_TAKEN"));
+  SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin, {.previous_key_pem = own_key}));
+  EXPECT_TRUE(Eventually([&] { return Alive(*node_) == 1; }));
+}
+
+TEST_F(JoinTest, ARevokedKeyCostsNeitherTheTokenNorTheName) {
+  const std::string key = NewKey();
+  SOTTO_ASSERT_OK(AskToJoin(Invite(), "gw-2", key, kWithin));
+  Evict("gw-2");
+  const InviteToken token = Invite();
+  EXPECT_THAT(AskToJoin(token, "gw-2", key, kWithin), HasCode("CERT_REVOKED"));
+  SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin));
+}
+
+TEST_F(JoinTest, TheIssuersReportTheRevokedTokens) {
+  const InviteToken token = Invite({.uses = 5});
+  for (const char* name : {"gw-2", "gw-3"})
+    SOTTO_ASSERT_OK(AskToJoin(token, name, NewKey(), kWithin));
+  NodeOptions options = Options("old");
+  options.join = {Address(*node_)};
+  const std::unique_ptr<Node> old = Start(std::move(options));
+  ASSERT_TRUE(Eventually([&] { return Alive(*node_) == 2 && Alive(*old) == 2; }));
+  EXPECT_THAT(AskTokenRevocation(*node_, "gw-2", kWithin).pending, ElementsAre("gw-1"));
+  Evict("gw-2");
+  for (int repeat = 0; repeat < 2; ++repeat) {
+    const TokenRevocation result = AskTokenRevocation(*node_, "gw-2", kWithin);
+    EXPECT_THAT(result.revoked_on, ElementsAre("gw-1"));
+    EXPECT_THAT(result.unsupported, ElementsAre("old"));
+    EXPECT_THAT(result.admitted, ElementsAre("gw-3"));
+    EXPECT_EQ(result.tokens, 1u);
+  }
+  SOTTO_ASSERT_OK(AtomicWrite(folder_.File("invitations"), "damaged", 0600));
+  EXPECT_EQ(AskTokenRevocation(*node_, "gw-2", kWithin).failed["gw-1"], "INVITATIONS_CORRUPT");
 }
 
 TEST_F(JoinTest, ARevocationListThatCameByReloadComesAlong) {

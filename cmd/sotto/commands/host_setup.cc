@@ -1,6 +1,7 @@
 #include "cmd/sotto/commands/host_setup.h"
 
 #include <fcntl.h>
+#include <pwd.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/stat.h>
@@ -43,12 +44,18 @@ constexpr char kPackageState[] = "/var/lib/sotto";
 absl::Status NotInstalled(std::string_view why) {
   return WithLine(
       CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED", why), "do",
-      "as root, with the package: apt install ./sotto_*.deb; or name a folder: --dir DIR");
+      "Run the command with sudo on a host that has the sotto package, or add --dir DIR.");
 }
 
 std::string SottodBesideUs() {
   std::string path;
   return FindSottod(&path).ok() ? path : "sottod";
+}
+
+// The owner of an existing node's state directory, if root runs this command for another user.
+const passwd* ServiceUserOf(const HostPlace& place) {
+  const uid_t owner = place.keeps_config ? FolderOwner(place.state_dir).value_or(0) : 0;
+  return owner == 0 ? nullptr : getpwuid(owner);
 }
 
 // What starts sottod without a service manager: for the package's node as its own user.
@@ -57,8 +64,12 @@ std::vector<std::string> StartLine(const HostPlace& place) {
   if (place.is_service && geteuid() == 0) {
     RunProgram({"install", "-d", "-o", "sotto", "-g", "sotto", "-m", "0750", "/run/sotto"});
     words = {"setpriv", "--reuid=sotto", "--regid=sotto", "--init-groups"};
+  } else if (const passwd* user = ServiceUserOf(place)) {
+    words = {"setpriv", "--reuid=" + std::to_string(user->pw_uid),
+             "--regid=" + std::to_string(user->pw_gid), "--init-groups"};
   }
   words.insert(words.end(), {SottodBesideUs(), "--config", place.config});
+  for (const std::string& set : place.sets) words.insert(words.end(), {"--set", set});
   return words;
 }
 
@@ -86,7 +97,7 @@ absl::StatusOr<pid_t> Detach(const HostPlace& place) {
   posix_spawnattr_destroy(&how);
   if (failed == 0) return pid;
   return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
-                    words[0] + " cannot be started: " + std::strerror(failed));
+                    "cannot start " + words[0] + ": " + std::strerror(failed));
 }
 
 // What a log says last of an error; else its last line.
@@ -101,16 +112,33 @@ std::string LastError(const std::string& path) {
   return error.empty() ? last : error;
 }
 
+absl::Status StartUnit(const HostPlace& place) {
+  const int exit = place.keeps_config
+                       ? RunProgram({"systemctl", "start", "--quiet", place.unit})
+                       : RunProgram({"systemctl", "enable", "--now", "--quiet", place.unit});
+  if (exit == 0) return absl::OkStatus();
+  if (!place.keeps_config) {
+    RunProgram({"systemctl", "disable", "--now", "--quiet", place.unit});
+    std::filesystem::remove(place.config);
+  }
+  return WithLine(CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+                             "systemd could not start " + place.unit),
+                  "do", "journalctl -u " + place.unit + " -n 20");
+}
+
 }  // namespace
+
+bool HasSystemd() { return FileExists("/run/systemd/system"); }
 
 absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
   HostPlace place;
   if (dir.empty()) {
     place = {std::string(kDefaultConfigPath), kPackageFolder, kPackageState, "", true};
+    if (HasSystemd()) place.unit = "sottod";
     for (const char* folder : {kPackageFolder, kPackageState}) {
-      if (!FileExists(folder)) return NotInstalled(std::string(folder) + " is not there");
+      if (!FileExists(folder)) return NotInstalled(std::string(folder) + " does not exist");
       if (access(folder, W_OK) != 0) {
-        return NotInstalled(std::string("this user may not write into ") + folder);
+        return NotInstalled(std::string("this user cannot write to ") + folder);
       }
     }
   } else {
@@ -120,14 +148,13 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
     SOTTO_RETURN_IF_ERROR(MakeFolders(whole, 0700));
   }
   if (!FileExists(place.config)) return place;
-  const std::string start = place.is_service
-                                ? "systemctl start sottod"
-                                : SottodBesideUs() + " --config " + ShellQuote(place.config);
-  return WithLine(WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
-                                               place.config + " is there already, and stays"),
-                                    "do", ToolFor(place) + " status"),
-                           "do", "if it does not run: " + start),
-                  "do", "for another node on this machine: --dir DIR");
+  const std::string start = StartCommand(place);
+  return WithLine(
+      WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
+                                   place.config + " already exists, and nothing was changed"),
+                        "do", "Check the node: " + ToolFor(place) + " status"),
+               "do", "If it is not running: " + start),
+      "do", "To run another node on this host, add --dir DIR.");
 }
 
 absl::StatusOr<std::string> OwnName() {
@@ -137,8 +164,8 @@ absl::StatusOr<std::string> OwnName() {
   }
   return WithLine(
       CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
-                 "this host's name, \"" + std::string(host.data()) + "\", is no member's name"),
-      "do", "give one: --name gw-1");
+                 "the hostname \"" + std::string(host.data()) + "\" is not a valid node name"),
+      "do", "Choose a name with --name, for example --name gw-1.");
 }
 
 absl::StatusOr<std::string> KeyOnDisk(const HostPlace& place) {
@@ -191,16 +218,9 @@ absl::Status CheckFirstConfig(const DefaultConfigParams& params, const std::stri
 }
 
 absl::Status StartHost(Context& context, const HostPlace& place) {
-  const bool has_systemd = FileExists("/run/systemd/system");
-  pid_t child = 0;  // where nobody else looks after it
-  if (place.is_service && has_systemd) {
-    if (RunProgram({"systemctl", "enable", "--now", "--quiet", "sottod"}) != 0) {
-      RunProgram({"systemctl", "disable", "--now", "--quiet", "sottod"});
-      std::filesystem::remove(place.config);  // so that the same line, mended, sets the host up
-      return WithLine(CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
-                                 "systemd did not start sottod"),
-                      "do", "journalctl -u sottod -n 20");
-    }
+  pid_t child = 0;  // without systemd
+  if (!place.unit.empty()) {
+    SOTTO_RETURN_IF_ERROR(StartUnit(place));
   } else {
     SOTTO_ASSIGN_OR_RETURN(child, Detach(place));
   }
@@ -214,19 +234,25 @@ absl::Status StartHost(Context& context, const HostPlace& place) {
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
     has_ended = child != 0 && waitpid(child, nullptr, WNOHANG) == child;
   }
-  if (has_ended) std::filesystem::remove(place.config);
+  if (has_ended && !place.keeps_config) std::filesystem::remove(place.config);
   const std::string log = LogOf(place);
-  absl::Status failed =
-      CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
-                 has_ended ? "sottod has ended at once" : "sottod does not answer on " + socket);
+  absl::Status failed = CodedError(
+      absl::StatusCode::kUnavailable, "START_FAILED",
+      has_ended ? "sottod exited during startup" : "sottod does not respond on " + socket);
   if (FileExists(log)) failed = WithLine(std::move(failed), "why", LastError(log));
-  if (has_ended) return WithLine(std::move(failed), "do", "mend that, then the same line again");
+  if (has_ended)
+    return WithLine(std::move(failed), "do", "Fix the cause, then run the same command again.");
   return WithLine(std::move(failed), "do",
                   "sotto --config " + ShellQuote(place.config) + " config check");
 }
 
+std::string StartCommand(const HostPlace& place) {
+  if (place.unit.empty()) return "sottod --config " + ShellQuote(place.config);
+  return (place.keeps_config ? "systemctl start " : "systemctl enable --now ") + place.unit;
+}
+
 std::string ToolFor(const HostPlace& place) {
-  return place.socket.empty() ? "sotto" : "sotto --target unix:" + ShellQuote(place.socket);
+  return place.is_service ? "sotto" : "sotto --target unix:" + ShellQuote(place.socket);
 }
 
 }  // namespace sotto::cli

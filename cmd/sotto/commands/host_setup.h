@@ -4,6 +4,7 @@
 #define SOTTO_CMD_SOTTO_COMMANDS_HOST_SETUP_H_
 
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -17,11 +18,16 @@ struct HostPlace {
   std::string config;  // sottod.toml
   std::string folder;  // of it; certificates lie in folder/pki
   std::string state_dir;
-  std::string socket;       // empty: the default
-  bool is_service = false;  // systemd starts it
+  std::string socket;                  // empty: the default
+  bool is_service = false;             // the package's node, which runs as the user sotto
+  std::string unit = {};               // the systemd service that runs it; empty: none
+  bool keeps_config = false;           // the configuration existed before this command
+  std::vector<std::string> sets = {};  // values for sottod's --set
 
   std::string Pki(const std::string& file) const { return folder + "/pki/" + file; }
 };
+
+bool HasSystemd();
 
 // `dir` empty: the package's. FAILED_PRECONDITION NOT_INSTALLED: it is not there, or this user may
 // not write; ALREADY_EXISTS HOST_SET_UP: a configuration stands there.
@@ -43,9 +49,12 @@ absl::Status WriteFirstConfig(const DefaultConfigParams& params, const std::stri
 absl::Status CheckFirstConfig(const DefaultConfigParams& params, const std::string& path);
 
 // Starts sottod, now and at each boot where it is a service, and waits until it answers.
-// UNAVAILABLE START_FAILED with the last error of its log; the configuration is gone then, where
-// sottod has ended and nobody starts it again.
+// UNAVAILABLE START_FAILED with the last error of its log. If sottod has exited, a configuration
+// that this command wrote is removed, so that the command can be repeated.
 absl::Status StartHost(Context& context, const HostPlace& place);
+
+// The command with which a user starts the node.
+std::string StartCommand(const HostPlace& place);
 
 // How a user calls `sotto` for this place: "sotto", or "sotto --target unix:…".
 std::string ToolFor(const HostPlace& place);

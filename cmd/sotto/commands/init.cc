@@ -46,12 +46,11 @@ absl::Status CheckAuthorityOf(const std::string& cluster, const std::string& fol
   Authority authority;
   SOTTO_RETURN_IF_ERROR(LoadAuthority(folder, &authority));
   if (authority.cluster == cluster) return absl::OkStatus();
-  return WithLine(
-      CodedError(absl::StatusCode::kFailedPrecondition, "CERT_OTHER_CLUSTER",
-                 folder + " holds the authority of another cluster, " + authority.cluster),
-      "do",
-      "if nobody needs it: mv " + ShellQuote(folder) + " " +
-          ShellQuote(folder + "-" + authority.cluster));
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CERT_OTHER_CLUSTER",
+                             folder + " contains the CA of another cluster, " + authority.cluster),
+                  "do",
+                  "If that cluster no longer needs it: mv " + ShellQuote(folder) + " " +
+                      ShellQuote(folder + "-" + authority.cluster));
 }
 
 // The authority below the state folder, as an issuer has it. One of an earlier try stays.
@@ -102,8 +101,8 @@ absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const Flags& f
                                                 there->view().end());
   if (is_same) return path;
   return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
-                             path + " is there already, perhaps of another cluster, and stays"),
-                  "do", "another file: --recovery FILE");
+                             path + " already exists and may belong to another cluster"),
+                  "do", "Choose another path with --recovery FILE.");
 }
 
 absl::StatusOr<HostPlace> Found(Context& context, const Flags& flags, const std::string& name,
@@ -139,11 +138,13 @@ absl::StatusOr<HostPlace> Found(Context& context, const Flags& flags, const std:
 }
 
 std::string FoundedLine(const Flags& flags, const std::string& name) {
-  return flags.cluster + " is founded. This host is " + name;
+  return "Created cluster " + flags.cluster + ". This host is " + name;
 }
 
 std::string RecoveryLine(const std::string& recovery) {
-  return "Its recovery file makes members: take " + recovery + " off this host.\n";
+  return recovery +
+         " contains the CA private key.\n"
+         "Move it to safe storage; you need it if this host is lost.\n";
 }
 
 int PrintNotStarted(Context& context, const HostPlace& place, const Flags& flags,
@@ -154,10 +155,9 @@ int PrintNotStarted(Context& context, const HostPlace& place, const Flags& flags
                                                                      {"recovery", recovery},
                                                                      {"token", nullptr}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    out << FoundedLine(flags, name) << ", not started yet:\n  sottod --config "
-        << ShellQuote(place.config) << '\n'
-        << RecoveryLine(recovery) << "For other hosts, once it runs:\n  " << ToolFor(place)
-        << " invite --hosts " << flags.hosts << '\n';
+    out << FoundedLine(flags, name) << ". Start it with:\n  " << StartCommand(place) << '\n'
+        << RecoveryLine(recovery) << "When the node is running, create a token for other hosts:\n  "
+        << ToolFor(place) << " invite --hosts " << flags.hosts << '\n';
   });
 }
 
@@ -188,8 +188,9 @@ int RunInit(Context& context, const Flags& flags) {
                                                                      {"recovery", recovery},
                                                                      {"token", token}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    out << FoundedLine(flags, *name) << ", " << address << ", UDP and TCP.\n"
-        << RecoveryLine(recovery) << "Other hosts, up to " << flags.hosts << " within the hour:\n"
+    out << FoundedLine(flags, *name) << " at " << address << " (UDP and TCP).\n"
+        << RecoveryLine(recovery) << "Run this on each other host. The token is valid for "
+        << Plural(flags.hosts, "host") << " and 1 hour. Keep it secret.\n"
         << "  " << JoinLine(token) << '\n';
   });
 }
@@ -199,19 +200,25 @@ int RunInit(Context& context, const Flags& flags) {
 void AddInit(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("init", "found a cluster on this host, and say how others join it");
-  verb.Word("CLUSTER", &flags->cluster, true, "its name, which stands in every certificate")
-      .Text("--name", &flags->name, "NAME", "of this node (the host's name)")
+  Verb verb = root.Sub("init", "Create a cluster on this host and print a join token");
+  verb.Word("CLUSTER", &flags->cluster, true,
+            "Name of the cluster; it appears in every certificate")
+      .Text("--name", &flags->name, "NAME", "Name of this node (default: the hostname)")
       .Text("--bind", &flags->bind, "ADDR",
-            "UDP and TCP (auto:7950: where its way to others begins)")
-      .Choice("--profile", &flags->profile, {"local", "lan", "wan"}, "sets every timer (lan)")
-      .Number("--hosts", &flags->hosts, 1, 1'000, "N", "that may join with the first token (8)")
+            "Address to listen on, UDP and TCP (default: the address of the default route, port "
+            "7950)")
+      .Choice("--profile", &flags->profile, {"local", "lan", "wan"},
+              "Timer settings for the type of network (default: lan)")
+      .Number("--hosts", &flags->hosts, 1, 1'000, "N",
+              "Number of hosts that can join with the first token (default: 8)")
       .Text("--recovery", &flags->recovery, "FILE",
-            "a copy of the authority (CLUSTER.recovery, at home or in DIR)")
-      .Text("--dir", &flags->dir, "DIR", "all files below it, and no service: tests, containers")
-      .Switch("--no-start", &flags->no_start, "only the files; something else starts sottod")
-      .Example("sotto init edge", "as root, with the package installed")
-      .Example("sotto init edge --dir a --name a --bind 127.0.0.1:7950", "a node of your own")
+            "Where to write a copy of the CA private key (default: CLUSTER.recovery in your home "
+            "directory, or in DIR)")
+      .Text("--dir", &flags->dir, "DIR", "Keep all files in DIR and run without systemd")
+      .Switch("--no-start", &flags->no_start, "Write the files, but do not start sottod")
+      .Example("sotto init edge", "Create the cluster edge, as root with the package installed")
+      .Example("sotto init edge --dir a --name a --bind 127.0.0.1:7950",
+               "Create a test cluster without root")
       .Run([&context, flags] { return RunInit(context, *flags); });
 }
 

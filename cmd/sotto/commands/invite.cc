@@ -1,4 +1,4 @@
-// sotto invite: a token with which further hosts join.
+// sotto invite: creates and revokes join tokens.
 #include <boost/json/object.hpp>
 #include <memory>
 #include <ostream>
@@ -19,7 +19,7 @@ struct Flags {
   std::string name;
   int64_t hosts = 1;
   double valid_s = 3'600;
-  bool end = false;
+  bool end = false, revoke_all = false;
 };
 
 int EndInvitations(Context& context, const ApiClient& client) {
@@ -27,22 +27,24 @@ int EndInvitations(Context& context, const ApiClient& client) {
   if (!envelope.ok()) return context.Fail(envelope.status());
   const auto ended = NumberOf(Member(Member(*envelope, "data"), "ended")).value_or(0);
   return PrintDone(context, *envelope,
-                   "ended " + Plural(static_cast<size_t>(ended), "invitation") +
-                       ": no token of this host is good any more");
+                   "Revoked " + Plural(static_cast<size_t>(ended), "join token") +
+                       ". No token from this host is valid any more.");
 }
 
 int RunInvite(Context& context, const Flags& flags) {
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  if (flags.end) return EndInvitations(context, *client);
+  if (flags.end || flags.revoke_all) return EndInvitations(context, *client);
   const auto envelope = client->Post(
       "/v1/invite", InviteBody(flags.hosts, static_cast<int64_t>(flags.valid_s), flags.name));
   if (!envelope.ok()) return context.Fail(envelope.status());
   const std::string token = TextOf(Member(Member(*envelope, "data"), "token"));
   const int exit =
       PrintOne(context, *envelope, [&](std::ostream& out) { out << JoinLine(token) << '\n'; });
-  context.Note("on " + (flags.name.empty() ? Plural(flags.hosts, "new host") : flags.name) +
-               ", within " + HumanDuration(flags.valid_s) + "; whoever has it may join");
+  const std::string hosts = flags.hosts == 1 ? "the new host" : "each new host";
+  context.Note("Run this on " + (flags.name.empty() ? hosts : flags.name) +
+               ". The token is valid for " + Plural(flags.hosts, "host") + " and " +
+               HumanDuration(flags.valid_s) + ". Keep it secret.");
   return exit;
 }
 
@@ -51,13 +53,18 @@ int RunInvite(Context& context, const Flags& flags) {
 void AddInvite(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  root.Sub("invite", "a token with which another host joins")
-      .Word("NAME", &flags->name, false, "for that host alone, also one that was a member")
-      .Number("--hosts", &flags->hosts, 1, 1'000, "N", "that may join with it (1)")
-      .Seconds("--valid", &flags->valid_s, "how long (1h)")
-      .Switch("--end", &flags->end, "instead: no open token of this host is good any more")
-      .Example("sotto invite", "prints the line to type on the new host")
-      .Example("sotto invite --hosts 20 --valid 1d", "for a rack")
+  root.Sub("invite", "Create a token that lets a host join or rejoin the cluster")
+      .Word("NAME", &flags->name, false,
+            "Restrict the token to this node name; it can replace or rejoin an existing member")
+      .Number("--hosts", &flags->hosts, 1, 1'000, "N",
+              "Number of hosts that can use the token (default: 1)")
+      .Seconds("--valid", &flags->valid_s, "Lifetime of the token, at most 7d (default: 1h)")
+      .Switch("--revoke-all", &flags->revoke_all, "Revoke all join tokens issued by this host")
+      .Switch("--end", &flags->end, "Same as --revoke-all")
+      .Example("sotto invite", "Print the command to run on a new host")
+      .Example("sotto invite --hosts 20 --valid 1d", "Create one token for 20 hosts")
+      .Example("sotto invite gw-2", "Let gw-2 rejoin, or replace it with a new host")
+      .Example("sotto invite --revoke-all", "Revoke the tokens after one has leaked")
       .Run([&context, flags] { return RunInvite(context, *flags); });
 }
 

@@ -1,4 +1,4 @@
-// sotto join: more contacts for a running node.
+// sotto join: joins a cluster with a token, or gives a running node more contacts.
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -38,7 +38,7 @@ int RunJoin(Context& context, const std::vector<std::string>& contacts) {
   if (!envelope.ok()) {
     Complaint complaint = ComplaintOf(envelope.status());
     if (complaint.code == "JOIN_FAILED")
-      complaint.Add("state", "tried again until sottod restarts");
+      complaint.Add("state", "sottod keeps trying these addresses until it restarts.");
     return context.Fail(complaint);
   }
   const uint64_t answered = CountOf(Member(Member(*envelope, "data"), "answered"));
@@ -71,18 +71,23 @@ void AddJoin(Verb& root) {
   Context& context = root.context();
   const auto words = std::make_shared<std::vector<std::string>>();
   const auto host = std::make_shared<JoinHostFlags>();
-  Verb verb = root.Sub("join", "make this host a member by a token; or name contacts to its node");
+  Verb verb = root.Sub("join", "Join or rejoin a cluster with a token, or contact more members");
   verb.Words("TOKEN|ADDR", words.get(), 1, 64,
-             "of `sotto init` or `sotto invite`; or host:port of members (port 7950)")
-      .Text("--name", &host->name, "NAME", "with a token: of this node (the host's name)")
+             "A token from `sotto init` or `sotto invite`, or host:port addresses for the running "
+             "node to contact (default port: 7950)")
+      .Text("--name", &host->name, "NAME", "Name of the new node (default: the hostname)")
       .Text("--bind", &host->bind, "ADDR",
-            "with a token: UDP and TCP (the way to the inviting host)")
+            "Address for the new node to listen on, UDP and TCP (default: the local address that "
+            "reaches the inviting host, port 7950)")
       .Text("--password-file", &host->password_file, "FILE",
-            "with a token: of the database server, where the cluster's key lies in one")
-      .Text("--dir", &host->dir, "DIR", "with a token: all files below it, and no service")
-      .Switch("--no-start", &host->no_start, "with a token: only the files")
-      .Example("sotto join sotto1-…", "on a new host, as root, with the package installed")
-      .Example("sotto join gw-2.internal:7950", "contacts are also tried again for ever")
+            "File with the database password, if the cluster uses a database server")
+      .Text("--dir", &host->dir, "DIR", "Keep all files in DIR and run without systemd")
+      .Switch("--no-start", &host->no_start, "Write the files, but do not start sottod")
+      .Switch("--new-ca", &host->new_ca,
+              "Rejoin a cluster with the same name whose CA this host does not know")
+      .Example("sotto join sotto1-…", "Join a new host, or rejoin an existing one, as root")
+      .Example("sotto join sotto1-… --new-ca", "Rejoin after a compromised CA was replaced")
+      .Example("sotto join gw-2.internal:7950", "Make the running node contact a member")
       .Run([&context, words, host] {
         const std::string token = TokenIn(*words);
         return token.empty() ? RunJoin(context, *words) : RunJoinHost(context, token, *host);

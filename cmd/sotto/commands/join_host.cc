@@ -10,25 +10,26 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "cmd/config/address.h"
 #include "cmd/config/check_places.h"
 #include "cmd/invite/join_client.h"
 #include "cmd/invite/token.h"
 #include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/host_identity.h"
 #include "cmd/sotto/commands/host_setup.h"
 #include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/rejoin.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
-#include "crypto/kek.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/evicted_file.h"
-#include "store/cluster_key.h"
+#include "store/certificates/issuer.h"
 #include "store/file_rules.h"
-#include "store/open_store.h"
+#include "store/node_state.h"
 
 namespace sotto::cli {
 namespace {
@@ -36,45 +37,19 @@ namespace {
 constexpr std::chrono::seconds kAskWithin{20};
 constexpr std::chrono::seconds kMeetWithin{30};
 
-// The cluster's key into this host's own store, wrapped as it is elsewhere.
-absl::Status ImportKey(const Joined& joined, const std::string& url, const StoreOptions& options) {
-  KeyPolicy policy;
-  if (!joined.gift.kek.empty()) {
-    SOTTO_ASSIGN_OR_RETURN(const KekRef kek, ParseKekText(joined.gift.kek));
-    SOTTO_ASSIGN_OR_RETURN(policy.keks, KekRing::Create(kek, {}));
-  }
-  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
-                         ParseClusterKeyText(joined.gift.key, joined.cluster, policy));
-  SOTTO_ASSIGN_OR_RETURN(const auto table, OpenSystemsTable(url, options));
-  return ImportClusterKey(*table, key, policy, /*replace=*/false).status();
-}
-
 absl::Status NeedsPassword(const std::string& url) {
   return WithLine(
       WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "STORE_PASSWORD_MISSING",
-                          "this cluster's key lies in " + url + ", whose password no token holds"),
-               "state", "nothing was changed here but its key pair; the token stays good for it"),
-      "do", "the same line with --password-file FILE (mode 0600)");
+                          "this cluster uses the database " + url + ", which needs a password"),
+               "state", "This host is not configured yet. The token is still valid for it."),
+      "do", "Run the same command with --password-file FILE (mode 0600).");
 }
 
-// All of it is on the disk before sottod starts; the configuration last, which says "set up".
-absl::Status WriteHost(const HostPlace& place, const JoinHostFlags& flags, const Joined& joined,
-                       const std::string& name) {
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(place.Pki("node.crt"), joined.certificate_pem, 0644));
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(place.Pki("ca.crt"), joined.authority_pem, 0644));
+DefaultConfigParams ParamsFor(const HostPlace& place, const JoinHostFlags& flags,
+                              const Joined& joined, const std::string& name) {
   DefaultConfigParams params;
-  if (!joined.revoked_pem.empty()) {
-    SOTTO_RETURN_IF_ERROR(AtomicWrite(place.Pki("ca.crl"), joined.revoked_pem, 0644));
-    params.has_crl = true;
-  }
-  if (!joined.evicted.empty()) {
-    SOTTO_RETURN_IF_ERROR(MakeFolders(place.state_dir, 0700));
-    SOTTO_RETURN_IF_ERROR(WriteEvicted(place.state_dir, joined.evicted));
-  }
-  if (!joined.gift.kek.empty()) {
-    SOTTO_RETURN_IF_ERROR(AtomicWrite(place.folder + "/kek", joined.gift.kek, 0600));
-    params.kek = "file:" + place.folder + "/kek";
-  }
+  params.has_crl = !joined.revoked_pem.empty();
+  if (joined.uses_kek) params.kek = "file:" + place.folder + "/kek";
   params.cluster = joined.cluster;
   params.name = name;
   Endpoint own = joined.own;
@@ -87,19 +62,54 @@ absl::Status WriteHost(const HostPlace& place, const JoinHostFlags& flags, const
   params.store_url = joined.gift.store_url;
   params.password_file = flags.password_file;
   if (!joined.gift.profile.empty()) params.profile = joined.gift.profile;
-  const ConfigResult checked = LoadConfigText(DefaultConfigText(params), place.config);
+  return params;
+}
+
+absl::StatusOr<Config> ConfigOf(const DefaultConfigParams& params, const HostPlace& place) {
+  ConfigResult checked = LoadConfigText(DefaultConfigText(params), place.config);
   if (!checked.ok()) return checked.status();
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(params, place.config));
-  if (joined.gift.store_url.empty()) {
-    SOTTO_RETURN_IF_ERROR(MakeFolders(place.state_dir, 0700));
-    const std::string url = "sqlite:" + place.state_dir + "/sotto.db";
-    StoreOptions options;
-    options.create = true;
-    options.also_owner = FolderOwner(place.state_dir);
-    SOTTO_RETURN_IF_ERROR(OpenSystemsTable(url, options).status());
-    SOTTO_RETURN_IF_ERROR(ImportKey(joined, url, options));
+  return std::move(checked.config);
+}
+
+// The configuration is written last, because it marks the host as set up.
+absl::Status WriteHost(const HostPlace& place, const JoinHostFlags& flags, const Joined& joined,
+                       const std::string& name, const std::string& key_pem) {
+  if (!joined.gift.store_url.empty() && flags.password_file.empty()) {
+    return NeedsPassword(joined.gift.store_url);
   }
+  const DefaultConfigParams params = ParamsFor(place, flags, joined, name);
+  SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(params, place));
+  SOTTO_RETURN_IF_ERROR(InstallIdentity(config, joined, key_pem));
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(params, place.config));
   return WriteFirstConfig(params, place.config, /*create_store=*/false);
+}
+
+// A node has run here, and only its configuration is gone. Its keys are replaced only by those of
+// the same cluster.
+absl::Status CheckFormerNode(const HostPlace& place, const JoinHostFlags& flags,
+                             const Joined& offer, const std::string& name) {
+  SOTTO_ASSIGN_OR_RETURN(const Config config,
+                         ConfigOf(ParamsFor(place, flags, offer, name), place));
+  SOTTO_RETURN_IF_ERROR(CheckInstallable(config, offer));
+  return CheckSameCluster(config, offer, flags.new_ca);
+}
+
+// The node's key may have been revoked, so a new key is tried first. The node's key helps only if
+// it has used this token before.
+absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
+                           const std::string& name, PendingKey* key, bool check_only) {
+  const JoinOptions options{.check_only = check_only};
+  absl::StatusOr<Joined> joined = AskWithKey(token, name, key, options);
+  const std::string code = ErrorCode(joined.status());
+  if ((code != "TOKEN_USED_UP" && code != "NAME_TAKEN") || !FileExists(place.Pki("node.key"))) {
+    return joined;
+  }
+  SOTTO_ASSIGN_OR_RETURN(std::string node_key, KeyOnDisk(place));
+  const absl::Cleanup wipe = [&node_key] { WipeText(&node_key); };
+  absl::StatusOr<Joined> repeated = AskToJoin(token, name, node_key, kAskWithin, options);
+  if (!repeated.ok()) return joined;
+  SOTTO_RETURN_IF_ERROR(key->Replace(node_key));
+  return repeated;
 }
 
 // No token is spent on an address that this host can't have.
@@ -111,32 +121,51 @@ absl::Status CheckBind(const std::string& bind) {
   for (const ConfigFinding& finding : CheckAddresses(config, std::nullopt, /*is_running=*/false)) {
     if (finding.level != FindingLevel::kError || finding.where != "gossip.bind") continue;
     return WithLine(CodedError(absl::StatusCode::kUnavailable, finding.code, finding.message), "do",
-                    "the same line with another --bind");
+                    "Run the same command with another --bind address.");
   }
   return absl::OkStatus();
 }
 
-absl::StatusOr<Joined> Join(Context& context, const InviteToken& token, const HostPlace& place,
-                            const JoinHostFlags& flags, const std::string& name) {
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(WithContext(CheckBind(flags.bind), "--bind"));
-  SOTTO_ASSIGN_OR_RETURN(std::string key, KeyOnDisk(place));
-  absl::StatusOr<Joined> joined = AskToJoin(token, name, key, kAskWithin);
-  WipeText(&key);
-  SOTTO_RETURN_IF_ERROR(joined.status());
-  if (!joined->gift.store_url.empty() && flags.password_file.empty()) {
-    return NeedsPassword(joined->gift.store_url);
+absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
+                                const JoinHostFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
+  SOTTO_ASSIGN_OR_RETURN(const std::string name,
+                         flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
+  const AuthorityLock one_join_at_a_time(place.folder);
+  SOTTO_RETURN_IF_ERROR(PlaceFor(flags.dir).status());  // another join may have held the lock
+  if (NodeState::IsInUse(place.state_dir)) {
+    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+                               "a running sottod uses " + place.state_dir),
+                    "do", "Stop sottod, then run the same command again.");
   }
-  absl::Status status = WriteHost(place, flags, *joined, name);
-  WipeText(&joined->gift.key);
-  WipeText(&joined->gift.kek);
-  if (status.ok() && !flags.no_start) status = StartHost(context, place);
-  if (!status.ok()) return status;
-  return joined;
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(WithContext(CheckBind(flags.bind), "--bind"));
+  PendingKey key(place.Pki("node.key"));
+  SOTTO_RETURN_IF_ERROR(key.Open());
+  if (FileExists(place.state_dir + "/node.state")) {
+    SOTTO_ASSIGN_OR_RETURN(Joined offer, Ask(token, place, name, &key, /*check_only=*/true));
+    WipeGift(&offer);
+    SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, offer, name));
+  }
+  SOTTO_ASSIGN_OR_RETURN(Joined joined, Ask(token, place, name, &key, /*check_only=*/false));
+  const absl::Status written = WriteHost(place, flags, joined, name, key.pem());
+  WipeGift(&joined);
+  SOTTO_RETURN_IF_ERROR(written);
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
+  key.Remove();
+  return JoinedHost{place, name, std::move(joined)};
 }
 
 // The living members, once this node has met another one, and nobody who has been heard since holds
 // another table. Others are heard one by one, for as many seconds as there are.
-absl::StatusOr<std::vector<std::string>> Meet(const ApiClient& client) {
+absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost& host) {
+  if (!host.place.socket.empty()) context.flags().target = "unix:" + host.place.socket;
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  if (host.is_rejoin && host.joined.contact_names.empty()) {
+    // An issuer of release de741cc sends no names for the peers file. The daemon keeps trying.
+    const boost::json::array contacts(host.joined.contacts.begin(), host.joined.contacts.end());
+    client.Post("/v1/join", boost::json::object{{"contacts", contacts}, {"timeout_s", 1}})
+        .IgnoreError();
+  }
   const auto end = std::chrono::steady_clock::now() + kMeetWithin;
   while (std::chrono::steady_clock::now() < end) {
     const auto status = client.Get("/v1/status");
@@ -155,8 +184,9 @@ absl::StatusOr<std::vector<std::string>> Meet(const ApiClient& client) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
   return WithLine(CodedError(absl::StatusCode::kUnavailable, "JOIN_UNANSWERED",
-                             "this host is set up and runs, and has met no other member yet"),
-                  "do", "open port 7950, UDP and TCP, between the hosts; then: sotto status");
+                             "sottod is running, but it has not reached any other member yet"),
+                  "do",
+                  "Open the gossip port (default: 7950) for UDP and TCP, then run `sotto status`.");
 }
 
 }  // namespace
@@ -165,38 +195,31 @@ int RunJoinHost(Context& context, const std::string& text, const JoinHostFlags& 
   std::signal(SIGPIPE, SIG_IGN);  // the other end may go while we speak
   const absl::StatusOr<InviteToken> token = ParseToken(text);
   if (!token.ok()) return context.Fail(token.status());
-  const absl::StatusOr<HostPlace> place = PlaceFor(flags.dir);
-  if (!place.ok()) return context.Fail(place.status());
-  const absl::StatusOr<std::string> name =
-      flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name);
-  if (!name.ok()) return context.Fail(name.status());
-  const absl::StatusOr<Joined> joined = Join(context, *token, *place, flags, *name);
-  if (!joined.ok()) return context.Fail(joined.status());
-  if (flags.no_start) {
-    const boost::json::value envelope =
-        LocalEnvelope("sotto.joined/1", {{"cluster", joined->cluster},
-                                         {"node", *name},
-                                         {"found_at", ToString(joined->found_at)},
-                                         {"members", boost::json::array()}});
-    return PrintDone(context, envelope,
-                     joined->cluster + " has a place for this host, " + *name +
-                         ". Not started yet: sottod --config " + ShellQuote(place->config));
-  }
-  if (!place->socket.empty()) context.flags().target = "unix:" + place->socket;
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  const auto members = Meet(*client);
+  const std::string config = ExistingConfig(context, flags);
+  const absl::StatusOr<JoinedHost> host =
+      config.empty() ? Join(context, *token, flags) : Rejoin(context, config, *token, flags);
+  if (!host.ok()) return context.Fail(host.status());
+  const absl::StatusOr<std::vector<std::string>> members =
+      flags.no_start ? std::vector<std::string>() : Meet(context, *host);
   if (!members.ok()) return context.Fail(members.status());
+  const Joined& joined = host->joined;
   const boost::json::value envelope = LocalEnvelope(
-      "sotto.joined/1", {{"cluster", joined->cluster},
-                         {"node", *name},
-                         {"found_at", ToString(joined->found_at)},
+      "sotto.joined/1", {{"cluster", joined.cluster},
+                         {"node", host->name},
+                         {"found_at", ToString(joined.found_at)},
+                         {"rejoined", host->is_rejoin},
                          {"members", boost::json::array(members->begin(), members->end())}});
+  const std::string done = (host->is_rejoin ? "Rejoined cluster " : "Joined cluster ") +
+                           joined.cluster + " as " + host->name + " through " +
+                           ToString(joined.found_at) + ".";
+  if (flags.no_start) {
+    return PrintDone(context, envelope,
+                     done + " Start the node with: " + StartCommand(host->place));
+  }
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    out << joined->cluster << ", found at " << ToString(joined->found_at) << ". This host is "
-        << *name << ".\n  members ";
+    out << done << "\nMembers:";
     for (const std::string& member : *members) out << ' ' << member;
-    out << "   views agree\n";
+    out << '\n';
   });
 }
 

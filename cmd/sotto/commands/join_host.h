@@ -1,4 +1,4 @@
-// sotto join TOKEN: makes this host a member of the cluster that has invited it.
+// sotto join TOKEN: makes this host a member of the token's cluster, or rejoins it (rejoin.h).
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_JOIN_HOST_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_JOIN_HOST_H_
 
@@ -11,6 +11,7 @@ namespace sotto::cli {
 struct JoinHostFlags {
   std::string name, bind, dir, password_file;
   bool no_start = false;  // only the files
+  bool new_ca = false;    // rejoin even if this host does not know the cluster's CA
 };
 
 int RunJoinHost(Context& context, const std::string& token, const JoinHostFlags& flags);

@@ -1,0 +1,36 @@
+// Revokes the certificates of a host that a new admission under the same name replaces.
+//
+// The revocation is an eviction without a removal entry, so the cluster key does not change.
+// Threads: as plain functions. Those that take a node block; do not call them from its callbacks.
+#ifndef SOTTO_CMD_INVITE_REPLACEMENT_H_
+#define SOTTO_CMD_INVITE_REPLACEMENT_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "crypto/certificate.h"
+#include "gossip/node.h"
+#include "store/certificates/issuer.h"
+
+namespace sotto {
+
+// Up to which admission time the certificates of `name` must be revoked; 0: no revocation.
+// `known`: certificates of the name that this issuer has seen; null entries are skipped.
+int64_t ReplacementUntilMs(const ClusterRecord& record, const std::string& name,
+                           const std::vector<CertificateRef>& known, int64_t now_unix_ms);
+
+// Signs the eviction, applies it and sends it to the members. EVICTIONS_FULL; codes of
+// Issuer::EvictUntil and Node::MergeRecord.
+absl::Status RevokeReplaced(Node& node, const Issuer& issuer, const CertificateIdentity& member,
+                            int64_t until_ms);
+
+// Waits until the node's eviction of this name, if it has one, is in the state directory.
+// UNAVAILABLE STATE_UNWRITABLE.
+absl::Status AwaitStoredEviction(Node& node, const std::string& state_dir,
+                                 const CertificateIdentity& member);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_INVITE_REPLACEMENT_H_

@@ -1,0 +1,283 @@
+// Real daemons are evicted or locked out, and rejoin with a token.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "cmd/demo/lab.h"
+#include "cmd/demo/process.h"
+#include "cmd/sotto/api_client.h"
+#include "tests/support/read_file.h"
+#include "tests/support/temp_dir.h"
+
+namespace sotto {
+namespace {
+
+namespace fs = std::filesystem;
+using std::chrono::seconds;
+using testing::HasSubstr;
+using testing::Not;
+
+bool Eventually(const std::function<bool()>& condition) {
+  const auto end = std::chrono::steady_clock::now() + seconds(40);
+  while (std::chrono::steady_clock::now() < end) {
+    if (condition()) return true;
+    usleep(50'000);
+  }
+  return false;
+}
+
+class TokenRejoin : public testing::Test {
+ protected:
+  struct Result {
+    int exit = -1;
+    std::string output;
+  };
+
+  void SetUp() override { Init(1, "edge"); }
+  void TearDown() override {
+    for (int host = 1; host <= 4; ++host) {
+      Kill(host);
+      if (HasFailure()) std::cerr << ReadFile(Dir(host) + "/state/sottod.log") << '\n';
+    }
+  }
+
+  std::string Dir(int host) const { return absl::StrCat(folder_.path(), "/", host); }
+  static std::string Name(int host) { return absl::StrCat("n", host); }
+  // Each test process has loopback addresses of its own.
+  static std::string Bind(int host) {
+    return absl::StrCat("127.", 100 + getpid() / 256 % 128, ".", getpid() % 256, ".", host,
+                        ":7950");
+  }
+
+  std::unique_ptr<ChildProcess> Run(const std::string& program, std::vector<std::string> words,
+                                    const std::string& output) {
+    words.insert(words.begin(),
+                 absl::StrCat(fs::current_path().string(), "/cmd/", program, "/", program));
+    ChildProcess::Options options;
+    options.argv = std::move(words);
+    options.output = output;
+    return *ChildProcess::Start(options);
+  }
+  Result Sotto(const std::vector<std::string>& words) {
+    const std::string output = absl::StrCat(folder_.path(), "/output-", ++calls_);
+    const int exit = Run("sotto", words, output)->Wait(seconds(90)).value_or(-1);
+    return {exit, ReadFile(output)};
+  }
+  Result On(int host, std::vector<std::string> words) {
+    words.insert(words.begin(), {"--config", Dir(host) + "/sottod.toml"});
+    return Sotto(words);
+  }
+
+  void Init(int host, const std::string& cluster) {
+    const Result result = Sotto({"init", cluster, "--dir", Dir(host), "--name", Name(host),
+                                 "--bind", Bind(host), "--profile", "local"});
+    ASSERT_EQ(result.exit, 0) << result.output;
+  }
+  std::string Invite(int issuer, std::vector<std::string> words = {}) {
+    words.insert(words.begin(), {"invite", "--quiet", "-o", "json"});
+    const Result result = On(issuer, words);
+    EXPECT_EQ(result.exit, 0) << result.output;
+    if (result.exit != 0) return "";
+    return At(boost::json::parse(result.output), "data.token")->as_string().c_str();
+  }
+  Result Join(int host, const std::string& token) {
+    return Sotto({"join", token, "--dir", Dir(host), "--name", Name(host), "--bind", Bind(host)});
+  }
+  void Add(int host) {
+    const Result result = Join(host, Invite(1));
+    ASSERT_EQ(result.exit, 0) << result.output;
+  }
+
+  // The JSON text of an API answer, or of one field; empty if the daemon does not answer.
+  std::string Get(int host, const std::string& path, const std::string& field = "data") const {
+    const auto answer = cli::ApiClient(Dir(host) + "/admin.sock", 5).Get(path);
+    const boost::json::value* value = answer.ok() ? At(*answer, field) : nullptr;
+    return value == nullptr ? "" : boost::json::serialize(*value);
+  }
+  bool Reports(int host, const std::string& code) const {
+    return Eventually(
+        [&] { return Get(host, "/v1/status").find('"' + code) != std::string::npos; });
+  }
+  bool Sees(int host, int member, const std::string& state = "alive") const {
+    return Eventually([&] {
+      return Get(host, "/v1/members/" + Name(member), "data.state") == '"' + state + '"';
+    });
+  }
+  void Kill(int host) {
+    const std::string pid = Get(host, "/v1/status", "data.pid");
+    if (pid.empty()) return;
+    kill(std::stoi(pid), SIGKILL);
+    EXPECT_TRUE(Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }));
+  }
+  void Start(int host) {
+    daemons_.push_back(
+        Run("sottod", {"--config", Dir(host) + "/sottod.toml"}, Dir(host) + "/state/sottod.log"));
+    ASSERT_TRUE(Eventually([&] { return !Get(host, "/v1/version").empty(); }));
+  }
+  void Edit(int host, const std::string& from, const std::string& to) const {
+    const std::string path = Dir(host) + "/sottod.toml";
+    const std::string text = absl::StrReplaceAll(ReadFile(path), {{from, to}});
+    std::ofstream(path) << text;
+  }
+  std::map<std::string, std::string> Pki(int host) const {
+    std::map<std::string, std::string> files;
+    for (const auto& file : fs::directory_iterator(Dir(host) + "/pki")) {
+      files[file.path()] = ReadFile(file.path());
+    }
+    return files;
+  }
+
+  TempDir folder_;
+  std::vector<std::unique_ptr<ChildProcess>> daemons_;
+  int calls_ = 0;
+};
+
+TEST_F(TokenRejoin, AnEvictedIssuerStandsDownAndRejoinsWhileItRuns) {
+  const std::string runs = folder_.File("runs"), handler = folder_.File("handler");
+  std::ofstream(handler) << "#!/bin/sh\necho $SOTTO_EVENT $SOTTO_MEMBER >> " << runs << "\n";
+  fs::permissions(handler, fs::perms::owner_all);
+  Edit(1, "[log]",
+       "[[handler]]\non = [\"member_died\", \"member_left\"]\nrun = [\"" + handler + "\"]\n[log]");
+  Kill(1);
+  Start(1);
+  Add(2);
+  const std::string config = ReadFile(Dir(1) + "/sottod.toml"), open_token = Invite(1);
+  ASSERT_EQ(On(2, {"issuer", "add", "--recovery", Dir(1) + "/edge.recovery"}).exit, 0);
+  const Result evicted = On(2, {"evict", "n1", "--yes"});
+  ASSERT_EQ(evicted.exit, 0) << evicted.output;
+
+  EXPECT_THAT(Join(3, open_token).output, HasSubstr("ISSUER_EVICTED"));
+  ASSERT_TRUE(Sees(1, 2, "dead"));
+  ASSERT_TRUE(Eventually([&] { return fs::exists(Dir(1) + "/state/revoked"); }));
+  // After a restart it knows without any member telling it.
+  Kill(2);
+  Kill(1);
+  Start(1);
+  EXPECT_TRUE(Reports(1, "EVICTED"));
+  EXPECT_THAT(On(1, {"invite"}).output, HasSubstr("ISSUER_EVICTED"));
+
+  Start(2);
+  const Result back = Sotto({"join", Invite(2, {"n1"}), "--dir", Dir(1)});
+  ASSERT_EQ(back.exit, 0) << back.output;
+  EXPECT_TRUE(Sees(2, 1));
+  EXPECT_THAT(Get(1, "/v1/status"), Not(HasSubstr("\"EVICTED")));
+  EXPECT_EQ(ReadFile(Dir(1) + "/sottod.toml"), config);
+  EXPECT_NE(Join(3, open_token).exit, 0) << "its old tokens stay invalid";
+  // The handler runs again, and has not run before.
+  ASSERT_EQ(On(2, {"leave", "--yes"}).exit, 0);
+  EXPECT_TRUE(Eventually([&] { return !ReadFile(runs).empty(); }));
+  EXPECT_EQ(ReadFile(runs), "member_left n2\n");
+}
+
+TEST_F(TokenRejoin, ALostStateDirectoryWithOtherPathsAndAFailedFirstAttempt) {
+  Add(2);
+  Kill(2);
+  fs::rename(Dir(2) + "/pki", Dir(2) + "/tls");
+  Edit(2, "/pki/", "/tls/");
+  Edit(2, "/state/sotto.db", "/db/keys.db");
+  Edit(2, "# tags ", "tags ");
+  fs::remove_all(Dir(2) + "/state");
+  const std::string token = Invite(1, {"n2"});
+  // This stops the command between the new certificate and the new key.
+  fs::create_directory(Dir(2) + "/tls/node.key.next");
+  EXPECT_THAT(On(2, {"join", token}).output, HasSubstr("the rejoin is incomplete"));
+  fs::remove(Dir(2) + "/tls/node.key.next");
+  const Result back = On(2, {"join", token});
+  ASSERT_EQ(back.exit, 0) << back.output;
+  ASSERT_TRUE(Sees(1, 2));
+  EXPECT_THAT(Get(1, "/v1/members/n2"), HasSubstr("gateway"));
+  EXPECT_THAT(On(2, {"join", token}).output, HasSubstr("HOST_SET_UP"));
+}
+
+TEST_F(TokenRejoin, AMissedEmergencyRotation) {
+  Add(2);
+  Kill(2);
+  ASSERT_TRUE(Sees(1, 2, "dead"));
+  const Result rotated = On(1, {"keys", "rotate", "--now", "--yes", "--yes-lock-out", "n2"});
+  ASSERT_EQ(rotated.exit, 0) << rotated.output;
+  Start(2);
+  EXPECT_TRUE(Eventually(
+      [&] { return Get(2, "/v1/status").find("sotto invite n2") != std::string::npos; }));
+  const std::string old_key = Get(2, "/v1/status", "data.key.id");
+  ASSERT_NE(old_key, "");
+  const Result back = Join(2, Invite(1, {"n2"}));
+  ASSERT_EQ(back.exit, 0) << back.output;
+  EXPECT_EQ(Get(2, "/v1/status", "data.key.id"), Get(1, "/v1/status", "data.key.id"));
+  EXPECT_THAT(Get(2, "/v1/keys"), Not(HasSubstr(old_key)));
+}
+
+TEST_F(TokenRejoin, AnotherClusterIsRefusedAndANewCaNeedsTheFlag) {
+  Add(2);
+  Init(3, "edge");
+  Init(4, "core");
+  const auto files = Pki(2);
+  const std::string pid = Get(2, "/v1/status", "data.pid"), token = Invite(3, {"n2"});
+  const Result other = Sotto({"join", Invite(4, {"n2"}), "--dir", Dir(2), "--new-ca"});
+  EXPECT_EQ(other.exit, 5);
+  EXPECT_THAT(other.output, HasSubstr("JOIN_OTHER_CLUSTER"));
+  const Result namesake = Join(2, token);
+  EXPECT_EQ(namesake.exit, 5);
+  EXPECT_THAT(namesake.output, HasSubstr("--new-ca"));
+  EXPECT_EQ(Pki(2), files);
+  EXPECT_EQ(Get(2, "/v1/status", "data.pid"), pid);
+  const Result moved = Sotto({"join", token, "--dir", Dir(2), "--new-ca"});
+  ASSERT_EQ(moved.exit, 0) << moved.output;
+  EXPECT_TRUE(Sees(3, 2));
+}
+
+TEST_F(TokenRejoin, AReplacedHostCannotReturn) {
+  Add(2);
+  Kill(2);
+  ASSERT_TRUE(Sees(1, 2, "dead"));
+  const std::string key = Get(1, "/v1/status", "data.key.id");
+  const Result replaced =
+      Sotto({"join", Invite(1, {"n2"}), "--dir", Dir(3), "--name", "n2", "--bind", Bind(3)});
+  ASSERT_EQ(replaced.exit, 0) << replaced.output;
+  Kill(3);
+  Start(2);
+  EXPECT_TRUE(Reports(2, "EVICTED"));
+  EXPECT_EQ(Get(1, "/v1/status", "data.key.id"), key);
+}
+
+TEST_F(TokenRejoin, AnIssuerThatWasDownRevokesTheTokensAndReportsDamage) {
+  Add(2);
+  const std::string token = Invite(1, {"--hosts", "5"}), file = Dir(1) + "/state/invitations";
+  const std::string backup = ReadFile(file);
+  ASSERT_EQ(Join(3, token).exit, 0);
+  ASSERT_EQ(On(2, {"issuer", "add", "--recovery", Dir(1) + "/edge.recovery"}).exit, 0);
+  ASSERT_TRUE(Sees(2, 3));
+  Kill(1);
+  ASSERT_TRUE(Sees(2, 1, "dead"));
+  const Result evicted = On(2, {"evict", "n3", "--yes", "--keep-key"});
+  ASSERT_EQ(evicted.exit, 0) << evicted.output;
+  Kill(3);
+  Start(1);
+  ASSERT_TRUE(Sees(1, 2));
+  EXPECT_THAT(Join(4, token).output, HasSubstr("TOKEN_ENDED"));
+  std::ofstream(file) << backup.substr(1);
+  EXPECT_TRUE(Reports(1, "INVITATIONS_CORRUPT"));
+  EXPECT_NE(Join(4, token).exit, 0);
+  std::ofstream(file) << backup;
+  EXPECT_THAT(Join(4, token).output, HasSubstr("TOKEN_ENDED"));
+  // The name is free, and the old files do not get in the way.
+  fs::remove(Dir(3) + "/sottod.toml");
+  const Result back = Join(3, Invite(1));
+  EXPECT_EQ(back.exit, 0) << back.output;
+}
+
+}  // namespace
+}  // namespace sotto
