@@ -7,6 +7,7 @@
 #define SOTTO_CMD_SOTTOD_EVICTION_GUARD_H_
 
 #include <atomic>
+#include <cstdint>
 #include <mutex>
 #include <string>
 #include <vector>
@@ -61,6 +62,7 @@ class EvictionGuard {
   std::string reconciled_inputs_;  // TokenInputs() at the last success
   absl::Status token_status_;
 
+  std::atomic<uint64_t> trust_generation_{0};  // at the last look at the certificate
   std::atomic<bool> is_working_{false};
   WorkerPool worker_{"sotto-evictions", 1};  // last, because its work uses the members above
 };

@@ -74,6 +74,16 @@ TEST_F(SelfEvictionTest, AMemberThatAcceptsTheNodeEndsIt) {
   EXPECT_EQ(self_.Text(), "");
 }
 
+// An issuer that a thief has evicted recovers with `sotto ca rotate --compromised`.
+TEST_F(SelfEvictionTest, ANewAdmissionEndsItWithoutARestart) {
+  self_.Update(Seeing({}), RejectedBy({"a"}), {}, kNow);
+  self_.SetAdmission("17", kNow + 1);
+  ASSERT_TRUE(self_.is_evicted());
+  self_.SetAdmission("18", kNow + 1);
+  self_.Update(Seeing({}), RejectedBy({"a"}), {}, kNow + 2);
+  EXPECT_FALSE(self_.is_evicted());
+}
+
 TEST_F(SelfEvictionTest, EvictingTheOnlyAccuserEndsIt) {
   self_.Update(Seeing({}), RejectedBy({"liar"}), {}, kNow);
   ASSERT_TRUE(self_.is_evicted());
