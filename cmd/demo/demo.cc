@@ -53,7 +53,7 @@ absl::StatusOr<std::string> MakeFolder() {
   std::string path = "/tmp/sotto-demo.XXXXXX";  // short: Unix sockets lie below it
   if (mkdtemp(path.data()) == nullptr) {
     return CodedError(absl::StatusCode::kInternal, "LAB_FILE",
-                      absl::StrCat("cannot make ", path, ": ", std::strerror(errno)));
+                      absl::StrCat("cannot create ", path, ": ", std::strerror(errno)));
   }
   return path;
 }
@@ -78,7 +78,7 @@ std::unique_ptr<ChildProcess> ShowPage(Lab& lab, Narrator& say) {
     return true;
   });
   if (link.empty()) return nullptr;
-  say.Say(absl::StrCat("Watch it in a browser on this machine: ", link));
+  say.Say(absl::StrCat("Open the web UI in a browser on this host: ", link));
   return *std::move(page);
 }
 
@@ -104,8 +104,9 @@ absl::Status FindSottod(std::string* path) {
       return absl::OkStatus();
     }
   }
-  return CodedError(absl::StatusCode::kNotFound, "DEMO_NO_SOTTOD",
-                    absl::StrCat("no sottod beside ", self.string(), "; name it with --sottod"));
+  return CodedError(
+      absl::StatusCode::kNotFound, "DEMO_NO_SOTTOD",
+      absl::StrCat("cannot find sottod next to ", self.string(), "; give its path with --sottod"));
 }
 
 absl::Status RunDemo(const DemoOptions& options) {
@@ -127,9 +128,9 @@ absl::Status RunDemo(const DemoOptions& options) {
   }
   if (options.keep) {
     guard.Release();
-    say.Say(absl::StrCat("The folder stays: ", folder));
+    say.Say(absl::StrCat("The demo's files are kept in ", folder));
   } else {
-    say.Say(absl::StrCat("Nothing is left: no process, and ", folder, " is removed."));
+    say.Say(absl::StrCat("Stopped all daemons and removed ", folder, "."));
   }
   if (stop_asked != 0) return absl::CancelledError("stopped");
   return told;

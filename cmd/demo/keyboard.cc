@@ -17,9 +17,9 @@ constexpr std::chrono::milliseconds kKeyPoll{150};
 
 void Keyboard::Help() {
   say_.Plain("");
-  say_.Plain("[p] partition 2|3   [k] kill one     [f] freeze one   [h] heal and thaw");
-  say_.Plain("[l] one leaves      [r] restart      [m] members      [x] strangers knock");
-  say_.Plain("[t] the whole story [q] stop and clean up");
+  say_.Plain("[p] partition network  [k] kill a node    [f] freeze a node  [h] heal and unfreeze");
+  say_.Plain("[l] graceful leave     [r] restart nodes  [m] list members   [x] unauthorized joins");
+  say_.Plain("[t] run the full demo  [q] quit and clean up");
   say_.Plain(absl::StrCat("In another terminal: sotto --target unix:", lab_.File(0, "admin.sock"),
                           " members"));
 }
@@ -34,23 +34,24 @@ int Keyboard::Victim() {
 
 void Keyboard::Kill() {
   const int victim = Victim();
-  if (victim < 0) return say_.Say("Only one is left; [r] starts the others again.");
-  say_.Step(absl::StrCat("SIGKILL to ", lab_.name(victim), "."));
+  if (victim < 0) return say_.Say("Only one node is running. Press [r] to restart the others.");
+  say_.Step(absl::StrCat("Killing ", lab_.name(victim), " with SIGKILL."));
   lab_.Kill(victim);
 }
 
 void Keyboard::Freeze() {
   const int victim = Victim();
-  if (victim < 0) return say_.Say("Only one is left; [r] starts the others again.");
-  say_.Step(absl::StrCat("SIGSTOP to ", lab_.name(victim), ": it hangs, and [h] lets it go on."));
+  if (victim < 0) return say_.Say("Only one node is running. Press [r] to restart the others.");
+  say_.Step(
+      absl::StrCat("Freezing ", lab_.name(victim), " with SIGSTOP. Press [h] to unfreeze it."));
   lab_.process(victim)->Signal(SIGSTOP);
   frozen_.insert(victim);
 }
 
 void Keyboard::Leave() {
   const int node = Victim();
-  if (node < 0) return say_.Say("Only one is left; [r] starts the others again.");
-  say_.Step(absl::StrCat(lab_.name(node), " leaves."));
+  if (node < 0) return say_.Say("Only one node is running. Press [r] to restart the others.");
+  say_.Step(absl::StrCat(lab_.name(node), " is leaving the cluster gracefully."));
   const auto left = lab_.Post(node, "/v1/leave", boost::json::object{{"timeout_s", 5}});
   if (!left.ok()) say_.Say(Describe(left.status()));
 }
@@ -66,7 +67,7 @@ void Keyboard::Restart() {
 }
 
 void Keyboard::HealAll() {
-  say_.Step("Healing the network, thawing the frozen.");
+  say_.Step("Healing the network and unfreezing all nodes.");
   for (const int node : frozen_) lab_.process(node)->Signal(SIGCONT);
   frozen_.clear();
   lab_.relay()->Heal();

@@ -171,7 +171,7 @@ absl::Status Lab::ChooseAddresses() {
     }
   }
   return CodedError(absl::StatusCode::kUnavailable, "LAB_NO_ADDRESS",
-                    absl::StrCat("no loopback network with a free port ", kPort));
+                    absl::StrCat("no loopback address is free on port ", kPort));
 }
 
 absl::Status Lab::MakeKeyRow() {
@@ -342,7 +342,7 @@ std::string Lab::File(int node, std::string_view file) const {
 absl::Status Lab::Start(int node, std::optional<uid_t> uid) {
   Node& it = nodes_[static_cast<size_t>(node)];
   if (it.process != nullptr && it.process->Running()) {
-    return absl::AlreadyExistsError(absl::StrCat(it.name, " runs already"));
+    return absl::AlreadyExistsError(absl::StrCat(it.name, " is already running"));
   }
   ChildProcess::Options options;
   options.argv = {options_.sottod, "--config", it.folder + "/sottod.toml"};

@@ -35,7 +35,7 @@ absl::StatusOr<udp::endpoint> ParseAddress(std::string_view text) {
   const auto ip = asio::ip::make_address(host, error);
   uint32_t port = 0;
   if (error || !absl::SimpleAtoi(std::string(text.substr(colon + 1)), &port) || port > 65535) {
-    return AddressError(absl::StrCat(std::string(text), " is not an address and a port"));
+    return AddressError(absl::StrCat(std::string(text), " is not a valid IP:PORT address"));
   }
   return udp::endpoint(ip, static_cast<uint16_t>(port));
 }

@@ -90,8 +90,9 @@ void Narrator::Plain(std::string_view text) {
 
 absl::Status Story::Missed(std::string_view what) {
   if (lab_.interrupted && lab_.interrupted()) return absl::CancelledError("stopped");
-  say_.Say(absl::StrCat("NOT SEEN in time: ", std::string(what)));
-  return CodedError(absl::StatusCode::kDeadlineExceeded, "DEMO_STEP_MISSED", what);
+  say_.Say(absl::StrCat("FAILED. Expected: ", std::string(what)));
+  return CodedError(absl::StatusCode::kDeadlineExceeded, "DEMO_STEP_MISSED",
+                    absl::StrCat("expected: ", std::string(what)));
 }
 
 std::vector<int> Story::Running() {
@@ -104,9 +105,9 @@ std::vector<int> Story::Running() {
 
 absl::Status Story::Begin() {
   say_.Step("Starting five daemons, n1 to n5.");
-  say_.Say("`sotto init` founds the cluster on n1, `sotto join TOKEN` makes the others members.");
-  say_.Say("Each keeps the cluster's key in a database file of its own.");
-  say_.Say(absl::StrCat("All of it lies in ", lab_.folder(), ". Nothing leaves loopback."));
+  say_.Say("`sotto init` creates the cluster on n1. The others join with `sotto join TOKEN`.");
+  say_.Say("Each node stores the cluster key in its own SQLite file.");
+  say_.Say(absl::StrCat("All files are in ", lab_.folder(), ". All traffic stays on loopback."));
   const auto begin = Lab::Clock::now();
   bool can_join = true;
   for (int node = 0; node < kNodes && can_join; node++) {
@@ -133,15 +134,15 @@ absl::Status Story::Begin() {
       const std::optional<int> exit = lab_.process(node)->Wait(Lab::Millis(0));
       if (!exit.has_value()) continue;
       const std::string ended =
-          absl::StrCat("the daemon ended with exit code ", *exit, " (", lab_.name(node), ")");
+          absl::StrCat("the daemon exited with code ", *exit, " (", lab_.name(node), ")");
       say_.Say(absl::StrCat(ended, ". Its log:"));
       say_.Plain(lab_.LogOf(node));
       return cli::WithLine(CodedError(absl::StatusCode::kInternal, "DEMO_STEP_MISSED", ended),
-                           "why", "its log is shown above");
+                           "why", "the daemon's log is printed above");
     }
-    return Missed("five members, seen by each of the five");
+    return Missed("all five nodes see five members");
   }
-  say_.Say(absl::StrCat("Each of the five sees all five, after ",
+  say_.Say(absl::StrCat("All five nodes see each other after ",
                         SecondsText(Lab::Clock::now() - begin), "."));
   ShowMembers(0);
   return absl::OkStatus();
@@ -151,7 +152,7 @@ void Story::ShowMembers(int observer) {
   const auto answer = lab_.Get(observer, "/v1/members?all=1");
   const json::value* data = answer.ok() ? At(*answer, "data") : nullptr;
   if (data == nullptr || !data->is_array()) {
-    say_.Say(absl::StrCat(lab_.name(observer), " does not answer."));
+    say_.Say(absl::StrCat(lab_.name(observer), " is not responding."));
     return;
   }
   say_.Plain("");
@@ -181,11 +182,11 @@ void Story::ShowMembers(int observer) {
                                            : "-",
         tags));
   }
-  say_.Plain(absl::StrCat("            seen from ", lab_.name(observer), "; * this node"));
+  say_.Plain(absl::StrCat("            as seen by ", lab_.name(observer), " (marked *)"));
 }
 
 absl::Status Story::ShowCipher() {
-  say_.Step("What protects them.");
+  say_.Step("Checking the encryption.");
   std::string algorithm, tls;
   lab_.WaitUntil(Millis(3000), [&] {
     const auto status = lab_.Get(0, "/v1/status");
@@ -196,12 +197,13 @@ absl::Status Story::ShowCipher() {
     return algorithm.starts_with("AES-") && !tls.empty();
   });
   const auto status = lab_.Get(0, "/v1/status");
-  if (!status.ok() || !algorithm.starts_with("AES-")) return Missed("the cipher of n1's frames");
-  if (tls.empty()) return Missed("a logged TLS 1.3 session");
-  say_.Say(absl::StrCat("Every datagram is sealed with ", algorithm, ", cluster key ",
-                        Text(*status, "data.key.id"), " (a fingerprint; the key is never shown)."));
-  say_.Say(absl::StrCat("n1 has sealed ", Text(*status, "data.key.frames_sealed"),
-                        " frames so far. State passes over mutual TLS; from a log:"));
+  if (!status.ok() || !algorithm.starts_with("AES-")) return Missed("n1 reports its cipher");
+  if (tls.empty()) return Missed("a node logs a TLS 1.3 session");
+  say_.Say(absl::StrCat("Every packet is encrypted with ", algorithm, " using cluster key ",
+                        Text(*status, "data.key.id"), " (its fingerprint)."));
+  say_.Say(absl::StrCat(
+      "n1 has encrypted ", Text(*status, "data.key.frames_sealed"),
+      " packets so far. Nodes sync their state over mutual TLS, as this log line shows:"));
   say_.Plain("            " + tls);
   return absl::OkStatus();
 }
@@ -217,40 +219,42 @@ absl::Status Story::WaitState(const std::vector<int>& observers, int member, std
         ++it;
         continue;
       }
-      say_.Say(absl::StrCat(lab_.name(*it), " knows that ", lab_.name(member), " is ",
-                            std::string(state), " after ", SecondsText(Lab::Clock::now() - begin)));
+      say_.Say(absl::StrCat(lab_.name(*it), " sees ", lab_.name(member), " as ", std::string(state),
+                            " after ", SecondsText(Lab::Clock::now() - begin)));
       it = waiting.erase(it);
     }
     return waiting.empty();
   });
   if (all) return absl::OkStatus();
   return Missed(absl::StrCat(Names(lab_, {waiting.begin(), waiting.end()}), " see ",
-                             lab_.name(member), " ", std::string(state)));
+                             lab_.name(member), " as ", std::string(state)));
 }
 
 absl::Status Story::KillOne(int victim) {
-  say_.Step(absl::StrCat("Killing ", lab_.name(victim), " with SIGKILL; it cannot say goodbye."));
+  say_.Step(absl::StrCat("Killing ", lab_.name(victim), " with SIGKILL to simulate a crash."));
   const auto begin = Lab::Clock::now();
   lab_.Kill(victim);
   return WaitState(Running(), victim, "dead", kDeathLimit, begin);
 }
 
 absl::Status Story::Restart(int node) {
-  say_.Step(absl::StrCat("Starting ", lab_.name(node), " again, with the same name and folder."));
+  say_.Step(
+      absl::StrCat("Restarting ", lab_.name(node), " with the same name and state directory."));
   const auto begin = Lab::Clock::now();
   SOTTO_RETURN_IF_ERROR(lab_.Start(node));
   std::vector<int> all = Running();
   if (!lab_.WaitAgree(all, all, kRestartLimit)) {
-    return Missed(absl::StrCat("everyone sees ", lab_.name(node), " alive again"));
+    return Missed(absl::StrCat("all nodes see ", lab_.name(node), " alive again"));
   }
-  say_.Say(absl::StrCat("Accepted by all, after ", SecondsText(Lab::Clock::now() - begin),
-                        "; boot ", lab_.StatusNumber(node, "incarnation.boot_number"),
-                        " of its life outranks what was said of the last one."));
+  say_.Say(absl::StrCat("All nodes see ", lab_.name(node), " as alive after ",
+                        SecondsText(Lab::Clock::now() - begin), ". Its new boot number, ",
+                        lab_.StatusNumber(node, "incarnation.boot_number"),
+                        ", overrides the reports of its failure."));
   return absl::OkStatus();
 }
 
 absl::Status Story::Partition() {
-  say_.Step("Cutting the network in two: {n1 n2} | {n3 n4 n5}. Nothing passes between them.");
+  say_.Step("Partitioning the network into {n1 n2} and {n3 n4 n5}.");
   lab_.relay()->Partition({{0, 1}, {2, 3, 4}});
   return absl::OkStatus();
 }
@@ -260,9 +264,10 @@ absl::Status Story::Heal() {
   lab_.relay()->Heal();
   const auto begin = Lab::Clock::now();
   const std::vector<int> all = Running();
-  if (!lab_.WaitAgree(all, all, kHealLimit)) return Missed("one view again");
-  say_.Say(absl::StrCat("One view again, ", all.size(), " of ", all.size(), " agree, after ",
-                        SecondsText(Lab::Clock::now() - begin), ". Nobody living was buried."));
+  if (!lab_.WaitAgree(all, all, kHealLimit)) return Missed("all nodes agree on the member list");
+  say_.Say(absl::StrCat("All ", all.size(), " nodes agree on the member list again after ",
+                        SecondsText(Lab::Clock::now() - begin),
+                        ". No running node is marked dead."));
   return absl::OkStatus();
 }
 
@@ -274,34 +279,34 @@ absl::Status Story::CutAndHeal() {
     const auto elapsed = Lab::Clock::now() - begin;
     if (!few && lab_.AllAgree({0, 1}, {0, 1})) {
       few = true;
-      say_.Say(absl::StrCat("n1 and n2 see only each other, after ", SecondsText(elapsed)));
+      say_.Say(absl::StrCat("n1 and n2 see only each other after ", SecondsText(elapsed)));
     }
     if (!many && lab_.AllAgree({2, 3, 4}, {2, 3, 4})) {
       many = true;
-      say_.Say(absl::StrCat("n3, n4 and n5 see only each other, after ", SecondsText(elapsed)));
+      say_.Say(absl::StrCat("n3, n4 and n5 see only each other after ", SecondsText(elapsed)));
     }
     return few && many;
   });
-  if (!apart) return Missed("two views, of 2 and of 3 members");
+  if (!apart) return Missed("the cluster splits into groups of 2 and 3 members");
   for (const int node : {0, 2}) {
     const auto status = lab_.Get(node, "/v1/status");
     if (!status.ok()) continue;
     const json::value* minority = At(*status, "data.standing.minority");
     if (minority != nullptr && minority->is_bool() && minority->as_bool()) {
-      say_.Say(absl::StrCat(lab_.name(node), " says of itself that it is in the minority."));
+      say_.Say(absl::StrCat(lab_.name(node), " reports that it is in the minority partition."));
     }
   }
   return Heal();
 }
 
 absl::Status Story::LeaveOne(int node) {
-  say_.Step(absl::StrCat(lab_.name(node), " leaves, and says so."));
+  say_.Step(absl::StrCat(lab_.name(node), " is leaving the cluster gracefully."));
   const auto begin = Lab::Clock::now();
   SOTTO_RETURN_IF_ERROR(lab_.Post(node, "/v1/leave", json::object{{"timeout_s", 5}}).status());
   SOTTO_RETURN_IF_ERROR(WaitState(Without(Running(), node), node, "left", kLeaveLimit, begin));
   const auto code = lab_.process(node)->Wait(kLeaveLimit);
-  if (code != 0) return Missed(absl::StrCat(lab_.name(node), " ends with exit code 0"));
-  say_.Say(absl::StrCat(lab_.name(node), " ended with exit code 0."));
+  if (code != 0) return Missed(absl::StrCat(lab_.name(node), " exits with code 0"));
+  say_.Say(absl::StrCat(lab_.name(node), " exited with code 0."));
   return absl::OkStatus();
 }
 
@@ -366,10 +371,10 @@ absl::Status Story::Foreigners() {
     std::vector<std::string> codes;  // one of them must be counted
   } kCases[] = {
       {true,
-       "A stranger with the right key and a certificate of another CA knocks: mallory.",
+       "mallory tries to join with the correct cluster key but a certificate from another CA.",
        {"CERT_UNTRUSTED", "unknown_certificate"}},
       {false,
-       "A stranger with a certificate of this CA and another key knocks: trudy.",
+       "trudy tries to join with a valid certificate but the wrong cluster key.",
        {"KEY_MISMATCH", "KEY_BEHIND", "unknown_key"}},
   };
   for (const auto& it : kCases) {
@@ -389,7 +394,7 @@ absl::Status Story::Foreigners() {
       }
       return false;
     });
-    if (!refused) return Missed(absl::StrCat(lab_.name(outsider), " refused by somebody"));
+    if (!refused) return Missed(absl::StrCat(lab_.name(outsider), " is rejected by a member"));
     // It goes on dialling; it must go on being nobody.
     std::string listed_by;
     if (lab_.WaitUntil(kAbsentFor, [&] {
@@ -398,10 +403,11 @@ absl::Status Story::Foreigners() {
           }
           return !listed_by.empty();
         })) {
-      return Missed(absl::StrCat(lab_.name(outsider), " in no table; ", listed_by, " lists it"));
+      return Missed(
+          absl::StrCat(lab_.name(outsider), " is in no member list, but ", listed_by, " lists it"));
     }
-    say_.Say(absl::StrCat("Refused: the members count ", seen, ", and none of them lists ",
-                          lab_.name(outsider), ". `sotto explain ", seen, "` says more."));
+    say_.Say(absl::StrCat("Rejected with ", seen, ". No member lists ", lab_.name(outsider),
+                          ". For details, run `sotto explain ", seen, "`."));
     lab_.Kill(outsider);
   }
   return absl::OkStatus();

@@ -41,9 +41,10 @@ absl::Status Story::AwaitSealing(const std::vector<int>& nodes, const std::strin
     return std::all_of(nodes.begin(), nodes.end(),
                        [&](int node) { return lab_.StatusText(node, "key.id") == id; });
   });
-  if (!all) return Missed(absl::StrCat("every running node seals with ", id));
-  say_.Say(absl::StrCat("all ", nodes.size(), " seal with ", id, ", after ",
-                        SecondsText(Lab::Clock::now() - begin), "; each switched by itself."));
+  if (!all) return Missed(absl::StrCat("every running node encrypts with ", id));
+  say_.Say(absl::StrCat("All ", nodes.size(), " nodes encrypt with ", id, " after ",
+                        SecondsText(Lab::Clock::now() - begin),
+                        ". Each node switched automatically."));
   return absl::OkStatus();
 }
 
@@ -51,9 +52,9 @@ absl::Status Story::RotateWithoutOne(int absent) {
   SOTTO_RETURN_IF_ERROR(KillOne(absent));
   const std::vector<int> running = Running();
   const int64_t drops = KeyDrops(lab_, running);
-  say_.Step(absl::StrCat("Changing the cluster's key while it runs, and while ", lab_.name(absent),
-                         " is away."));
-  absl::StatusOr<json::value> prepared = absl::UnknownError("not asked");
+  say_.Step(absl::StrCat("Rotating the cluster key without downtime while ", lab_.name(absent),
+                         " is down."));
+  absl::StatusOr<json::value> prepared = absl::UnknownError("no request was sent");
   // Refused until n1 knows of all that they would take a key from it.
   lab_.WaitUntil(kSpreadLimit, [&] {
     prepared = lab_.Post(0, "/v1/keys/prepare", json::object{});
@@ -63,38 +64,40 @@ absl::Status Story::RotateWithoutOne(int absent) {
   const json::value& made = prepared->at("data");
   const int64_t generation = made.at("generation").as_int64();
   const std::string id = made.at("id").as_string().c_str();
-  say_.Say(absl::StrCat("prepare: generation ", generation, " (", id,
-                        ") stands in n1's file; nobody seals with it yet."));
+  say_.Say(absl::StrCat("Prepare: key generation ", generation, " (", id,
+                        ") is stored in n1's database. No node encrypts with it yet."));
   absl::Status last;
   const auto begin = Lab::Clock::now();
   const bool activated = lab_.WaitUntil(kSpreadLimit, [&] {
     last = lab_.Post(0, "/v1/keys/activate", json::object{{"generation", generation}}).status();
     return last.ok();
   });
-  if (!activated) return Missed(absl::StrCat("activation: ", last.message()));
-  say_.Say(absl::StrCat("activate: allowed once each of the ", running.size(),
-                        " that live had taken it over TLS into its own file, after ",
+  if (!activated)
+    return Missed(absl::StrCat("the new key is activated; the last error was: ", last.message()));
+  say_.Say(absl::StrCat("Activate: all ", running.size(),
+                        " live nodes had received the key over TLS and stored it after ",
                         SecondsText(Lab::Clock::now() - begin), "."));
   SOTTO_RETURN_IF_ERROR(AwaitSealing(running, id));
   say_.Say(absl::StrCat(
-      "frames dropped for a key reason meanwhile: ", KeyDrops(lab_, running) - drops, "."));
+      "Packets dropped because of the rotation: ", KeyDrops(lab_, running) - drops, "."));
   const absl::Status refused =
       lab_.Post(0, "/v1/keys/remove", json::object{{"generation", generation - 1}}).status();
-  if (ErrorCode(refused) != "KEY_STILL_NEEDED") return Missed("the old key is still needed");
+  if (ErrorCode(refused) != "KEY_STILL_NEEDED") return Missed("removing the old key is refused");
   say_.Say(absl::StrCat("The old key cannot be removed: ", refused.message(), "."));
   SOTTO_RETURN_IF_ERROR(Restart(absent));
   const auto back = Lab::Clock::now();
   if (!lab_.WaitUntil(kBackLimit, [&] { return lab_.StatusText(absent, "key.id") == id; })) {
-    return Missed(absl::StrCat(lab_.name(absent), " seals with ", id));
+    return Missed(absl::StrCat(lab_.name(absent), " encrypts with ", id));
   }
-  say_.Say(absl::StrCat(lab_.name(absent), " seals with ", id, " as well, ",
-                        SecondsText(Lab::Clock::now() - back), " later; nobody helped it."));
+  say_.Say(absl::StrCat(lab_.name(absent), " received key ", id, " automatically, ",
+                        SecondsText(Lab::Clock::now() - back), " after its restart."));
   return absl::OkStatus();
 }
 
 absl::Status Story::RawUpdate() {
   say_.Step(
-      "Changing it by hand: UPDATE Systems SET Value = '…' WHERE Name = 'ClusterEncryptionKey'.");
+      "Changing the key in SQL: UPDATE Systems SET Value = '…' WHERE Name = "
+      "'ClusterEncryptionKey'.");
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<SystemsTable> table,
                          OpenSystemsTable("sqlite:" + lab_.OwnStorePath(0), {}));
   SOTTO_ASSIGN_OR_RETURN(std::string before, table->Get(kClusterKeyRow));
@@ -106,11 +109,11 @@ absl::Status Story::RawUpdate() {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
                          ParseClusterKey(value, lab_.options().cluster, KeyPolicy{}));
   SOTTO_RETURN_IF_ERROR(table->Replace(kClusterKeyRow, before, value));
-  say_.Say(absl::StrCat("The row in n1's file holds ", ToString(key->id()),
-                        " now. n1 takes that for a rotation, and all go through its steps:"));
+  say_.Say(absl::StrCat("n1's database now contains key ", ToString(key->id()),
+                        ". n1 treats the change as a key rotation, and all nodes follow:"));
   SOTTO_RETURN_IF_ERROR(AwaitSealing(Running(), ToString(key->id())));
   const std::vector<int> all = Running();
-  if (!lab_.AllAgree(all, all)) return Missed("nobody was lost over it");
+  if (!lab_.AllAgree(all, all)) return Missed("all members stay alive during the rotation");
   const auto history = lab_.Get(0, "/v1/keys/history?limit=2");
   if (!history.ok()) return history.status();
   for (const json::value& row : history->at("data").as_array()) {
