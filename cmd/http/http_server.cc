@@ -232,12 +232,12 @@ void Session::OnRead(error_code error) {
   waits_since_.reset();
   unfinished_since_.reset();
   if (error == http::error::header_limit || error == http::error::buffer_overflow) {
-    return Refuse(431, "API_TOO_LARGE", "the header is longer than 8 KiB");
+    return Refuse(431, "API_TOO_LARGE", "the request headers are larger than 8 KiB");
   }
   if (error == http::error::body_limit) {
-    return Refuse(
-        413, "API_TOO_LARGE",
-        absl::StrCat("the body is longer than ", door_->limits.body_bytes_max / 1024, " KiB"));
+    return Refuse(413, "API_TOO_LARGE",
+                  absl::StrCat("the request body is larger than ",
+                               door_->limits.body_bytes_max / 1024, " KiB"));
   }
   if (error == http::error::end_of_stream || error == http::error::partial_message) return Close();
   if (error.category() == http::make_error_code(http::error::bad_method).category()) {
@@ -248,7 +248,7 @@ void Session::OnRead(error_code error) {
   busy_.emplace(shared_);
   http::request<http::string_body> message = parser_->release();
   if (message.count(http::field::host) > 1) {
-    return Refuse(400, "API_BAD_REQUEST", "it has two headers Host");
+    return Refuse(400, "API_BAD_REQUEST", "the request has more than one Host header");
   }
   if (!has_room_) return Refuse(503, "API_BUSY", "too many connections are open");
   keep_alive_ = message.keep_alive();

@@ -42,7 +42,7 @@ absl::StatusOr<std::string> HashPassword(const std::string& password) {
   if (password.empty() || password.size() > kPasswordBytesMax ||
       password.find('\0') != std::string::npos) {
     return CodedError(absl::StatusCode::kInvalidArgument, "PASSWORD_INVALID",
-                      absl::StrCat("a password has 1 to ", kPasswordBytesMax, " bytes"));
+                      absl::StrCat("the password must have 1 to ", kPasswordBytesMax, " bytes"));
   }
   std::array<uint8_t, 16> salt;
   SOTTO_RETURN_IF_ERROR(FillRandom(salt));
@@ -55,7 +55,7 @@ absl::StatusOr<std::string> HashPassword(const std::string& password) {
       made == nullptr ? nullptr : crypt_r(password.c_str(), setting, data.get());
   if (hash == nullptr || !IsPasswordHash(hash)) {
     return CodedError(absl::StatusCode::kInternal, "CRYPTO_FAILED",
-                      "this system's libcrypt does not know bcrypt");
+                      "this system's libcrypt does not support bcrypt");
   }
   return std::string(hash);
 }

@@ -10,7 +10,7 @@ import sys
 TYPES = {".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8",
          ".js": "text/javascript; charset=utf-8"}
 MESSAGE = "<!-- MESSAGE -->"
-WRONG = '<p class="wrong" role="alert">That user and password do not belong together.</p>'
+WRONG = '<p class="wrong" role="alert">Incorrect user name or password.</p>'
 PIECE = 2000
 
 

@@ -10,10 +10,10 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/codes/codes.h"
+#include "cmd/version.h"
+#include "cmd/web/web_advice.h"
 #include "cmd/web/web_server.h"
 #include "cmd/web/web_settings.h"
-#include "gossip/base/coded_error.h"
 
 extern char** environ;
 
@@ -23,6 +23,19 @@ namespace {
 constexpr int kExitBadConfig = 78;
 // A certificate that something else renews is taken over by itself.
 constexpr timespec kLookAgain{60, 0};
+
+constexpr char kHelpFooter[] = R"(Examples:
+  sotto-web                      Serve the web UI on http://127.0.0.1:7980
+  sotto-web --config web.toml    Use another configuration file
+
+sotto-web serves a read-only web UI for a sotto cluster. It gets its data from the local
+sottod and has no access to the cluster key.
+
+Signals:
+  SIGHUP            Reload users, tokens and the TLS certificate
+  SIGTERM, SIGINT   Stop
+
+Documentation: /usr/share/doc/sotto/docs/web-ui.md)";
 
 std::map<std::string, std::string> Environment() {
   std::map<std::string, std::string> out;
@@ -34,13 +47,7 @@ std::map<std::string, std::string> Environment() {
   return out;
 }
 
-void Complain(const absl::Status& status) {
-  const std::string code = ErrorCode(status);
-  std::cerr << "error " << code << ": " << status.message() << "\n";
-  if (const CodeInfo* info = FindCode(code); info != nullptr) {
-    std::cerr << "  why     " << info->why << "\n  do      " << info->fix << "\n";
-  }
-}
+void Complain(const absl::Status& status) { std::cerr << WebErrorText(status); }
 
 int Run(const std::string& path) {
   sigset_t signals;
@@ -60,8 +67,9 @@ int Run(const std::string& path) {
     Complain(server.status());
     return 1;
   }
-  std::cerr << "sotto-web shows the cluster on " << (*server)->address()
-            << (settings->is_open() ? ", to everybody on this machine" : "") << std::endl;
+  std::cerr << "sotto-web is listening on " << (*server)->address()
+            << (settings->is_open() ? " without authentication (open to all local users)" : "")
+            << std::endl;
   std::string last_trouble;
   while (true) {
     const int signal = sigtimedwait(&signals, nullptr, &kLookAgain);
@@ -71,7 +79,8 @@ int Run(const std::string& path) {
     const std::string trouble(status.message());
     if (!status.ok() && (signal == SIGHUP || trouble != last_trouble)) Complain(status);
     last_trouble = trouble;
-    if (status.ok() && signal == SIGHUP) std::cerr << "reloaded" << std::endl;
+    if (status.ok() && signal == SIGHUP)
+      std::cerr << "reloaded users, tokens and the TLS certificate" << std::endl;
   }
 }
 
@@ -79,10 +88,13 @@ int Run(const std::string& path) {
 }  // namespace sotto
 
 int main(int argc, char** argv) {
-  CLI::App app("sotto-web: a cluster's page for browsers. It only shows, and holds no key of it.");
+  CLI::App app("", "sotto-web");
   std::string config = sotto::kDefaultWebConfig;
-  app.add_option("--config", config, "its settings")->capture_default_str();
-  app.footer("SIGHUP takes over users, tokens and the certificate.\nManual: docs/web-ui.md");
+  app.add_option("--config", config, absl::StrCat("Configuration file (default: ", config, ")"))
+      ->type_name("FILE");
+  app.set_version_flag("--version", absl::StrCat("sotto-web ", std::string(sotto::kVersion)),
+                       "Print the version and exit");
+  app.footer(sotto::kHelpFooter);
   CLI11_PARSE(app, argc, argv);
   return sotto::Run(config);
 }

@@ -103,7 +103,7 @@ absl::StatusOr<SecretBytes> LoadCookieSecret(const std::string& source) {
       DecodeBase64({reinterpret_cast<const char*>(view.data()), view.size()});
   if (secret.ok() && secret->view().size() == kSecretBytes) return secret;
   return CodedError(absl::StatusCode::kInvalidArgument, "WEB_SECRET_INVALID",
-                    "cookie_secret is not the Base64 of 32 bytes");
+                    "cookie_secret must contain 32 bytes in base64");
 }
 
 }  // namespace sotto

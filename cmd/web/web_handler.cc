@@ -53,7 +53,7 @@ HttpResponse Say(int http_status, std::string_view text) {
 }
 
 HttpResponse GoTo(const std::string& path) {
-  HttpResponse reply = Say(303, "see " + path);
+  HttpResponse reply = Say(303, "Redirecting to " + path);
   reply.headers.emplace_back("Location", path);
   return reply;
 }
@@ -119,14 +119,15 @@ void WebHandler::Handle(HttpRequest request, Call call) {
   const std::string path = request.target.substr(0, request.target.find('?'));
   // A page of elsewhere could lead its own name to this machine, and read what nobody guards.
   if (IsOpen() && !hosts_.Allows(request.host)) {
-    return call->Answer(Say(403, "this page is for http://localhost"));
+    return call->Answer(Say(
+        403, "Without authentication, the web UI must be opened as localhost or by IP address."));
   }
   if (request.method == "POST") {
     if (path == "/login") return LogIn(request, call);
     if (path == "/logout") return LogOut(request, call);
   }
   if (request.method != "GET") {
-    HttpResponse reply = Say(405, "this page only shows");
+    HttpResponse reply = Say(405, "Method not allowed. The web UI is read-only.");
     reply.allow = "GET";
     return call->Answer(reply);
   }
@@ -139,7 +140,7 @@ void WebHandler::Handle(HttpRequest request, Call call) {
   const std::optional<std::string> user = UserOf(request);
   if (!user && !is_public) {
     if (path == "/") return call->Answer(GoTo("/login"));
-    return call->Answer(Say(401, "log in first"));
+    return call->Answer(Say(401, "Authentication required. Log in, or send a bearer token."));
   }
   if (path == "/api/state") {
     HttpResponse reply{200, "application/json", feed_->Json(), {}, false, {}};
@@ -147,12 +148,13 @@ void WebHandler::Handle(HttpRequest request, Call call) {
     return call->Answer(reply);
   }
   if (path == "/api/stream" && !request.is_head) {
-    if (!call->ReserveStream()) return call->Answer(Say(503, "too many pages are open"));
+    if (!call->ReserveStream())
+      return call->Answer(Say(503, "Too many browser tabs are connected. Close one and retry."));
     return call->Stream(std::make_shared<FeedStream>(
         feed_, [this, request] { return UserOf(request).has_value(); }));
   }
   const PageFile* const file = FindPageFile(path == "/" ? "/index.html" : path);
-  return call->Answer(file == nullptr ? Say(404, "there is no such page") : Page(*file));
+  return call->Answer(file == nullptr ? Say(404, "Page not found.") : Page(*file));
 }
 
 // ---- who asks -----------------------------------------------------------------------------------
@@ -229,7 +231,7 @@ bool WebHandler::MayTry(const std::string& address) {
 void WebHandler::Welcome(const std::string& user, const Call& call) {
   const std::optional<std::string> proof = ProofOf(user);
   const auto cookie = sessions_.Begin(user, proof.value_or(""), UnixSeconds());
-  if (!proof || !cookie.ok()) return call->Answer(Say(500, "no session could be begun"));
+  if (!proof || !cookie.ok()) return call->Answer(Say(500, "Could not create a session."));
   HttpResponse reply = GoTo("/");
   reply.headers.emplace_back(
       "Set-Cookie",
@@ -240,7 +242,9 @@ void WebHandler::Welcome(const std::string& user, const Call& call) {
 
 void WebHandler::OpenOnce(std::string_view word, const Call& call) {
   if (once_.empty() || !CheckToken(word, HashToken(once_))) {
-    return call->Answer(Say(403, "this link was used already: sotto dashboard gives another one"));
+    return call->Answer(Say(
+        403,
+        "This link is invalid or has already been used. Run `sotto dashboard` to get a new one."));
   }
   once_.clear();
   Welcome(kLinkUser, call);
@@ -249,7 +253,7 @@ void WebHandler::OpenOnce(std::string_view word, const Call& call) {
 void WebHandler::LogIn(const HttpRequest& request, const Call& call) {
   const std::string user = FormValue(request.body, "user");
   if (checking_ >= kCheckingMax || !MayTry(AddressOf(request, call))) {
-    return call->Answer(Say(429, "too many tries: wait ten seconds"));
+    return call->Answer(Say(429, "Too many login attempts. Retry in 10 seconds."));
   }
   const auto found = settings_.users.find(user);
   const std::string hash = found == settings_.users.end() ? kNobodysHash : found->second;

@@ -46,16 +46,17 @@ absl::Status Set(WebSettings* out, std::string_view key, const std::string& valu
     const absl::StatusOr<Duration> session = ParseDuration(value);
     if (!session.ok()) return Invalid(where, std::string(session.status().message()));
     if (*session < Duration::Minutes(1) || *session > kSessionMax) {
-      return Invalid(where, "a session lasts from 1m to " + ToText(kSessionMax));
+      return Invalid(where, "session must be between 1m and " + ToText(kSessionMax));
     }
     out->session = std::chrono::seconds(session->millis() / 1'000);
   } else if (key == "behind_proxy") {
-    if (value != "true" && value != "false") return Invalid(where, "true or false is wanted");
+    if (value != "true" && value != "false")
+      return Invalid(where, "behind_proxy must be true or false");
     out->behind_proxy = value == "true";
   } else if (key == "nodes") {
     out->nodes = absl::StrSplit(value, ',', absl::SkipEmpty());
   } else {
-    return Invalid(where, "sotto-web has no setting \"" + std::string(key) + "\"");
+    return Invalid(where, "unknown setting \"" + std::string(key) + "\"");
   }
   return absl::OkStatus();
 }
@@ -83,8 +84,10 @@ absl::Status ReadAccounts(const toml::table& table, const std::string& path, boo
     const std::string where = absl::StrCat(path, ":", value.source().begin.line);
     const auto hash = value.value_exact<std::string>();
     if (!hash || !(are_users ? IsPasswordHash(*hash) : IsTokenHash(*hash))) {
-      return Invalid(where, are_users ? "a user's value is a bcrypt hash: sotto mkpasswd NAME"
-                                      : "a token's value is its hash: sotto mkpasswd --token NAME");
+      return Invalid(where,
+                     are_users
+                         ? "expected a bcrypt hash; create one with `sotto mkpasswd NAME`"
+                         : "expected a token hash; create one with `sotto mkpasswd --token NAME`");
     }
     out->emplace(std::string(name.str()), *hash);
   }
@@ -103,17 +106,18 @@ absl::Status ReadFile(const std::string& path, WebSettings* out) {
     const std::string name(section.str());
     const std::string where = absl::StrCat(path, ":", content.source().begin.line);
     const toml::table* const inner = content.as_table();
-    if (inner == nullptr) return Invalid(where, "settings stand below [web], [users], [tokens]");
+    if (inner == nullptr)
+      return Invalid(where, "settings must be in a [web], [users] or [tokens] section");
     if (name == "users" || name == "tokens") {
       SOTTO_RETURN_IF_ERROR(ReadAccounts(*inner, path, name == "users",
                                          name == "users" ? &out->users : &out->tokens));
       continue;
     }
-    if (name != "web") return Invalid(where, "there is no section [" + name + "]");
+    if (name != "web") return Invalid(where, "unknown section [" + name + "]");
     for (const auto& [key, value] : *inner) {
       const std::string line = absl::StrCat(path, ":", value.source().begin.line);
       const std::optional<std::string> setting = TextOf(value);
-      if (!setting) return Invalid(line, std::string(key.str()) + " has a value of another kind");
+      if (!setting) return Invalid(line, std::string(key.str()) + " has a value of the wrong type");
       SOTTO_RETURN_IF_ERROR(Set(out, key.str(), *setting, line));
     }
   }
@@ -131,7 +135,8 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
   const absl::Status read = ReadFile(path, &settings);
   // One that is there and can't be read may name users.
   const bool may_lack = path == kDefaultWebConfig && ErrorCode(read) == "FILE_MISSING";
-  if (ErrorCode(read) == "FILE_MISSING" && !may_lack) return Invalid(path, "there is no such file");
+  if (ErrorCode(read) == "FILE_MISSING" && !may_lack)
+    return Invalid(path, "the file does not exist");
   if (!read.ok() && !may_lack) return read;
   for (const char* const key :
        {"bind", "nodes", "certificate", "key", "cookie_secret", "session", "behind_proxy"}) {
@@ -144,7 +149,7 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
     SOTTO_RETURN_IF_ERROR(Set(&settings, key, found->second, name));
   }
   if (settings.certificate.empty() != settings.key.empty()) {
-    return Invalid(path, "certificate and key belong together: set both, or none");
+    return Invalid(path, "set both certificate and key, or neither");
   }
   SOTTO_RETURN_IF_ERROR(CheckOpen(settings));
   return settings;
@@ -157,9 +162,9 @@ absl::Status CheckOpen(const WebSettings& settings) {
   return CodedError(
       absl::StatusCode::kFailedPrecondition, "WEB_OPEN_TO_ALL",
       absl::StrCat(
-          "no user is set, and ",
-          settings.behind_proxy ? "behind a proxy" : absl::StrCat("at ", ToString(settings.bind)),
-          " others than this machine's could look"));
+          "refusing to listen ",
+          settings.behind_proxy ? "behind a proxy" : absl::StrCat("on ", ToString(settings.bind)),
+          " without authentication; add a user or a token"));
 }
 
 }  // namespace sotto

@@ -53,12 +53,13 @@ absl::StatusOr<std::shared_ptr<ssl::context>> MakeWebTls(const std::string& cert
   SSL_CTX_set_options(raw, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
   boost::system::error_code error;
   context->use_certificate_chain(boost::asio::buffer(chain), error);
-  if (error) return Invalid(certificate, "holds no certificate: " + error.message());
+  if (error) return Invalid(certificate, "does not contain a certificate: " + error.message());
   const std::span<const uint8_t> view = secret.view();
   context->use_private_key(boost::asio::buffer(view.data(), view.size()), ssl::context::pem, error);
-  if (error) return Invalid(key, "does not hold that certificate's key: " + error.message());
+  if (error)
+    return Invalid(key, "does not contain the certificate's private key: " + error.message());
   if (SSL_CTX_check_private_key(raw) != 1) {
-    return Invalid(key, "does not hold that certificate's key");
+    return Invalid(key, "does not contain the certificate's private key");
   }
   return context;
 }

@@ -169,7 +169,7 @@ class PageTest(unittest.TestCase):
             self.assertEqual(refused.exception.code, 401)
         self.log_in(self.cluster.url, "wrong")
         wait_for("the page says that it was wrong",
-                 lambda: "do not belong together" in self.driver.page_source)
+                 lambda: "Incorrect user name or password" in self.driver.page_source)
 
     def test_2_the_page_shows_the_cluster(self):
         self.log_in(self.cluster.url)
@@ -178,6 +178,16 @@ class PageTest(unittest.TestCase):
         wait_for("its health is told", lambda: "HEALTHY" in self.text("health"))
         wait_for("who hears whom", lambda: self.text("reach").count("●") == 6)
         wait_for("keys", lambda: self.text("keys").count("gw-") == 3)
+
+    def test_3_the_cli_accepts_every_command_on_the_page(self):
+        commands = [shown.get_attribute("textContent")
+                    for shown in self.driver.find_elements(By.CSS_SELECTOR, "code.command")]
+        self.assertGreaterEqual(len(commands), 7)
+        for command in commands:
+            # -f would follow events until it is stopped.
+            words = [word for word in command.split()[1:] if word != "-f"]
+            done = subprocess.run([SOTTO, *words], check=False, text=True, capture_output=True)
+            self.assertIn(done.returncode, (0, 1), f"{command}: {done.stderr}")  # 2: usage error
 
     def test_3_what_members_say_is_text(self):
         self.cluster.sotto("tags", "set", f"note={HOSTILE}")
@@ -193,7 +203,7 @@ class PageTest(unittest.TestCase):
                 "return changeText({member: 'gw-1', event: 'user_event', name: arguments[0], "
                 "payload: 'gw-4 0a1b'})", name)
         self.assertEqual(shown("sotto:admitted"),
-                         "gw-1 says it let gw-4 in, with the certificate 0a1b")
+                         "gw-1 reports that it admitted gw-4 with certificate 0a1b")
         self.assertEqual(shown("constructor"), "gw-1 user event constructor gw-4 0a1b")
 
     def test_4_a_killed_member_turns_as_soon_as_its_node_knows(self):
@@ -213,7 +223,7 @@ class PageTest(unittest.TestCase):
         self.assertEqual(told(), 1)
         self.cluster.child("gw-1").send_signal(signal.SIGUSR1)
         wait_for("gw-1 has ended", lambda: self.cluster.child("gw-1").poll() is not None)
-        wait_for("the page says so", lambda: "No news" in self.text("health"))
+        wait_for("the page says so", lambda: "No updates" in self.text("health"))
         self.cluster.start("gw-1", SOTTOD, "--config", f"{self.folder}/gw-1/sottod.toml")
         wait_for("the page goes on", lambda: "HEALTHY" in self.text("health"))
         self.cluster.sotto("event", "again", "v8")

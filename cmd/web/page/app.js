@@ -8,6 +8,7 @@ const EVENTS_MAX = 500;
 const POINTS_MAX = 300;
 const STATES = {alive: "●", suspect: "◐", dead: "✕", left: "○", forgotten: "·"};
 const HEARD = {udp: "●", tcp: "◐", nothing: "✕", not_asked: "·"};
+const HEARD_WORDS = {udp: "UDP", tcp: "TCP only", nothing: "unreachable", not_asked: "not tested"};
 // What an event makes of a member's state.
 const TURNS = {joined: "alive", updated: "alive", refuted: "alive", suspected: "suspect", died: "dead",
                left: "left", forgotten: "forgotten"};
@@ -64,13 +65,13 @@ function showMembers() {
     row.dataset.name = member.name;
     row.dataset.state = member.state;
     const state = (STATES[member.state] || "?") + " " + member.state +
-      (member.dies_in_s ? ", dead in " + span(member.dies_in_s) : "");
+      (member.dies_in_s ? ", will be declared dead in " + span(member.dies_in_s) : "");
     const tags = Object.entries(member.tags || {}).map(([key, value]) => key + "=" + value).join(" ");
     const end = member.certificate_not_after;
     row.append(element("td", member.name + (member.self ? " *" : "")), element("td", state, member.state),
                element("td", span(member.since_s)), element("td", span(member.rtt_s)),
                element("td", (member.addresses || []).join(" ")), element("td", tags),
-               element("td", end ? "until " + end.slice(0, 10) : "–"));
+               element("td", end ? end.slice(0, 10) : "–"));
     return row;
   }));
 }
@@ -85,7 +86,7 @@ function showViews() {
   });
   byId("views").hidden = nodes.length < 2;
   fill(byId("view-groups"), [...groups].map(([alive, observers]) =>
-    element("p", observers.join(", ") + (!alive ? ": no answer" : (observers.length > 1 ? " see " : " sees ") + alive),
+    element("p", observers.join(", ") + (!alive ? ": not responding" : (observers.length > 1 ? " see " : " sees ") + alive),
             alive ? "group" : "silent")));
 }
 
@@ -117,7 +118,7 @@ function lanePieces(member, now, begin) {
 function showLanes() {
   const now = Date.now();
   const length = laneSpan(now);
-  byId("lane-span").textContent = "Last " + span(length / 1000);
+  byId("lane-span").textContent = "Timeline, last " + span(length / 1000);
   const space = "http://www.w3.org/2000/svg";
   fill(byId("lanes"), membersOf(nodes[0]).slice(0, 100).map((member) => {
     const lane = element("div", undefined, "lane");
@@ -154,7 +155,7 @@ function showReach() {
     for (const to of names) {
       const how = from === to ? "" : (reach.rows[from] || {})[to] || "not_asked";
       const cell = element("td", HEARD[how] || "", how);
-      if (how) cell.title = from + " → " + to + ": " + how.replace("_", " ");
+      if (how) cell.title = from + " → " + to + ": " + (HEARD_WORDS[how] || how);
       row.append(cell);
     }
     return row;
@@ -172,17 +173,17 @@ function showKeys() {
   const day = (time) => new Date(time).toLocaleString([], {hour12: false});
   const next = keys.next;
   const members = keys.members || [];
-  let text = active.id ? "In use: " + active.id + (active.algorithm ? ", " + active.algorithm : "") : "No key known";
+  let text = active.id ? "Active key: " + active.id + (active.algorithm ? ", " + active.algorithm : "") : "No active key";
+  if (active.activated_at) text += ", since " + day(active.activated_at);
   const progress = byId("key-progress");
   progress.hidden = !next;
   if (next) {
     const ready = members.filter((member) => member.held >= next.generation).length;
-    text += ". The next one, " + next.id + ", has reached " + ready + " of " + members.length;
+    text += ". New key " + next.id + " is installed on " + ready + " of " + members.length + " members";
     progress.value = members.length ? ready / members.length : 0;
   }
-  if (active.activated_at) text += ". Since " + day(active.activated_at);
   for (const old of keys.retiring || []) {
-    text += ". " + old.id + " stays readable" + (old.retire_at ? " until " + day(old.retire_at) : "");
+    text += ". Old key " + old.id + " is still accepted" + (old.retire_at ? " until " + day(old.retire_at) : "");
   }
   if (keys.blocked && keys.blocked.message) text += ". " + keys.blocked.message;
   byId("key-state").textContent = text;
@@ -190,7 +191,7 @@ function showKeys() {
     const row = element("tr");
     row.append(element("td", member.name), element("td", member.held_id || member.held || "–"),
                element("td", member.sealing_id || member.sealing || "–"),
-               element("td", member.trouble || (member.living ? "" : member.state || "not in gossip")));
+               element("td", member.trouble || (member.living ? "" : member.state || "not a current member")));
     return row;
   }));
 }
@@ -250,8 +251,8 @@ function showTraffic() {
     if (trips.length) point("trips", [trips[trips.length >> 1] * 1000, trips[trips.length - 1] * 1000]);
   }
   lastFrames = {at, sum, received: frames.received, sent: frames.sent};
-  byId("drops").textContent = sum ? "Dropped since the start: " +
-    dropped.map(([reason, count]) => count + " " + reason.replaceAll("_", " ")).join(", ") : "Nothing was dropped.";
+  byId("drops").textContent = sum ? "Dropped since sottod started: " +
+    dropped.map(([reason, count]) => count + " " + reason.replaceAll("_", " ")).join(", ") : "No packets dropped.";
 }
 
 // ---- head and events ----------------------------------------------------------------------------
@@ -260,7 +261,7 @@ function showHealth() {
   const node = nodes[0];
   const health = byId("health");
   if (!node || !node.status) {
-    if (node && node.trouble) health.textContent = "No answer: " + node.trouble.message;
+    if (node && node.trouble) health.textContent = "Cannot connect to sottod: " + node.trouble.message;
     return;
   }
   const data = node.status.data;
@@ -270,9 +271,9 @@ function showHealth() {
   const lost = membersOf(node).filter((member) => member.state === "dead").map((member) => member.name);
   document.body.classList.toggle("stale", stale);
   health.className = stale ? "gone" : lost.length && data.health === "healthy" ? "warning" : data.health;
-  health.textContent = stale ? "No news since " + clock(node.status.as_of) :
-    data.health.toUpperCase() + ", seen from " + data.node +
-    (lost.length ? "; dead: " + lost.slice(0, 5).join(", ") + (lost.length > 5 ? "…" : "") : "");
+  health.textContent = stale ? "No updates from sottod since " + clock(node.status.as_of) :
+    data.health.toUpperCase() + ", as reported by " + data.node +
+    (lost.length ? "; dead members: " + lost.slice(0, 5).join(", ") + (lost.length > 5 ? "…" : "") : "");
   fill(byId("notes"), (data.notes || []).filter((note) => note.level !== "note").map((note) =>
     element("li", note.code + ": " + note.text, note.level === "red" ? "dead" : "suspect")));
 }
@@ -280,15 +281,16 @@ function showHealth() {
 // What a daemon has told the others in an event of its own.
 const DAEMONS_WORDS = new Map([
   ["sotto:admitted", (payload) =>
-    " says it let " + payload.replace(" ", " in, with the certificate ")],
-  ["sotto:evicted", (payload) => " says it evicted " + payload],
+    " reports that it admitted " + payload.replace(" ", " with certificate ")],
+  ["sotto:evicted", (payload) => " reports that it evicted " + payload],
 ]);
 
 function changeText(change) {
   const words = DAEMONS_WORDS.get(change.name);
   if (words) return change.member + words(change.payload || "");
   let text = change.member + " " + change.event.replaceAll("_", " ");
-  if (change.by && change.by.length) text += " by " + change.by.join(", ");
+  const by = ["suspected", "died"].includes(change.event) ? " (reported by " : " (by ";
+  if (change.by && change.by.length) text += by + change.by.join(", ") + ")";
   if (change.name) text += " " + change.name + " " + (change.payload || "");
   if (change.detail) text += ": " + change.detail;
   return text;
@@ -311,15 +313,15 @@ const SHOWS = {status: [showHealth, showTraffic], trouble: [showHealth, showView
                keys: [showKeys], reach: [showReach]};
 
 function start() {
-  charts.traffic = chart("traffic", ["in", "out", "dropped"]);
-  charts.trips = chart("trips", ["median, ms", "longest, ms"]);
+  charts.traffic = chart("traffic", ["received", "sent", "dropped"]);
+  charts.trips = chart("trips", ["median (ms)", "maximum (ms)"]);
   connect();
   byId("member-filter").addEventListener("input", showMembers);
   byId("event-filter").addEventListener("input", showEvents);
   byId("pause").addEventListener("click", () => {
     paused = !paused;
     byId("pause").setAttribute("aria-pressed", String(paused));
-    byId("pause").textContent = paused ? "Go on" : "Pause";
+    byId("pause").textContent = paused ? "Resume" : "Pause";
     showEvents();
   });
   setInterval(() => { showHealth(); showLanes(); showViews(); }, 2000);

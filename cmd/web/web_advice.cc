@@ -1,0 +1,55 @@
+#include "cmd/web/web_advice.h"
+
+#include <string_view>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/codes/codes.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto {
+namespace {
+
+struct Advice {
+  std::string_view code;
+  std::string_view why;  // empty: as on the code's page
+  std::string_view fix;
+};
+
+constexpr Advice kAdvice[] = {
+    {"ADDRESS_IN_USE", "Another program, or a second sotto-web, is listening on that port.",
+     "Find the process with `ss -lntp`. Stop it, or change bind in web.toml."},
+    {"ADDRESS_NOT_LOCAL", "",
+     "List this host's addresses with `ip -brief address`, and correct bind in web.toml."},
+    {"ADDRESS_NOT_PERMITTED", "",
+     "Set bind in web.toml to a port of 1024 or higher. To serve port 443, use a reverse proxy."},
+    {"FILE_MISSING", "", "Check the path in web.toml."},
+    {"FILE_UNREADABLE", "",
+     "Check the permissions with `namei -l PATH`, and run `chown sotto-web: PATH`."},
+    {"FILE_WRITABLE", "Other users could change the file.", "Run `chmod o-w PATH`."},
+    {"FILE_WRONG_OWNER", "Secret files must be owned by root or by the user that runs sotto-web.",
+     "Run `chown sotto-web: PATH`."},
+    {"FOLDER_UNWRITABLE", "", "Create it as root: `install -d -m 0700 -o sotto-web DIR`."},
+    {"FOLDER_WRITABLE", "", "Run `chmod go-w DIR`. Its owner must be root or sotto-web."},
+    {"SECRET_MISSING", "",
+     "Check the Environment= and LoadCredential= lines with `systemctl cat sotto-web`, or store "
+     "the secret in a file with mode 0600."},
+};
+
+}  // namespace
+
+std::string WebErrorText(const absl::Status& status) {
+  const std::string code = ErrorCode(status);
+  std::string text = absl::StrCat("error ", code, ": ", status.message(), "\n");
+  const CodeInfo* page = FindCode(code);
+  if (page == nullptr) return text;
+  std::string why(page->why);
+  std::string fix(page->fix);
+  for (const Advice& advice : kAdvice) {
+    if (advice.code != code) continue;
+    if (!advice.why.empty()) why = advice.why;
+    fix = advice.fix;
+  }
+  return absl::StrCat(text, "  why     ", why, "\n  do      ", fix, "\n");
+}
+
+}  // namespace sotto
