@@ -23,16 +23,16 @@ constexpr struct {
   cli::ExitCode code;
   std::string_view meaning;
 } kToolExits[] = {
-    {cli::kExitOk, "done, healthy"},
-    {cli::kExitFailed, "failed"},
-    {cli::kExitUsage, "usage"},
-    {cli::kExitPartial, "partly done, safe to run again"},
-    {cli::kExitUnreachable, "no daemon"},
-    {cli::kExitRefused, "refused by a safety rule"},
-    {cli::kExitDeadline, "deadline passed"},
-    {cli::kExitForbidden, "not permitted"},
-    {cli::kExitTryAgain, "try again later"},
-    {cli::kExitBadConfig, "bad configuration"},
+    {cli::kExitOk, "Success"},
+    {cli::kExitFailed, "The command failed, or a check found a problem"},
+    {cli::kExitUsage, "Invalid command line"},
+    {cli::kExitPartial, "Partial success; it is safe to run the command again"},
+    {cli::kExitUnreachable, "Cannot connect to sottod"},
+    {cli::kExitRefused, "Refused by a safety check"},
+    {cli::kExitDeadline, "Timed out"},
+    {cli::kExitForbidden, "Permission denied"},
+    {cli::kExitTryAgain, "Temporary failure; try again later"},
+    {cli::kExitBadConfig, "Invalid configuration"},
 };
 
 // Words and flags of one verb, or of a whole program.
@@ -46,9 +46,10 @@ void AddOptions(const CLI::App& app, ManPage* page) {
 
 void AddVerb(const CLI::App& verb, const cli::Context& context, ManPage* page) {
   page->Subsection(cli::SynopsisOf(verb)).Paragraph(verb.get_description());
+  if (const std::string details = verb.get_footer(); !details.empty()) page->Paragraph(details);
   AddOptions(verb, page);
   for (const auto& example : context.ExamplesOf(&verb)) {
-    page->Lines("$ " + example.command).Paragraph(example.meaning);
+    page->Paragraph(example.meaning + ":").Lines("$ " + example.command);
   }
   for (const CLI::App* sub : verb.get_subcommands([](const CLI::App*) { return true; })) {
     AddVerb(*sub, context, page);
@@ -71,15 +72,28 @@ std::string ToolPage() {
   cli::Context context({.in = &std::cin, .out = &std::cout, .err = &std::cerr});
   CLI::App app;
   cli::BuildTree(app, context);
-  const std::string about = app.get_description();
-  ManPage page("sotto", 1, about.substr(about.find(": ") + 2));
+  ManPage page("sotto", 1, "set up, inspect and manage a sotto cluster");
   page.Section("SYNOPSIS").Paragraph(cli::SynopsisOf(app));
+  page.Section("DESCRIPTION")
+      .Paragraph(app.get_footer())
+      .Paragraph(
+          "`sotto init` creates a cluster on the first host. `sotto invite` prints a join token, "
+          "and `sotto join` adds another host with it. Most other commands connect to the admin "
+          "socket of `sottod`(8), which usually requires root or membership in the group that "
+          "admin.group names.")
+      .Paragraph(
+          "Results go to standard output. Progress, notes and errors go to standard error. Scripts "
+          "should use `--output json` or `--output tsv`, because the wording of the default output "
+          "can change. Every error has a code, and `sotto explain CODE` describes its cause and "
+          "fix.");
   page.Section("EXAMPLES");
   for (const auto& example : context.ExamplesOf(&app)) page.Item(example.command, example.meaning);
-  page.Section("FLAGS OF EVERY VERB")
-      .Paragraph("Each may also stand in the environment: SOTTO_OUTPUT for `--output`.");
+  page.Section("OPTIONS").Paragraph(
+      "These options work with every command. Most options can also be set in the environment, as "
+      "SOTTO_ followed by the option's name: SOTTO_OUTPUT=json is the same as `--output json`. The "
+      "command line takes precedence.");
   AddOptions(app, &page);
-  page.Section("VERBS");
+  page.Section("COMMANDS");
   for (const CLI::App* verb : app.get_subcommands([](const CLI::App*) { return true; })) {
     AddVerb(*verb, context, &page);
   }
@@ -90,17 +104,19 @@ std::string ToolPage() {
 }
 
 std::string SettingsPage() {
-  ManPage page("sottod.toml", 5, "settings of sottod");
+  ManPage page("sottod.toml", 5, "configuration file of sottod");
   page.Section("DESCRIPTION")
       .Paragraph(absl::StrCat(
           "`sottod` reads `", std::string(kDefaultConfigPath),
-          "`, then `conf.d/*.toml` beside it, by name. Above them stand variables "
-          "(SOTTO_GOSSIP__BIND for gossip.bind) and `--set gossip.bind=…`. A key that does not "
-          "exist is an error. `sotto config check` tells all that a start would refuse, `sotto "
-          "config show --origin` what counts and where it comes from."))
+          "`, then the files `conf.d/*.toml` in the same directory, sorted by name. Environment "
+          "variables override the files: SOTTO_GOSSIP__BIND sets gossip.bind. The option `--set "
+          "gossip.bind=…` overrides both. An unknown setting is an error. `sotto config check` "
+          "reports every problem that would prevent a start. `sotto config show --origin` shows "
+          "each effective value and where it comes from."))
       .Paragraph(
-          "Times are numbers with a unit: 500ms, 10s, 1h30m, 7d. A change needs a restart, but for "
-          "the settings marked “reload”, which `systemctl reload sottod` applies.");
+          "A duration is a number with a unit, such as 500ms, 10s, 1h30m or 7d. `systemctl reload "
+          "sottod` applies changes to the settings marked “Reloadable”. All other changes need a "
+          "restart.");
   std::string section;
   for (const SettingPage& setting : SettingPages()) {
     if (const std::string of = SectionOf(setting.key); of != section) {
@@ -109,7 +125,7 @@ std::string SettingsPage() {
     }
     page.Item(setting.key.substr(setting.key.rfind('.') + 1), setting.meaning)
         .Detail(absl::StrCat("Default: ", setting.fallback, ". Values: ", setting.values,
-                             setting.reloadable ? ". Reload." : "."));
+                             setting.reloadable ? ". Reloadable." : "."));
   }
   page.Section("EXAMPLE").Lines(DefaultConfigText({}));
   page.Section("SEE ALSO").Paragraph("`sottod`(8), `sotto`(1)");
@@ -122,7 +138,7 @@ std::string DaemonPage() {
   DeclareCommandLine(&app, &flags);
   const std::string_view summary = kDaemonSummary.substr(0, kDaemonSummary.find('.'));
   ManPage page("sottod", 8, summary);
-  page.Section("SYNOPSIS").Paragraph("sottod [flags]");
+  page.Section("SYNOPSIS").Paragraph("sottod [options]");
   page.Section("DESCRIPTION").Paragraph(kDaemonSummary.substr(summary.size() + 2));
   page.Section("OPTIONS");
   AddOptions(app, &page);
@@ -130,9 +146,10 @@ std::string DaemonPage() {
   page.Section("SIGNALS").Paragraph(Joined(kDaemonSignals));
   page.Section("EXIT STATUS").Paragraph(Joined(kDaemonExitCodes));
   page.Section("FILES")
-      .Item(kDefaultConfigPath, "settings; see `sottod.toml`(5)")
-      .Item("/var/lib/sotto", "the node's own state")
-      .Item("/run/sotto/admin.sock", "where `sotto` finds it");
+      .Item(kDefaultConfigPath, "Configuration file. See `sottod.toml`(5).")
+      .Item("/var/lib/sotto",
+            "State directory. By default it also contains the database with the cluster key.")
+      .Item("/run/sotto/admin.sock", "Admin socket, which `sotto`(1) connects to.");
   page.Section("SEE ALSO").Paragraph("`sotto`(1), `sottod.toml`(5)");
   return page.text();
 }

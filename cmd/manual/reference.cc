@@ -43,8 +43,11 @@ void AddOptions(const CLI::App& app, std::string* page) {
 void AddCommand(const CLI::App& command, const cli::Context& context, std::string* page) {
   const bool is_top = command.get_parent()->get_parent() == nullptr;
   absl::StrAppend(page, is_top ? "\n## " : "\n### ", cli::PathOf(command), "\n\n",
-                  MarkdownCell(command.get_description()), "\n\nUsage: `", cli::SynopsisOf(command),
-                  "`\n");
+                  MarkdownCell(command.get_description()), "\n");
+  if (const std::string details = command.get_footer(); !details.empty()) {
+    absl::StrAppend(page, "\n", MarkdownCell(details), "\n");
+  }
+  absl::StrAppend(page, "\nUsage: `", cli::SynopsisOf(command), "`\n");
   if (!command.get_aliases().empty()) {
     absl::StrAppend(page, "\nAliases: `", absl::StrJoin(command.get_aliases(), "`, `"), "`\n");
   }

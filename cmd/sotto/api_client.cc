@@ -24,6 +24,7 @@
 #include <thread>
 #include <utility>
 
+#include "cmd/sotto/advice.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
@@ -50,29 +51,27 @@ absl::Status Unreachable(const std::string& path, int error) {
   struct stat info {};
   const bool exists = lstat(path.c_str(), &info) == 0;
   if (error == EACCES || error == EPERM) {
-    return WithLine(WithLine(CodedError(absl::StatusCode::kPermissionDenied, "DAEMON_FORBIDDEN",
-                                        "this user may not open " + path),
-                             "why",
-                             "the socket belongs to the daemon's user, and to admin.group "
-                             "where one is set"),
-                    "do", "sudo sotto …, or join the group that admin.group names");
+    return WithLine(
+        WithLine(CodedError(absl::StatusCode::kPermissionDenied, "DAEMON_FORBIDDEN",
+                            "permission denied for the admin socket " + path),
+                 "why", "Only sottod's user and the group in admin.group may use this socket."),
+        "do", "Run the command with sudo, or add your user to the group in admin.group.");
   }
   const std::string state = !exists                  ? "no"
                             : S_ISSOCK(info.st_mode) ? "yes"
-                                                     : "no, something else has that name";
+                                                     : "no, the path is not a socket";
   absl::Status status = CodedError(absl::StatusCode::kUnavailable, "DAEMON_UNREACHABLE",
-                                   "no sottod answers on " + path);
+                                   "cannot connect to sottod at " + path);
   status = WithLine(status, "tried", "socket exists: " + state);
   if (exists && S_ISSOCK(info.st_mode)) {
     status = WithLine(status, "why",
-                      std::string("nobody listens on it (") + std::strerror(error) +
-                          "): its sottod has ended without cleaning up");
+                      std::string("No process listens on the socket (") + std::strerror(error) +
+                          "). sottod exited without removing it.");
   } else {
-    status = WithLine(status, "why", "sottod is not running here, or has another admin.socket");
+    status = WithLine(status, "why",
+                      "sottod is not running on this host, or it uses a different admin.socket.");
   }
-  return WithLine(status, "do",
-                  "systemctl status sottod, or `sotto config check`; for another socket add "
-                  "`--target unix:/path`");
+  return WithLine(status, "do", StartAdvice(SetupOf(path)));
 }
 
 // One connection, with the deadline of each step.
@@ -84,7 +83,7 @@ class Connection {
     sockaddr_un address{};
     if (path_.size() >= sizeof address.sun_path) {
       return CodedError(absl::StatusCode::kInvalidArgument, "SOCKET_PATH_TOO_LONG",
-                        path_ + " is longer than the 107 bytes of a socket's path");
+                        path_ + " is too long for a Unix socket path (at most 107 bytes)");
     }
     address.sun_family = AF_UNIX;
     std::memcpy(address.sun_path, path_.data(), path_.size());
@@ -105,7 +104,8 @@ class Connection {
     if (result != 0) {
       const int error = errno;
       ::close(fd);
-      if (error == EAGAIN || error == EINTR) return Timeout("its queue of connections is full", 0);
+      if (error == EAGAIN || error == EINTR)
+        return Timeout("to connect, but the socket's connection queue is full", 0);
       return Unreachable(path_, error);
     }
     ucred peer{};
@@ -170,11 +170,11 @@ class Connection {
     if (IsStopped()) {
       const std::string pid = std::to_string(pid_);
       status =
-          WithLine(status, "why", "the process is stopped (state T in /proc/" + pid + "/stat)");
+          WithLine(status, "why", "The process is stopped (state T in /proc/" + pid + "/stat).");
       return WithLine(status, "do", "kill -CONT " + pid);
     }
-    status = WithLine(status, "why", "it is starved or hangs; or the deadline is too short");
-    return WithLine(status, "do", "sotto --timeout 30s status, then journalctl -u sottod -n 20");
+    status = WithLine(status, "why", "sottod is overloaded or hung, or --timeout is too short.");
+    return WithLine(status, "do", TimeoutAdvice(SetupOf(path_)));
   }
 
   // `answered`: whether something of an answer has come.
@@ -182,8 +182,9 @@ class Connection {
                       bool answered) const {
     if (error == asio::error::timed_out) return Timeout(tried, seconds);
     if (!answered && (turned_away_ || IsClosed(error))) {
-      return CodedError(absl::StatusCode::kUnavailable, "API_BUSY",
-                        "sottod on " + path_ + " closed the connection and took no request");
+      return CodedError(
+          absl::StatusCode::kUnavailable, "API_BUSY",
+          "sottod on " + path_ + " closed the connection without accepting the request");
     }
     if (error.category() == http::make_error_code(http::error::bad_method).category() &&
         error != http::error::end_of_stream && error != http::error::partial_message) {
@@ -192,12 +193,14 @@ class Connection {
     return WithLine(WithLine(CodedError(absl::StatusCode::kUnavailable, "DAEMON_GONE",
                                         "sottod on " + path_ + " closed the connection"),
                              "tried", tried),
-                    "why", "it ended or was restarted meanwhile (" + error.message() + ")");
+                    "why",
+                    "sottod exited or restarted during the request (" + error.message() + ").");
   }
 
   absl::Status NotTheApi(const std::string& reason) const {
     return WithLine(CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
-                               "what answers on " + path_ + " does not speak sottod's API"),
+                               "the program that listens on " + path_ +
+                                   " is not sottod: its response is invalid"),
                     "why", reason);
   }
 
@@ -258,8 +261,9 @@ absl::Status ProblemOf(unsigned http_status, const std::string& body) {
   const json::value problem = json::parse(body, error);
   const std::string code = error ? "" : TextOf(Member(problem, "code"));
   if (code.empty()) {
-    return CodedError(KindOf(http_status), "API_BAD_ANSWER",
-                      "the daemon answered " + std::to_string(http_status) + " without saying why");
+    return CodedError(
+        KindOf(http_status), "API_BAD_ANSWER",
+        "sottod returned HTTP status " + std::to_string(http_status) + " without an error code");
   }
   std::string text = TextOf(Member(problem, "detail"));
   if (text.empty()) text = TextOf(Member(problem, "title"));
@@ -338,14 +342,15 @@ absl::StatusOr<json::value> ApiClient::AskOnce(
   if (error) {
     const absl::Status failed = connection.Failed(error, tried, timeout_s_, parser.got_some());
     if (error != asio::error::timed_out || std::string_view(method) != "POST") return failed;
-    return WithLine(failed, "state", "unknown: the daemon has the request, and may still do it");
+    return WithLine(failed, "state",
+                    "Unknown. sottod received the request and may still carry it out.");
   }
   const auto& answer = parser.get();
   if (answer.result_int() / 100 != 2) return ProblemOf(answer.result_int(), answer.body());
   json::value envelope = json::parse(answer.body(), error);
-  if (error) return connection.NotTheApi("its answer to " + path + " is not JSON");
+  if (error) return connection.NotTheApi("The response to " + path + " is not JSON.");
   if (Member(envelope, "schema").is_null()) {
-    return connection.NotTheApi("its answer to " + path + " has no schema");
+    return connection.NotTheApi("The response to " + path + " has no \"schema\" field.");
   }
   return envelope;
 }
@@ -388,7 +393,9 @@ absl::Status ApiClient::ReadStream(const char* method, const std::string& path,
     std::string bytes;
     bytes.swap(parser.get().body());
     if (!events.Feed(bytes, handler.on_event)) {
-      return events.too_long() ? connection.NotTheApi("an event is too long") : absl::OkStatus();
+      return events.too_long()
+                 ? connection.NotTheApi("An event in the stream exceeds the size limit.")
+                 : absl::OkStatus();
     }
     if (parser.is_done()) {
       return connection.Failed(http::error::end_of_stream, tried, handler.quiet_s, true);

@@ -19,57 +19,66 @@ namespace {
 bool Any(const CLI::App*) { return true; }
 
 void AddGlobalFlags(Verb& root, GlobalFlags* flags) {
-  root.Text("--target", &flags->target, "unix:PATH", "the daemon's socket")
-      .Text("--config", &flags->config, "FILE", "default /etc/sotto/sottod.toml")
-      .Seconds("--timeout", &flags->timeout_s, "how long to wait for an answer (5s)")
+  root.Text("--target", &flags->target, "unix:PATH",
+            "Admin socket of sottod (default: admin.socket in the configuration)")
+      .Text("--config", &flags->config, "FILE",
+            "Configuration file (default: /etc/sotto/sottod.toml)")
+      .Seconds("--timeout", &flags->timeout_s,
+               "How long to wait for a result (default: 5s for most commands)")
       .Choice("-o,--output", &flags->format, {"table", "wide", "json", "jsonl", "tsv"},
-              "the form of the answer")
-      .Switch("--no-headers", &flags->no_headers, "tables of rows alone")
-      .Choice("--color", &flags->color, {"auto", "always", "never"}, "auto heeds NO_COLOR")
+              "Output format (default: table)")
+      .Switch("--no-headers", &flags->no_headers, "Omit table headers and summary lines")
+      .Choice("--color", &flags->color, {"auto", "always", "never"},
+              "When to use color (default: auto, which respects NO_COLOR)")
       .Choice("--progress", &flags->progress, {"auto", "plain", "json", "none"},
-              "how a wait shows itself")
-      .Switch("--yes", &flags->yes, "ask nothing")
-      .Switch("-q,--quiet", &flags->quiet, "no talk, only data and errors");
+              "Format of progress updates (default: auto)")
+      .Switch("--yes", &flags->yes, "Answer yes to every confirmation prompt")
+      .Switch("-q,--quiet", &flags->quiet, "Print only results and errors");
 }
 
 void AddVerbs(Verb& root, Context& context) {
-  AddStatus(root);
-  AddMembers(root);
-  AddTop(root);
-  AddWatch(root);
-  AddEvents(root);
-  AddReach(root);
-  AddPing(root);
-  AddRtt(root);
-  AddEvent(root);
-  AddQuery(root);
+  // `sotto --help` lists each command under the last title that was set before it was added.
+  const auto group = [&root](const char* title) { root.app()->group(title); };
+  group("Add and remove nodes");
   AddInit(root);
   AddInvite(root);
   AddJoin(root);
   AddLeave(root);
   AddForget(root);
   AddEvict(root);
+  group("Monitor the cluster");
+  AddStatus(root);
+  AddMembers(root);
+  AddTop(root);
+  AddDashboard(root);
+  AddWatch(root);
+  AddEvents(root);
+  AddWait(root);
+  AddCheck(root);
+  group("Share data between nodes");
+  AddEvent(root);
+  AddQuery(root);
   AddTags(root);
+  group("Manage keys and certificates");
   AddKeys(root);
   AddKek(root);
   AddStore(root);
   AddCerts(root);
   AddCa(root);
   AddIssuerVerbs(root);
-  AddConfig(root);
-  AddWait(root);
-  AddCheck(root);
+  group("Troubleshoot");
   AddDoctor(root);
-  AddDebug(root);
-  AddDashboard(root);
-  AddMkpasswd(root);
   AddExplain(root);
+  AddReach(root);
+  AddPing(root);
+  AddRtt(root);
+  AddDebug(root);
+  group("Other");
+  AddConfig(root);
+  AddMkpasswd(root);
   AddDemo(*root.app(), context);
   AddCompletion(root);
   AddVersion(root);
-  for (const char* const verb : {"rtt", "debug", "mkpasswd", "completion", "version"}) {
-    root.app()->get_subcommand(verb)->group(kSeldomGroup);
-  }
 }
 
 // A look at the words before CLI11 sees them. It finds the verb, and what is wrong with the words,
@@ -170,7 +179,7 @@ class Scan {
       }
     }
     known.emplace_back("--help");
-    std::string text = "\"" + PathOf(*verb_) + "\" has no flag \"" + Escape(flag) + "\"";
+    std::string text = "\"" + PathOf(*verb_) + "\" has no option \"" + Escape(flag) + "\"";
     const std::string near = Nearest(flag, known);
     if (!near.empty()) text += "; did you mean \"" + near + "\"?";
     return Usage(text);
@@ -181,12 +190,13 @@ class Scan {
     for (const CLI::App* sub : verb_->get_subcommands(Any)) known.push_back(sub->get_name());
     if (known.empty()) {
       return Usage("\"" + PathOf(*verb_) + "\" takes " +
-                   (capacity == 0 ? "no word" : "at most " + Plural(capacity, "word")) +
-                   ", and \"" + Escape(word) + "\" is one too many");
+                   (capacity == 0 ? "no arguments" : "at most " + Plural(capacity, "argument")) +
+                   "; unexpected argument \"" + Escape(word) + "\"");
     }
-    std::string text = "\"" + PathOf(*verb_) + "\" has no verb \"" + Escape(word) + "\"";
+    std::string text = "\"" + PathOf(*verb_) + "\" has no command \"" + Escape(word) + "\"";
     const std::string near = Nearest(word, known);
-    text += near.empty() ? "; there are " + JoinWords(known) : "; did you mean \"" + near + "\"?";
+    text += near.empty() ? "; its commands are " + JoinWords(known)
+                         : "; did you mean \"" + near + "\"?";
     return Usage(text);
   }
 
@@ -288,7 +298,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   for (const CLI::App* sub : verb->get_subcommands(Any)) known.push_back(sub->get_name());
   Complaint missing{kExitUsage,
                     "USAGE",
-                    "\"" + PathOf(*verb) + "\" needs a verb: " + JoinWords(known, " or "),
+                    "\"" + PathOf(*verb) + "\" needs a command: " + JoinWords(known, " or "),
                     {}};
   return context.Fail(missing.Add("do", PathOf(*verb) + " --help"));
 }
@@ -297,13 +307,16 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
 
 void BuildTree(CLI::App& app, Context& context) {
   app.name("sotto");
-  app.description("sotto: who is in the cluster, under which key, and what to do about it");
+  app.description("Set up, inspect and manage a sotto cluster");
+  app.footer(
+      "sotto tracks which nodes of a cluster are alive, using encrypted gossip. Each node runs the "
+      "daemon sottod, and this tool talks to the sottod on the same host.");
   app.require_subcommand(0, 1);
   app.set_help_flag();
   Verb root(&app, &context);
-  root.Example("sotto init edge", "found a cluster here; says how others join it")
-      .Example("sotto status", "this node at a glance")
-      .Example("sotto explain CERT_UNTRUSTED", "what a code means and what to do");
+  root.Example("sotto init edge", "Create a cluster named edge on this host")
+      .Example("sotto status", "Show the health of this node")
+      .Example("sotto explain CERT_UNTRUSTED", "Look up an error code");
   AddGlobalFlags(root, &context.flags());
   AddVerbs(root, context);
 }
@@ -320,11 +333,12 @@ int RunCli(const std::vector<std::string>& args, const Streams& streams) {
   }
   context.out().flush();
   if (!context.out()) {
-    return Fail(app, context, args,
-                Complaint{kExitFailed,
-                          "OUTPUT_FAILED",
-                          "the answer could not be written: disk full, or closed",
-                          {}});
+    return Fail(
+        app, context, args,
+        Complaint{kExitFailed,
+                  "OUTPUT_FAILED",
+                  "cannot write to standard output: the disk is full or the output was closed",
+                  {}});
   }
   return exit;
 }

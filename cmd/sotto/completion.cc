@@ -74,7 +74,7 @@ std::vector<VerbInfo> Walk(const CLI::App& root) {
       verb.generations = verb.generations || name == "GEN";
       verb.files = verb.files || IsFile(name);
     }
-    verb.flags.push_back({.names = {"--help"}, .help = "what this does"});
+    verb.flags.push_back({.names = {"--help"}, .help = "Show help for this command"});
     const auto subs = app.get_subcommands([](const CLI::App*) { return true; });
     for (const CLI::App* sub : subs)
       verb.verbs.emplace_back(sub->get_name(), sub->get_description());
@@ -177,7 +177,8 @@ std::string ShellCases(const std::vector<VerbInfo>& verbs) {
 }  // namespace
 
 std::string BashCompletion(const CLI::App& root) {
-  return "# bash completion of sotto: source <(sotto completion bash)\n" + ShellCases(Walk(root)) +
+  return "# Bash completion for sotto. To load it: source <(sotto completion bash)\n" +
+         ShellCases(Walk(root)) +
          "_sotto() {\n"
          "  local cur=${COMP_WORDS[COMP_CWORD]} sotto_kind=words sotto_words=\n"
          "  COMPREPLY=()\n"

@@ -43,9 +43,10 @@ bool IsClosed(const std::string& path) {
 absl::Status MayNotRead(const std::string& path, std::string_view code) {
   return WithLine(
       WithLine(CodedError(absl::StatusCode::kPermissionDenied, code,
-                          "this user may not read " + path + ", which names sottod's socket"),
-               "why", "it belongs to another user, or a folder above it is closed"),
-      "do", "sudo sotto …, or name the socket: --target unix:/run/sotto/admin.sock");
+                          "permission denied for the configuration file " + path +
+                              ", which sets the path of sottod's socket"),
+               "why", "The file or one of its parent directories is not readable by this user."),
+      "do", "Run the command with sudo, or pass the socket with --target unix:PATH.");
 }
 
 // The socket that the configuration names, or empty. The default file may be absent, unreadable or
@@ -132,7 +133,7 @@ bool Context::color_err() const { return Color(streams_.err_is_terminal); }
 int Context::Fail(const Complaint& complaint) {
   const char* word = complaint.exit == kExitRefused ? "refused" : "error";
   std::vector<std::string> message = SplitLines(complaint.message);
-  if (message.empty()) message.emplace_back("no reason was given");
+  if (message.empty()) message.emplace_back("the command failed without an error message");
   std::vector<std::pair<std::string, std::string>> lines;
   for (size_t i = 1; i < message.size(); ++i) lines.emplace_back("what", message[i]);
   for (const auto& [label, text] : complaint.lines) {
@@ -180,10 +181,11 @@ Complaint Context::NotConfirmed() const {
   const bool asked = streams_.in_is_terminal && streams_.err_is_terminal;
   Complaint complaint{kExitRefused,
                       asked ? "NOT_CONFIRMED" : "CONFIRMATION_NEEDED",
-                      asked ? "nothing was done" : "nothing was done; this needs --yes",
+                      asked ? "cancelled; nothing was changed"
+                            : "this command needs confirmation; nothing was changed",
                       {}};
-  if (!asked) complaint.Add("why", "there is no terminal to ask on");
-  return complaint.Add("do", "add --yes");
+  if (!asked) complaint.Add("why", "sotto cannot prompt for confirmation without a terminal.");
+  return complaint.Add("do", "To confirm, run the command again with --yes.");
 }
 
 absl::StatusOr<std::string> Context::SocketPath() const {

@@ -59,7 +59,7 @@ class Following {
   bool CameBack(const absl::Status& why) {
     const auto lost = Clock::now();
     const double limit_s = context_.TimeoutOr(FollowOptions::kAwaySeconds);
-    context_.Note("note: " + std::string(why.message()) + "; waiting for it to come back");
+    context_.Note("note: " + std::string(why.message()) + "; waiting to reconnect");
     while (!context_.ReaderGone()) {
       std::this_thread::sleep_for(kLookInterval);
       const auto status = client_.Get("/v1/status");
@@ -75,12 +75,12 @@ class Following {
   // A process that was up before its stream began is the one that was heard.
   void GoOn(double up_s) {
     if (up_s >= SecondsSince(*heard_)) {
-      context_.Note("note: sottod answers again; it goes on after the last event");
+      context_.Note("note: reconnected to sottod; resuming after the last event received");
       return;
     }
     next_ = 1;
     context_.Note(
-        "note: sottod is back, started anew; what happened while it was away is not known");
+        "note: reconnected after sottod restarted; events from while it was down are missing");
   }
 
   Context& context_;
@@ -96,7 +96,8 @@ class Following {
 }  // namespace
 
 void AddEndWithDaemon(Verb& verb, bool* target) {
-  verb.Switch("--end-with-daemon", target, "end (exit 4) when sottod ends, also for a restart");
+  verb.Switch("--end-with-daemon,--exit-with-daemon", target,
+              "Exit with status 4 when sottod stops or restarts (default: wait and reconnect)");
 }
 
 absl::Status Follow(Context& context, const ApiClient& client, const FollowOptions& options,

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <sstream>
 #include <utility>
 #include <vector>
 
@@ -10,21 +11,73 @@ namespace {
 
 using Rows = std::vector<std::pair<std::string, std::string>>;
 
+constexpr size_t kColumns = 100;
+// A longer name goes on a line of its own, above its description.
+constexpr size_t kNameColumnsMax = 30;
+
+// Appends `text` after `start`. Continuation lines are indented to the width of `start`.
+void AppendWrapped(const std::string& start, const std::string& text, std::string* out) {
+  std::string line = start;
+  std::istringstream words(text);
+  for (std::string word; words >> word;) {
+    if (line.size() > start.size() && line.size() + 1 + word.size() > kColumns) {
+      *out += line + "\n";
+      line.assign(start.size(), ' ');
+    }
+    line += (line.size() > start.size() ? " " : "") + word;
+  }
+  *out += line + "\n";
+}
+
+size_t NameColumnsOf(const Rows& rows) {
+  size_t width = 0;
+  for (const auto& [name, text] : rows) {
+    if (name.size() <= kNameColumnsMax) width = std::max(width, name.size());
+  }
+  return width;
+}
+
+void AppendRow(const std::string& name, const std::string& text, size_t width, std::string* out) {
+  std::string start = "  " + name;
+  if (name.size() > width) *out += std::exchange(start, "") + "\n";
+  start.resize(width + 4, ' ');
+  AppendWrapped(start, text, out);
+}
+
 void AppendRows(const std::string& title, const Rows& rows, std::string* out) {
   if (rows.empty()) return;
-  size_t width = 0;
-  for (const auto& [left, right] : rows) width = std::max(width, left.size());
-  width = std::min<size_t>(width, 46);
-  if (!title.empty()) *out += "\n" + title + "\n";
-  for (const auto& [left, right] : rows) {
-    std::string line = "  " + left;
-    if (left.size() > width) {
-      *out += line + "\n";
-      line = "  ";
-    }
-    line.resize(width + 4, ' ');
-    *out += line + right + "\n";
+  *out += "\n" + title + ":\n";
+  const size_t width = NameColumnsOf(rows);
+  for (const auto& [name, text] : rows) AppendRow(name, text, width, out);
+}
+
+// The top-level commands are listed in groups.
+void AppendCommands(const CLI::App& app, std::string* out) {
+  const auto commands = app.get_subcommands([](const CLI::App*) { return true; });
+  const bool is_grouped = app.get_parent() == nullptr;
+  Rows rows;
+  for (const CLI::App* command : commands) {
+    rows.emplace_back((is_grouped ? "  " : "") + command->get_name(), command->get_description());
   }
+  if (!is_grouped) return AppendRows("Commands", rows, out);
+  *out += "\nCommands:\n";
+  const size_t width = NameColumnsOf(rows);
+  for (size_t i = 0; i < rows.size(); ++i) {
+    const std::string& group = commands[i]->get_group();
+    if (i == 0 || group != commands[i - 1]->get_group()) *out += "  " + group + "\n";
+    AppendRow(rows[i].first, rows[i].second, width, out);
+  }
+}
+
+// A command that only groups others and has no example shows the first example of each of them.
+std::vector<Context::Example> ExamplesFor(const CLI::App& app, const Context& context) {
+  std::vector<Context::Example> examples = context.ExamplesOf(&app);
+  if (!examples.empty()) return examples;
+  for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
+    const std::vector<Context::Example> below = ExamplesFor(*command, context);
+    if (!below.empty()) examples.push_back(below.front());
+  }
+  return examples;
 }
 
 std::string LeftOf(const CLI::Option& option) {
@@ -35,8 +88,9 @@ std::string LeftOf(const CLI::Option& option) {
 
 std::string FlagText(const CLI::Option& option) {
   std::string left;
-  for (const std::string& name : option.get_snames()) left += "-" + name + ", ";
-  for (const std::string& name : option.get_lnames()) left += "--" + name;
+  const auto add = [&left](const std::string& name) { left += (left.empty() ? "" : ", ") + name; };
+  for (const std::string& name : option.get_snames()) add("-" + name);
+  for (const std::string& name : option.get_lnames()) add("--" + name);
   if (option.get_items_expected_max() > 0) left += " " + option.get_type_name();
   return left;
 }
@@ -44,14 +98,14 @@ std::string FlagText(const CLI::Option& option) {
 std::string SynopsisOf(const CLI::App& app) {
   std::string usage = PathOf(app);
   const auto verbs = app.get_subcommands([](const CLI::App*) { return true; });
-  if (!verbs.empty()) usage += " VERB";
+  if (!verbs.empty()) usage += " COMMAND";
   for (const CLI::Option* option : app.get_options()) {
     if (!option->get_positional()) continue;
     std::string word = option->get_name(true);
     if (option->get_items_expected_max() > 1) word += "...";
     usage += option->get_required() ? " " + word : " [" + word + "]";
   }
-  return usage + " [flags]";
+  return usage + " [options]";
 }
 
 std::string PathOf(const CLI::App& app) {
@@ -60,38 +114,38 @@ std::string PathOf(const CLI::App& app) {
 }
 
 std::string HelpOf(const CLI::App& app, const Context& context) {
-  std::string out;
-  Rows rows;
-  for (const auto& example : context.ExamplesOf(&app)) {
-    rows.emplace_back(example.command, example.meaning);
+  const bool is_root = app.get_parent() == nullptr;
+  std::string usage = SynopsisOf(app);
+  // A command that also runs without a subcommand, such as `sotto members`.
+  if (const size_t at = usage.find(" COMMAND"); at != usage.npos && context.FindRun(&app)) {
+    usage.replace(at, 8, " [COMMAND]");
   }
-  out += app.get_description() + "\n";
-  AppendRows(rows.empty() ? "" : "examples", rows, &out);
-  rows.clear();
-  std::string seldom;
-  for (const CLI::App* verb : app.get_subcommands([](const CLI::App*) { return true; })) {
-    if (verb->get_group() == kSeldomGroup) {
-      seldom += (seldom.empty() ? "" : ", ") + verb->get_name();
-    } else {
-      rows.emplace_back(verb->get_name(), verb->get_description());
-    }
+  std::string out = "Usage: " + usage + "\n\n";
+  AppendWrapped("", app.get_description(), &out);
+  if (const std::string details = app.get_footer(); !details.empty()) {
+    out += "\n";
+    AppendWrapped("", details, &out);
   }
-  if (!seldom.empty()) rows.emplace_back("seldom", seldom);
-  AppendRows("verbs", rows, &out);
-  Rows words, flags;
+  AppendCommands(app, &out);
+  Rows arguments, options;
   for (const CLI::Option* option : app.get_options()) {
     if (option->get_positional()) {
-      words.emplace_back(option->get_name(true), option->get_description());
+      arguments.emplace_back(option->get_name(true), option->get_description());
     } else {
-      flags.emplace_back(LeftOf(*option), option->get_description());
+      options.emplace_back(LeftOf(*option), option->get_description());
     }
   }
-  AppendRows("words", words, &out);
-  AppendRows(app.get_parent() == nullptr ? "flags of every verb (each also SOTTO_<FLAG>)" : "flags",
-             flags, &out);
-  out += "\nusage: " + SynopsisOf(app) + "\n";
-  if (app.get_parent() != nullptr) out += "`sotto --help` shows the flags of every verb.\n";
-  return out;
+  AppendRows("Arguments", arguments, &out);
+  AppendRows("Options", options, &out);
+  const std::vector<Context::Example> examples = ExamplesFor(app, context);
+  if (!examples.empty()) out += "\nExamples:\n";
+  for (const Context::Example& example : examples) {
+    out += "  # " + example.meaning + "\n  " + example.command + "\n";
+  }
+  if (!is_root) return out + "\nRun `sotto --help` for the options that every command accepts.\n";
+  return out +
+         "\nThese options work with every command, and as environment variables such as "
+         "SOTTO_OUTPUT=json.\nRun `sotto COMMAND --help` for the details of a command.\n";
 }
 
 }  // namespace sotto::cli

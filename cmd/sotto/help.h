@@ -1,4 +1,5 @@
-// What `--help` prints, made from the verb tree: examples first, then what there is, on one screen.
+// What `--help` prints, generated from the command tree: usage, description, commands, arguments,
+// options and examples.
 #ifndef SOTTO_CMD_SOTTO_HELP_H_
 #define SOTTO_CMD_SOTTO_HELP_H_
 
@@ -12,14 +13,11 @@ class Option;
 
 namespace sotto::cli {
 
-// The group of verbs that the screen of `sotto --help` names together, without a line each.
-inline constexpr char kSeldomGroup[] = "seldom";
-
 std::string HelpOf(const CLI::App& app, const Context& context);
 
 // "sotto keys import".
 std::string PathOf(const CLI::App& app);
-// "sotto keys import [flags]".
+// "sotto keys import [options]".
 std::string SynopsisOf(const CLI::App& app);
 // "-o, --output FORMAT".
 std::string FlagText(const CLI::Option& option);

@@ -41,7 +41,13 @@ Verb Verb::Sub(const std::string& name, const std::string& summary) {
   app->fallthrough();             // global flags may follow the verb
   app->require_subcommand(0, 1);  // and a member called "status" is no second verb
   app->set_help_flag();           // help is ours
+  app->footer("");                // CLI11 would inherit the details of the parent
   return Verb(app, context_);
+}
+
+Verb& Verb::Details(const std::string& text) {
+  app_->footer(text);
+  return *this;
 }
 
 Verb& Verb::Switch(const std::string& names, bool* target, const std::string& help) {
@@ -54,8 +60,8 @@ Verb& Verb::Text(const std::string& names, std::string* target, const std::strin
   CLI::Option* option = app_->add_option(names, *target, help)->type_name(value);
   // An empty one is a variable of a script that was not set, and never a wish.
   if (value == "FILE" || value == "DIR") {
-    option->check([what = value == "DIR" ? "folder" : "file"](const std::string& given) {
-      return given.empty() ? std::string("no ") + what + " is named" : std::string();
+    option->check([what = value == "DIR" ? "directory" : "file"](const std::string& given) {
+      return given.empty() ? std::string("the ") + what + " name is empty" : std::string();
     });
   }
   SetEnvironment(option);
@@ -86,7 +92,7 @@ Verb& Verb::Number(const std::string& names, int64_t* target, int64_t min, int64
   option->type_name(value)->check(Check([min, max](std::string& text) -> std::string {
     const std::optional<int64_t> number = ParseWholeNumber(text);
     if (number.has_value() && *number >= min && *number <= max) return "";
-    return "want a whole number from " + std::to_string(min) + " to " + std::to_string(max) +
+    return "expected a whole number from " + std::to_string(min) + " to " + std::to_string(max) +
            ", got \"" + Escape(text) + "\"";
   }));
   SetEnvironment(option);
@@ -105,7 +111,7 @@ Verb& Verb::Seconds(const std::string& names, double* target, const std::string&
     const auto time = ParseDuration(text, BareNumber::kSeconds);
     if (!time.ok()) return std::string(time.status().message());
     if (*time > Duration() && *time <= Duration::Hours(7 * 24)) return "";
-    return "want a time above 0 and up to 7d, got \"" + Escape(text) + "\"";
+    return "expected a duration above 0 and at most 7d, got \"" + Escape(text) + "\"";
   }));
   SetEnvironment(option);
   return *this;
@@ -121,7 +127,7 @@ Verb& Verb::Choice(const std::string& names, std::string* target,
       if (choice == text) return "";
     }
     const std::string near = Nearest(text, choices);
-    return "want " + JoinWords(choices, " or ") + ", got \"" + Escape(text) + "\"" +
+    return "expected " + JoinWords(choices, " or ") + ", got \"" + Escape(text) + "\"" +
            (near.empty() ? "" : "; did you mean \"" + near + "\"?");
   }));
   SetEnvironment(option);

@@ -23,6 +23,9 @@ class Verb {
   // A verb below this one.
   Verb Sub(const std::string& name, const std::string& summary);
 
+  // A paragraph that `--help` and the man page show below the summary.
+  Verb& Details(const std::string& text);
+
   // `names` as "-f,--follow". Flags take one value each; SOTTO_FOLLOW in the environment stands in
   // for
   // --follow.

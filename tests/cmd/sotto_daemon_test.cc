@@ -46,7 +46,8 @@ TEST(Unreachable, NoSocketIsExit4) {
   const RunResult result = RunSotto({"--target", "unix:" + path, "members"});
   EXPECT_EQ(result.exit, 4);
   EXPECT_EQ(result.out, "");
-  EXPECT_TRUE(Has(result.err, "error DAEMON_UNREACHABLE: no sottod answers on " + path + "\n"))
+  EXPECT_TRUE(
+      Has(result.err, "error DAEMON_UNREACHABLE: cannot connect to sottod at " + path + "\n"))
       << result.err;
   EXPECT_TRUE(Has(result.err, "  tried   socket exists: no\n")) << result.err;
   EXPECT_TRUE(Has(result.err, "\n  do      ")) << result.err;
@@ -65,7 +66,8 @@ TEST(Unreachable, ASocketThatNobodyHears) {
   EXPECT_EQ(result.exit, 4);
   EXPECT_TRUE(Has(result.err, "socket exists: yes")) << result.err;
   std::ofstream(dir.File("file")) << "x";
-  EXPECT_TRUE(Has(RunSotto({"--target", dir.File("file"), "status"}).err, "something else"));
+  EXPECT_TRUE(
+      Has(RunSotto({"--target", dir.File("file"), "status"}).err, "the path is not a socket"));
 }
 
 TEST(Unreachable, AnotherUsersSocketIsExit7) {
@@ -134,9 +136,9 @@ TEST(Frozen, IsExit6AtTheDeadlineAndNamed) {
     if (i > 0) continue;
     const RunResult post =
         RunSotto({"--target", dir.File("s"), "--timeout", "200ms", "tags", "unset", "a"});
-    EXPECT_TRUE(Has(post.err, "  state   unknown: the daemon has the request")) << post.err;
+    EXPECT_TRUE(Has(post.err, "  state   Unknown. sottod received the request")) << post.err;
     EXPECT_TRUE(Has(result.err, "(pid " + pid + ")")) << result.err;
-    EXPECT_TRUE(Has(result.err, "the process is stopped")) << result.err;
+    EXPECT_TRUE(Has(result.err, "The process is stopped")) << result.err;
     EXPECT_TRUE(Has(result.err, "  do      kill -CONT " + pid + "\n")) << result.err;
   }
 }
@@ -233,9 +235,10 @@ TEST(Commands, SayToTheDaemonWhatWasAsked) {
   const std::string target = "unix:" + dir.File("s");
   EXPECT_EQ(RunSotto({"--target", target, "join", "a:1", "b", "--timeout", "5s"}).out,
             "gw-1: 1 contact of 2 answered\n");
-  EXPECT_EQ(RunSotto({"--target", target, "--yes", "leave"}).out, "gw-1 has left; sottod stops\n");
-  EXPECT_TRUE(
-      Has(RunSotto({"--target", target, "--yes", "forget", "gw-4"}).out, "gw-4 is forgotten"));
+  EXPECT_EQ(RunSotto({"--target", target, "--yes", "leave"}).out,
+            "gw-1 left the cluster. sottod is stopping.\n");
+  EXPECT_TRUE(Has(RunSotto({"--target", target, "--yes", "forget", "gw-4"}).out,
+                  "gw-4 was removed from the member list"));
   EXPECT_EQ(RunSotto({"--target", target, "tags", "set", "role=gateway", "zone=a=b"}).exit, 0);
   EXPECT_EQ(RunSotto({"--target", target, "tags", "unset", "zone"}).exit, 0);
   std::vector<std::string> bodies;
@@ -269,7 +272,7 @@ TEST(Commands, AnUnheardGoodbyeIsExit3) {
   const RunResult unasked = RunSotto({"--target", dir.File("s"), "leave"});
   EXPECT_EQ(unasked.exit, 5);
   EXPECT_TRUE(Has(unasked.err, "refused CONFIRMATION_NEEDED")) << unasked.err;
-  EXPECT_TRUE(Has(unasked.err, "add --yes")) << unasked.err;
+  EXPECT_TRUE(Has(unasked.err, "again with --yes")) << unasked.err;
   daemon.Answer("GET /v1/members?all=1", kMembersJson);
   EXPECT_EQ(RunSotto({"--target", dir.File("s"), "forget", "gw-1"}).exit, 5);
   EXPECT_EQ(daemon.requests().back().line.rfind("GET", 0), 0u);
@@ -296,7 +299,7 @@ TEST(Commands, AskOnATerminalUnlessToldNotTo) {
   terminal.in = "n\n";
   const RunResult no = RunSotto({"--target", dir.File("s"), "--color", "never", "leave"}, terminal);
   EXPECT_EQ(no.exit, 5);
-  EXPECT_TRUE(Has(no.err, "[y/N] refused NOT_CONFIRMED: nothing was done")) << no.err;
+  EXPECT_TRUE(Has(no.err, "[y/N] refused NOT_CONFIRMED: cancelled; nothing was changed")) << no.err;
   EXPECT_TRUE(daemon.requests().empty());
   terminal.in = "y\n";
   EXPECT_EQ(RunSotto({"--target", dir.File("s"), "leave"}, terminal).exit, 0);
@@ -358,8 +361,8 @@ TEST(Wait, EndsWhenAllIsAsAsked) {
       {"--target", dir.File("s"), "wait", "--members", "3", "--views-agree", "--key-agreed"});
   EXPECT_EQ(result.exit, 0) << result.err;
   EXPECT_TRUE(Has(result.out, "3 of 3 members alive, views agree 2 of 2")) << result.out;
-  EXPECT_TRUE(Has(result.err, "waiting for 2 members to come alive")) << result.err;
-  EXPECT_TRUE(Has(result.err, "waiting for all views to agree")) << result.err;
+  EXPECT_TRUE(Has(result.err, "waiting for 2 members to be alive")) << result.err;
+  EXPECT_TRUE(Has(result.err, "waiting for all members to see the same member list")) << result.err;
 }
 
 TEST(Wait, AsksAllMembersAtOnceWhetherTheyAgree) {
@@ -387,7 +390,9 @@ TEST(Wait, SaysAtItsDeadlineWhatIsMissing) {
   EXPECT_EQ(result.exit, 6);
   EXPECT_EQ(result.out, "");
   EXPECT_TRUE(Has(result.err, "error WAIT_DEADLINE")) << result.err;
-  EXPECT_TRUE(Has(result.err, "still waiting for 2 members to come alive and all views to agree"))
+  EXPECT_TRUE(
+      Has(result.err,
+          "still waiting for 2 members to be alive and all members to see the same member list"))
       << result.err;
   EXPECT_TRUE(Has(result.err, "3 of 5 members alive, views agree 1 of 2")) << result.err;
   EXPECT_NO_THROW(boost::json::parse(result.err.substr(0, result.err.find('\n'))));
@@ -447,7 +452,7 @@ TEST(Wait, ForOneKeyAsksAboutTheKeys) {
   daemon.Answer("GET /v1/keys/status?ask=1", KeysThatAgree(true));
   const RunResult result = RunSotto({"--target", dir.File("s"), "wait", "--key-agreed"});
   EXPECT_EQ(result.exit, 0) << result.err;
-  EXPECT_TRUE(Has(result.err, "waiting for every living member to seal with the active key"));
+  EXPECT_TRUE(Has(result.err, "waiting for every live member to use the active key"));
   EXPECT_EQ(daemon.requests().size(), 5u);  // where there was no room, it comes again
   FakeDaemon never(dir.File("n"));
   never.Answer("GET /v1/status", StatusWith(3, 2, 2));
@@ -487,7 +492,8 @@ TEST(Wait, UntilTheNodeIsHealthyAndSaysElseWhatIsWrong) {
   const RunResult late =
       RunSotto({"--target", dir.File("i"), "wait", "--healthy", "--timeout", "300ms"});
   EXPECT_EQ(late.exit, 6);
-  EXPECT_TRUE(Has(late.err, "error WAIT_DEADLINE: not as asked within 300ms: a healthy node"));
+  EXPECT_TRUE(
+      Has(late.err, "error WAIT_DEADLINE: timed out after 300ms waiting for a healthy node"));
   EXPECT_TRUE(Has(late.err, "yellow CERT_ENDS_SOON: ")) << late.err;
 }
 
@@ -507,7 +513,7 @@ TEST(Wait, AHealthyNodeThatHasMetNobodyIsNotThereYet) {
   daemon.Answer("GET /v1/status", healthy("\"alive\":1", "\"alive\":2"));
   const RunResult result = RunSotto({"--target", dir.File("s"), "wait", "--healthy"});
   EXPECT_EQ(result.exit, 0) << result.err;
-  EXPECT_TRUE(Has(result.err, "waiting for this node to meet another member")) << result.err;
+  EXPECT_TRUE(Has(result.err, "waiting for this node to join another member")) << result.err;
   EXPECT_TRUE(Has(result.out, "2 members alive")) << result.out;
   EXPECT_EQ(daemon.requests().size(), 4u);
 }

@@ -84,7 +84,7 @@ TEST_F(Evict, SaysWhoRefusesItAndWhatItStillKnows) {
 TEST_F(Evict, AsksFirst) {
   const RunResult result = Run({"gw-3"});
   EXPECT_EQ(result.exit, 5);
-  EXPECT_THAT(result.err, HasSubstr("nothing was done"));
+  EXPECT_THAT(result.err, HasSubstr("nothing was changed"));
   for (const auto& request : daemon_.requests()) EXPECT_THAT(request.line, Not(HasSubstr("POST")));
 }
 

@@ -85,7 +85,7 @@ TEST_F(Files, TheClustersNameIsPartOfTheFingerprint) {
   const RunResult nameless =
       RunSotto({"--config", dir_.File("none.toml"), "keys", "generate", "--to", Key()});
   EXPECT_EQ(nameless.exit, 1);
-  EXPECT_TRUE(Has(nameless.err, "add --cluster NAME")) << nameless.err;
+  EXPECT_TRUE(Has(nameless.err, "Pass --cluster NAME")) << nameless.err;
   EXPECT_FALSE(std::filesystem::exists(Key()));
   EXPECT_EQ(RunSotto({"keys", "generate", "--to", Key(), "--cluster", "a b"}).exit, 2);
 }
@@ -514,7 +514,7 @@ TEST_F(Files, InitWritesAConfigurationThatChecks) {
   const RunResult shallow = RunSotto({"--config", Config(), "config", "check", "--shallow"});
   EXPECT_EQ(shallow.exit, 0) << shallow.out;
   EXPECT_TRUE(Has(shallow.out, "0 errors, 0 warnings")) << shallow.out;
-  EXPECT_TRUE(Has(shallow.out, ". Nothing was started.\n")) << shallow.out;
+  EXPECT_TRUE(Has(shallow.out, ". This check did not start sottod.\n")) << shallow.out;
   // Deep: the certificates are not there yet.
   const RunResult deep = RunSotto({"--config", Config(), "config", "check"});
   EXPECT_EQ(deep.exit, 78);
@@ -539,7 +539,7 @@ TEST_F(Files, CheckNamesFileLineAndColumn) {
   EXPECT_EQ(result.exit, 78);
   EXPECT_TRUE(Has(result.out, dir_.File("bad.toml") + ":3:")) << result.out;
   EXPECT_TRUE(Has(result.out, "did you mean \"encryption\"?")) << result.out;
-  EXPECT_TRUE(Has(result.out, ". Nothing was started.\n")) << result.out;
+  EXPECT_TRUE(Has(result.out, ". This check did not start sottod.\n")) << result.out;
   const RunResult json_result =
       RunSotto({"--config", dir_.File("bad.toml"), "config", "check", "-o", "json"});
   EXPECT_EQ(json_result.exit, 78);

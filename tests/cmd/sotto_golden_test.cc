@@ -173,10 +173,10 @@ TEST_F(Golden, AQueryThatNobodyHasAnythingToSayToIsTold) {
   daemon.AnswerStream("POST /v1/query", {Reply("gw-1", false, ""), Summary(1, 1, 1, "")});
   const RunResult result = RunSotto({"--target", dir_.File("q"), "query", "laod"});
   EXPECT_EQ(result.exit, 0);
-  EXPECT_NE(result.err.find("no handler knows"), std::string::npos) << result.err;
+  EXPECT_NE(result.err.find("has no handler for"), std::string::npos) << result.err;
   daemon.AnswerStream("POST /v1/query", {Reply("gw-1", false, "0.31"), Summary(1, 1, 1, "")});
   const RunResult said = RunSotto({"--target", dir_.File("q"), "query", "load"});
-  EXPECT_EQ(said.err.find("no handler knows"), std::string::npos) << said.err;
+  EXPECT_EQ(said.err.find("has no handler for"), std::string::npos) << said.err;
 }
 
 TEST_F(Golden, AQueryEndsWithTheCodeOfItsOutcome) {
@@ -231,7 +231,7 @@ TEST_F(Golden, PingTellsWhatGetsThrough) {
   EXPECT_EQ(ping("0.1", "0.2").exit, 0);
   const RunResult tcp = ping("null", "0.2");
   EXPECT_EQ(tcp.exit, 3);
-  EXPECT_NE(tcp.err.find("is UDP blocked?"), std::string::npos);
+  EXPECT_NE(tcp.err.find("a firewall blocks UDP"), std::string::npos);
   EXPECT_EQ(ping("0.1", "null").exit, 3);
   const RunResult none = ping("null", "null");
   EXPECT_EQ(none.exit, 6);
@@ -373,7 +373,7 @@ TEST_F(Golden, EventsByAgeAndByNumber) {
                      "complete":false,"data":[],"next":883})");
   const RunResult gap = Ask({"events", "--since", "882"});
   EXPECT_EQ(gap.exit, 3);  // the ring no longer holds all that was asked for
-  EXPECT_NE(gap.err.find("not complete"), std::string::npos);
+  EXPECT_NE(gap.err.find("is incomplete"), std::string::npos);
 }
 
 TEST_F(Golden, StatusTellsCriticalHealthByItsExitCode) {

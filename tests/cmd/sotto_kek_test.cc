@@ -91,7 +91,7 @@ TEST_F(KekVerbs, ListTheStatesOfEachKek) {
     ExpectNoSecret(pending);
     const RunResult missing = Kek({"ls", "-o", format}, "file:" + Path("keks/new"));
     EXPECT_EQ(missing.exit, 1) << missing.err;
-    EXPECT_TRUE(Has(missing.err, "MISSING KEY: bring back")) << missing.err;
+    EXPECT_TRUE(Has(missing.err, "MISSING KEY: restore")) << missing.err;
     ExpectGolden(std::string("kek_missing.") + format + ".txt", missing.out);
   }
   const RunResult rows = Kek({"ls", "-o", "json"}, Both());
@@ -137,7 +137,7 @@ TEST_F(KekVerbs, CheckOpensEveryValue) {
   RawSqlite(Path("s.db")).SetRow("ClusterEncryptionKey", value);
   const RunResult broken = Kek({"check"}, Both());
   EXPECT_EQ(broken.exit, 1);
-  EXPECT_TRUE(Has(broken.out, "does not open: the row ClusterEncryptionKey: KEY_CORRUPT"))
+  EXPECT_TRUE(Has(broken.out, "cannot decrypt the row ClusterEncryptionKey: KEY_CORRUPT"))
       << broken.out;
   EXPECT_EQ(Kek({"check"}, "file:" + Path("keks/new")).exit, 1);
 }
@@ -169,7 +169,7 @@ TEST_F(KekVerbs, MembersHaveToHaveLoadedTheKey) {
   EXPECT_EQ(Value(), before);
   answer(kBoth, "null");
   const RunResult silent = Kek({"rekey"}, Both());
-  EXPECT_TRUE(Has(silent.err, "gw-2 does not say what it has loaded")) << silent.err;
+  EXPECT_TRUE(Has(silent.err, "gw-2 did not report which KEKs it has loaded")) << silent.err;
   EXPECT_EQ(Value(), before);
   answer(kBoth, "null");
   const RunResult partial = Kek({"check", "-o", "json"}, Both());
@@ -179,18 +179,18 @@ TEST_F(KekVerbs, MembersHaveToHaveLoadedTheKey) {
   answer(kOld, kOld, "core");
   const RunResult other = Kek({"rekey", "--dry-run"}, Both());
   EXPECT_EQ(other.exit, 0) << other.err;
-  EXPECT_TRUE(Has(other.err, "no sottod of this cluster answers here")) << other.err;
+  EXPECT_TRUE(Has(other.err, "no sottod of this cluster is reachable on this host")) << other.err;
 
   answer(kBoth, kOld);
   const RunResult skipped = Kek({"rekey", "--skip", "gw-2", "--backup", Path("b")}, Both());
   EXPECT_EQ(skipped.exit, 0) << skipped.err;
-  EXPECT_TRUE(Has(skipped.err, "absent: gw-3;")) << skipped.err;
+  EXPECT_TRUE(Has(skipped.err, "members are down: gw-3.")) << skipped.err;
   EXPECT_NE(Value(), before);
   // Nor back to one that a member has given up.
   answer(R"(["OceLj9Qi5w0"])", kBoth);
   const RunResult back = Kek({"rekey", "--rollback", Path("b")}, Both());
   EXPECT_EQ(back.exit, 5) << back.err;
-  EXPECT_TRUE(Has(back.err, "gw-1 has not loaded HtWKyYoUbZs")) << back.err;
+  EXPECT_TRUE(Has(back.err, "gw-1 has not loaded KEK HtWKyYoUbZs")) << back.err;
   answer(kBoth, kBoth);
   EXPECT_EQ(Kek({"rekey", "--rollback", Path("b")}, Both()).exit, 0);
   EXPECT_EQ(Value(), before);
@@ -201,7 +201,7 @@ TEST_F(KekVerbs, RekeyAndBack) {
   const std::string before = Value();
   const RunResult dry = Kek({"rekey", "--dry-run"}, Both());
   EXPECT_EQ(dry.exit, 0) << dry.err;
-  EXPECT_TRUE(Has(dry.out, "1 value would be wrapped under")) << dry.out;
+  EXPECT_TRUE(Has(dry.out, "1 value would be encrypted with KEK")) << dry.out;
   EXPECT_EQ(Value(), before);
   const RunResult done = Kek({"--progress", "plain", "rekey", "--backup", Path("b")}, Both());
   EXPECT_EQ(done.exit, 0) << done.err;
@@ -212,7 +212,7 @@ TEST_F(KekVerbs, RekeyAndBack) {
   EXPECT_TRUE(Has(ReadFile(Path("b")), before));
   EXPECT_EQ(Kek({"ls"}, "file:" + Path("keks/new")).exit, 0);
   const RunResult again = Kek({"rekey"}, Both());
-  EXPECT_TRUE(Has(again.out, "0 values wrapped")) << again.out;
+  EXPECT_TRUE(Has(again.out, "0 values encrypted")) << again.out;
 
   const RunResult unset = Kek({"rekey", "--backup", ""}, Both());
   EXPECT_EQ(unset.exit, 2) << unset.err;
@@ -232,7 +232,7 @@ TEST_F(KekVerbs, RekeyAndBack) {
             0);
   const RunResult skipped = Kek({"rekey", "--rollback", Path("b")}, Both());
   EXPECT_EQ(skipped.exit, 3) << skipped.err;
-  EXPECT_TRUE(Has(skipped.err, "skipped the row ClusterEncryptionKey")) << skipped.err;
+  EXPECT_TRUE(Has(skipped.err, "Skipped the row ClusterEncryptionKey")) << skipped.err;
 }
 
 TEST_F(KekVerbs, AStoreIsCopiedAndTheNextStepsAreSaid) {
@@ -242,7 +242,7 @@ TEST_F(KekVerbs, AStoreIsCopiedAndTheNextStepsAreSaid) {
       "--cluster", "edge"};
   const RunResult done = RunSotto(words);
   EXPECT_EQ(done.exit, 0) << done.err;
-  EXPECT_TRUE(Has(done.out, "copied and compared")) << done.out;
+  EXPECT_TRUE(Has(done.out, "copied and verified")) << done.out;
   EXPECT_TRUE(Has(done.err, "set store.url = \"sqlite:" + Path("t.db") + "\" (")) << done.err;
   ExpectNoSecret(done);
   EXPECT_EQ(RawSqlite(Path("t.db")).Run("SELECT Value FROM Systems"), Value());
@@ -253,7 +253,7 @@ TEST_F(KekVerbs, AStoreIsCopiedAndTheNextStepsAreSaid) {
   EXPECT_EQ(info.st_mode & 07777, 0600u);
   const RunResult again = RunSotto(words);
   EXPECT_EQ(again.exit, 0) << again.err;
-  EXPECT_TRUE(Has(again.out, "was copied before")) << again.out;
+  EXPECT_TRUE(Has(again.out, "already copied")) << again.out;
   const RunResult moved = Kek({"rekey"}, Both());
   EXPECT_EQ(moved.exit, 5) << moved.err;
   EXPECT_TRUE(Has(moved.err, "STORE_MOVED")) << moved.err;

@@ -485,7 +485,7 @@ TEST_F(Keys, AnAnswerWithoutTheDatabaseIsSaidToBeIncomplete) {
   daemon_->Answer("GET /v1/keys?ask=1", partial);
   const RunResult result = Ask({"ls"});
   EXPECT_EQ(result.exit, 3);
-  EXPECT_THAT(result.err, HasSubstr("not complete"));
+  EXPECT_THAT(result.err, HasSubstr("is incomplete"));
 }
 
 TEST_F(Keys, RemovedOnesAreShownWhenAsked) {

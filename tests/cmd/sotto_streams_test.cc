@@ -30,7 +30,7 @@ TEST(Streams, FollowedEventsComeOneALineUntilTheDaemonEnds) {
   const RunResult table = RunSotto({"--target", dir.File("s"), "events", "-f"});
   EXPECT_EQ(table.exit, 4);  // it ended; a script must not take that for the end of events
   EXPECT_TRUE(Has(table.out, "14:03:00.000  gw-3 died by gw-2: \\x1b[2J\n")) << table.out;
-  EXPECT_TRUE(Has(table.err, "some events were not delivered")) << table.err;
+  EXPECT_TRUE(Has(table.err, "some events were dropped")) << table.err;
   EXPECT_TRUE(Has(table.err, "error DAEMON_GONE")) << table.err;
   const RunResult lines = RunSotto({"--target", dir.File("s"), "events", "-f", "-o", "jsonl"});
   EXPECT_EQ(std::count(lines.out.begin(), lines.out.end(), '\n'), 5) << lines.out;
@@ -85,8 +85,8 @@ TEST(Streams, GoOnWhenTheDaemonIsBack) {
       if (event.contains("seq")) told.push_back(event.at("seq").as_int64());
     }
     EXPECT_EQ(told, (std::vector<int64_t>{884, 885, 2})) << result.out;
-    EXPECT_TRUE(Has(result.err, "goes on after the last event")) << result.err;
-    EXPECT_TRUE(Has(result.err, "what happened while it was away is not known")) << result.err;
+    EXPECT_TRUE(Has(result.err, "resuming after the last event")) << result.err;
+    EXPECT_TRUE(Has(result.err, "events from while it was down are missing")) << result.err;
   }
 }
 
@@ -97,7 +97,7 @@ TEST(Streams, EndWithTheDaemonWhenItStaysAwayOrIsAskedFor) {
   daemon.Answer("GET /v1/status", R"({"status":503,"code":"API_BUSY"})", 503);
   const RunResult away = RunSotto({"--target", dir.File("s"), "--timeout", "300ms", "watch"});
   EXPECT_EQ(away.exit, 4) << away.err;
-  EXPECT_TRUE(Has(away.err, "waiting for it to come back")) << away.err;
+  EXPECT_TRUE(Has(away.err, "waiting to reconnect")) << away.err;
   const RunResult at_once = RunSotto({"--target", dir.File("s"), "watch", "--end-with-daemon"});
   EXPECT_EQ(at_once.exit, 4) << at_once.err;
   EXPECT_FALSE(Has(at_once.err, "waiting")) << at_once.err;
@@ -161,12 +161,13 @@ TEST(Streams, WhatDaemonsTellEachOtherIsSaidInWords) {
                  admitted + "," + evicted + "," + ToldByDaemon(3, "sotto:other", "x"));
   daemon.Answer("GET /v1/events?limit=50", events);
   const RunResult table = RunSotto({"--target", dir.File("s"), "events", "-o", "wide"});
-  EXPECT_TRUE(Has(table.out, "  says it let gw-4 in, with the certificate 0a1b\n")) << table.out;
-  EXPECT_TRUE(Has(table.out, "  says it evicted gw-4\n")) << table.out;
+  EXPECT_TRUE(Has(table.out, "  reports that it admitted gw-4 with certificate 0a1b\n"))
+      << table.out;
+  EXPECT_TRUE(Has(table.out, "  reports that it evicted gw-4\n")) << table.out;
   const RunResult lines = RunSotto({"--target", dir.File("s"), "events", "-f"});
   EXPECT_EQ(lines.out,
-            "14:03:00.000  gw-1 says it let gw-4 in, with the certificate 0a1b\n"
-            "14:03:00.000  gw-1 says it evicted gw-4\n"
+            "14:03:00.000  gw-1 reports that it admitted gw-4 with certificate 0a1b\n"
+            "14:03:00.000  gw-1 reports that it evicted gw-4\n"
             "14:03:00.000  gw-1 user_event sotto:other \"x\"\n");
 }
 

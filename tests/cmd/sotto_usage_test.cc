@@ -3,14 +3,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <boost/json/parse.hpp>
 #include <cstdlib>
 #include <fstream>
 #include <span>
+#include <sstream>
 #include <string>
 #include <vector>
 
+#include "cmd/sotto/advice.h"
+#include "cmd/sotto/cli.h"
 #include "cmd/sotto/context.h"
 #include "gossip/protocol/event.h"
 #include "tests/cmd/fake_daemon.h"
@@ -39,59 +43,59 @@ void ExpectUsageErrors(std::span<const BadUsage> rows) {
 
 TEST(Usage, NamesTheWrongWordAndTheNearestRightOne) {
   const BadUsage rows[] = {
-      {{"mebmers"}, "\"sotto\" has no verb \"mebmers\"; did you mean \"members\"?"},
-      {{"members", "shwo"}, "\"sotto members\" has no verb \"shwo\"; did you mean \"show\"?"},
-      {{"members", "-o", "jsonl", "--al"}, "has no flag \"--al\"; did you mean \"--all\"?"},
-      {{"status", "json", "--outptu"}, "takes no word, and \"json\" is one too many"},
+      {{"mebmers"}, "\"sotto\" has no command \"mebmers\"; did you mean \"members\"?"},
+      {{"members", "shwo"}, "\"sotto members\" has no command \"shwo\"; did you mean \"show\"?"},
+      {{"members", "-o", "jsonl", "--al"}, "has no option \"--al\"; did you mean \"--all\"?"},
+      {{"status", "json", "--outptu"}, "takes no arguments; unexpected argument \"json\""},
       {{"status", "--outptu", "json"}, "\"--outptu\"; did you mean \"--output\"?"},
-      {{"status", "-z"}, "has no flag \"-z\""},
-      {{"status", "-qz"}, "has no flag \"-z\""},
+      {{"status", "-z"}, "has no option \"-z\""},
+      {{"status", "-qz"}, "has no option \"-z\""},
       {{"status", "-o"}, "-o needs a value: table|wide|json|jsonl|tsv"},
       {{"status", "-o", "jsn"}, "did you mean \"json\"?"},
       {{"status", "--timeout", "soon"}, "expected a duration such as \"500ms\""},
-      {{"status", "--timeout", "0"}, "want a time above 0 and up to 7d"},
-      {{"status", "--color=blue"}, "want auto, always or never"},
-      {{"wait"}, "needs to know what for"},
+      {{"status", "--timeout", "0"}, "expected a duration above 0 and at most 7d"},
+      {{"status", "--color=blue"}, "expected auto, always or never"},
+      {{"wait"}, "needs a condition"},
       {{"wait", "--members", "-1"}, "whole number from 0"},
       {{"wait", "--members", "99999999999999999999"}, "whole number from 0"},
       {{"forget"}, "\"sotto forget\" needs MEMBER"},
-      {{"forget", "a", "b"}, "at most 1 word, and \"b\" is one too many"},
+      {{"forget", "a", "b"}, "at most 1 argument; unexpected argument \"b\""},
       {{"join"}, "\"sotto join\" needs TOKEN|ADDR"},
       {{"keys"},
-       "\"sotto keys\" needs a verb: ls, status, rotate, prepare, activate, remove, verify, "
+       "\"sotto keys\" needs a command: ls, status, rotate, prepare, activate, remove, verify, "
        "history, generate, import or export"},
       {{"keys", "generate"}, "needs --to FILE"},
-      {{"keys", "generate", "--to", "x", "--bits", "100"}, "want 128, 192 or 256"},
+      {{"keys", "generate", "--to", "x", "--bits", "100"}, "expected 128, 192 or 256"},
       {{"keys", "generate", "--to", "-"}, "needs --to FILE"},
-      {{"members", "show", ""}, "is no member's name"},
-      {{"members", "show", "a b"}, "is no member's name"},
-      {{"forget", "a/b"}, "is no member's name"},
+      {{"members", "show", ""}, "is not a valid member name"},
+      {{"members", "show", "a b"}, "is not a valid member name"},
+      {{"forget", "a/b"}, "is not a valid member name"},
       {{"join", "a:b:c"}, "ADDRESS_INVALID"},
       {{"certs", "issue", "a", "a"}, "\"a\" is given twice"},
       {{"certs", "issue", "a b"}, "MEMBER_NAME_INVALID"},
       {{"config", "init", "--bind", "127.0.0.1:7950"}, "needs --cluster NAME"},
       {{"config", "init", "--cluster", "c"}, "needs --bind ADDR"},
       {{"keys", "import"}, "needs --from FILE"},
-      {{"kek"}, "\"sotto kek\" needs a verb: generate, ls, check or rekey"},
+      {{"kek"}, "\"sotto kek\" needs a command: generate, ls, check or rekey"},
       {{"kek", "generate"}, "needs --to FILE"},
       {{"kek", "generate", "--to", "-"}, "needs --to FILE"},
-      {{"kek", "rekey", "--backup", "a", "--rollback", "b"}, "exclude each other"},
-      {{"store"}, "\"sotto store\" needs a verb: copy"},
+      {{"kek", "rekey", "--backup", "a", "--rollback", "b"}, "cannot be used together"},
+      {{"store"}, "\"sotto store\" needs a command: copy"},
       {{"store", "copy", "--from", "sqlite:/a"}, "needs --from URL and --to URL"},
       {{"store", "copy", "--from", "sqlite:/a", "--to", "sqlite:/b", "--cluster", "a b"},
        "CLUSTER_NAME_INVALID"},
       {{"certs", "ca", "create"}, "needs --cluster NAME"},
-      {{"events", "--since", "yesterday"}, "--since wants an age"},
-      {{"tags", "set", "novalue"}, "a tag is KEY=VALUE"},
-      {{"tags", "set", "a=1", "a=2"}, "\"a\" is named twice"},
+      {{"events", "--since", "yesterday"}, "--since expects a duration"},
+      {{"tags", "set", "novalue"}, "expected a tag as KEY=VALUE"},
+      {{"tags", "set", "a=1", "a=2"}, "\"a\" is given twice"},
       {{"--target", "localhost:7950", "status"}, "is not the path of a Unix socket"},
       {{"--target", "unix:/" + std::string(200, 'x'), "status"}, "SOCKET_PATH_TOO_LONG"},
       {{"sta\x1b[31mtus"}, "\\x1b[31m"},
-      {{""}, "has no verb \"\""},
-      {{"-"}, "has no verb \"-\""},
-      {{"--", "--help"}, "has no verb \"--help\""},
-      {{"--="}, "has no flag \"--\""},
-      {{"---"}, "has no flag"},
+      {{""}, "has no command \"\""},
+      {{"-"}, "has no command \"-\""},
+      {{"--", "--help"}, "has no command \"--help\""},
+      {{"--="}, "has no option \"--\""},
+      {{"---"}, "has no option"},
   };
   ExpectUsageErrors(rows);
 }
@@ -105,19 +109,19 @@ TEST(Usage, OfTheKeysVerbs) {
       {{"keys", "activate", "0"}, "GEN must be a generation number"},
       {{"keys", "activate", "13x"}, "GEN must be a generation number"},
       {{"keys", "activate", "99999999999999999999"}, "GEN must be a generation number"},
-      {{"keys", "activate", "13", "14"}, "at most 1 word, and \"14\" is one too many"},
-      {{"keys", "activate", "13", "--skip", "a b"}, "is no member's name"},
+      {{"keys", "activate", "13", "14"}, "at most 1 argument; unexpected argument \"14\""},
+      {{"keys", "activate", "13", "--skip", "a b"}, "is not a valid member name"},
       {{"keys", "activate", "13", "--skip"}, "--skip needs a value: MEMBER"},
       {{"keys", "activate", "13", "--retire-after", "soon"}, "--retire-after: expected a duration"},
       {{"keys", "remove"}, "needs GEN"},
       {{"keys", "remove", "--", "-1"}, "GEN must be a generation number"},
-      {{"keys", "remove", "12", "--yes-lock-out", "a/b"}, "is no member's name"},
-      {{"keys", "rotate", "13"}, "takes no word, and \"13\" is one too many"},
-      {{"keys", "rotate", "--skip", ""}, "is no member's name"},
+      {{"keys", "remove", "12", "--yes-lock-out", "a/b"}, "is not a valid member name"},
+      {{"keys", "rotate", "13"}, "takes no arguments; unexpected argument \"13\""},
+      {{"keys", "rotate", "--skip", ""}, "is not a valid member name"},
       {{"keys", "rotate", "--retire-after", "99999d"}, "--retire-after: expected at most 3650d"},
       {{"keys", "rotate", "--now", "--retire-after", "1h"},
        "--now cannot be combined with --retire-after"},
-      {{"keys", "rotate", "--timeout", "0"}, "want a time above 0"},
+      {{"keys", "rotate", "--timeout", "0"}, "expected a duration above 0"},
       {{"keys", "history", "--limit", "0"}, "whole number from 1"},
       {{"keys", "status", "--wiat"}, "did you mean \"--wait\"?"},
   };
@@ -142,80 +146,92 @@ TEST(Usage, SurvivesEveryMixOfOddWords) {
   }
 }
 
-TEST(Help, OpensWithExamplesAndFitsAScreen) {
+TEST(Help, StartsWithUsageAndGroupsTheCommands) {
   for (const std::vector<std::string>& args :
        {std::vector<std::string>{}, {"--help"}, {"-h"}, {"help"}}) {
     const RunResult result = RunSotto(args);
     EXPECT_EQ(result.exit, 0);
     EXPECT_EQ(result.err, "");
-    EXPECT_LE(std::count(result.out.begin(), result.out.end(), '\n'), 50) << result.out;
-    EXPECT_LT(result.out.find("examples"), result.out.find("verbs"));
-    EXPECT_NE(result.out.find("sotto init"), std::string::npos);
+    EXPECT_LE(std::count(result.out.begin(), result.out.end(), '\n'), 80) << result.out;
+    EXPECT_TRUE(result.out.starts_with("Usage: sotto COMMAND [options]\n")) << result.out;
+    size_t at = 0;
+    for (const char* part :
+         {"\nCommands:\n  Add and remove nodes\n    init ", "\n  Troubleshoot\n    doctor ",
+          "\nOptions:\n", "\nExamples:\n", "sotto init"}) {
+      at = result.out.find(part, at);
+      ASSERT_NE(at, std::string::npos) << part << result.out;
+    }
   }
 }
 
-TEST(Help, EveryVerbHasItsOwn) {
-  const std::vector<std::vector<std::string>> verbs = {{"status"},
-                                                       {"members"},
-                                                       {"members", "ls"},
-                                                       {"members", "show"},
-                                                       {"events"},
-                                                       {"join"},
-                                                       {"leave"},
-                                                       {"forget"},
-                                                       {"tags"},
-                                                       {"tags", "ls"},
-                                                       {"tags", "set"},
-                                                       {"tags", "unset"},
-                                                       {"keys"},
-                                                       {"keys", "ls"},
-                                                       {"keys", "status"},
-                                                       {"keys", "rotate"},
-                                                       {"keys", "prepare"},
-                                                       {"keys", "activate"},
-                                                       {"keys", "remove"},
-                                                       {"keys", "verify"},
-                                                       {"keys", "history"},
-                                                       {"keys", "generate"},
-                                                       {"keys", "import"},
-                                                       {"kek"},
-                                                       {"kek", "generate"},
-                                                       {"kek", "ls"},
-                                                       {"kek", "check"},
-                                                       {"kek", "rekey"},
-                                                       {"store"},
-                                                       {"store", "copy"},
-                                                       {"certs"},
-                                                       {"certs", "ca"},
-                                                       {"certs", "ca", "create"},
-                                                       {"certs", "issue"},
-                                                       {"certs", "ls"},
-                                                       {"certs", "show"},
-                                                       {"config"},
-                                                       {"config", "init"},
-                                                       {"config", "check"},
-                                                       {"config", "show"},
-                                                       {"wait"},
-                                                       {"check"},
-                                                       {"explain"},
-                                                       {"demo"},
-                                                       {"completion"},
-                                                       {"completion", "bash"},
-                                                       {"version"}};
-  for (std::vector<std::string> args : verbs) {
-    std::string usage = "usage: sotto";
-    for (const std::string& word : args) usage += " " + word;
+// The paths of all commands below `app`, such as {"keys", "import"}.
+void CollectCommands(const CLI::App& app, const std::vector<std::string>& path,
+                     std::vector<std::vector<std::string>>* all) {
+  for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
+    std::vector<std::string> below = path;
+    below.push_back(command->get_name());
+    all->push_back(below);
+    CollectCommands(*command, below, all);
+  }
+}
+
+// Whether a line under "Examples:" runs `command`, such as "keys import".
+bool HasExampleOf(const std::string& help, const std::string& command) {
+  const size_t at = help.find("\nExamples:\n");
+  if (at == std::string::npos) return false;
+  std::istringstream lines(help.substr(at + 1));
+  for (std::string line; std::getline(lines, line) && !line.empty();) {
+    if (!line.starts_with("  #") && line.find(" " + command) != std::string::npos) return true;
+  }
+  return false;
+}
+
+TEST(Help, EveryCommandHasItsOwnWithAnExample) {
+  std::stringstream unused;
+  cli::Context context({.in = &unused, .out = &unused, .err = &unused});
+  CLI::App root;
+  cli::BuildTree(root, context);
+  std::vector<std::vector<std::string>> commands;
+  CollectCommands(root, {}, &commands);
+  EXPECT_GT(commands.size(), 60u);
+  for (std::vector<std::string> args : commands) {
+    std::string command;
+    for (const std::string& word : args) command += (command.empty() ? "" : " ") + word;
     args.emplace_back("--help");
     const RunResult result = RunSotto(args);
-    EXPECT_EQ(result.exit, 0) << usage;
-    EXPECT_NE(result.out.find(usage), std::string::npos) << result.out;
+    EXPECT_EQ(result.exit, 0) << command;
+    EXPECT_TRUE(result.out.starts_with("Usage: sotto " + command + " ")) << result.out;
+    EXPECT_TRUE(HasExampleOf(result.out, command)) << result.out;
     EXPECT_LE(std::count(result.out.begin(), result.out.end(), '\n'), 40) << result.out;
-    for (size_t at = 0; at < result.out.size();) {
-      const size_t end = result.out.find('\n', at);
-      EXPECT_LE(end - at, 120u) << result.out.substr(at, end - at);
-      at = end + 1;
-    }
+    std::istringstream lines(result.out);
+    for (std::string line; std::getline(lines, line);) EXPECT_LE(line.size(), 120u) << line;
   }
+}
+
+TEST(Help, ShowsAliasesAndOnlyTheCommandsOwnDetails) {
+  EXPECT_NE(RunSotto({"watch", "--help"}).out.find("--end-with-daemon, --exit-with-daemon\n"),
+            std::string::npos);
+  EXPECT_NE(RunSotto({"kek", "--help"}).out.find("Without a KEK"), std::string::npos);
+  EXPECT_EQ(RunSotto({"kek", "generate", "--help"}).out.find("Without a KEK"), std::string::npos);
+}
+
+TEST(Advice, NamesOnlyCommandsThatApplyToTheHost) {
+  using cli::DaemonSetup;
+  const std::string service = "/run/sotto/admin.sock", own = "/run/user/7/sotto/admin.sock";
+  EXPECT_EQ(cli::SetupOf(service, {own, true, true}), DaemonSetup::kService);
+  EXPECT_EQ(cli::SetupOf(own, {own, true, true}), DaemonSetup::kService);
+  EXPECT_EQ(cli::SetupOf(service, {own, true, false}), DaemonSetup::kManual);
+  EXPECT_EQ(cli::SetupOf("/srv/a/admin.sock", {own, true, true}), DaemonSetup::kManual);
+  EXPECT_EQ(cli::SetupOf(own, {own, false, true}), DaemonSetup::kNone);
+  EXPECT_NE(cli::StartAdvice(DaemonSetup::kNone).find("sotto init"), std::string::npos);
+  for (const auto advice : {cli::StartAdvice, cli::TimeoutAdvice, cli::LeaveAdvice}) {
+    EXPECT_NE(advice(DaemonSetup::kService).find("ctl "), std::string::npos);
+    EXPECT_EQ(advice(DaemonSetup::kManual).find("ctl "), std::string::npos);
+    EXPECT_EQ(advice(DaemonSetup::kNone).find("ctl "), std::string::npos);
+  }
+  TempDir dir;
+  const RunResult result = RunSotto({"--target", dir.File("none"), "status"});
+  EXPECT_NE(result.err.find("sottod --config FILE"), std::string::npos) << result.err;
 }
 
 TEST(Usage, ProgramsReadFailuresAsJson) {
@@ -269,10 +285,21 @@ TEST(Permission, IsWhatIsSaidToBeMissing) {
     });
   };
   const std::string closed = run({"--config", dir.File("sottod.toml"), "members"});
-  EXPECT_NE(closed.find("this user may not read " + dir.File("sottod.toml")), std::string::npos)
+  EXPECT_NE(closed.find("permission denied for the configuration file " + dir.File("sottod.toml")),
+            std::string::npos)
       << closed;
-  EXPECT_NE(closed.find("do      sudo sotto"), std::string::npos) << closed;
+  EXPECT_NE(closed.find("do      Run the command with sudo"), std::string::npos) << closed;
   EXPECT_EQ(closed.find("not running"), std::string::npos) << closed;
+  // A file in a closed directory is not reported as missing.
+  ASSERT_EQ(mkdir(dir.File("etc").c_str(), 0700), 0);
+  std::ofstream(dir.File("etc/sottod.toml")) << "\n";
+  const std::string checked = AsOtherUser([&] {
+    return RunSotto({"--config", dir.File("etc/sottod.toml"), "config", "check"}).out;
+  });
+  EXPECT_NE(checked.find("permission denied"), std::string::npos) << checked;
+  EXPECT_EQ(checked.find("config init"), std::string::npos) << checked;
+  const std::string listed = run({"--config", dir.File("etc/sottod.toml"), "kek", "ls"});
+  EXPECT_NE(listed.find("permission denied"), std::string::npos) << listed;
   // The folder of the service's socket is closed, so that nobody can say whether it is there.
   ASSERT_EQ(mkdir(dir.File("run").c_str(), 0700), 0);
   FakeDaemon daemon(dir.File("run/s"));

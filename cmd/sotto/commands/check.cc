@@ -101,10 +101,10 @@ absl::StatusOr<Limits> ParseLimits(const std::string& flag, const std::string& t
                    absl::StrCat(flag, ": ", rule, ", such as ", example, ", got \"", text, "\""));
     return WithLine(usage, "do", "sotto check --help");
   };
-  if (!is_read) return refuse("want WARNING or WARNING,CRITICAL");
+  if (!is_read) return refuse("expected WARNING or WARNING,CRITICAL");
   const int64_t critical = limits.critical.value_or(*limits.warning);
   if (at_least ? critical > *limits.warning : critical < *limits.warning) {
-    return refuse("WARNING comes before CRITICAL");
+    return refuse("the WARNING threshold must be reached before the CRITICAL one");
   }
   return limits;
 }
@@ -160,7 +160,7 @@ class Report {
     performance_.push_back(entry);
     values_[name] = value.has_value() ? json::value(*value) : json::value(nullptr);
     if (!limits.warning.has_value()) return;
-    if (!value.has_value()) return Add(kUnknown, what + " is not known");
+    if (!value.has_value()) return Add(kUnknown, what + " is unknown");
     const State state = limits.Judge(*value);
     if (state != kOk) Add(state, problem(state == kCritical ? *limits.critical : *limits.warning));
   }
@@ -232,16 +232,17 @@ int Judge(Context& context, const json::value& status, const std::optional<int64
   report.AddValue("suspect", suspect, {}, "", nullptr);
   report.AddValue("dead", dead, {}, "", nullptr);
   const auto text = [](int64_t seconds) { return HumanDuration(static_cast<double>(seconds)); };
-  if (key_age.has_value()) absl::StrAppend(&summary, ", key ", text(*key_age));
-  report.AddValue("key_age_s", key_age, thresholds.key_age, "the key's age",
-                  [&](int64_t limit) { return "the key is older than " + text(limit); });
+  if (key_age.has_value()) absl::StrAppend(&summary, ", key age ", text(*key_age));
+  report.AddValue("key_age_s", key_age, thresholds.key_age, "the age of the cluster key",
+                  [&](int64_t limit) { return "the cluster key is older than " + text(limit); });
   std::optional<int64_t> certificate;
   if (const auto valid = NumberOf(Member(Member(status, "certificate"), "valid_s"))) {
     certificate = static_cast<int64_t>(std::floor(*valid));
-    absl::StrAppend(&summary, ", cert ", *certificate > 0 ? text(*certificate) : "expired");
+    absl::StrAppend(&summary, ", certificate ", *certificate > 0 ? text(*certificate) : "expired");
   }
-  report.AddValue("cert_s", certificate, thresholds.certificate, "the certificate's end",
-                  [&](int64_t limit) { return "the certificate ends within " + text(limit); });
+  report.AddValue(
+      "cert_s", certificate, thresholds.certificate, "the certificate's expiry date",
+      [&](int64_t limit) { return "the node certificate expires within " + text(limit); });
   return report.Print(context, std::move(summary));
 }
 
@@ -271,8 +272,9 @@ int RunCheck(Context& context, const Flags& flags) {
   }
   const json::value& data = Member(*status, "data");
   if (TextOf(Member(data, "health")).empty()) {
-    return FailCheck(context, ComplaintOf(CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
-                                                     "the status names no health")));
+    return FailCheck(context,
+                     ComplaintOf(CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
+                                            "sottod's status response has no \"health\" field")));
   }
   // Its store may be slow or away, which is no reason to keep the rest back.
   std::optional<int64_t> key_age;
@@ -294,15 +296,21 @@ int FailCheck(Context& context, const Complaint& complaint) {
 void AddCheck(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("check", "for Nagios and Icinga: one line; exit 0 ok, 1, 2, 3 unknown");
+  Verb verb = root.Sub("check", "Run a health check for Nagios or Icinga")
+                  .Details(
+                      "Prints one line with performance data. The exit status is 0 for OK, 1 for "
+                      "WARNING, 2 for CRITICAL and 3 for UNKNOWN. Each threshold option takes "
+                      "WARNING or WARNING,CRITICAL.");
   verb.Text("--members-min", &flags->members_min, "N[,N]",
-            "fewer alive: WARNING[,CRITICAL]; default: as health says")
-      .Text("--key-max-age", &flags->key_max_age, "TIME[,TIME]", "an older key (no limit)")
+            "Alert if fewer than N members are alive (default: no minimum)")
+      .Text("--key-max-age", &flags->key_max_age, "TIME[,TIME]",
+            "Alert if the cluster key is older than TIME (default: no limit)")
       .Text("--cert-within", &flags->cert_within, "TIME[,TIME]",
-            "the node's certificate ends by then (60d, or a third of its life)")
-      .Example("sotto check", "what `sotto status` calls health, as a plugin says it")
+            "Alert if this node's certificate expires within TIME (default: warn at 60d or a third "
+            "of its lifetime, whichever is shorter)")
+      .Example("sotto check", "Report the health that `sotto status` shows")
       .Example("sotto check --members-min 5,3 --key-max-age 40d --cert-within 14d,3d",
-               "WARNING below 5 living members, CRITICAL below 3, …")
+               "Set thresholds: for example, WARNING below 5 live members and CRITICAL below 3")
       .Run([&context, flags] { return RunCheck(context, *flags); });
 }
 

@@ -16,21 +16,26 @@ namespace sotto::cli {
 void AddCompletion(Verb& root) {
   Context& context = root.context();
   const CLI::App* tree = root.app();
-  Verb verb = root.Sub("completion", "a script that completes verbs, flags and members' names");
-  const auto add = [&](const char* shell, std::string (*make)(const CLI::App&)) {
-    verb.Sub(shell, std::string("for ") + shell).Run([&context, tree, shell, make] {
-      const std::string script = make(*tree);
-      const boost::json::value envelope =
-          LocalEnvelope("sotto.completion/1", {{"shell", shell}, {"script", script}});
-      return PrintOne(context, envelope, [&](std::ostream& out) { out << script; });
-    });
+  Verb verb = root.Sub("completion", "Print a shell completion script")
+                  .Details("The script completes commands, options, member names and error codes.");
+  const auto add = [&](const char* shell, std::string (*make)(const CLI::App&), const char* example,
+                       const char* meaning) {
+    verb.Example(example, meaning);
+    verb.Sub(shell, std::string("Print the completion script for ") + shell)
+        .Example(example, meaning)
+        .Run([&context, tree, shell, make] {
+          const std::string script = make(*tree);
+          const boost::json::value envelope =
+              LocalEnvelope("sotto.completion/1", {{"shell", shell}, {"script", script}});
+          return PrintOne(context, envelope, [&](std::ostream& out) { out << script; });
+        });
   };
-  verb.Example("source <(sotto completion bash)", "in ~/.bashrc")
-      .Example("sotto completion zsh > \"${fpath[1]}/_sotto\"", "once")
-      .Example("sotto completion fish | source", "in config.fish");
-  add("bash", BashCompletion);
-  add("zsh", ZshCompletion);
-  add("fish", FishCompletion);
+  add("bash", BashCompletion, "source <(sotto completion bash)",
+      "Enable completion in bash (add this line to ~/.bashrc)");
+  add("zsh", ZshCompletion, "sotto completion zsh > \"${fpath[1]}/_sotto\"",
+      "Install completion for zsh");
+  add("fish", FishCompletion, "sotto completion fish | source",
+      "Enable completion in fish (add this line to config.fish)");
 }
 
 }  // namespace sotto::cli

@@ -78,7 +78,8 @@ int CheckFile(Context& context, const Flags& flags) {
     const size_t notes = CountFindings(findings, FindingLevel::kNote);
     context.out() << Plural(errors, "error") << ", "
                   << Plural(CountFindings(findings, FindingLevel::kWarning), "warning")
-                  << (notes > 0 ? ", " + Plural(notes, "note") : "") << ". Nothing was started.\n";
+                  << (notes > 0 ? ", " + Plural(notes, "note") : "")
+                  << ". This check did not start sottod.\n";
   } else {
     ListView view;
     for (const char* key : {"level", "code", "where", "message", "fix"}) {
@@ -107,7 +108,7 @@ int ShowSettings(Context& context, const Flags& flags) {
     };
     if (std::any_of(known.begin(), known.end(), fits)) continue;
     const std::string near = Nearest(key, known);
-    Complaint complaint{kExitUsage, "USAGE", "there is no setting \"" + key + "\"", {}};
+    Complaint complaint{kExitUsage, "USAGE", "unknown setting \"" + key + "\"", {}};
     if (!near.empty()) complaint.message += "; did you mean \"" + near + "\"?";
     return context.Fail(complaint.Add("do", "sotto config show"));
   }
@@ -190,12 +191,14 @@ int InitFile(Context& context, Flags flags) {
   flags.params.bind = flags.bind;
   const std::string path = context.ConfigPath();
   if (FileExists(path)) {
-    Complaint complaint{kExitRefused, "FILE_EXISTS", path + " is there already, and stays", {}};
+    Complaint complaint{
+        kExitRefused, "FILE_EXISTS", path + " already exists and was not changed", {}};
     if (flags.create_store) {
-      complaint.Add("what", "the store was not made").Add("do", CreateStoreFix(path));
+      complaint.Add("what", "The database was not created.").Add("do", CreateStoreFix(path));
     }
-    return context.Fail(complaint.Add("do", CheckLine(path))
-                            .Add("do", "sotto --config OTHER config init, for another node"));
+    return context.Fail(
+        complaint.Add("do", CheckLine(path))
+            .Add("do", "To configure another node, pass a different file with --config FILE."));
   }
   const bool is_default = path == kDefaultConfigPath;
   // Paths in the file count from the file's folder, those of flags from where we stand.
@@ -219,8 +222,8 @@ int InitFile(Context& context, Flags flags) {
   if (!written.ok()) return context.Fail(written);
   const json::value envelope =
       LocalEnvelope("sotto.config/1", {{"file", path}, {"store_created", flags.create_store}});
-  const int exit = PrintDone(context, envelope, "wrote " + path);
-  context.Note("next: `" + CheckLine(path) + "`");
+  const int exit = PrintDone(context, envelope, "Wrote " + path);
+  context.Note("Next, check the configuration: `" + CheckLine(path) + "`");
   return exit;
 }
 
@@ -229,37 +232,63 @@ int InitFile(Context& context, Flags flags) {
 void AddConfig(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("config", "sottod's configuration: write one, check one, show what counts");
-  verb.Example("sotto config init --cluster edge-prod --bind 10.0.3.11:7950", "a commented file")
-      .Example("sotto config check", "file:line:column of all that is wrong; exit 78")
-      .Example("sotto config show --origin", "every setting, and which layer set it");
+  Verb verb = root.Sub("config", "Create, check or show the sottod configuration");
+  verb.Example("sotto config init --cluster edge-prod --bind 10.0.3.11:7950",
+               "Write a new configuration file")
+      .Example("sotto config check", "Check the configuration for errors")
+      .Example("sotto config show --origin", "Show every setting and where its value comes from");
   DefaultConfigParams& params = flags->params;
-  verb.Sub("init", "write a commented first file; never over another one")
-      .Text("--cluster", &flags->cluster, "NAME", "the cluster's name")
-      .Text("--name", &params.name, "NAME", "this node's name (the host's)")
-      .Text("--bind", &flags->bind, "ADDR", "this host's address and port, UDP and TCP")
-      .List("--join", &flags->join, "ADDR", "a contact; may be repeated")
+  verb.Sub("init", "Write a new configuration file with comments")
+      .Details(
+          "An existing file is never overwritten. To set up a complete node in one step, use "
+          "`sotto init` or `sotto join` instead.")
+      .Text("--cluster", &flags->cluster, "NAME", "Name of the cluster (required)")
+      .Text("--name", &params.name, "NAME", "Name of this node (default: the hostname)")
+      .Text("--bind", &flags->bind, "ADDR",
+            "Address and port to listen on, for UDP and TCP (required)")
+      .List("--join", &flags->join, "ADDR",
+            "Address of an existing member to join; can be repeated")
       .Text("--store", &params.store_url, "URL",
-            "sqlite:/path (below the state folder), "
-            "postgres://… or mysql://…")
+            "Database URL: sqlite:/path, postgres://… or mysql://… (default: an SQLite file in the "
+            "state directory)")
       .Text("--password-file", &params.password_file, "FILE",
-            "the password for a server's user, mode 0600")
-      .Text("--socket", &params.socket, "PATH", "the admin socket")
-      .Text("--state-dir", &flags->state_dir, "PATH", "where the node keeps its state")
-      .Choice("--profile", &params.profile, {"local", "lan", "wan"}, "sets every timer (lan)")
+            "File with the database password (mode 0600)")
+      .Text("--socket", &params.socket, "PATH",
+            "Path of the admin socket (default: /run/sotto/admin.sock for root)")
+      .Text("--state-dir", &flags->state_dir, "PATH",
+            "Directory for the node's state (default: /var/lib/sotto, or \"state\" next to a file "
+            "given with --config)")
+      .Choice("--profile", &params.profile, {"local", "lan", "wan"},
+              "Timing preset: local for one machine, lan for one site, wan for several sites "
+              "(default: lan)")
       .Switch("--create-store", &flags->create_store,
-              "also make the SQLite file and its folder, or the server's table")
+              "Also create the SQLite file and its directory, or the table on the database server")
       .Example("sotto --config a/sottod.toml config init --cluster c --bind 127.0.0.1:7950",
-               "elsewhere; certificates are looked for in ./a/pki")
+               "Write a/sottod.toml for a node whose certificates are in a/pki")
       .Run([&context, flags] { return InitFile(context, *flags); });
-  verb.Sub("check", "all that is wrong, before a start; creates nothing")
-      .Switch("--shallow", &flags->shallow, "the text alone: no certificate, folder or database")
+  verb.Sub("check", "Check the configuration without starting sottod")
+      .Details(
+          "Reports each problem with its file, line and column. The check changes nothing. The "
+          "exit status is 78 for an invalid configuration, and 75 for a temporary problem such as "
+          "a port in use.")
+      .Example("sotto config check", "Check /etc/sotto/sottod.toml")
+      .Example("sotto --config new.toml config check --shallow",
+               "Check a file that is meant for another host")
+      .Switch(
+          "--shallow", &flags->shallow,
+          "Check only the file itself, not the certificates, directories or database it refers to")
       .Run([&context, flags] { return CheckFile(context, *flags); });
-  verb.Sub("reference", "every setting with its default, its values and its meaning, as Markdown")
+  verb.Sub("reference", "Print the reference of all settings as Markdown")
+      .Example("sotto config reference",
+               "List every setting with its default, allowed values and meaning")
       .Run([&context] { return ShowReference(context); });
-  verb.Sub("show", "the settings that count")
-      .Switch("--origin", &flags->origin, "and which layer set them")
-      .Words("KEY", &flags->keys, 0, 64, "only these, \"gossip\" or \"gossip.bind\"")
+  verb.Sub("show", "Show the effective settings")
+      .Example("sotto config show --origin gossip",
+               "Show the gossip settings and where each value comes from")
+      .Switch("--origin", &flags->origin,
+              "Also show where each value comes from: a file, the environment or the default")
+      .Words("KEY", &flags->keys, 0, 64,
+             "Section or setting to show, such as gossip or gossip.bind (default: all)")
       .Run([&context, flags] { return ShowSettings(context, *flags); });
 }
 

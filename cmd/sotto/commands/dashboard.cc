@@ -47,13 +47,14 @@ int Show(Context& context, const Flags& flags) {
   const int printed = PrintOne(
       context, LocalEnvelope("sotto.dashboard/1", {{"link", link}}), [&](std::ostream& out) {
         out << link << "\n"
-            << "The link is good once, for one browser. From another machine, first:\n"
+            << "The link works once, in one browser. To open it from another machine, forward the "
+               "port first:\n"
             << "  ssh -L " << port << ":127.0.0.1:" << port << " THIS-HOST\n";
       });
   context.out().flush();
   if (printed != kExitOk) return printed;
   if (!flags.no_open && HasDesktop()) RunProgram({"xdg-open", link});
-  context.Note("Ctrl-C ends it.");
+  context.Note("Press Ctrl-C to stop the web UI.");
   while (!interrupt.raised() && !context.ReaderGone()) interrupt.Sleep(1);
   return kExitOk;
 }
@@ -63,10 +64,15 @@ int Show(Context& context, const Flags& flags) {
 void AddDashboard(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("dashboard", "the cluster as a page in this machine's browser");
-  verb.Words("SOCKET", &flags->sockets, 0, 64, "of nodes on this machine (this one's)")
-      .Switch("--no-open", &flags->no_open, "only print the link")
-      .Example("sotto dashboard", "until Ctrl-C; nothing can be changed there")
+  Verb verb = root.Sub("dashboard", "Open a read-only web UI for the cluster")
+                  .Details(
+                      "Serves the web UI on 127.0.0.1 until you press Ctrl-C, and prints a "
+                      "single-use login link.");
+  verb.Words(
+          "SOCKET", &flags->sockets, 0, 64,
+          "Admin sockets of the nodes on this machine to show (default: the local node's socket)")
+      .Switch("--no-open", &flags->no_open, "Print the link without opening a browser")
+      .Example("sotto dashboard", "Open the web UI in the default browser")
       .Run([&context, flags] { return Show(context, *flags); });
 }
 

@@ -109,7 +109,7 @@ std::string ConfigText(const ConfigResult& loaded) {
 std::string EndOf(const std::string& path) {
   std::ifstream file(path, std::ios::binary | std::ios::ate);
   const auto size = static_cast<int64_t>(file.tellg());
-  if (size < 0) return path + " can't be read by this user\n";
+  if (size < 0) return path + " cannot be read by this user\n";
   file.seekg(std::max<int64_t>(0, size - static_cast<int64_t>(kFileBytesMax)));
   std::ostringstream text;
   text << file.rdbuf();
@@ -126,7 +126,8 @@ std::string LogText(const Config& config, const std::string& folder) {
   const int asked =
       RunProgram({"journalctl", "--unit=sottod", "--lines=20000", "--no-pager"}, journal);
   const std::string text =
-      asked == 0 ? EndOf(journal) : "log.file is not set, and there is no journal\n";
+      asked == 0 ? EndOf(journal)
+                 : "No log was found: log.file is not set, and journalctl is missing or failed.\n";
   std::error_code ignored;
   std::filesystem::remove(journal, ignored);
   return text;
@@ -168,7 +169,7 @@ int Collect(Context& context, std::string out) {
   const Folder folder;
   if (folder.path().empty()) {
     return context.Fail(CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
-                                   "no folder can be made in /tmp"));
+                                   "cannot create a temporary directory in /tmp"));
   }
   Bundle bundle(folder.path());
   json::value status;
@@ -198,14 +199,14 @@ int Collect(Context& context, std::string out) {
   }
   std::error_code ignored;
   const uint64_t bytes = std::filesystem::file_size(out, ignored);
-  return PrintDone(context,
-                   LocalEnvelope("sotto.bundle/1",
-                                 {{"file", out}, {"bytes", bytes}, {"contents", bundle.files()}}),
-                   out + ", " + std::to_string(bytes / 1'024 + 1) +
-                       " KB, holds names, addresses and the log; what looks like a key, a token "
-                       "or a password is left out. Look first at SUMMARY.txt; MANIFEST.json lists "
-                       "all: tar tzf " +
-                       ShellQuote(out));
+  return PrintDone(
+      context,
+      LocalEnvelope("sotto.bundle/1",
+                    {{"file", out}, {"bytes", bytes}, {"contents", bundle.files()}}),
+      out + " (" + std::to_string(bytes / 1'024 + 1) +
+          " KB) contains member names, addresses and the log. Anything that looks like a key, "
+          "token or password was removed. Start with SUMMARY.txt. To list the files: tar tzf " +
+          ShellQuote(out));
 }
 
 }  // namespace
@@ -213,10 +214,16 @@ int Collect(Context& context, std::string out) {
 void AddDebug(Verb& root) {
   Context& context = root.context();
   const auto out = std::make_shared<std::string>();
-  Verb debug = root.Sub("debug", "a file for whoever helps from afar");
-  Verb verb = debug.Sub("bundle", "what this node knows and does, without secrets, in one file");
-  verb.Text("--out", out.get(), "FILE", "(sotto-bundle-NODE-DAY.tar.gz, here)")
-      .Example("sotto debug bundle", "at most 40 MB before it is packed")
+  Verb debug =
+      root.Sub("debug", "Collect diagnostic data for a bug report")
+          .Example("sotto debug bundle", "Write a diagnostic archive to the current directory");
+  Verb verb = debug.Sub("bundle", "Write this node's status, configuration and log to an archive")
+                  .Details(
+                      "Keys, tokens and passwords are removed. The contents are at most 40 MB "
+                      "before compression.");
+  verb.Text("--out", out.get(), "FILE",
+            "File to write (default: sotto-bundle-NODE-DATE.tar.gz in the current directory)")
+      .Example("sotto debug bundle", "Write the archive to the current directory")
       .Run([&context, out] { return Collect(context, *out); });
 }
 

@@ -32,7 +32,7 @@ int Demo(Context& context, const Flags& flags) {
   } else if (std::error_code error; !std::filesystem::is_regular_file(options.sottod, error) ||
                                     access(options.sottod.c_str(), X_OK) != 0) {
     return context.Fail(CodedError(absl::StatusCode::kNotFound, "DEMO_NO_SOTTOD",
-                                   options.sottod + " is not a program that can be started"));
+                                   options.sottod + " is not an executable file"));
   }
   options.interactive =
       !flags.once && context.streams().in_is_terminal && context.streams().out_is_terminal;
@@ -42,7 +42,7 @@ int Demo(Context& context, const Flags& flags) {
   const absl::Status told = RunDemo(options);
   if (told.ok()) return kExitOk;
   if (absl::IsCancelled(told)) {
-    context.Note("Stopped before the end.");
+    context.Note("The demo was interrupted.");
     return kExitFailed;
   }
   return context.Fail(told);
@@ -53,12 +53,17 @@ int Demo(Context& context, const Flags& flags) {
 void AddDemo(CLI::App& root, Context& context) {
   auto flags = std::make_shared<Flags>();
   Verb(&root, &context)
-      .Sub("demo", "five encrypted nodes on this machine: killed, cut apart, healed")
-      .Switch("--once", &flags->once, "tell the whole story and end, also on a terminal")
-      .Switch("--keep", &flags->keep, "leave the folder with logs and configurations")
-      .Text("--sottod", &flags->sottod, "PATH", "the daemon's program (default: beside sotto)")
-      .Example("sotto demo", "on a terminal: keys do these things by hand")
-      .Example("sotto demo --once", "every step by itself, then clean up")
+      .Sub("demo", "Run a five-node demo cluster on this machine")
+      .Details(
+          "The demo shows how the cluster handles a crash and a network partition. It is "
+          "interactive when run in a terminal.")
+      .Switch("--once", &flags->once, "Run all steps without interaction, then exit")
+      .Switch("--keep", &flags->keep,
+              "Keep the demo's directory with its logs and configuration files")
+      .Text("--sottod", &flags->sottod, "PATH",
+            "Path of the sottod binary (default: the one next to sotto)")
+      .Example("sotto demo", "Start the cluster and trigger failures from the keyboard")
+      .Example("sotto demo --once", "Run all steps automatically, then clean up")
       .Run([&context, flags] { return Demo(context, *flags); });
 }
 

@@ -94,10 +94,12 @@ class Doctor {
   Finding LookAtConfig() {
     const std::string path = context_.ConfigPath();
     if (access(path.c_str(), R_OK) != 0) {
-      return {Level::kSkipped, path + " can't be read here", "--config FILE, or as root"};
+      return {Level::kSkipped, path + " is missing or not readable by this user",
+              "Pass the configuration file with --config FILE, or run the command with sudo."};
     }
     const std::vector<ConfigFinding> worst = FindingsOf(context_, /*shallow=*/false);
-    if (worst.empty() || worst[0].level == FindingLevel::kNote) return {Level::kOk, path, {}};
+    if (worst.empty() || worst[0].level == FindingLevel::kNote)
+      return {Level::kOk, path + " is valid", {}};
     return {worst[0].level == FindingLevel::kError ? Level::kFailure : Level::kWarning,
             worst[0].where + ": " + worst[0].message,
             worst[0].fix.empty() ? "sotto config check" : worst[0].fix};
@@ -120,7 +122,8 @@ class Doctor {
     if (!dead.empty()) {
       finding = {Level::kWarning,
                  finding.text + ", " + std::to_string(dead.size()) + " dead: " + JoinWords(dead),
-                 "look at its host; sotto members show " + ShellQuote(dead.front())};
+                 "Check the host of each dead member. For details: sotto members show " +
+                     ShellQuote(dead.front())};
     }
     for (const json::value& note : ArrayOf(Member(data, "notes"))) {
       const std::string level = TextOf(Member(note, "level"));
@@ -140,7 +143,8 @@ class Doctor {
     const json::array& findings = ArrayOf(Member(data, "findings"));
     if (findings.empty()) {
       const size_t count = ArrayOf(Member(data, "members")).size();
-      return {Level::kOk, "all " + std::to_string(count) + " members hear each other", {}};
+      if (count <= 1) return {Level::kOk, "this node is the only live member", {}};
+      return {Level::kOk, "all " + std::to_string(count) + " members can reach each other", {}};
     }
     const std::string more =
         findings.size() > 1 ? " (and " + std::to_string(findings.size() - 1) + " more)" : "";
@@ -163,12 +167,14 @@ class Doctor {
         where = TextOf(Member(member, "name"));
       }
     }
-    if (where.empty()) return {Level::kSkipped, "no other member to look at", {}};
+    if (where.empty())
+      return {Level::kSkipped, "there is no other live member to check the path MTU to", {}};
     const std::string text =
-        "the narrowest way, to " + where + ", takes " + std::to_string(least) + " bytes";
+        "the smallest path MTU, to " + where + ", is " + std::to_string(least) + " bytes";
     if (least >= kWholeFrameBytes) return {Level::kOk, text, {}};
-    return {Level::kWarning, text + "; larger datagrams are cut up, and are lost more often",
-            "give that interface or tunnel an MTU of " + std::to_string(kWholeFrameBytes)};
+    return {Level::kWarning, text + "; larger UDP packets are fragmented and get lost more often",
+            "Raise the MTU of that interface or tunnel to at least " +
+                std::to_string(kWholeFrameBytes)};
   }
 
   static int MtuTo(const std::string& address) {
@@ -205,10 +211,11 @@ class Doctor {
     }
     if (behind.empty()) {
       return {Level::kOk,
-              "all living members seal with " + TextOf(Member(Member(data, "active"), "id")),
+              "all live members encrypt with key " + TextOf(Member(Member(data, "active"), "id")),
               {}};
     }
-    return {Level::kWarning, JoinWords(behind) + " seal with another key, or have not said",
+    return {Level::kWarning,
+            JoinWords(behind) + ": not using the active cluster key, or did not report a key",
             "sotto keys status"};
   }
 
@@ -223,8 +230,10 @@ class Doctor {
       least = *left;
       whose = TextOf(Member(one, "member"));
     }
-    if (whose.empty()) return {Level::kSkipped, "no certificate is known", {}};
-    const std::string text = "the first to end is " + whose + "'s, in " + HumanDuration(least);
+    if (whose.empty()) return {Level::kSkipped, "no member certificate is known", {}};
+    const std::string text = least > 0 ? "the next certificate to expire is that of " + whose +
+                                             ", in " + HumanDuration(least)
+                                       : "the certificate of " + whose + " has expired";
     if (least > kCertificateSoonS) return {Level::kOk, text, {}};
     return {least > 0 ? Level::kWarning : Level::kFailure, text, "sotto certs"};
   }
@@ -249,11 +258,12 @@ class Doctor {
     timex time{};
     const int state = adjtimex(&time);
     if (state != TIME_ERROR && (time.status & STA_UNSYNC) == 0) {
-      return {Level::kOk, "this host's is kept right, says its kernel", {}};
+      return {Level::kOk, "this host's clock is synchronized", {}};
     }
     return {Level::kWarning,
-            "nothing keeps this host's right; certificates fail once it is wrong by days",
-            "timedatectl set-ntp true"};
+            "this host's clock is not synchronized (NTP is off); a drift of days breaks "
+            "certificate validation",
+            "Enable time synchronization, for example with: timedatectl set-ntp true"};
   }
 
   const Context& context_;
@@ -294,7 +304,7 @@ int Examine(Context& context, const std::string& only) {
   if (rows.empty()) {
     return context.Fail(
         CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
-                   "there is no check \"" + only + "\"; there are " + std::string(kNames)));
+                   "unknown check \"" + only + "\"; the checks are " + std::string(kNames)));
   }
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
   ListView view;
@@ -320,10 +330,14 @@ int Examine(Context& context, const std::string& only) {
 void AddDoctor(Verb& root) {
   Context& context = root.context();
   const auto only = std::make_shared<std::string>();
-  Verb verb = root.Sub("doctor", "looks at all a cluster needs; exit 1 on a failure");
-  verb.Text("--only", only.get(), "NAMES", std::string(kNames))
-      .Example("sotto doctor", "each fault with what to do")
-      .Example("sotto doctor --only ports,clock", "these alone")
+  Verb verb =
+      root.Sub("doctor", "Diagnose common problems and suggest fixes")
+          .Details(
+              "The exit status is 1 if a check fails. Warnings do not change the exit status.");
+  verb.Text("--only", only.get(), "NAMES",
+            "Run only these checks, separated by commas: " + std::string(kNames))
+      .Example("sotto doctor", "Run all checks")
+      .Example("sotto doctor --only ports,clock", "Check only network reachability and the clock")
       .Run([&context, only] { return Examine(context, *only); });
 }
 

@@ -32,7 +32,8 @@ int RunEvent(Context& context, const Flags& flags) {
   const auto envelope = client->Post("/v1/event", body);
   if (!envelope.ok()) return context.Fail(envelope.status());
   return PrintDone(context, *envelope,
-                   TextOf(Member(*envelope, "observer")) + " tells everybody: " + flags.name +
+                   TextOf(Member(*envelope, "observer")) +
+                       " sent an event to all members: " + flags.name +
                        (payload->empty() ? "" : ", " + Plural(payload->size(), "byte")));
 }
 
@@ -41,15 +42,20 @@ int RunEvent(Context& context, const Flags& flags) {
 void AddEvent(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("event", "say something to every member; handlers and watchers hear it");
-  verb.Word("NAME", &flags->name, true, "what it is about: deploy, cache/flush")
-      .Word("PAYLOAD", &flags->payload, false, "up to about 1 KiB; - for standard input")
-      .Text("--file", &flags->file, "FILE", "the payload is this file's content")
+  Verb verb =
+      root.Sub("event", "Send a user event to all members")
+          .Details("Each member runs its matching handlers and shows the event in `sotto watch`.");
+  verb.Word("NAME", &flags->name, true, "Name of the event, such as deploy or cache/flush")
+      .Word("PAYLOAD", &flags->payload, false,
+            "Data to send, up to about 1 KiB; - reads standard input")
+      .Text("--file", &flags->file, "FILE", "Read the payload from FILE")
       .Switch("--no-coalesce", &flags->no_coalesce,
-              "every one counts; otherwise the newest of a name may stand for all")
-      .Example("sotto event deploy v7", "the handlers on \"user_event:deploy\" run everywhere")
-      .Example("sotto event config --file new.json", "a payload from a file")
-      .Example("date | sotto event tick -", "… or from standard input")
+              "Deliver this event even if a newer one has the same name (default: the newest may "
+              "replace older ones)")
+      .Example("sotto event deploy v7",
+               "Run the \"user_event:deploy\" handlers on every member, with the payload v7")
+      .Example("sotto event config --file new.json", "Send a file as the payload")
+      .Example("date | sotto event tick -", "Read the payload from standard input")
       .Run([&context, flags] { return RunEvent(context, *flags); });
 }
 

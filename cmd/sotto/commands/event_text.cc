@@ -12,32 +12,38 @@ namespace {
 namespace json = boost::json;
 
 constexpr EventWord kWords[] = {
-    {"joined", "a name not known before is alive"},
-    {"returned", "a name that was dead, left or forgotten is alive again"},
-    {"suspected", "somebody (by) cannot reach it; it dies soon unless it answers"},
-    {"refuted", "it was suspected and has answered"},
-    {"died", "this node has concluded that it is dead; by names the accusers"},
-    {"left", "it said goodbye"},
-    {"forgotten", "an operator asked that it be forgotten; by names the node that was asked"},
-    {"updated", "its tags, addresses or process changed"},
-    {"reaped", "it was gone for so long that it is no longer shown"},
-    {"announced", "this node's own word went out"},
-    {"accused", "somebody (by) suspects this node, which has answered"},
+    {"joined", "A new member joined the cluster."},
+    {"returned", "A member that was dead, had left or was forgotten is alive again."},
+    {"suspected",
+     "Another member (BY) cannot reach this member. It is declared dead unless it answers soon."},
+    {"refuted", "A suspected member answered and is alive again."},
+    {"died", "This node declared the member dead. BY lists the members that suspected it."},
+    {"left", "The member left the cluster gracefully."},
+    {"forgotten", "An operator ran `sotto forget` for the member, on the node in BY."},
+    {"updated", "The member restarted, or changed its tags or addresses."},
+    {"reaped", "The member has been gone for so long that it was removed from the member list."},
+    {"announced", "This node announced to the cluster that it is alive."},
+    {"accused",
+     "Another member (BY) suspected this node, and this node answered that it is alive."},
     {"isolated",
-     "nobody has been heard for two probe rounds, and this node accuses nobody meanwhile; or "
-     "others "
-     "are heard and none answers it"},
-    {"minority", "this node sees less than half of the members it knew"},
-    {"reconnected", "the end of isolated, minority or sends_refused"},
-    {"paused", "this process was stopped or starved; what was overdue meanwhile is void"},
-    {"name_conflict", "another process runs under this node's name: this one is silent"},
+     "This node received nothing for two probe rounds and suspects no member until that ends. Or "
+     "it receives messages, but no member answers it."},
+    {"minority", "This node can reach fewer than half of the members it knew."},
+    {"reconnected", "This node recovered from isolated, minority or sends_refused."},
+    {"paused",
+     "This sottod was suspended or starved of CPU. It ignores the timeouts that passed meanwhile."},
+    {"name_conflict", "Another process uses this node's name, so this node stopped sending."},
     {"sends_refused",
-     "this node's machine refuses its datagrams; probes that it swallows accuse nobody"},
+     "This host blocks the node's outgoing UDP packets. A blocked probe does not make a member "
+     "suspect."},
     {"clock_suspect",
-     "most certificates expired at once: the clock is suspected, nobody is buried"},
-    {"key_trouble", "frames of members fail for a key reason; this node accuses nobody meanwhile"},
-    {"user_event", "a member has said something to all: its name, and the payload"},
-    {"query", "a member has asked the programs of this node something"},
+     "Most member certificates appear to have expired at once, so this host's clock is probably "
+     "wrong. The node keeps those members."},
+    {"key_trouble",
+     "This node cannot decrypt messages from known members. It suspects no member until that "
+     "ends."},
+    {"user_event", "A member sent an event to all members. The line shows its name and payload."},
+    {"query", "A member sent a query to the handlers of this node."},
 };
 
 }  // namespace
@@ -61,10 +67,10 @@ namespace {
 std::string DaemonsWords(const json::value& event) {
   const std::string name = TextOf(Member(event, "name"));
   const std::string payload = TextOf(Member(event, "payload"));
-  if (name == "sotto:evicted") return "says it evicted " + payload;
+  if (name == "sotto:evicted") return "reports that it evicted " + payload;
   const size_t end = payload.find(' ');
   if (name == "sotto:admitted" && end != std::string::npos) {
-    return "says it let " + payload.substr(0, end) + " in, with the certificate " +
+    return "reports that it admitted " + payload.substr(0, end) + " with certificate " +
            payload.substr(end + 1);
   }
   return "";
@@ -90,7 +96,7 @@ std::string EventLine(const json::value& event) {
   }
   line += by;
   if (!said.empty()) line += " " + said;
-  if (TrueOf(Member(event, "replayed"))) line += " (from before)";
+  if (TrueOf(Member(event, "replayed"))) line += " (replayed)";
   const std::string detail = TextOf(Member(event, "detail"));
   if (!detail.empty()) line += ": " + detail;
   return Escape(line);

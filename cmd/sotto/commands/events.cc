@@ -129,7 +129,7 @@ ListView EventsView() {
                                return said.empty() ? PlainOf(Member(row, "detail")) : said;
                              },
                          .cut = true});
-  view.empty = "nothing has changed";
+  view.empty = "No events.";
   return view;
 }
 
@@ -162,7 +162,8 @@ int Follow(Context& context, const ApiClient& client, const Flags& flags, const 
   context.out().flush();
   ApiClient::StreamHandler handler;
   handler.on_event = [&](const StreamEvent& event) {
-    if (event.event == "resync") context.Note("note: too slow; some events were not delivered");
+    if (event.event == "resync")
+      context.Note("note: some events were dropped because the output was read too slowly");
     if (event.event != "event") return true;
     boost::system::error_code error;
     const json::value value = json::parse(event.data, error);
@@ -183,7 +184,7 @@ int RunEvents(Context& context, const Flags& flags) {
     Complaint complaint{
         kExitUsage,
         "USAGE",
-        "--since wants an age such as 10m, or a sequence number, got \"" + flags.since + "\"",
+        "--since expects a duration such as 10m or a sequence number, got \"" + flags.since + "\"",
         {}};
     return context.Fail(complaint.Add("do", "sotto events --since 10m"));
   }
@@ -202,15 +203,16 @@ int RunEvents(Context& context, const Flags& flags) {
 void AddEvents(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("events", "what has changed in the cluster, past and live");
-  verb.Text("--since", &flags->since, "AGE|SEQ", "from this age (10m) or this number on")
-      .Switch("-f,--follow", &flags->follow, "go on with what happens now")
+  Verb verb = root.Sub("events", "Show the history of membership changes and user events");
+  verb.Text("--since", &flags->since, "AGE|SEQ",
+            "Show events newer than AGE (such as 10m), or starting at sequence number SEQ")
+      .Switch("-f,--follow", &flags->follow, "Keep running and print new events as they happen")
       .Number("-n,--last", &flags->last, 0, kRingEvents, "N",
-              "the newest N where --since is not given (50)");
+              "Show the last N events; ignored with --since (default: 50)");
   AddEndWithDaemon(verb, &flags->end_with_daemon);
-  verb.Example("sotto events --since 10m", "the last ten minutes")
-      .Example("sotto events -f -o jsonl", "for programs: one JSON object a line, for ever")
-      .Example("sotto explain events", "what each word means")
+  verb.Example("sotto events --since 10m", "Show the events of the last ten minutes")
+      .Example("sotto events -f -o jsonl", "Stream events as one JSON object per line")
+      .Example("sotto explain events", "List the event types and their meanings")
       .Run([&context, flags] { return RunEvents(context, *flags); });
 }
 

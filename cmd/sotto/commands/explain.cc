@@ -87,7 +87,7 @@ void PrintWrapped(std::ostream& out, const char* label, std::string_view text, s
 int ExplainCode(Context& context, const std::string& code) {
   const CodeInfo* info = FindCode(code);
   if (info == nullptr) {
-    Complaint complaint{kExitFailed, "CODE_UNKNOWN", "there is no code \"" + code + "\"", {}};
+    Complaint complaint{kExitFailed, "CODE_UNKNOWN", "unknown error code \"" + code + "\"", {}};
     const std::string near(NearestCode(code));
     if (near.empty()) return context.Fail(complaint.Add("do", "sotto explain"));
     complaint.message += "; did you mean \"" + near + "\"?";
@@ -114,11 +114,14 @@ void AddExplain(Verb& root) {
     std::string code, columns;
   };
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("explain", "what a code means, why it happens, what to do");
-  verb.Word("CODE", &flags->code, false, "as it stands in an error or a log; none: list them all")
-      .Text("--columns", &flags->columns, "A,B", "of the list: code, what, why, do")
-      .Example("sotto explain KEY_BAD_LENGTH", "one page, offline")
-      .Example("sotto explain events", "the words of `sotto events`")
+  Verb verb = root.Sub("explain", "Explain an error code: its meaning, cause and fix")
+                  .Details("This command does not need a running sottod.");
+  verb.Word("CODE", &flags->code, false,
+            "Code from an error message or the log, or \"events\" (default: list all codes)")
+      .Text("--columns", &flags->columns, "A,B",
+            "Columns to show in the list of codes: code, what, why, do (default: code,what)")
+      .Example("sotto explain KEY_BAD_LENGTH", "Explain one error code")
+      .Example("sotto explain events", "Explain the event types that `sotto events` shows")
       .Run([&context, flags] {
         if (flags->code.empty()) return ListCodes(context, flags->columns);
         if (flags->code == "events") return ExplainEvents(context);

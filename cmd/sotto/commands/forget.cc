@@ -30,7 +30,8 @@ int RunForget(Context& context, const std::string& name) {
     names.push_back(TextOf(Member(row, "name")));
     if (names.back() == name) alive = TextOf(Member(row, "state")) == "alive";
   }
-  if (alive && !context.Confirm(name + " is alive; while it answers, it comes back. Go on?")) {
+  if (alive && !context.Confirm(
+                   name + " is alive, so it will reappear in the member list. Forget it anyway?")) {
     return context.Fail(context.NotConfirmed());
   }
   const auto envelope = client->Post("/v1/forget", boost::json::object{{"name", name}});
@@ -41,7 +42,9 @@ int RunForget(Context& context, const std::string& name) {
     return context.Fail(complaint);
   }
   return PrintDone(context, *envelope,
-                   name + " is forgotten; it returns by itself if it ever speaks again");
+                   name +
+                       " was removed from the member list. It rejoins automatically if it contacts "
+                       "the cluster again.");
 }
 
 }  // namespace
@@ -49,9 +52,10 @@ int RunForget(Context& context, const std::string& name) {
 void AddForget(Verb& root) {
   Context& context = root.context();
   const auto name = std::make_shared<std::string>();
-  Verb verb = root.Sub("forget", "strike a member that is gone for good");
-  verb.Word("MEMBER", name.get(), true, "its name")
-      .Example("sotto forget gw-6", "hidden at once, on every node")
+  Verb verb = root.Sub("forget", "Remove a permanently stopped member from the member list")
+                  .Details("The member can still rejoin. To prevent that, use `sotto evict`.");
+  verb.Word("MEMBER", name.get(), true, "Name of the member")
+      .Example("sotto forget gw-6", "Remove gw-6 from the member list on every node")
       .Run([&context, name] { return RunForget(context, *name); });
 }
 

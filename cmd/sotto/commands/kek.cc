@@ -44,7 +44,7 @@ absl::StatusOr<KekRef> GenerateTo(const std::string& file) {
 int Generate(Context& context, const Flags& flags) {
   if (flags.to.empty() || flags.to == "-") {
     Complaint complaint{kExitUsage, "USAGE", "\"sotto kek generate\" needs --to FILE", {}};
-    complaint.Add("why", "a key is never printed");
+    complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
     return context.Fail(complaint.Add("do", "sotto kek generate --to /etc/sotto/kek"));
   }
   const auto kek = GenerateTo(flags.to);
@@ -52,9 +52,9 @@ int Generate(Context& context, const Flags& flags) {
   const std::string id = ToString((*kek)->id());
   const json::value envelope = LocalEnvelope("sotto.kek/1", {{"id", id}, {"file", flags.to}});
   const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
-  context.Note("wrote a key-encryption key to " + flags.to +
-               " (0600). Copy it to every node, keep a copy apart from backups of the database, "
-               "and set encryption.kek = \"file:" +
+  context.Note("Wrote a key-encryption key to " + flags.to +
+               " (mode 0600). Copy it to every node. Back it up separately from the database. Then "
+               "set encryption.kek = \"file:" +
                std::filesystem::absolute(flags.to).string() + "\"");
   return exit;
 }
@@ -64,11 +64,15 @@ int Generate(Context& context, const Flags& flags) {
 void AddKek(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("kek", "the key-encryption key: what wraps the cluster's key at rest");
-  verb.Example("sotto kek generate --to /etc/sotto/kek", "then the same file on every node");
-  verb.Sub("generate", "a fresh one into a new file; prints its id")
-      .Text("--to", &flags->to, "FILE", "a new file, made with mode 0600")
-      .Example("sotto kek generate --to /etc/sotto/kek", "prints LSfGgNInMfs")
+  Verb verb = root.Sub("kek", "Manage the key-encryption key (KEK)")
+                  .Details(
+                      "The KEK encrypts the cluster key in the database. Without a KEK, the "
+                      "cluster key is stored in plaintext.");
+  verb.Example("sotto kek generate --to /etc/sotto/kek", "Create a KEK file to copy to every node");
+  verb.Sub("generate", "Write a new key-encryption key to a file and print its ID")
+      .Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)")
+      .Example("sotto kek generate --to /etc/sotto/kek",
+               "Create a KEK and print its ID, such as LSfGgNInMfs")
       .Run([&context, flags] { return Generate(context, *flags); });
   AddKekStoreVerbs(verb);
 }

@@ -62,22 +62,22 @@ absl::Status KekHolders::Check(const std::vector<KekId>& keks,
     for (const std::string& name : names) reasons.push_back(absl::StrCat(name, " ", what));
   };
   for (const KekId& kek : keks) {
-    note(Lacking(kek), "has not loaded " + ToString(kek));
+    note(Lacking(kek), "has not loaded KEK " + ToString(kek));
   }
-  note(Silent(), "does not say what it has loaded");
+  note(Silent(), "did not report which KEKs it has loaded");
   if (stops.empty()) return absl::OkStatus();
   stops.insert(skip.begin(), skip.end());
   const std::string again =
       "sotto kek rekey" + RepeatFlag("--skip", std::vector(stops.begin(), stops.end()));
   return WithLine(
-      WithLine(
-          WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "KEK_NOT_LOADED",
-                              absl::StrCat("living members would be shut out: ",
-                                           absl::StrJoin(reasons, "; "))),
-                   "state", "nothing was changed"),
-          "do",
-          "put the key beside their old one, systemctl reload sottod there, then run this again"),
-      "do", "or go on without them: " + again);
+      WithLine(WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "KEK_NOT_LOADED",
+                                   absl::StrCat("re-encrypting would lock out live members: ",
+                                                absl::StrJoin(reasons, "; "))),
+                        "state", "Nothing was changed."),
+               "do",
+               "On those members, add the KEK next to the old one and reload sottod (SIGHUP). Then "
+               "run this command again."),
+      "do", "To continue without those members: " + again);
 }
 
 }  // namespace sotto::cli

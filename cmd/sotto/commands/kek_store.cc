@@ -116,7 +116,7 @@ ListView KekView() {
   view.fields.push_back({.name = "SYSTEMS", .text = [](const json::value& row) {
                            return std::string(TrueOf(Member(row, "systems")) ? "yes" : "no");
                          }});
-  view.empty = "no key-encryption key is named, and the store holds no key";
+  view.empty = "No key-encryption key is configured, and the database contains no cluster key.";
   return view;
 }
 
@@ -125,15 +125,16 @@ void SayWhatToDo(Context& context, const KekSurvey& survey, bool is_lacked = fal
   for (const KekUsage& usage : survey.keks) {
     const std::string id = usage.id ? ToString(*usage.id) : "";
     if (usage.state == KekState::kMissing) {
-      context.Note("MISSING KEY: bring back the key-encryption key " + id +
-                   "; without it its values are lost");
+      context.Note("MISSING KEY: restore the key-encryption key " + id +
+                   ". Without it, the values it encrypted cannot be recovered.");
     } else if (usage.state == KekState::kRekeyPending) {
-      context.Note("values are wrapped under the retired " + id +
-                   (is_lacked ? ": load the active one everywhere, then " : ": ") +
+      context.Note("Some values are still encrypted with the retired KEK " + id +
+                   (is_lacked ? ". Load the active KEK on every member, then run: "
+                              : ". To re-encrypt them, run: ") +
                    "sotto kek rekey");
     } else if (usage.state == KekState::kSafeToRemove) {
-      context.Note("no value of this cluster here is wrapped under " + id +
-                   "; other clusters, backups and nodes that were away may still need it");
+      context.Note("No value of this cluster in this database uses KEK " + id +
+                   " any more. Other clusters, backups and nodes that are down may still need it.");
     }
   }
 }
@@ -178,28 +179,29 @@ void PrintCheck(std::ostream& out, const KekSurvey& survey, const json::array& r
     const std::string generations = GenerationsOf(row);
     out << (id.is_null() ? "(plain)" : TextOf(id)) << "  " << TextOf(Member(row, "state"))
         << "  generations: " << (generations.empty() ? "none" : generations)
-        << (TrueOf(Member(row, "systems")) ? ", Systems" : "");
+        << (TrueOf(Member(row, "systems")) ? ", and the row in the Systems table" : "");
     if (holders && !id.is_null()) {
       out << "  loaded by " << ArrayOf(Member(row, "loaded_by")).size() << " of "
-          << Plural(holders->living(), "living member");
+          << Plural(holders->living(), "live member");
     }
     out << '\n';
   }
   for (const KekTrouble& trouble : survey.troubles) {
-    out << "does not open: " << trouble.where << ": " << Escape(Describe(trouble.status)) << '\n';
+    out << "cannot decrypt " << trouble.where << ": " << Escape(Describe(trouble.status)) << '\n';
   }
   if (!holders) {
-    out << "no sottod of this cluster answers here: what its members have loaded is not known\n";
+    out << "Cannot check which KEKs the members have loaded: no sottod of this cluster is "
+           "reachable on this host.\n";
     return;
   }
   for (const KekUsage& usage : survey.keks) {
     if (!usage.id || !IsNeeded(usage)) continue;
     for (const std::string& name : holders->Lacking(*usage.id)) {
-      out << Escape(name) << " has not loaded " << ToString(*usage.id) << '\n';
+      out << Escape(name) << " has not loaded KEK " << ToString(*usage.id) << '\n';
     }
   }
   for (const std::string& name : holders->Silent()) {
-    out << Escape(name) << " does not say what it has loaded\n";
+    out << Escape(name) << " did not report which KEKs it has loaded\n";
   }
 }
 
@@ -257,12 +259,12 @@ absl::StatusOr<RekeyReport> Change(Context& context, const Flags& flags,
   params.allow = [&](const std::vector<KekId>& keks) {
     const auto holders = KekHolders::Ask(context, target.cluster);
     if (holders && !holders->Absent().empty()) {
-      context.Note("absent: " + JoinWords(holders->Absent()) +
-                   "; without the key-encryption key they do not start again");
+      context.Note("These members are down: " + JoinWords(holders->Absent()) +
+                   ". They need the active key-encryption key before they can start again.");
     }
     if (holders) return holders->Check(keks, flags.skip);
-    context.Note("no sottod of this cluster answers here: whether every member has loaded " +
-                 ToString(keks.front()) + " is not known");
+    context.Note("Cannot check that every member has loaded KEK " + ToString(keks.front()) +
+                 ": no sottod of this cluster is reachable on this host.");
     return absl::OkStatus();
   };
   params.progress = [&progress](std::string_view step) {
@@ -275,18 +277,18 @@ std::string SentenceOf(const Flags& flags, const StoreTarget& target, const Reke
   const std::string count = Plural(report.changed, "value");
   const std::string rest = report.as_they_were == 0
                                ? ""
-                               : "; " + Plural(report.as_they_were, "value") + " as it should be";
+                               : "; " + Plural(report.as_they_were, "value") + " needed no change";
   if (!flags.rollback.empty()) {
-    return count + (flags.dry_run ? " would be" : "") + " put back from " + flags.rollback;
+    return count + (flags.dry_run ? " would be" : "") + " restored from " + flags.rollback;
   }
-  return count + (flags.dry_run ? " would be" : "") + " wrapped under " +
+  return count + (flags.dry_run ? " would be" : "") + " encrypted with KEK " +
          ToString(target.policy.keks->active()->id()) + rest;
 }
 
 int RunRekey(Context& context, const Flags& flags) {
   if (!flags.backup.empty() && !flags.rollback.empty()) {
-    Complaint complaint{kExitUsage, "USAGE", "--backup and --rollback exclude each other", {}};
-    return context.Fail(complaint.Add("do", "sotto kek rekey --backup FILE; or --rollback FILE"));
+    Complaint complaint{kExitUsage, "USAGE", "--backup and --rollback cannot be used together", {}};
+    return context.Fail(complaint.Add("do", "Pass either --backup FILE or --rollback FILE."));
   }
   const absl::Status named = CheckMemberWords(flags.skip);
   if (!named.ok()) return context.Fail(named);
@@ -299,7 +301,7 @@ int RunRekey(Context& context, const Flags& flags) {
     skipped.push_back(json::object{{"where", where}, {"why", why}});
   }
   if (!flags.backup.empty() && !report->backed_up && !flags.dry_run && report->changed == 0) {
-    context.Note("nothing was to be changed: " + flags.backup + " was not written");
+    context.Note("No value needed a change, so the backup " + flags.backup + " was not written.");
   }
   const json::value file = report->backed_up ? json::value(flags.backup) : json::value(nullptr);
   const json::value envelope =
@@ -313,18 +315,26 @@ int RunRekey(Context& context, const Flags& flags) {
                                           {"backup", file},
                                           {"skipped", std::move(skipped)}});
   const int exit = PrintDone(context, envelope, SentenceOf(flags, *target, *report));
-  for (const auto& [where, why] : report->skipped) context.Note("skipped " + where + ": " + why);
-  if (report->backed_up) context.Note("the values of before are in " + flags.backup + " (0600)");
+  for (const auto& [where, why] : report->skipped) context.Note("Skipped " + where + ": " + why);
+  if (report->backed_up)
+    context.Note("The previous values are saved in " + flags.backup + " (mode 0600).");
   return exit == kExitOk && !report->skipped.empty() ? kExitPartial : exit;
 }
 
 Verb& AddStoreFlags(Verb& verb, StoreFlags* flags) {
-  return verb.Text("--store", &flags->store, "URL", "instead of the configuration's; see store.url")
+  return verb
+      .Text("--store", &flags->store, "URL",
+            "Database URL (default: store.url in the configuration)")
       .Text("--password-file", &flags->password_file, "FILE",
-            "the password for a server's user, mode 0600")
-      .Text("--cluster", &flags->cluster, "NAME", "instead of the configuration's")
-      .Text("--kek", &flags->kek, "SOURCE", "instead of the configuration's encryption.kek")
-      .Text("--kek-active", &flags->kek_active, "NAME", "the file of a folder that wraps");
+            "File with the database password (mode 0600)")
+      .Text("--cluster", &flags->cluster, "NAME",
+            "Name of the cluster (default: node.cluster in the configuration)")
+      .Text("--kek", &flags->kek, "SOURCE",
+            "Source of the key-encryption key, such as file:/etc/sotto/kek (default: "
+            "encryption.kek in the configuration)")
+      .Text("--kek-active", &flags->kek_active, "NAME",
+            "If the source is a directory of KEKs, the file that encrypts new values (default: "
+            "encryption.kek_active)");
 }
 
 }  // namespace
@@ -332,24 +342,36 @@ Verb& AddStoreFlags(Verb& verb, StoreFlags* flags) {
 void AddKekStoreVerbs(Verb& kek) {
   Context& context = kek.context();
   const auto flags = std::make_shared<Flags>();
-  Verb list = kek.Sub("ls", "each key-encryption key and what the store holds under it");
+  Verb list =
+      kek.Sub("ls", "List key-encryption keys and the cluster keys that each one encrypts")
+          .Details(
+              "A KEK is active, retired or a MISSING KEY. The state \"legacy\" marks values that "
+              "are stored in plaintext. The exit status is 1 if a KEK is missing.");
   AddStoreFlags(list, &flags->store)
-      .Example("sotto kek ls", "active, retired, legacy, MISSING KEY (exit 1)")
+      .Example("sotto kek ls", "List the KEKs that this node's database uses")
       .Run([&context, flags] { return RunList(context, *flags); });
   Verb check =
-      kek.Sub("check", "the same, opens every value, and asks the members what they have loaded");
+      kek.Sub("check", "Check that every stored key decrypts and that all members have the KEK")
+          .Details(
+              "The exit status is 1 if a value cannot be decrypted, or if this host or a member "
+              "lacks a KEK. It is 3 if a member did not report its KEKs.");
   AddStoreFlags(check, &flags->store)
-      .Example("sotto kek check",
-               "exit 1 where a key is missing, here or at a member, or a value does not open")
+      .Example("sotto kek check", "Check the database and all live members")
       .Run([&context, flags] { return RunCheck(context, *flags); });
-  Verb rekey = kek.Sub("rekey", "wraps every value of the store under the active one");
+  Verb rekey = kek.Sub("rekey", "Re-encrypt all stored cluster keys with the active KEK")
+                   .Details("It is safe to run this command again at any time.");
   AddStoreFlags(rekey, &flags->store)
-      .Switch("--dry-run", &flags->dry_run, "open all, write nothing")
-      .Switch("--accept-plain", &flags->accept_plain, "wrap plain values too")
-      .Text("--backup", &flags->backup, "FILE", "the wrapped values of before, into a new file")
-      .List("--skip", &flags->skip, "MEMBER", "a living member that need not have the key (repeat)")
-      .Text("--rollback", &flags->rollback, "FILE", "put a backup's values back")
-      .Example("sotto kek rekey --backup kek-2026.backup", "may be run again at any time")
+      .Switch("--dry-run", &flags->dry_run, "Check that every value decrypts, but change nothing")
+      .Switch("--accept-plain", &flags->accept_plain,
+              "Also encrypt values that are stored in plaintext")
+      .Text("--backup", &flags->backup, "FILE",
+            "First save the current encrypted values to a new FILE")
+      .List("--skip", &flags->skip, "MEMBER",
+            "Continue even if this live member lacks the KEK; can be repeated")
+      .Text("--rollback", &flags->rollback, "FILE",
+            "Restore the values from a file that --backup wrote")
+      .Example("sotto kek rekey --backup kek-2026.backup",
+               "Back up the current values, then re-encrypt them")
       .Run([&context, flags] { return RunRekey(context, *flags); });
 }
 

@@ -6,13 +6,18 @@
 namespace sotto::cli {
 
 void AddKeys(Verb& root) {
-  Verb verb = root.Sub("keys", "the cluster's key: who holds it, a new one, one from a file");
-  verb.Example("sotto keys ls", "fingerprints, never keys")
-      .Example("sotto keys rotate", "a new key while the cluster runs")
-      .Example("sotto keys status", "who lacks it, and why")
-      .Example("sotto keys generate --to cluster.key", "on one host; then copy the file")
-      .Example("sotto keys import --from cluster.key", "on each host")
-      .Example("sotto keys export --to cluster.key", "for a host that comes later");
+  Verb verb = root.Sub("keys", "List, rotate, import or export the cluster key")
+                  .Details(
+                      "The cluster key encrypts all gossip between the nodes. Commands show only "
+                      "its fingerprint, never the key.");
+  verb.Example("sotto keys ls", "List the keys by fingerprint")
+      .Example("sotto keys rotate", "Replace the cluster key without downtime")
+      .Example("sotto keys status", "Show which members lack the active key, and why")
+      .Example("sotto keys generate --to cluster.key", "Write a new key to a file")
+      .Example("sotto keys import --from cluster.key",
+               "Store the key from a file in this host's database")
+      .Example("sotto keys export --to cluster.key",
+               "Write the active key to a file, for a host that you set up manually");
   AddKeysLs(verb);
   AddKeysStatus(verb);
   AddKeysRotate(verb);

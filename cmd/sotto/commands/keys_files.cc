@@ -80,14 +80,14 @@ absl::StatusOr<ClusterKeyRef> GenerateTo(const Flags& flags, const std::string& 
 // Of `verb`, which wants a new file for a key.
 int FailWithoutFile(Context& context, const std::string& verb) {
   Complaint complaint{kExitUsage, "USAGE", "\"sotto keys " + verb + "\" needs --to FILE", {}};
-  complaint.Add("why", "a key is never printed");
+  complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
   return context.Fail(complaint.Add("do", "sotto keys " + verb + " --to cluster.key"));
 }
 
 int GenerateKey(Context& context, const Flags& flags) {
   if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "generate");
   const auto cluster =
-      ClusterOf(context, flags.store.cluster, "the cluster's name is part of a fingerprint");
+      ClusterOf(context, flags.store.cluster, "the key's fingerprint depends on the cluster name");
   if (!cluster.ok()) return context.Fail(cluster.status());
   const auto key = GenerateTo(flags, *cluster);
   if (!key.ok()) return context.Fail(key.status());
@@ -98,9 +98,9 @@ int GenerateKey(Context& context, const Flags& flags) {
                                     {"cluster", *cluster},
                                     {"file", flags.to}});
   const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
-  context.Note("wrote a key of " + *cluster + " to " + flags.to +
-               " (0600). For a new cluster, on each host: sotto keys import --from " +
-               ShellQuote(flags.to) + "; for one that runs: the same with --prepared");
+  context.Note("Wrote a key for cluster " + *cluster + " to " + flags.to +
+               " (mode 0600). For a new cluster, run this on each host: sotto keys import --from " +
+               ShellQuote(flags.to) + ". For a running cluster, add --prepared.");
   return exit;
 }
 
@@ -115,8 +115,8 @@ absl::Status ReadKeyText(Context& context, const std::string& from, SecretText* 
   }
   if (context.streams().in_is_terminal) {
     return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
-                               "a key is not typed at a terminal, where it would be seen"),
-                    "do", "sotto keys import --from FILE, or pipe it in");
+                               "refusing to read a key from a terminal, where it would be visible"),
+                    "do", "Pass the key with --from FILE, or pipe it to --from -.");
   }
   secret->text.resize(4096);
   context.in().read(secret->text.data(), static_cast<std::streamsize>(secret->text.size()));
@@ -162,9 +162,9 @@ absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context) {
   auto state = NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name);
   if (ErrorCode(state.status()) != "STATE_IN_USE") return state;
   return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",
-                             "this host has removed that key before, and the sottod that runs here "
-                             "goes on refusing it"),
-                  "do", "stop sottod, run this again, and start it");
+                             "this key was removed from this host earlier, and the running sottod "
+                             "would keep rejecting it"),
+                  "do", "Stop sottod, run this command again, then start sottod.");
 }
 
 // The host gives up its own key for that of the others.
@@ -192,20 +192,21 @@ absl::Status ConsentToReplace(Context& context, const Flags& flags, const StoreT
   const std::vector<std::string> names = CutOffBy(context, target, id);
   if (names.empty()) return absl::OkStatus();
   const std::string text = CutOffText(names, id);
-  if (!deleted && !context.Confirm("With it " + text + ". Replace this host's key?")) {
+  if (!deleted && !context.Confirm("With the new key, " + text + ". Replace this host's key?")) {
     const Complaint refused = context.NotConfirmed();
     absl::Status status =
         CodedError(absl::StatusCode::kFailedPrecondition, refused.code, refused.message);
-    status = WithLine(std::move(status), "why", "with it " + text);
-    status = WithLine(std::move(status), "do",
-                      "to change the key of all: sotto keys import --prepared --from " +
-                          ShellQuote(flags.from) + " on each host, then sotto keys activate " + id);
-    return WithLine(std::move(status), "do", "or add --yes, where theirs is the wrong one");
+    status = WithLine(std::move(status), "why", "With the new key, " + text);
+    status = WithLine(
+        std::move(status), "do",
+        "To change the key of the whole cluster, run `sotto keys import --prepared --from " +
+            ShellQuote(flags.from) + "` on each host. Then run: sotto keys activate " + id);
+    return WithLine(std::move(status), "do", "If the other members have the wrong key, add --yes.");
   }
   context.Note(text +
-               ", until it is brought there: sotto keys import --replace --from FILE. To "
-               "undo it: sotto keys export --to FILE on one of them, and here: sotto keys import "
-               "--replace --from FILE");
+               ". To give it to them, run there: sotto keys import --replace --from FILE. To undo "
+               "this change, run `sotto keys export --to FILE` on one of them, then run here: "
+               "sotto keys import --replace --from FILE");
   return absl::OkStatus();
 }
 
@@ -219,11 +220,12 @@ absl::StatusOr<StoredKey> Import(Context& context, const Flags& flags, const Sto
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<UsedStore> used, OpenUsed(target));
   const bool is_file = used != nullptr && used->database->dialect() == SqlDialect::kSqlite;
   if (flags.replace && used != nullptr && !is_file) {
-    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "KEY_EXISTS",
-                               "members that share a database server change their key together"),
-                    "do",
-                    "sotto keys import --prepared --from " + ShellQuote(flags.from) +
-                        ", then sotto keys activate");
+    return WithLine(
+        CodedError(absl::StatusCode::kFailedPrecondition, "KEY_EXISTS",
+                   "--replace does not work on a database server, where all members share the key"),
+        "do",
+        "Run `sotto keys import --prepared --from " + ShellQuote(flags.from) +
+            "`, then `sotto keys activate` with the key's fingerprint.");
   }
   // Who has deleted the row of a host wants this key there, as with --replace.
   const bool is_deleted = is_file && ErrorCode(used->rows.row_status) == "KEY_MISSING";
@@ -257,7 +259,7 @@ absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const Flags&
 // The end of an import: nothing needs the file here any more.
 void TellToRemove(Context& context, const Flags& flags, const std::string& until) {
   if (flags.from == "-") return;
-  context.Note("the file still holds the key. Once " + until + ": shred -u " +
+  context.Note("The file still contains the key. Once " + until + ", delete it: shred -u " +
                ShellQuote(flags.from));
 }
 
@@ -273,12 +275,12 @@ int ImportKeyPrepared(Context& context, const Flags& flags, const StoreTarget& t
                                                              {"store", target.shown},
                                                              {"created", !prepared->resumed}});
   const int exit = PrintDone(context, envelope,
-                             "key " + id + (prepared->resumed ? " was" : " is") + " PREPARED" +
-                                 (prepared->resumed ? " before" : "") + " in " + target.shown +
-                                 " as generation " + generation);
-  context.Note("once it is on every host, on one of them: sotto keys activate " + id +
-               " (or here: sotto keys activate " + generation + ")");
-  TellToRemove(context, flags, "every host has it, also those that are away");
+                             "Key " + id + (prepared->resumed ? " was already" : " is") +
+                                 " PREPARED in " + target.shown + " as generation " + generation);
+  context.Note(
+      "When every host has imported the key, run this on one of them: sotto keys activate " + id +
+      " (on this host you can also use: sotto keys activate " + generation + ")");
+  TellToRemove(context, flags, "every host has imported it, including hosts that are down");
   return exit;
 }
 
@@ -295,12 +297,12 @@ int ImportKey(Context& context, const Flags& flags) {
   if (flags.prepared) return ImportKeyPrepared(context, flags, *target);
   const auto stored = Import(context, flags, *target);
   if (ErrorCode(stored.status()) == "KEY_EXISTS" && !flags.replace) {
-    return context.Fail(WithLine(stored.status(), "do",
-                                 "to change the key of a cluster that runs: sotto keys import "
-                                 "--from " +
-                                     ShellQuote(flags.from) +
-                                     " --prepared. Only where this host's key is the wrong one: "
-                                     "--replace, which cuts it off from all that have it"));
+    return context.Fail(
+        WithLine(stored.status(), "do",
+                 "To change the key of a running cluster: sotto keys import --from " +
+                     ShellQuote(flags.from) +
+                     " --prepared. Use --replace only if this host has the wrong key. It "
+                     "disconnects this host from all members that use its current key."));
   }
   if (!stored.ok()) return context.Fail(stored.status());
   const std::string id = ToString(stored->key->id());
@@ -313,10 +315,11 @@ int ImportKey(Context& context, const Flags& flags) {
        {"row", stored->row},
        {"kek", stored->kek ? json::value(ToString(*stored->kek)) : json::value(nullptr)},
        {"created", stored->created}});
-  const int exit = PrintDone(context, envelope,
-                             "key " + id + (stored->created ? " now stands" : " stood already") +
-                                 " in " + target->shown + ", row " + stored->row +
-                                 (stored->kek ? ", wrapped under " + ToString(*stored->kek) : ""));
+  const int exit =
+      PrintDone(context, envelope,
+                "Key " + id + (stored->created ? " is now stored" : " was already stored") +
+                    " in " + target->shown + ", row " + stored->row +
+                    (stored->kek ? ", encrypted with KEK " + ToString(*stored->kek) : ""));
   TellToRemove(context, flags, "no other host needs it");
   return exit;
 }
@@ -354,17 +357,20 @@ int ExportKey(Context& context, const Flags& flags) {
                                     {"cluster", target->cluster},
                                     {"file", flags.to}});
   const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
-  context.Note("wrote the key of " + target->cluster + " to " + flags.to +
-               " (0600). On the new host: sotto keys import --from FILE. Then, on both: shred -u " +
+  context.Note("Wrote the key of cluster " + target->cluster + " to " + flags.to +
+               " (mode 0600). On the new host, run: sotto keys import --from FILE. Then delete the "
+               "file on both hosts: shred -u " +
                ShellQuote(flags.to));
   return exit;
 }
 
 void AddStoreFlags(Verb& verb, Flags* flags) {
-  verb.Text("--store", &flags->store.store, "URL", "instead of the configuration's; see store.url")
+  verb.Text("--store", &flags->store.store, "URL",
+            "Database URL (default: store.url in the configuration)")
       .Text("--password-file", &flags->store.password_file, "FILE",
-            "the password for a server's user, mode 0600")
-      .Text("--cluster", &flags->store.cluster, "NAME", "instead of the configuration's");
+            "File with the database password (mode 0600)")
+      .Text("--cluster", &flags->store.cluster, "NAME",
+            "Name of the cluster (default: node.cluster in the configuration)");
 }
 
 }  // namespace
@@ -372,30 +378,43 @@ void AddStoreFlags(Verb& verb, Flags* flags) {
 void AddKeysFiles(Verb& keys) {
   Context& context = keys.context();
   const auto flags = std::make_shared<Flags>();
-  keys.Sub("generate", "a fresh key into a new file; prints its fingerprint")
-      .Text("--to", &flags->to, "FILE", "a new file, made with mode 0600")
-      .Choice("--bits", &flags->bits, {"128", "192", "256"}, "AES-128, AES-192 or AES-256 (256)")
-      .Text("--cluster", &flags->store.cluster, "NAME", "instead of the configuration's")
-      .Example("sotto keys generate --to cluster.key --cluster edge-prod", "prints 9f3c-21aa")
+  keys.Sub("generate", "Write a new cluster key to a file and print its fingerprint")
+      .Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)")
+      .Choice("--bits", &flags->bits, {"128", "192", "256"},
+              "AES key length in bits (default: 256)")
+      .Text("--cluster", &flags->store.cluster, "NAME",
+            "Name of the cluster (default: node.cluster in the configuration)")
+      .Example("sotto keys generate --to cluster.key --cluster edge-prod",
+               "Create a key and print its fingerprint, such as 9f3c-21aa")
       .Run([&context, flags] { return GenerateKey(context, *flags); });
-  Verb bring = keys.Sub("import", "a key from a file into the store; never over another one");
-  bring.Text("--from", &flags->from, "FILE", "the key's text; - for standard input");
+  Verb bring = keys.Sub("import", "Store a cluster key from a file in the database")
+                   .Details("An existing key is not overwritten unless you pass --replace.");
+  bring.Text("--from", &flags->from, "FILE",
+             "File that contains the key; - reads standard input (required)");
   AddStoreFlags(bring, flags.get());
   bring
       .Text("--kek", &flags->store.kek, "SOURCE",
-            "what wraps it there, instead of the configuration's")
+            "Source of the key-encryption key that encrypts the stored key (default: "
+            "encryption.kek in the configuration)")
       .Switch("--prepared", &flags->prepared,
-              "as the next key, beside the one in use: for hosts that share no database")
+              "Add the key as the next key and keep the active one; use this to rotate manually "
+              "when each host has its own database")
       .Switch("--replace", &flags->replace,
-              "give up this host's key for the one that the others use")
-      .Example("sotto keys import --from cluster.key", "into the store of /etc/sotto/sottod.toml")
-      .Example("sotto keys import --from cluster.key --replace", "mends KEY_MISMATCH on this host")
+              "Replace this host's key with the one that the other members use")
+      .Example("sotto keys import --from cluster.key",
+               "Store the key in the database that /etc/sotto/sottod.toml configures")
+      .Example("sotto keys import --from cluster.key --replace",
+               "Fix the error KEY_MISMATCH on this host")
       .Run([&context, flags] { return ImportKey(context, *flags); });
-  Verb copy = keys.Sub("export", "the key in use into a new file, for another host");
-  copy.Text("--to", &flags->to, "FILE", "a new file, made with mode 0600");
+  Verb copy =
+      keys.Sub("export", "Write the active cluster key to a file, to import on another host");
+  copy.Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)");
   AddStoreFlags(copy, flags.get());
-  copy.Text("--kek", &flags->store.kek, "SOURCE", "what unwraps it, instead of the configuration's")
-      .Example("sotto keys export --to cluster.key", "prints its fingerprint, never the key")
+  copy.Text("--kek", &flags->store.kek, "SOURCE",
+            "Source of the key-encryption key that decrypts the stored key (default: "
+            "encryption.kek in the configuration)")
+      .Example("sotto keys export --to cluster.key",
+               "Write the key to cluster.key and print its fingerprint")
       .Run([&context, flags] { return ExportKey(context, *flags); });
 }
 

@@ -3,6 +3,7 @@
 #include <boost/json/object.hpp>
 #include <string>
 
+#include "cmd/sotto/advice.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/output/json_text.h"
@@ -15,8 +16,8 @@ namespace {
 int RunLeave(Context& context) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  if (!context.Confirm("The node behind " + client->socket_path() +
-                       " leaves its cluster, and sottod stops. Go on?")) {
+  if (!context.Confirm("The node at " + client->socket_path() +
+                       " will leave its cluster, and sottod will stop. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
   const double deadline = context.TimeoutOr(10);
@@ -25,21 +26,28 @@ int RunLeave(Context& context) {
       client->Post("/v1/leave", boost::json::object{{"timeout_s", std::min(deadline * 0.8, 60.0)}});
   if (!envelope.ok()) return context.Fail(envelope.status());
   const std::string node = TextOf(Member(*envelope, "observer"));
-  if (TrueOf(Member(Member(*envelope, "data"), "heard"))) {
-    return PrintDone(context, *envelope, node + " has left; sottod stops");
-  }
-  const int exit = PrintDone(context, *envelope,
-                             node + " has said goodbye, and nobody has confirmed it; sottod stops");
-  return exit == kExitOk ? kExitPartial : exit;
+  const bool heard = TrueOf(Member(Member(*envelope, "data"), "heard"));
+  const int exit =
+      PrintDone(context, *envelope,
+                node +
+                    (heard ? " left the cluster."
+                           : " announced that it is leaving, but no member confirmed it.") +
+                    " sottod is stopping.");
+  context.Note(LeaveAdvice(SetupOf(client->socket_path())));
+  return exit == kExitOk && !heard ? kExitPartial : exit;
 }
 
 }  // namespace
 
 void AddLeave(Verb& root) {
   Context& context = root.context();
-  Verb verb = root.Sub("leave", "say goodbye to the cluster and stop the daemon");
-  verb.Example("sotto leave --yes", "without a question; exit 3 if nobody confirmed it")
-      .Run([&context] { return RunLeave(context); });
+  Verb verb = root.Sub("leave", "Leave the cluster gracefully and stop sottod")
+                  .Details(
+                      "The node can rejoin when sottod starts again. The exit status is 3 if no "
+                      "member confirmed the leave.");
+  verb.Example("sotto leave --yes", "Leave without a confirmation prompt").Run([&context] {
+    return RunLeave(context);
+  });
 }
 
 }  // namespace sotto::cli

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <boost/json/array.hpp>
+#include <cerrno>
 
 #include "cmd/config/check_config.h"
 #include "cmd/config/finding_text.h"
@@ -31,16 +32,28 @@ std::optional<std::vector<std::string>> HeldAddresses(const Config& config) {
   return held;
 }
 
+constexpr char kUnreadableFix[] = "Run the command with sudo.";
+
+bool IsUnreadable(const std::string& path) {
+  return access(path.c_str(), R_OK) != 0 && errno == EACCES;
+}
+
 }  // namespace
 
 absl::StatusOr<Config> LoadSettings(const Context& context) {
   ConfigSources sources;
   sources.path = context.ConfigPath();
   sources.env = SottoEnvironment();
+  if (IsUnreadable(sources.path)) {
+    return WithLine(CodedError(absl::StatusCode::kPermissionDenied, "CONFIG_INVALID",
+                               "permission denied for the configuration file " + sources.path),
+                    "do", kUnreadableFix);
+  }
   if (!FileExists(sources.path)) {
     return WithLine(CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
-                               "there is no configuration at " + sources.path),
-                    "do", "name one with --config FILE, or make one with `sotto config init`");
+                               "no configuration file exists at " + sources.path),
+                    "do",
+                    "Pass the file with --config FILE, or create one with `sotto config init`.");
   }
   ConfigResult result = LoadConfig(sources);
   if (!result.ok()) return WithLine(result.status(), "do", "sotto config check");
@@ -55,9 +68,14 @@ ConfigResult LoadConfigured(const Context& context) {
 }
 
 std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow) {
+  if (IsUnreadable(context.ConfigPath())) {
+    return {{FindingLevel::kError, "CONFIG_INVALID", context.ConfigPath(),
+             "permission denied for the configuration file", kUnreadableFix}};
+  }
   const ConfigResult loaded = LoadConfigured(context);
   if (!loaded.ok() && loaded.files.empty() && !FileExists(context.ConfigPath())) {
-    return {{FindingLevel::kError, "CONFIG_MISSING", context.ConfigPath(), "there is no such file",
+    return {{FindingLevel::kError, "CONFIG_MISSING", context.ConfigPath(),
+             "the configuration file does not exist",
              "sotto config init --cluster NAME --bind ADDRESS"}};
   }
   if (shallow || !loaded.ok()) return WorstFirst(loaded.findings);

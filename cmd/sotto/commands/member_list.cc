@@ -17,7 +17,7 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr char kGone[] = "no longer here:";
+constexpr char kGone[] = "Dead or left:";
 
 std::string StateOf(const json::value& row) { return TextOf(Member(row, "state")); }
 
@@ -127,7 +127,7 @@ absl::Status KeepMatching(const std::string& filter, json::array* rows) {
       (key != "state" && key != "name" && key.rfind("tag.", 0) != 0)) {
     return WithLine(
         CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
-                   "--filter wants state=…, name=… or tag.KEY=…, got \"" + filter + "\""),
+                   "--filter expects state=…, name=… or tag.KEY=…, got \"" + filter + "\""),
         "do", "sotto members --filter state=suspect,dead");
   }
   std::vector<std::string> wanted;
@@ -141,8 +141,8 @@ absl::Status KeepMatching(const std::string& filter, json::array* rows) {
     if (key != "state" || std::find(states.begin(), states.end(), word) != states.end()) continue;
     const std::string near = Nearest(word, states);
     return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
-                               "there is no state \"" + word + "\"; " +
-                                   (near.empty() ? "there are " + JoinWords(states)
+                               "unknown state \"" + word + "\"; " +
+                                   (near.empty() ? "the states are " + JoinWords(states)
                                                  : "did you mean \"" + near + "\"?")),
                     "do", "sotto members --filter state=suspect,dead");
   }
@@ -171,23 +171,25 @@ std::string EndText(const json::value& one, const std::string& end, const std::s
   const std::string after =
       from && to ? " after " + HumanDuration(static_cast<double>(*to - *from) / 1000) : "";
   const std::string with = IncarnationText(Member(one, "answered_with"));
-  if (end == "open") return "not over: it dies unless it answers";
+  if (end == "open") return "still suspected: the member will be declared dead unless it answers";
   if (end == "refuted") {
-    return "refuted" + after + (with.empty() ? "" : ": it answered with incarnation " + with);
+    return "suspicion cleared" + after +
+           (with.empty() ? "" : ": the member answered with incarnation " + with);
   }
   if (end == "died") {
     return "declared dead" + after +
-           (with.empty() ? "" : "; it lives: it came back with incarnation " + with);
+           (with.empty() ? "" : "; the member later returned with incarnation " + with);
   }
-  if (end == "left") return "it left" + after;
-  return "without effect" + after + ": it started anew, was forgotten, or its certificate ended";
+  if (end == "left") return "the member left the cluster" + after;
+  return "suspicion dropped" + after +
+         ": the member restarted, was forgotten, or its certificate expired";
 }
 
 // Why it was suspected, newest first; `out` stands after the member's own lines.
 void PrintCases(const json::value& member, std::ostream& out) {
   const json::array& cases = ArrayOf(Member(member, "cases"));
   if (cases.empty()) {
-    out << "nobody has suspected it, as far as this node remembers\n";
+    out << "This node has no record of this member being suspected.\n";
     return;
   }
   for (size_t i = cases.size(); i-- > 0;) {
@@ -199,7 +201,7 @@ void PrintCases(const json::value& member, std::ostream& out) {
     out << '\n' << Escape(head) << '\n';
     for (const json::value& accuser : ArrayOf(Member(one, "accusers"))) {
       out << "  by " << Escape(TextOf(Member(accuser, "name")))
-          << (TextOf(Member(accuser, "said")) == "dead" ? ", which calls it dead" : "")
+          << (TextOf(Member(accuser, "said")) == "dead" ? ", which declared it dead" : "")
           << SinceText(began, TextOf(Member(accuser, "heard"))) << ": "
           << Escape(TextOf(Member(accuser, "text"))) << '\n';
     }
@@ -238,7 +240,7 @@ ListView MembersView(const json::value& envelope, const std::string& columns) {
 absl::Status CheckMemberWord(const std::string& name) {
   if (IsValidMemberName(name)) return absl::OkStatus();
   return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
-                             "\"" + name + "\" is no member's name"),
+                             "\"" + name + "\" is not a valid member name"),
                   "do", "sotto members ls");
 }
 

@@ -153,10 +153,14 @@ int ListMembers(Context& context, const Flags& flags) {
 }
 
 void AddListFlags(Verb& verb, Flags* flags) {
-  verb.Switch("-w,--watch", &flags->watch, "keep showing it as it changes")
-      .Switch("--all", &flags->all, "also those gone for long, and the forgotten")
-      .List("--filter", &flags->filters, "KEY=VALUE", "state=dead, name=gw-1 or tag.role=gateway")
-      .Text("--columns", &flags->columns, "A,B", "these columns only, in this order");
+  verb.Switch("-w,--watch", &flags->watch, "Keep running and show changes as they happen")
+      .Switch("--all", &flags->all,
+              "Also list forgotten members and members that have been gone for a long time")
+      .List("--filter", &flags->filters, "KEY=VALUE",
+            "List only matching members, such as state=dead, name=gw-1 or tag.role=gateway; can be "
+            "repeated")
+      .Text("--columns", &flags->columns, "A,B",
+            "Columns to show, in order, such as node,address,state");
   AddEndWithDaemon(verb, &flags->end_with_daemon);
 }
 
@@ -165,19 +169,23 @@ void AddListFlags(Verb& verb, Flags* flags) {
 void AddMembers(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("members", "who is in the cluster, as this node sees it");
+  Verb verb = root.Sub("members", "List the cluster's members as this node sees them");
   const auto list = [&context, flags] { return ListMembers(context, *flags); };
   AddListFlags(verb, flags.get());
-  verb.Example("sotto members -w", "live")
-      .Example("sotto members --filter state=suspect,dead", "only those in trouble")
-      .Example("sotto members -o tsv --columns node,state", "for scripts")
+  verb.Example("sotto members -w", "Show the member list and keep it up to date")
+      .Example("sotto members --filter state=suspect,dead", "List only suspect and dead members")
+      .Example("sotto members -o tsv --columns node,state",
+               "Print names and states as tab-separated values")
       .Run(list);
-  Verb ls = verb.Sub("ls", "the table (also without \"ls\")");
+  Verb ls = verb.Sub("ls", "List the members (same as `sotto members`)");
   AddListFlags(ls, flags.get());
-  ls.Example("sotto members ls -o wide", "with incarnation, boot id and certificate").Run(list);
-  Verb show = verb.Sub("show", "all about one member");
-  show.Word("MEMBER", &flags->name, true, "its name")
-      .Example("sotto members show gw-3", "addresses, tags, certificate, who suspects it")
+  ls.Example("sotto members ls -o wide",
+             "Also show each member's incarnation, boot ID and certificate")
+      .Run(list);
+  Verb show = verb.Sub("show", "Show the details of one member");
+  show.Word("MEMBER", &flags->name, true, "Name of the member")
+      .Example("sotto members show gw-3",
+               "Show the addresses, tags and certificate of gw-3, and which members suspected it")
       .Run([&context, flags] { return ShowMember(context, *flags); });
 }
 

@@ -61,9 +61,9 @@ absl::StatusOr<std::string> AskPassword(Context& context, const std::string& nam
   std::string again;
   {
     const HiddenInput hidden;
-    context.err() << "password of " << name << ": " << std::flush;
+    context.err() << "Password for " << name << ": " << std::flush;
     std::getline(context.in(), password);
-    context.err() << "\nthe same again: " << std::flush;
+    context.err() << "\nRepeat the password: " << std::flush;
     std::getline(context.in(), again);
     context.err() << "\n";
   }
@@ -71,7 +71,7 @@ absl::StatusOr<std::string> AskPassword(Context& context, const std::string& nam
   WipeText(&again);
   if (is_same) return password;
   return CodedError(absl::StatusCode::kInvalidArgument, "PASSWORD_INVALID",
-                    "the two are not the same");
+                    "the two passwords do not match");
 }
 
 int Make(Context& context, const Flags& flags) {
@@ -85,7 +85,8 @@ int Make(Context& context, const Flags& flags) {
   if (!hash.ok()) return context.Fail(hash.status());
   constexpr size_t kShort = 10;
   if (secret->size() < kShort)
-    context.Note("That one is short: others guess it. --generate draws one.");
+    context.Note(
+        "Warning: this password is short and easy to guess. Use --generate for a random one.");
   boost::json::object data{{"name", flags.name}, {"hash", *hash}};
   if (is_drawn) data[flags.token ? "token" : "password"] = *secret;
   const int printed =
@@ -95,10 +96,10 @@ int Make(Context& context, const Flags& flags) {
       });
   if (is_drawn && context.format() == Format::kTable) {
     context.err() << (flags.token ? "token     " : "password  ") << *secret
-                  << "   (shown this once)\n";
+                  << "   (shown only once)\n";
   }
-  context.Note(std::string("The line belongs below ") + (flags.token ? "[tokens]" : "[users]") +
-               " in /etc/sotto-web/web.toml; then: systemctl reload sotto-web");
+  context.Note(std::string("Add the line under ") + (flags.token ? "[tokens]" : "[users]") +
+               " in /etc/sotto-web/web.toml. Then run: systemctl reload sotto-web");
   WipeText(&*secret);
   return printed;
 }
@@ -108,12 +109,19 @@ int Make(Context& context, const Flags& flags) {
 void AddMkpasswd(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("mkpasswd", "a user or a token for sotto-web, as a hash");
-  verb.Word("NAME", &flags->name, true, "of the user, or of the program with the token")
-      .Switch("--generate", &flags->generate, "a password that nobody chose")
-      .Switch("--token", &flags->token, "for a program, which sends it as Bearer")
-      .Example("sotto mkpasswd alice", "asks twice; from a pipe it takes the first line")
-      .Example("sotto mkpasswd --token grafana", "a token, shown this once")
+  Verb verb = root.Sub("mkpasswd", "Hash a password or create an API token for sotto-web")
+                  .Details(
+                      "Prints a line to add to sotto-web's configuration file. If standard input "
+                      "is a pipe, its first line is the password.");
+  verb.Word("NAME", &flags->name, true,
+            "Name of the user, or of the program that will use the token")
+      .Switch("--generate", &flags->generate,
+              "Generate a random password instead of prompting for one")
+      .Switch("--token", &flags->token,
+              "Generate a bearer token for a program instead of a password")
+      .Example("sotto mkpasswd alice", "Prompt for alice's password and print its hash")
+      .Example("sotto mkpasswd --token grafana",
+               "Create a token for Grafana; the token is shown only once")
       .Run([&context, flags] { return Make(context, *flags); });
 }
 

@@ -18,7 +18,7 @@ constexpr size_t kPayloadBytesMax = 16 * 1024;
 
 absl::Status TooLong() {
   return CodedError(absl::StatusCode::kInvalidArgument, "PAYLOAD_TOO_LONG",
-                    "the payload is longer than 16 KiB, and an event holds about 1 KiB");
+                    "the payload is larger than 16 KiB; an event can carry about 1 KiB");
 }
 
 }  // namespace
@@ -27,7 +27,7 @@ absl::StatusOr<std::string> ReadPayload(Context& context, const std::string& wor
                                         const std::string& file) {
   if (!file.empty() && !word.empty()) {
     return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
-                      "a payload and --file are both given");
+                      "pass the payload either as an argument or with --file, not both");
   }
   if (!file.empty()) {
     absl::StatusOr<std::string> bytes = ReadPlainFile(file, kPayloadBytesMax);

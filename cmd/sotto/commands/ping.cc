@@ -102,15 +102,18 @@ int JudgePing(Context& context, const PingFlags& flags, const Trips& udp, const 
   const auto all = static_cast<size_t>(flags.count);
   if (udp.seconds.size() == all && tcp.seconds.size() == all) return kExitOk;
   if (!udp.seconds.empty() || !tcp.seconds.empty()) {
-    context.Note(udp.seconds.empty()   ? "note: only TCP gets through: is UDP blocked?"
-                 : tcp.seconds.empty() ? "note: only UDP gets through: is TCP blocked?"
-                                       : "note: some were lost");
+    context.Note(udp.seconds.empty()
+                     ? "note: only TCP pings were answered. Check whether a firewall blocks UDP."
+                 : tcp.seconds.empty()
+                     ? "note: only UDP pings were answered. Check whether a firewall blocks TCP."
+                     : "note: some pings were not answered");
     return kExitPartial;
   }
   Complaint complaint{
-      kExitDeadline, "PING_UNANSWERED", flags.name + " answers neither by UDP nor by TCP", {}};
+      kExitDeadline, "PING_UNANSWERED", flags.name + " did not answer over UDP or TCP", {}};
   return context.Fail(
-      complaint.Add("do", "sotto members show " + flags.name + ", and sotto reach"));
+      complaint.Add("do", "Run `sotto members show " + flags.name +
+                              "` to see its state, and `sotto reach` to find blocked links."));
 }
 
 void PrintPing(Context& context, const PingFlags& flags, const json::value& envelope) {
@@ -190,7 +193,7 @@ int RunRtt(Context& context, const RttFlags& flags) {
   const json::value& data = Member(*envelope, "data");
   return PrintOne(context, *envelope, [&](std::ostream& out) {
     out << Escape(TextOf(Member(data, "a"))) << " to " << Escape(TextOf(Member(data, "b")))
-        << ": about " << TripText(Member(data, "rtt_s")) << " there and back, estimated by "
+        << ": about " << TripText(Member(data, "rtt_s")) << " round trip, estimated by "
         << Escape(TextOf(Member(*envelope, "observer"))) << '\n';
   });
 }
@@ -200,23 +203,29 @@ int RunRtt(Context& context, const RttFlags& flags) {
 void AddPing(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<PingFlags>();
-  Verb verb = root.Sub("ping", "round trips to one member, by UDP and by TCP");
-  verb.Word("MEMBER", &flags->name, true, "its name")
-      .Number("-c,--count", &flags->count, 1, 1'000'000, "N", "how often (1)")
-      .Seconds("--interval", &flags->interval_s, "pause between two (1s)")
-      .Example("sotto ping gw-2", "exit 0 both answered, 3 one of them, 6 neither")
-      .Example("sotto ping gw-2 -c 5", "and what they took in all")
+  Verb verb = root.Sub("ping", "Measure the round-trip time to a member over UDP and TCP")
+                  .Details(
+                      "The exit status is 0 if every ping was answered, 3 if only some were, and 6 "
+                      "if none was.");
+  verb.Word("MEMBER", &flags->name, true, "Name of the member")
+      .Number("-c,--count", &flags->count, 1, 1'000'000, "N",
+              "Number of pings to send (default: 1)")
+      .Seconds("--interval", &flags->interval_s, "Time between pings (default: 1s)")
+      .Example("sotto ping gw-2", "Ping gw-2 once over each protocol")
+      .Example("sotto ping gw-2 -c 5", "Send five pings and show the minimum, maximum and mean")
       .Run([&context, flags] { return RunPing(context, *flags); });
 }
 
 void AddRtt(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<RttFlags>();
-  Verb verb = root.Sub("rtt", "the round trip between two members, estimated without a probe");
-  verb.Word("MEMBER", &flags->a, true, "from this member")
-      .Word("OTHER", &flags->b, false, "to this one; default: the node that is asked")
-      .Example("sotto rtt gw-2", "between gw-2 and this node")
-      .Example("sotto rtt gw-2 gw-3", "between two others")
+  Verb verb =
+      root.Sub("rtt", "Estimate the round-trip time between two members")
+          .Details("The estimate comes from earlier measurements. This command sends no ping.");
+  verb.Word("MEMBER", &flags->a, true, "Name of the first member")
+      .Word("OTHER", &flags->b, false, "Name of the second member (default: this node)")
+      .Example("sotto rtt gw-2", "Estimate the round-trip time between gw-2 and this node")
+      .Example("sotto rtt gw-2 gw-3", "Estimate the round-trip time between gw-2 and gw-3")
       .Run([&context, flags] { return RunRtt(context, *flags); });
 }
 

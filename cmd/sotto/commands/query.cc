@@ -41,7 +41,7 @@ absl::StatusOr<json::object> TagsOf(const std::vector<std::string>& words) {
     const size_t equals = word.find('=');
     if (equals == 0 || equals == std::string::npos) {
       return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
-                        "--tag wants KEY=GLOB, got \"" + word + "\"");
+                        "--tag expects KEY=GLOB, got \"" + word + "\"");
     }
     tags[word.substr(0, equals)] = word.substr(equals + 1);
   }
@@ -77,21 +77,26 @@ class Asking {
     const uint64_t answered = CountOf(Member(data, "answered"));
     PrintSummary(data, expected, answered);
     if (answered > 0 && !said_something_) {
-      context_.Note("nobody had anything to say: a name that no handler knows is answered so too");
+      context_.Note(
+          "note: all answers were empty. A member also sends an empty answer if it has no handler "
+          "for this query name.");
     }
     if (answered == expected && expected > 0) return kExitOk;
     if (answered > 0) return kExitPartial;
     Complaint complaint{
         kExitDeadline,
         "QUERY_UNANSWERED",
-        expected == 0 ? "no member matches the filter of \"" + name + "\""
-                      : "none of " + Plural(expected, "member") + " has answered \"" + name + "\"",
+        expected == 0
+            ? "no member matches --node and --tag for the query \"" + name + "\""
+            : "none of " + Plural(expected, "member") + " answered the query \"" + name + "\"",
         {}};
     if (CountOf(Member(data, "acked")) > 0) {
       complaint.Add("state", std::to_string(CountOf(Member(data, "acked"))) +
-                                 " of them have heard it, and have nothing that answers");
+                                 " of them received the query but sent no answer.");
     }
-    return context_.Fail(complaint.Add("do", "sotto members, and sotto reach"));
+    return context_.Fail(complaint.Add("do",
+                                       "Run `sotto members` to see which members are alive, and "
+                                       "`sotto reach` to find blocked links."));
   }
 
   bool ended() const { return !summary_.is_null(); }
@@ -116,10 +121,10 @@ class Asking {
       case Format::kTable:
       case Format::kWide: {
         std::string text = ShownPayload(reply);
-        if (text.empty()) text = " nothing to say";
+        if (text.empty()) text = " (empty answer)";
         if (!ack) context_.out() << Escape(from + text) << '\n';
         if (ack && context_.format() == Format::kWide) {
-          context_.out() << Escape(from) << " has it\n";
+          context_.out() << Escape(from) << " received the query\n";
         }
         break;
       }
@@ -137,14 +142,14 @@ class Asking {
     } else if (context_.format() != Format::kTsv && expected > 0) {
       std::string text = std::to_string(answered) + " of " + Plural(expected, "member") +
                          " answered, " + std::to_string(CountOf(Member(data, "acked"))) +
-                         " heard it";
+                         " confirmed receipt";
       std::vector<std::string> heard_only;
       for (const std::string& name : acked_) {
         if (!answered_.contains(name)) heard_only.push_back(name);
       }
-      if (!heard_only.empty()) text += "; heard it and did not answer: " + JoinWords(heard_only);
+      if (!heard_only.empty()) text += "; received but not answered by: " + JoinWords(heard_only);
       const std::string silent = Names(Member(data, "silent"));
-      if (!silent.empty()) text += "; silent: " + silent;
+      if (!silent.empty()) text += "; no response from: " + silent;
       context_.Note(text);
     }
   }
@@ -187,17 +192,28 @@ int RunQuery(Context& context, const Flags& flags) {
 void AddQuery(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("query", "ask members, and print what they answer");
-  verb.Word("NAME", &flags->name, true, "what is asked; the handlers on \"query:NAME\" answer")
-      .Word("PAYLOAD", &flags->payload, false, "up to about 1 KiB; - for standard input")
-      .Text("--file", &flags->file, "FILE", "the payload is this file's content")
-      .ListOfWords("--node", &flags->nodes, "GLOB", "only members of such a name; may be repeated")
-      .ListOfWords("--tag", &flags->tags, "KEY=GLOB", "only members with such a tag; all must fit")
-      .Number("--relay", &flags->relays, 0, 5, "K", "answers also come through K others")
-      .Switch("--no-ack", &flags->no_ack, "do not ask who has heard it: less traffic")
-      .Example("sotto query load", "everybody's answer; exit 0 all, 3 some, 6 nobody")
-      .Example("sotto query load --node 'gw-*' --tag zone=fra1-*", "only some are asked")
-      .Example("sotto query version -o jsonl --timeout 2s", "an answer a line, then the summary")
+  Verb verb = root.Sub("query", "Send a query to members and print their answers")
+                  .Details(
+                      "The exit status is 0 if all queried members answered, 3 if only some did, "
+                      "and 6 if none did.");
+  verb.Word("NAME", &flags->name, true,
+            "Name of the query; the handlers for \"query:NAME\" answer it")
+      .Word("PAYLOAD", &flags->payload, false,
+            "Data to send, up to about 1 KiB; - reads standard input")
+      .Text("--file", &flags->file, "FILE", "Read the payload from FILE")
+      .ListOfWords("--node", &flags->nodes, "GLOB",
+                   "Query only members whose name matches GLOB; can be repeated")
+      .ListOfWords("--tag", &flags->tags, "KEY=GLOB",
+                   "Query only members with a matching tag; if repeated, all tags must match")
+      .Number("--relay", &flags->relays, 0, 5, "K",
+              "Also send each answer through K other members, in case of packet loss (default: 0)")
+      .Switch("--no-ack", &flags->no_ack,
+              "Do not ask members to confirm receipt, which saves traffic")
+      .Example("sotto query load", "Run the \"query:load\" handler on every member")
+      .Example("sotto query load --node 'gw-*' --tag zone=fra1-*",
+               "Query only the members that match a name and a tag")
+      .Example("sotto query version -o jsonl --timeout 2s",
+               "Print each answer as a JSON line, then a summary")
       .Run([&context, flags] { return RunQuery(context, *flags); });
 }
 

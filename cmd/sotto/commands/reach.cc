@@ -63,18 +63,19 @@ void PrintReach(Context& context, const json::value& envelope, std::ostream& out
   const json::value& data = Member(envelope, "data");
   PrintMatrix(data, out);
   if (!context.flags().quiet) {
-    out << "rows send, columns receive: u UDP answered, t TCP only, x nothing, - not asked yet, "
-           "? no row\n";
+    out << "Rows send, columns receive. u: UDP works, t: TCP only, x: unreachable, -: not probed "
+           "yet, ?: no report\n";
   }
   for (const json::value& finding : ArrayOf(Member(data, "findings"))) {
     out << Escape(TextOf(Member(finding, "text"))) << '\n'
         << "  do      " << Escape(TextOf(Member(finding, "fix"))) << '\n';
   }
   const std::string silent = NamesText(Member(data, "silent"));
-  if (!silent.empty()) out << Escape(silent) << " did not answer the question\n";
+  if (!silent.empty()) out << Escape(silent) << " did not send a reachability report\n";
   const std::string differs = NamesText(Member(data, "differs"));
   if (!differs.empty()) {
-    out << Escape(differs) << ": another table than here; ask again in a moment\n";
+    out << Escape(differs)
+        << ": member list differs from this node's. Run the command again in a few seconds.\n";
   }
 }
 
@@ -118,9 +119,11 @@ int RunReach(Context& context) {
 
 void AddReach(Verb& root) {
   Context& context = root.context();
-  Verb verb = root.Sub("reach", "who hears whom, each direction and protocol; exit 1 on a fault");
-  verb.Example("sotto reach", "a matrix, and a sentence for each fault: what to check")
-      .Example("sotto reach -o tsv", "from, to, how: udp, tcp, nothing, not_asked")
+  Verb verb = root.Sub("reach", "Show which members can reach each other, in both directions")
+                  .Details("The exit status is 1 if a network problem is found.");
+  verb.Example("sotto reach", "Show the reachability matrix and a suggested fix for each problem")
+      .Example("sotto reach -o tsv",
+               "Print one line per pair: from, to, and udp, tcp, nothing or not_asked")
       .Run([&context] { return RunReach(context); });
 }
 

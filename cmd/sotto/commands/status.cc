@@ -64,7 +64,7 @@ std::string MembersText(const json::value& data) {
   const json::value& views = Member(data, "views");
   text.resize(std::max<size_t>(text.size() + 4, 38), ' ');
   const uint64_t known = CountOf(Member(views, "known"));
-  if (known == 0) return text + "no other view is known yet";
+  if (known == 0) return text + "no other member has reported its view yet";
   return text + "views agree: " + std::to_string(CountOf(Member(views, "agree"))) + " of " +
          std::to_string(known) + " (digest " + TextOf(Member(views, "set_hash")).substr(0, 4) + ")";
 }
@@ -74,9 +74,9 @@ std::string KeyText(const json::value& key) {
   if (id.empty()) return "none";
   std::string text = "fp " + id + "  " + TextOf(Member(key, "algorithm")) + "  generation " +
                      std::to_string(CountOf(Member(key, "generation"))) + "  " +
-                     HumanCount(CountOf(Member(key, "frames_sealed"))) + " frames sealed";
+                     HumanCount(CountOf(Member(key, "frames_sealed"))) + " messages encrypted";
   const uint64_t held = CountOf(Member(key, "held"));
-  if (held > 1) text += ", " + std::to_string(held) + " keys held";
+  if (held > 1) text += ", " + std::to_string(held) + " keys installed";
   return text;
 }
 
@@ -97,7 +97,8 @@ std::string CertificateText(const json::value& certificate) {
   const auto valid = NumberOf(Member(certificate, "valid_s"));
   const std::string day = TextOf(Member(certificate, "not_after")).substr(0, 10);
   if (valid && *valid <= 0) return "node certificate EXPIRED on " + day;
-  return "node certificate valid " + (valid ? HumanDuration(*valid) : "-") + " (until " + day + ")";
+  return "node certificate valid for " + (valid ? HumanDuration(*valid) : "-") + " (until " + day +
+         ")";
 }
 
 // "2, 14 runs, 1 failed, 3 waiting".
@@ -133,10 +134,10 @@ void PrintStatus(Context& context, const json::value& envelope, std::ostream& ou
   const json::value& frames = Member(data, "frames");
   line("members", MembersText(data));
   line("key", KeyText(Member(data, "key")));
-  line("frames", HumanCount(CountOf(Member(frames, "received"))) + " in, " +
-                     HumanCount(CountOf(Member(frames, "sent"))) + " out, " +
-                     DropsText(Member(frames, "dropped")));
-  line("SQL", StoreText(Member(data, "store")));
+  line("messages", HumanCount(CountOf(Member(frames, "received"))) + " in, " +
+                       HumanCount(CountOf(Member(frames, "sent"))) + " out, " +
+                       DropsText(Member(frames, "dropped")));
+  line("database", StoreText(Member(data, "store")));
   line("TLS", CertificateText(Member(data, "certificate")));
   const json::array& handlers = ArrayOf(Member(data, "handlers"));
   if (!handlers.empty()) line("handlers", HandlersText(handlers));
@@ -152,9 +153,9 @@ void PrintStatus(Context& context, const json::value& envelope, std::ostream& ou
   if (refusals.empty()) return;
   const json::value& last = refusals.back();
   const std::string code = TextOf(Member(last, "code"));
-  out << Escape("refused lately: " + std::to_string(refusals.size()) + ", last " + code + " from " +
-                TextOf(Member(last, "peer")) + " at " + ClockOf(TextOf(Member(last, "at"))) +
-                "; `sotto explain " + code + "`")
+  out << Escape("recently rejected connections or messages: " + std::to_string(refusals.size()) +
+                ", the last with " + code + " from " + TextOf(Member(last, "peer")) + " at " +
+                ClockOf(TextOf(Member(last, "at"))) + "; see `sotto explain " + code + "`")
       << '\n';
 }
 
@@ -173,9 +174,12 @@ int RunStatus(Context& context) {
 
 void AddStatus(Verb& root) {
   Context& context = root.context();
-  Verb verb = root.Sub("status", "this node at a glance; exit 1 if its health is critical");
-  verb.Example("sotto status", "members, key, frames, store, certificate, and what is wrong")
-      .Example("sotto status -o json", "the same for programs")
+  Verb verb = root.Sub("status", "Show the health of this node")
+                  .Details("The exit status is 1 if the health is CRITICAL.");
+  verb.Example("sotto status",
+               "Show member counts, the cluster key, traffic, the database, the certificate and "
+               "problems")
+      .Example("sotto status -o json", "Print the status as JSON")
       .Run([&context] { return RunStatus(context); });
 }
 

@@ -47,15 +47,15 @@ absl::StatusOr<std::shared_ptr<Database>> Open(const std::string& url,
 const char* WordsOf(int step) {
   switch (step) {
     case 1:
-      return "locking and reading the source";
+      return "locking and reading the source database";
     case 2:
-      return "writing the target";
+      return "writing to the target database";
     case 3:
-      return "reading the target back";
+      return "verifying the copy";
     case 4:
-      return "marking the source as moved";
+      return "marking the source database as moved";
     default:
-      return "opening the target for changes";
+      return "unlocking the target database";
   }
 }
 
@@ -92,7 +92,8 @@ int RunCopy(Context& context, const Flags& flags) {
                                       "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to "
                                       "postgres://sotto@db.internal/app"));
   }
-  const auto cluster = ClusterOf(context, flags.cluster, "the name of the cluster to copy");
+  const auto cluster =
+      ClusterOf(context, flags.cluster, "sotto needs the name of the cluster to copy");
   if (!cluster.ok()) return context.Fail(cluster.status());
   const std::string to = WholeStoreUrl(flags.to);
   const auto copied = Copy(context, flags, *cluster, WholeStoreUrl(flags.from), to);
@@ -109,16 +110,21 @@ int RunCopy(Context& context, const Flags& flags) {
                                            {"events", report.events},
                                            {"history_cut", report.history_cut}});
   const std::string what =
-      report.copied ? "copied and compared: " + Plural(report.keys, "key") + ", " +
-                          Plural(report.members, "member") + ", " + Plural(report.events, "event") +
-                          ", row " + report.row
-                    : "was copied before, and compared: the keys of " + copied->from + " are there";
+      report.copied
+          ? "copied and verified " + Plural(report.keys, "key") + ", " +
+                Plural(report.members, "member") + ", " + Plural(report.events, "event") +
+                ", row " + report.row
+          : "already copied; verified that the keys from " + copied->from + " are present";
   const int exit = PrintDone(context, envelope, *cluster + " to " + copied->to + ": " + what);
-  if (report.history_cut) context.Note("the history is longer; its newest part was copied");
-  context.Note("the keys can be changed in " + copied->to + " alone from now on; the nodes run on");
+  if (report.history_cut)
+    context.Note(
+        "The key history was too long to copy in full. Only its newest entries were copied.");
+  context.Note("From now on, keys can be changed only in " + copied->to +
+               ". The nodes keep running.");
   // As it was given: with user and parameters. A URL with a password is none (store_url.h).
-  context.Note("next, on one node after the other: set store.url = " + QuoteToml(to) +
-               " (and store.password_file, where the user has one), restart sottod, sotto wait");
+  context.Note("Next, on one node at a time: set store.url = " + QuoteToml(to) +
+               " (and store.password_file if the database needs a password), restart sottod, and "
+               "run `sotto wait --healthy`.");
   return exit;
 }
 
@@ -128,7 +134,7 @@ int PrintSchema(Context& context, const std::string& given) {
   if (text.empty()) {
     const auto config = LoadSettings(context);
     if (!config.ok()) {
-      return context.Fail(WithLine(config.status(), "do", "add --store URL, or --config FILE"));
+      return context.Fail(WithLine(config.status(), "do", "Pass --store URL or --config FILE."));
     }
     text = config->store.url;
   }
@@ -145,26 +151,37 @@ int PrintSchema(Context& context, const std::string& given) {
 void AddStore(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("store", "the database that the cluster's keys lie in");
+  Verb verb = root.Sub("store", "Copy or prepare the database that stores the cluster keys");
   verb.Example(
       "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to postgres://sotto@db/app",
-      "from a file to a server");
-  verb.Sub("copy", "a cluster's keys, members and history to another database; nothing stops")
-      .Text("--from", &flags->from, "URL", "the store of now; see store.url")
-      .Text("--to", &flags->to, "URL", "the store to be, without keys of this cluster")
+      "Move from an SQLite file to PostgreSQL");
+  verb.Sub("copy", "Copy a cluster's keys, members and key history to another database")
+      .Details(
+          "The nodes keep running during the copy. Afterwards, keys can be changed only in the "
+          "target database. It is safe to run this command again.")
+      .Text("--from", &flags->from, "URL",
+            "URL of the current database, in the format of store.url (required)")
+      .Text("--to", &flags->to, "URL",
+            "URL of the new database, which must not contain keys of this cluster (required)")
       .Text("--password-file-from", &flags->password_from, "FILE",
-            "the password for the user of --from, mode 0600")
+            "File with the password for the --from database (mode 0600)")
       .Text("--password-file-to", &flags->password_to, "FILE",
-            "the password for the user of --to, mode 0600")
-      .Text("--cluster", &flags->cluster, "NAME", "instead of the configuration's")
+            "File with the password for the --to database (mode 0600)")
+      .Text("--cluster", &flags->cluster, "NAME",
+            "Name of the cluster (default: node.cluster in the configuration)")
       .Example(
           "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to "
           "postgres://sotto@db/app",
-          "may be run again at any time")
+          "Move from an SQLite file to PostgreSQL")
       .Run([&context, flags] { return RunCopy(context, *flags); });
-  verb.Sub("schema", "the SQL of the tables, for a database whose role may not make them")
-      .Text("--store", &flags->from, "URL", "instead of the configuration's")
-      .Example("sotto store schema | sudo -u postgres psql app", "may be run again at any time")
+  verb.Sub("schema", "Print the SQL that creates sotto's tables")
+      .Details(
+          "Use this if sotto's database user may not create tables. It is safe to run the SQL more "
+          "than once.")
+      .Text("--store", &flags->from, "URL",
+            "Database URL (default: store.url in the configuration)")
+      .Example("sotto store schema | sudo -u postgres psql app",
+               "Create the tables as the PostgreSQL administrator")
       .Run([&context, flags] { return PrintSchema(context, flags->from); });
 }
 

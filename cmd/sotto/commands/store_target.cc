@@ -40,8 +40,10 @@ std::string LocalActor() { return "uid " + std::to_string(getuid()); }
 
 absl::Status CheckClusterName(const std::string& name) {
   if (IsValidClusterName(name)) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
-                    "\"" + name + "\" is no cluster's name: 1 to 40 of A-Z a-z 0-9 . _ -");
+  return CodedError(
+      absl::StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
+      "\"" + name +
+          "\" is not a valid cluster name: use 1 to 40 characters from A-Z a-z 0-9 . _ -");
 }
 
 absl::StatusOr<std::string> ClusterOf(const Context& context, const std::string& given,
@@ -51,7 +53,7 @@ absl::StatusOr<std::string> ClusterOf(const Context& context, const std::string&
     const auto config = LoadSettings(context);
     if (!config.ok()) {
       return WithLine(WithContext(config.status(), why), "do",
-                      "add --cluster NAME, or --config FILE");
+                      "Pass --cluster NAME or --config FILE.");
     }
     cluster = config->node.cluster;
   }

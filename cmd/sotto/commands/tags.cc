@@ -24,7 +24,7 @@ int PrintTags(Context& context, const json::value& envelope) {
     for (const auto& [key, value] : tags) {
       out << Escape(std::string(key)) << '=' << Escape(PlainOf(value)) << '\n';
     }
-    if (tags.empty()) out << "no tags\n";
+    if (tags.empty()) out << "This node has no tags.\n";
   });
 }
 
@@ -52,8 +52,8 @@ int SetTags(Context& context, const std::vector<std::string>& words) {
       const bool twice = equals != std::string::npos && equals != 0;
       Complaint complaint{kExitUsage,
                           "USAGE",
-                          twice ? "\"" + word.substr(0, equals) + "\" is named twice"
-                                : "a tag is KEY=VALUE, got \"" + word + "\"",
+                          twice ? "\"" + word.substr(0, equals) + "\" is given twice"
+                                : "expected a tag as KEY=VALUE, got \"" + word + "\"",
                           {}};
       return context.Fail(complaint.Add("do", "sotto tags set role=gateway"));
     }
@@ -73,16 +73,23 @@ int UnsetTags(Context& context, const std::vector<std::string>& keys) {
 void AddTags(Verb& root) {
   Context& context = root.context();
   const auto words = std::make_shared<std::vector<std::string>>();
-  Verb verb = root.Sub("tags", "what this node says of itself");
-  verb.Example("sotto tags set role=gateway zone=fra1-a", "until the daemon's next start")
-      .Example("sotto tags unset zone", "take one away")
+  Verb verb = root.Sub("tags", "Show or change this node's tags")
+                  .Details(
+                      "Tags are KEY=VALUE labels that all members can see. Changes last until "
+                      "sottod restarts. To keep a tag, set it in the configuration file.");
+  verb.Example("sotto tags set role=gateway zone=fra1-a", "Set two tags on this node")
+      .Example("sotto tags unset zone", "Remove the tag zone")
       .Run([&context] { return ListTags(context); });
-  verb.Sub("ls", "the tags (also without \"ls\")").Run([&context] { return ListTags(context); });
-  verb.Sub("set", "add or change tags of the running node")
-      .Words("KEY=VALUE", words.get(), 1, 64, "a tag")
+  verb.Sub("ls", "List this node's tags (same as `sotto tags`)")
+      .Example("sotto tags ls", "Print one KEY=VALUE per line")
+      .Run([&context] { return ListTags(context); });
+  verb.Sub("set", "Add or change tags until sottod restarts")
+      .Example("sotto tags set role=gateway zone=fra1-a", "Set two tags on this node")
+      .Words("KEY=VALUE", words.get(), 1, 64, "Tag to add or change")
       .Run([&context, words] { return SetTags(context, *words); });
-  verb.Sub("unset", "take tags away from the running node")
-      .Words("KEY", words.get(), 1, 64, "a tag's key")
+  verb.Sub("unset", "Remove tags until sottod restarts")
+      .Example("sotto tags unset zone", "Remove the tag zone")
+      .Words("KEY", words.get(), 1, 64, "Key of the tag to remove")
       .Run([&context, words] { return UnsetTags(context, *words); });
 }
 

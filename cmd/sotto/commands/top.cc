@@ -70,9 +70,9 @@ uint64_t DropsOf(const json::value& frames) {
 std::string TrafficText(const Look& look, const std::optional<Look>& before) {
   const json::value& now = Member(Member(look.status, "data"), "frames");
   if (!before) {
-    return "frames " + HumanCount(CountOf(Member(now, "received"))) + " in, " +
+    return "messages " + HumanCount(CountOf(Member(now, "received"))) + " in, " +
            HumanCount(CountOf(Member(now, "sent"))) + " out, " + HumanCount(DropsOf(now)) +
-           " dropped since the start";
+           " dropped since sottod started";
   }
   const json::value& then = Member(Member(before->status, "data"), "frames");
   const double seconds =
@@ -83,7 +83,7 @@ std::string TrafficText(const Look& look, const std::optional<Look>& before) {
   };
   const uint64_t dropped_then = DropsOf(then), dropped_now = DropsOf(now);
   const uint64_t dropped = dropped_now < dropped_then ? 0 : dropped_now - dropped_then;
-  return absl::StrFormat("frames %.0f/s in, %.0f/s out, %d dropped   bytes %s/s in, %s/s out",
+  return absl::StrFormat("messages %.0f/s in, %.0f/s out, %d dropped   bytes %s/s in, %s/s out",
                          rate("received"), rate("sent"), dropped, BytesText(rate("bytes_received")),
                          BytesText(rate("bytes_sent")));
 }
@@ -116,8 +116,9 @@ std::vector<std::string> HeadLines(const Look& look, const std::optional<Look>& 
               state;
   }
   lines.push_back(counts + "   views agree " + std::to_string(CountOf(Member(views, "agree"))) +
-                  " of " + std::to_string(CountOf(Member(views, "known"))) + "   own health " +
-                  std::to_string(CountOf(Member(standing, "health_score"))) + " of 8   queue " +
+                  " of " + std::to_string(CountOf(Member(views, "known"))) + "   slowdown " +
+                  std::to_string(CountOf(Member(standing, "health_score"))) +
+                  " of 8   send queue " +
                   std::to_string(CountOf(Member(standing, "broadcasts_queued"))));
   lines.push_back("key " + TextOf(Member(key, "id")) + " " + TextOf(Member(key, "algorithm")) +
                   " generation " + std::to_string(CountOf(Member(key, "generation"))) + "   up " +
@@ -156,7 +157,7 @@ std::vector<std::string> MemberLines(const json::value& envelope, int columns, b
     const json::array& addresses = ArrayOf(Member(*row, "addresses"));
     std::string shown = state;
     if (const auto dies = NumberOf(Member(*row, "dies_in_s"))) {
-      shown += ", dies in " + HumanDuration(*dies);
+      shown += ", dead in " + HumanDuration(*dies);
     }
     table.Add(
         {{Escape(TextOf(Member(*row, "name"))) + (TrueOf(Member(*row, "self")) ? "*" : ""), ""},
@@ -241,8 +242,8 @@ class Screen {
     context_.out() << "\x1b[H";
     int rows = size.rows - 1;
     if (!away_.ok()) {
-      const std::string text = "last seen " + HumanDuration(SecondsSince(look_.at)) +
-                               " ago, waiting: " + std::string(away_.message());
+      const std::string text = "last update " + HumanDuration(SecondsSince(look_.at)) +
+                               " ago, reconnecting: " + std::string(away_.message());
       context_.out() << CutToWidth(Escape(text), static_cast<size_t>(size.columns)) << "\x1b[K\r\n";
       --rows;
     }
@@ -250,7 +251,7 @@ class Screen {
          FrameOf(look_, before_, size.columns, rows, context_.color_out())) {
       context_.out() << line << "\x1b[K\r\n";
     }
-    context_.out() << "\x1b[Jq quits" << std::flush;
+    context_.out() << "\x1b[JPress q to quit" << std::flush;
   }
 
   // False where it cannot go on.
@@ -297,7 +298,9 @@ int RunTop(Context& context, const Flags& flags) {
   if (live) return Screen(context, *client, flags, *std::move(look)).Run();
   const int exit = PrintOnce(context, *look);
   if (is_table) {
-    context.Note("note: one look, since this is no terminal; `sotto watch` goes on");
+    context.Note(
+        "note: printed one snapshot because there is no terminal. Use `sotto watch` to follow "
+        "changes.");
   }
   return exit;
 }
@@ -307,11 +310,14 @@ int RunTop(Context& context, const Flags& flags) {
 void AddTop(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("top", "the cluster live: members, health, key, traffic; q quits");
-  verb.Seconds("--interval", &flags->interval_s, "how often it is drawn (1s)");
+  Verb verb = root.Sub("top", "Show a live view of members, health and traffic")
+                  .Details(
+                      "Suspect and dead members are listed first. \"slowdown\" rises from 0 to 8 "
+                      "when this node itself is slow or loses packets. Press q to quit.");
+  verb.Seconds("--interval", &flags->interval_s, "Time between refreshes (default: 1s)");
   AddEndWithDaemon(verb, &flags->end_with_daemon);
-  verb.Example("sotto top", "those in trouble stand first")
-      .Example("sotto top | cat", "one look, without a terminal")
+  verb.Example("sotto top", "Open the live view")
+      .Example("sotto top | cat", "Print one snapshot and exit")
       .Run([&context, flags] { return RunTop(context, *flags); });
 }
 

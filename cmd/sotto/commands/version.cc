@@ -35,7 +35,9 @@ int RunVersion(Context& context) {
 
 void AddVersion(Verb& root) {
   Context& context = root.context();
-  Verb verb = root.Sub("version", "of this tool, and of the daemon if one answers");
+  Verb verb =
+      root.Sub("version", "Show the versions of sotto and of the running sottod")
+          .Example("sotto version", "Print the version of sotto, and of sottod if it is running");
   verb.Run([&context] { return RunVersion(context); });
 }
 

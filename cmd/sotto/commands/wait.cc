@@ -126,14 +126,14 @@ Standing Judge(const json::value& data, const json::value& keys, const Flags& fl
                   " members alive, views agree " + std::to_string(agree) + " of " +
                   std::to_string(known);
   if (wanted > 0 && alive < wanted) {
-    standing.missing.push_back(Plural(wanted - alive, "member") + " to come alive");
+    standing.missing.push_back(Plural(wanted - alive, "member") + " to be alive");
   }
   // A node that has heard of nobody agrees with everybody; that is not what was asked.
   if (flags.views_agree && (agree < known || known + 1 < alive)) {
-    standing.missing.push_back("all views to agree");
+    standing.missing.push_back("all members to see the same member list");
   }
   if (flags.key_agreed && !KeyAgreed(data, keys)) {
-    standing.missing.push_back("every living member to seal with the active key");
+    standing.missing.push_back("every live member to use the active key");
   }
   if (flags.healthy) {
     const std::string health = TextOf(Member(data, "health"));
@@ -142,7 +142,7 @@ Standing Judge(const json::value& data, const json::value& keys, const Flags& fl
     if (health != "healthy") {
       standing.missing.push_back("this node to be HEALTHY");
     } else if (!HasJoined(data)) {
-      standing.missing.push_back("this node to meet another member");
+      standing.missing.push_back("this node to join another member");
     }
   }
   return standing;
@@ -152,13 +152,14 @@ int DeadlinePassed(Context& context, const Flags& flags, double timeout_s, const
                    const absl::Status& last_error) {
   std::vector<std::string> asked;
   if (flags.members > 0) asked.push_back(Plural(static_cast<uint64_t>(flags.members), "member"));
-  if (flags.key_agreed) asked.emplace_back("one key");
-  if (flags.views_agree) asked.emplace_back("views that agree");
+  if (flags.key_agreed) asked.emplace_back("agreement on the cluster key");
+  if (flags.views_agree) asked.emplace_back("agreement on the member list");
   if (flags.healthy) asked.emplace_back("a healthy node");
-  Complaint complaint{kExitDeadline,
-                      "WAIT_DEADLINE",
-                      "not as asked within " + HumanDuration(timeout_s) + ": " + JoinWords(asked),
-                      {}};
+  Complaint complaint{
+      kExitDeadline,
+      "WAIT_DEADLINE",
+      "timed out after " + HumanDuration(timeout_s) + " waiting for " + JoinWords(asked),
+      {}};
   if (!last_error.ok()) {
     complaint.Add("state", Describe(last_error));
     complaint.Add("do", "sotto explain " + ErrorCode(last_error));
@@ -170,14 +171,18 @@ int DeadlinePassed(Context& context, const Flags& flags, double timeout_s, const
     if (const size_t more = standing.faults.size() - shown; more > 0) {
       complaint.Add("state", "and " + std::to_string(more) + " more: sotto status");
     }
-    complaint.Add("do", "sotto status, and sotto members --all");
+    complaint.Add("do", "Run `sotto status` and `sotto members --all` for details.");
   }
   return context.Fail(complaint);
 }
 
 int RunWait(Context& context, Flags flags) {
   if (flags.members == 0 && !flags.key_agreed && !flags.views_agree && !flags.healthy) {
-    Complaint complaint{kExitUsage, "USAGE", "\"sotto wait\" needs to know what for", {}};
+    Complaint complaint{
+        kExitUsage,
+        "USAGE",
+        "\"sotto wait\" needs a condition: --members, --key-agreed, --views-agree or --healthy",
+        {}};
     return context.Fail(complaint.Add("do", "sotto wait --members 3 --views-agree --timeout 60s"));
   }
   auto client = context.Client();
@@ -231,13 +236,21 @@ int RunWait(Context& context, Flags flags) {
 void AddWait(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("wait", "for scripts: until the cluster is as it should be");
-  verb.Number("--members", &flags->members, 0, 1'000'000, "N", "at least N members alive")
-      .Switch("--key-agreed", &flags->key_agreed, "every living member seals with the active key")
-      .Switch("--views-agree", &flags->views_agree, "all see the same members")
-      .Switch("--healthy", &flags->healthy, "this node's health is HEALTHY, and it has joined")
-      .Example("sotto wait --members 3 --views-agree --timeout 60s", "exit 6 if it takes longer")
-      .Example("sotto wait --healthy", "after a restart: until it is back among the others")
+  Verb verb = root.Sub("wait", "Wait until the cluster reaches a given state")
+                  .Details(
+                      "Waits until all given conditions hold. The exit status is 6 if --timeout "
+                      "passes first (default: 60s).");
+  verb.Number("--members", &flags->members, 0, 1'000'000, "N",
+              "Wait until at least N members are alive")
+      .Switch("--key-agreed", &flags->key_agreed,
+              "Wait until every live member encrypts with the active cluster key")
+      .Switch("--views-agree", &flags->views_agree,
+              "Wait until all members see the same member list")
+      .Switch("--healthy", &flags->healthy,
+              "Wait until this node is HEALTHY and has joined the cluster")
+      .Example("sotto wait --members 3 --views-agree --timeout 60s",
+               "Wait up to a minute for three members that all see each other")
+      .Example("sotto wait --healthy", "After a restart, wait until this node has rejoined")
       .Run([&context, flags] { return RunWait(context, *flags); });
 }
 

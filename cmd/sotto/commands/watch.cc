@@ -41,7 +41,9 @@ class Watching {
     if (event.event == "snapshot") {
       PrintSnapshot(value);
     } else if (event.event == "resync") {
-      context_.Note("note: too slow; some changes were not delivered, here is how things stand");
+      context_.Note(
+          "note: some events were dropped because the output was read too slowly. The current "
+          "state follows.");
     } else if (event.event == "event" && Wanted(TextOf(Member(value, "event")))) {
       PrintChange(value);
       if (flags_.count > 0 && ++seen_ >= flags_.count) return false;
@@ -70,7 +72,7 @@ class Watching {
       if (state != "alive") others += ", " + TextOf(Member(member, "name")) + " " + state;
     }
     context_.out() << Escape(TextOf(Member(envelope, "observer")) + " sees " +
-                             Plural(alive, "member") + " alive" + others + "; what changes:")
+                             Plural(alive, "member") + " alive" + others + ". Waiting for changes:")
                    << '\n';
   }
 
@@ -109,7 +111,7 @@ int RunWatch(Context& context, Flags flags) {
     const std::string near = Nearest(word, known);
     Complaint complaint{kExitUsage,
                         "USAGE",
-                        "there is no event \"" + word + "\"" +
+                        "unknown event type \"" + word + "\"" +
                             (near.empty() ? "" : "; did you mean \"" + near + "\"?"),
                         {}};
     return context.Fail(complaint.Add("do", "sotto explain events"));
@@ -130,13 +132,16 @@ int RunWatch(Context& context, Flags flags) {
 void AddWatch(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
-  Verb verb = root.Sub("watch", "live changes, user events and queries, a line each");
-  verb.ListOfWords("--only", &flags->only, "WORD", "these events only: died,user_event")
-      .Number("-c,--count", &flags->count, 0, 1'000'000'000, "N", "end after N of them");
+  Verb verb = root.Sub("watch", "Print membership changes, user events and queries as they happen");
+  verb.ListOfWords(
+          "--only", &flags->only, "TYPE",
+          "Print only these event types, such as died,user_event (see `sotto explain events`)")
+      .Number("-c,--count", &flags->count, 0, 1'000'000'000, "N",
+              "Exit after N events (default: no limit)");
   AddEndWithDaemon(verb, &flags->end_with_daemon);
-  verb.Example("sotto watch", "until Ctrl-C")
-      .Example("sotto watch -o jsonl", "for programs: the members first, then an object a line")
-      .Example("sotto watch --only died -c 1", "wait until somebody dies")
+  verb.Example("sotto watch", "Print events until you press Ctrl-C")
+      .Example("sotto watch -o jsonl", "Print the member list, then each event, as JSON lines")
+      .Example("sotto watch --only died -c 1", "Wait until a member is declared dead")
       .Run([&context, flags] { return RunWatch(context, *flags); });
 }
 

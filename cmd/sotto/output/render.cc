@@ -37,7 +37,7 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
     const auto found = std::find(names.begin(), names.end(), name);
     if (found == names.end()) {
       const std::string near = Nearest(name, names);
-      Complaint complaint{kExitUsage, "USAGE", "there is no column \"" + name + "\"", {}};
+      Complaint complaint{kExitUsage, "USAGE", "unknown column \"" + name + "\"", {}};
       if (!near.empty()) complaint.message += "; did you mean \"" + near + "\"?";
       complaint.Add(
           "do", "--columns " + [&] {
@@ -57,7 +57,7 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
 int CompleteOrNot(Context& context, const json::value& envelope) {
   const json::value& complete = Member(envelope, "complete");
   if (!complete.is_bool() || complete.get_bool()) return kExitOk;
-  context.Note("note: the answer is not complete");
+  context.Note("note: the result is incomplete");
   return kExitPartial;
 }
 

@@ -34,7 +34,7 @@ std::string HumanDuration(double seconds) {
   if (s < 0.9995) return Fixed(s * 1e3, 0, "ms");
   if (s < 9.95) return Fixed(s, 1, "s");
   if (s < 59.5) return Fixed(s, 0, "s");
-  if (s > 1e15) return "ages";
+  if (s > 1e15) return "forever";
   const auto whole = static_cast<uint64_t>(s + 0.5);
   if (whole < 600) return TwoUnits(whole / 60, "m", whole % 60, "s");
   if (whole < 3600) return std::to_string(whole / 60) + "m";

@@ -1,0 +1,51 @@
+#include "cmd/sotto/advice.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+
+#include "cmd/config/config.h"
+
+namespace sotto::cli {
+
+HostFacts FactsOfThisHost() {
+  const std::string config(kDefaultConfigPath);
+  return {.default_socket = DefaultSocketPath(),
+          .has_config = access(config.c_str(), F_OK) == 0 || errno == EACCES,
+          .has_systemd = access("/run/systemd/system", F_OK) == 0};
+}
+
+DaemonSetup SetupOf(const std::string& socket, const HostFacts& host) {
+  const bool is_service_socket = socket == "/run/sotto/admin.sock";
+  if (!is_service_socket && socket != host.default_socket) return DaemonSetup::kManual;
+  if (!host.has_config) return DaemonSetup::kNone;
+  // A stopped service has no socket, so other users end up with their own default socket.
+  return host.has_systemd ? DaemonSetup::kService : DaemonSetup::kManual;
+}
+
+std::string StartAdvice(DaemonSetup setup) {
+  switch (setup) {
+    case DaemonSetup::kNone:
+      return "This host is not set up. Create a cluster with `sotto init NAME`, or join one with "
+             "`sotto join TOKEN`. For a node in another directory, pass --config FILE.";
+    case DaemonSetup::kService:
+      return "Run `systemctl status sottod` to see why sottod is not running.";
+    case DaemonSetup::kManual:
+      break;
+  }
+  return "Start the node with `sottod --config FILE`. If it uses another socket, pass --target "
+         "unix:PATH.";
+}
+
+std::string TimeoutAdvice(DaemonSetup setup) {
+  const std::string advice = "Try again with --timeout 30s. If that fails too, read sottod's log";
+  return advice + (setup == DaemonSetup::kService ? ": journalctl -u sottod -n 20" : ".");
+}
+
+std::string LeaveAdvice(DaemonSetup setup) {
+  const std::string advice = "The node can rejoin the cluster when sottod starts again.";
+  if (setup != DaemonSetup::kService) return advice;
+  return advice + " To prevent that at the next boot, run: systemctl disable sottod";
+}
+
+}  // namespace sotto::cli
