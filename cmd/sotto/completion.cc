@@ -13,7 +13,7 @@ namespace {
 constexpr char kMembers[] =
     "sotto members --all -o tsv --columns node --no-headers --timeout 1s 2>/dev/null";
 constexpr char kGenerations[] =
-    "sotto keys ls -o tsv --columns gen --no-headers --timeout 1s 2>/dev/null";
+    "sotto keys ls -o tsv --no-headers --timeout 1s 2>/dev/null | cut -f1";
 constexpr char kCodes[] = "sotto explain -o tsv --columns code --no-headers 2>/dev/null";
 
 struct FlagInfo {
