@@ -39,7 +39,7 @@ absl::Status Failed(std::string_view what) { return internal::MakeFailed(what); 
 absl::StatusOr<std::string> ToPem(X509* x509) {
   const BioPtr certificate(BIO_new(BIO_s_mem()));
   if (!certificate || PEM_write_bio_X509(certificate.get(), x509) != 1) {
-    return Failed("PEM cannot be written");
+    return Failed("cannot encode the certificate as PEM");
   }
   return internal::TakeText(certificate.get());
 }
@@ -54,7 +54,7 @@ absl::StatusOr<PemPair> ToPem(X509* x509, EVP_PKEY* key) {
 absl::Status SetSerial(X509* x509, std::span<const uint8_t> bytes) {
   const BnPtr number(BN_bin2bn(bytes.data(), static_cast<int>(bytes.size()), nullptr));
   if (!number || BN_to_ASN1_INTEGER(number.get(), X509_get_serialNumber(x509)) == nullptr) {
-    return Failed("the serial number was not taken");
+    return Failed("cannot set the serial number");
   }
   return absl::OkStatus();
 }
@@ -81,7 +81,7 @@ absl::Status SetAdmissionSerial(X509* x509, int64_t admitted_ms) {
 absl::Status SetDates(X509* x509, int64_t not_before, int64_t not_after) {
   if (ASN1_TIME_set(X509_getm_notBefore(x509), static_cast<time_t>(not_before)) == nullptr ||
       ASN1_TIME_set(X509_getm_notAfter(x509), static_cast<time_t>(not_after)) == nullptr) {
-    return Failed("the dates were not taken");
+    return Failed("cannot set the validity dates");
   }
   return absl::OkStatus();
 }
@@ -90,14 +90,14 @@ absl::Status AddNameEntry(X509_NAME* name, const char* field, std::string_view v
   if (X509_NAME_add_entry_by_txt(name, field, MBSTRING_UTF8,
                                  reinterpret_cast<const uint8_t*>(value.data()),
                                  static_cast<int>(value.size()), -1, 0) != 1) {
-    return Failed("a part of the subject was not taken");
+    return Failed("cannot set the certificate subject");
   }
   return absl::OkStatus();
 }
 
 absl::Status AddExtension(X509* x509, int nid, bool critical, void* value) {
   if (value == nullptr || X509_add1_ext_i2d(x509, nid, value, critical ? 1 : 0, 0) != 1) {
-    return Failed(absl::StrCat("extension ", OBJ_nid2sn(nid), " was not taken"));
+    return Failed(absl::StrCat("cannot add the extension ", OBJ_nid2sn(nid)));
   }
   return absl::OkStatus();
 }
@@ -152,7 +152,7 @@ absl::Status AddUri(X509* x509, std::string_view uri) {
   const std::unique_ptr<GENERAL_NAMES, OpenSslFree<GENERAL_NAMES_free>> names(GENERAL_NAMES_new());
   auto name = UriName(uri);
   if (!names || !name || sk_GENERAL_NAME_push(names.get(), name.get()) <= 0) {
-    return Failed("the URI was not taken");
+    return Failed("cannot add the URI to the certificate");
   }
   (void)name.release();
   return AddExtension(x509, NID_subject_alt_name, false, names.get());
@@ -184,12 +184,14 @@ absl::Status AddKeyIds(X509* x509, X509* issuer) {
   X509V3_set_ctx(&context, issuer, x509, nullptr, nullptr, 0);
   const ExtensionPtr subject(
       X509V3_EXT_conf_nid(nullptr, &context, NID_subject_key_identifier, "hash"));
-  if (!subject || X509_add_ext(x509, subject.get(), -1) != 1) return Failed("no subject key id");
+  if (!subject || X509_add_ext(x509, subject.get(), -1) != 1) {
+    return Failed("cannot add the subject key identifier");
+  }
   // Chains are found by it where two CAs have one name, as during a roll-over.
   const ExtensionPtr authority(
       X509V3_EXT_conf_nid(nullptr, &context, NID_authority_key_identifier, "keyid"));
   if (!authority || X509_add_ext(x509, authority.get(), -1) != 1) {
-    return Failed("no authority key id");
+    return Failed("cannot add the authority key identifier");
   }
   return absl::OkStatus();
 }
@@ -213,7 +215,7 @@ absl::StatusOr<Issuer> ReadIssuer(const PemPair& authority, bool unchecked) {
   if (X509_check_private_key(issuer.x509(), issuer.key.get()) != 1) {
     ERR_clear_error();
     return CodedError(absl::StatusCode::kInvalidArgument, "CERT_KEY_MISMATCH",
-                      "the private key is not the CA's");
+                      "the private key does not match the CA certificate");
   }
   if (!unchecked && !issuer.certificate->IsAuthority()) {
     return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE",
@@ -226,14 +228,15 @@ absl::Status CheckRequest(const IssueRequest& request, const Certificate& issuer
   if (!IsValidClusterName(request.identity.cluster) || !IsValidMemberName(request.identity.name)) {
     return CodedError(
         absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
-        absl::StrCat("names have 1 to ", kMemberNameBytesMax, " (clusters: ", kClusterNameBytesMax,
-                     ") characters of A-Z a-z 0-9 . _ - and begin with a letter or "
-                     "a digit"));
+        absl::StrCat("a node name must have 1 to ", kMemberNameBytesMax, " (a cluster name: 1 to ",
+                     kClusterNameBytesMax,
+                     ") characters from A-Z a-z 0-9 . _ - and begin with a letter or a digit"));
   }
   if (request.not_after_unix_s <= request.not_before_unix_s ||
       request.not_after_unix_s > issuer.not_after_unix_s()) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CERT_VALIDITY_INVALID",
-                      "the certificate would end before it begins, or after its CA");
+    return CodedError(
+        absl::StatusCode::kInvalidArgument, "CERT_VALIDITY_INVALID",
+        "the certificate would expire before it becomes valid, or after its CA expires");
   }
   return absl::OkStatus();
 }
@@ -241,7 +244,7 @@ absl::Status CheckRequest(const IssueRequest& request, const Certificate& issuer
 absl::StatusOr<EvpPkeyPtr> MakeLeafKey(const IssueRequest& request) {
   if (!request.weak_rsa) return internal::MakeKey(request.kind);
   EvpPkeyPtr key(EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", size_t{1024}));
-  if (!key) return Failed("no key could be made");
+  if (!key) return Failed("cannot generate a private key");
   return key;
 }
 
@@ -255,7 +258,9 @@ absl::Status FillLeaf(X509* x509, const IssueRequest& request, X509* issuer) {
   if (request.common_name_only) {
     SOTTO_RETURN_IF_ERROR(AddNameEntry(X509_get_subject_name(x509), "CN", request.identity.name));
   }
-  if (X509_set_issuer_name(x509, X509_get_subject_name(issuer)) != 1) return Failed("no issuer");
+  if (X509_set_issuer_name(x509, X509_get_subject_name(issuer)) != 1) {
+    return Failed("cannot set the issuer name");
+  }
   SOTTO_RETURN_IF_ERROR(AddBasicConstraints(x509, false));
   SOTTO_RETURN_IF_ERROR(AddKeyUsage(x509, {0}));
   if (!request.omit_usage) {
@@ -274,11 +279,11 @@ absl::StatusOr<X509Ptr> SignLeaf(const Issuer& issuer, const IssueRequest& reque
   X509Ptr x509(X509_new());
   if (!x509 || X509_set_version(x509.get(), X509_VERSION_3) != 1 ||
       X509_set_pubkey(x509.get(), key) != 1) {
-    return Failed("no certificate could be made");
+    return Failed("cannot create the certificate");
   }
   SOTTO_RETURN_IF_ERROR(FillLeaf(x509.get(), request, issuer.x509()));
   if (X509_sign(x509.get(), issuer.key.get(), DigestFor(issuer.key.get())) <= 0) {
-    return Failed("not signed");
+    return Failed("cannot sign the certificate");
   }
   return x509;
 }
@@ -294,7 +299,7 @@ absl::Status AddSerial(X509_CRL* crl, const std::string& hex, const ASN1_TIME* w
   const BnPtr number(parsed);
   if (!whole || BN_is_negative(number.get())) {
     return CodedError(absl::StatusCode::kInvalidArgument, "SERIAL_INVALID",
-                      "a serial number is 1 to 40 hexadecimal digits");
+                      "a serial number must have 1 to 40 hexadecimal digits");
   }
   const IntegerPtr serial(BN_to_ASN1_INTEGER(number.get(), nullptr));
   X509_REVOKED* known = nullptr;
@@ -303,7 +308,7 @@ absl::Status AddSerial(X509_CRL* crl, const std::string& hex, const ASN1_TIME* w
   if (!entry || !serial || X509_REVOKED_set_serialNumber(entry.get(), serial.get()) != 1 ||
       X509_REVOKED_set_revocationDate(entry.get(), const_cast<ASN1_TIME*>(when)) != 1 ||
       X509_CRL_add0_revoked(crl, entry.get()) != 1) {
-    return Failed("a serial number was not taken");
+    return Failed("cannot add a serial number to the revocation list");
   }
   (void)entry.release();
   return absl::OkStatus();
@@ -320,7 +325,7 @@ absl::StatusOr<BnPtr> TakeFormer(std::string_view pem, const Issuer& issuer, X50
   for (int i = 0; i < sk_X509_REVOKED_num(revoked); ++i) {
     RevokedPtr entry(X509_REVOKED_dup(sk_X509_REVOKED_value(revoked, i)));
     if (!entry || X509_CRL_add0_revoked(crl, entry.get()) != 1) {
-      return Failed("an entry of the former list was not taken");
+      return Failed("cannot copy an entry from the previous revocation list");
     }
     (void)entry.release();
   }
@@ -328,7 +333,7 @@ absl::StatusOr<BnPtr> TakeFormer(std::string_view pem, const Issuer& issuer, X50
       X509_CRL_get_ext_d2i(former.get(), NID_crl_number, nullptr, nullptr)));
   if (!number) return none;
   BnPtr last(ASN1_INTEGER_to_BN(number.get(), nullptr));
-  if (!last) return Failed("the former list's number was not taken");
+  if (!last) return Failed("cannot read the number of the previous revocation list");
   return last;
 }
 
@@ -336,14 +341,16 @@ absl::StatusOr<BnPtr> TakeFormer(std::string_view pem, const Issuer& issuer, X50
 absl::Status AddListExtensions(X509_CRL* crl, const Issuer& issuer, const BIGNUM* number) {
   const IntegerPtr value(BN_to_ASN1_INTEGER(number, nullptr));
   if (!value || X509_CRL_add1_ext_i2d(crl, NID_crl_number, value.get(), 0, 0) != 1) {
-    return Failed("the list's number was not taken");
+    return Failed("cannot set the number of the revocation list");
   }
   if (X509_get0_subject_key_id(issuer.x509()) == nullptr) return absl::OkStatus();
   X509V3_CTX context;
   X509V3_set_ctx(&context, issuer.x509(), nullptr, nullptr, crl, 0);
   const ExtensionPtr key(
       X509V3_EXT_conf_nid(nullptr, &context, NID_authority_key_identifier, "keyid"));
-  if (!key || X509_CRL_add_ext(crl, key.get(), -1) != 1) return Failed("no authority key id");
+  if (!key || X509_CRL_add_ext(crl, key.get(), -1) != 1) {
+    return Failed("cannot add the authority key identifier");
+  }
   return absl::OkStatus();
 }
 
@@ -353,28 +360,30 @@ absl::StatusOr<PemPair> CreateAuthority(std::string_view cluster, SigningKeyKind
                                         int64_t now_unix_s, int64_t valid_s) {
   ERR_clear_error();
   if (!IsValidClusterName(cluster)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
-                      absl::StrCat("a cluster's name has 1 to ", kClusterNameBytesMax,
-                                   " characters of A-Z a-z 0-9 . _ - and begins with a letter or a "
-                                   "digit"));
+    return CodedError(
+        absl::StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
+        absl::StrCat("a cluster name must have 1 to ", kClusterNameBytesMax,
+                     " characters from A-Z a-z 0-9 . _ - and begin with a letter or a digit"));
   }
   SOTTO_ASSIGN_OR_RETURN(const EvpPkeyPtr key, internal::MakeKey(kind));
   const X509Ptr x509(X509_new());
   if (!x509 || X509_set_version(x509.get(), X509_VERSION_3) != 1 ||
       X509_set_pubkey(x509.get(), key.get()) != 1) {
-    return Failed("no certificate could be made");
+    return Failed("cannot create the CA certificate");
   }
   SOTTO_RETURN_IF_ERROR(SetRandomSerial(x509.get()));
   SOTTO_RETURN_IF_ERROR(SetDates(x509.get(), now_unix_s - kBackdateS, now_unix_s + valid_s));
   SOTTO_RETURN_IF_ERROR(AddNameEntry(X509_get_subject_name(x509.get()), "O", cluster));
   if (X509_set_issuer_name(x509.get(), X509_get_subject_name(x509.get())) != 1) {
-    return Failed("no issuer");
+    return Failed("cannot set the issuer name");
   }
   SOTTO_RETURN_IF_ERROR(AddBasicConstraints(x509.get(), true));
   SOTTO_RETURN_IF_ERROR(AddKeyUsage(x509.get(), {5, 6}));
   SOTTO_RETURN_IF_ERROR(AddNameConstraints(x509.get(), cluster));
   SOTTO_RETURN_IF_ERROR(AddKeyIds(x509.get(), x509.get()));
-  if (X509_sign(x509.get(), key.get(), DigestFor(key.get())) <= 0) return Failed("not signed");
+  if (X509_sign(x509.get(), key.get(), DigestFor(key.get())) <= 0) {
+    return Failed("cannot sign the CA certificate");
+  }
   return ToPem(x509.get(), key.get());
 }
 
@@ -410,7 +419,7 @@ absl::StatusOr<std::string> CreateRevocationList(const PemPair& authority,
       X509_CRL_set_issuer_name(crl.get(), X509_get_subject_name(issuer.x509())) != 1 ||
       X509_CRL_set1_lastUpdate(crl.get(), from.get()) != 1 ||
       X509_CRL_set1_nextUpdate(crl.get(), until.get()) != 1) {
-    return Failed("no revocation list could be made");
+    return Failed("cannot create the revocation list");
   }
   SOTTO_ASSIGN_OR_RETURN(const BnPtr number, TakeFormer(former_pem, issuer, crl.get()));
   for (const std::string& hex : serials_hex) {
@@ -420,10 +429,12 @@ absl::StatusOr<std::string> CreateRevocationList(const PemPair& authority,
   SOTTO_RETURN_IF_ERROR(AddListExtensions(crl.get(), issuer, number.get()));
   X509_CRL_sort(crl.get());
   if (X509_CRL_sign(crl.get(), issuer.key.get(), DigestFor(issuer.key.get())) <= 0) {
-    return Failed("not signed");
+    return Failed("cannot sign the revocation list");
   }
   const BioPtr bio(BIO_new(BIO_s_mem()));
-  if (!bio || PEM_write_bio_X509_CRL(bio.get(), crl.get()) != 1) return Failed("not written");
+  if (!bio || PEM_write_bio_X509_CRL(bio.get(), crl.get()) != 1) {
+    return Failed("cannot encode the revocation list as PEM");
+  }
   return internal::TakeText(bio.get());
 }
 

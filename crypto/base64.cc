@@ -62,12 +62,12 @@ absl::Status BadBase64(std::string_view text) {
                         });
   if (url_safe) {
     return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_BASE64",
-                      "the key is in the URL-safe alphabet; write + for - and / for _");
+                      "the key uses URL-safe base64; replace - with + and _ with /");
   }
   return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_BASE64",
-                    absl::StrCat("the key's ", text.size(),
-                                 " characters are not strict base64: standard alphabet, exact "
-                                 "padding, no white space, no stray bits"));
+                    absl::StrCat("the key (", text.size(),
+                                 " characters) is not strict base64: use the standard alphabet, "
+                                 "exact padding, no whitespace and no stray bits"));
 }
 
 }  // namespace
@@ -94,7 +94,7 @@ absl::StatusOr<SecretBytes> DecodeBase64(std::string_view text) {
   std::optional<SecretBytes> bytes = Decode(text);
   if (bytes.has_value()) return *std::move(bytes);
   return CodedError(StatusCode::kInvalidArgument, "BASE64_BAD",
-                    absl::StrCat("the ", text.size(), " characters are not strict base64"));
+                    absl::StrCat("the value (", text.size(), " characters) is not strict base64"));
 }
 
 absl::StatusOr<SecretBytes> DecodeKeyBase64(std::string_view text, DecodeKeyOptions options) {
@@ -109,15 +109,16 @@ absl::StatusOr<SecretBytes> DecodeKeyBase64(std::string_view text, DecodeKeyOpti
   if (!bytes.has_value()) return BadBase64(text);
   const bool hex = AllHex(text);
   if (bytes->size() != 16 && bytes->size() != 24 && bytes->size() != 32) {
-    return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_LENGTH",
-                      absl::StrCat("got ", bytes->size(), " bytes, want 16, 24 or 32",
-                                   hex ? "; it looks like hex, want base64" : ""));
+    return CodedError(
+        StatusCode::kInvalidArgument, "KEY_BAD_LENGTH",
+        absl::StrCat("the key is ", bytes->size(), " bytes long; expected 16, 24 or 32",
+                     hex ? "; it looks like hex, but must be base64" : ""));
   }
   if (hex && !options.allow_hex_looking) {
     return CodedError(StatusCode::kInvalidArgument, "KEY_LOOKS_HEX",
                       absl::StrCat("the key's ", text.size(),
-                                   " characters are all hex digits: probably a key of ",
-                                   text.size() / 2, " bytes in hex, want base64"));
+                                   " characters are all hex digits, so it is probably a key of ",
+                                   text.size() / 2, " bytes in hex; convert it to base64"));
   }
   return *std::move(bytes);
 }

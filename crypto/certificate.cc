@@ -82,12 +82,12 @@ absl::StatusOr<EvpPkeyPtr> PrivateKeyFromPem(std::string_view pem) {
   const auto block = std::find_if(text.blocks().begin(), text.blocks().end(),
                                   [](const PemBlock& one) { return one.IsPrivateKey(); });
   if (block == text.blocks().end()) {
-    return unreadable(absl::StrCat("no private key; there is ", text.Contents()));
+    return unreadable(absl::StrCat("expected a private key, but found ", text.Contents()));
   }
   if (block->IsSealed()) {
     return unreadable(
-        "the private key is under a passphrase, which nobody can type for a daemon; take it off: "
-        "openssl pkey -in FILE -out NEW");
+        "the private key is protected by a passphrase, which sottod cannot prompt for. Remove the "
+        "passphrase with: openssl pkey -in FILE -out NEW");
   }
   absl::StatusOr<std::string> der = DecodePemBlock(*block);
   if (!der.ok()) return unreadable(MessageOf(der.status()));
@@ -97,7 +97,7 @@ absl::StatusOr<EvpPkeyPtr> PrivateKeyFromPem(std::string_view pem) {
     ERR_clear_error();  // of the forms that it has not
     return key;
   }
-  return unreadable(MessageOf(DamagedPemBlock(*block, "no key comes out")));
+  return unreadable(MessageOf(DamagedPemBlock(*block, "it cannot be parsed as a private key")));
 }
 
 CertificateRef CertificateOf(X509* x509) {
@@ -144,8 +144,8 @@ absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509) {
   if (count != 1) {
     return CodedError(absl::StatusCode::kInvalidArgument, "CERT_NO_IDENTITY",
                       absl::StrCat("the certificate has ", count,
-                                   " URIs of the form sotto://CLUSTER/node/NAME, want exactly 1 "
-                                   "(a common name does not count)"));
+                                   " URIs of the form sotto://CLUSTER/node/NAME; it needs exactly "
+                                   "1 (the common name is not used)"));
   }
   return ParseIdentityUri(uri);
 }
@@ -163,7 +163,7 @@ absl::Status Unreadable(std::string_view what) {
 absl::Status CheckSize(size_t der_bytes) {
   if (der_bytes > 0 && der_bytes <= Certificate::kDerBytesMax) return absl::OkStatus();
   return CodedError(absl::StatusCode::kInvalidArgument, "CERT_UNREADABLE",
-                    absl::StrCat("a certificate of ", der_bytes, " bytes, want 1 to ",
+                    absl::StrCat("the certificate is ", der_bytes, " bytes long; expected 1 to ",
                                  Certificate::kDerBytesMax));
 }
 
@@ -243,7 +243,7 @@ absl::StatusOr<CertificateRef> Certificate::FromDer(std::span<const uint8_t> der
   const uint8_t* at = der.data();
   internal::X509Ptr x509(d2i_X509(nullptr, &at, static_cast<long>(der.size())));
   if (!x509) return Unreadable("not a certificate");
-  if (at != der.data() + der.size()) return Unreadable("bytes follow the certificate");
+  if (at != der.data() + der.size()) return Unreadable("unexpected data follows the certificate");
   return Make({std::move(x509)}, text, sha256);
 }
 
@@ -262,7 +262,9 @@ absl::StatusOr<CertificateRef> Certificate::FromNative(Native native) {
 absl::StatusOr<CertificateRef> Certificate::Make(Native native, std::string_view der,
                                                  const Hash256& sha256) {
   X509* x509 = native.x509.get();
-  if (X509_get0_pubkey(x509) == nullptr) return Unreadable("the certificate's key is unknown");
+  if (X509_get0_pubkey(x509) == nullptr) {
+    return Unreadable("the certificate has an unsupported key type");
+  }
   // Parses the extensions into the object now: later readers only read.
   X509_check_purpose(x509, -1, 0);
   std::shared_ptr<Certificate> certificate(new Certificate());
@@ -294,7 +296,9 @@ absl::StatusOr<std::vector<CertificateRef>> Certificate::AllFromPem(std::string_
     }
     all.push_back(*std::move(one));
   }
-  if (all.empty()) return unreadable(absl::StrCat("no certificate; there is ", text.Contents()));
+  if (all.empty()) {
+    return unreadable(absl::StrCat("expected a certificate, but found ", text.Contents()));
+  }
   return all;
 }
 

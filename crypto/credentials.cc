@@ -14,7 +14,7 @@ namespace {
 
 absl::Status SignFailed() {
   return internal::OpenSslError(absl::StatusCode::kInternal, "SIGN_FAILED",
-                                "the certificate's key cannot sign");
+                                "cannot sign with the certificate's private key");
 }
 
 // DER to r || s with the low s: of the two signatures (r, s) and (r, n - s), one is ours.
@@ -60,8 +60,8 @@ absl::StatusOr<CredentialsRef> Credentials::FromPem(std::string_view cert_pem,
   ERR_clear_error();
   if (!leaf) {
     return CodedError(absl::StatusCode::kInvalidArgument, "CERT_KEY_MISMATCH",
-                      found.size() == 1 ? "the private key is not the certificate's"
-                                        : "the private key is of none of the certificates");
+                      found.size() == 1 ? "the private key does not match the certificate"
+                                        : "the private key does not match any of the certificates");
   }
   for (const CertificateRef& one : found) {
     if (one != leaf && one->IsAuthority() && !one->IsSelfIssued()) {
@@ -69,11 +69,11 @@ absl::StatusOr<CredentialsRef> Credentials::FromPem(std::string_view cert_pem,
     }
   }
   if (credentials->chain_.size() >= internal::kChainMax) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CERT_UNREADABLE",
-                      absl::StrCat("want at most ", internal::kChainMax,
-                                   " certificates, the node's and the "
-                                   "intermediates above it; found ",
-                                   credentials->chain_.size() + 1));
+    return CodedError(
+        absl::StatusCode::kInvalidArgument, "CERT_UNREADABLE",
+        absl::StrCat("the chain may have at most ", internal::kChainMax,
+                     " certificates (the node certificate and its intermediate CAs); found ",
+                     credentials->chain_.size() + 1));
   }
   return CredentialsRef(std::move(credentials));
 }
@@ -84,8 +84,8 @@ absl::StatusOr<std::string> Credentials::Sign(std::string_view message) const {
   const bool is_ec = internal::IsP256(key);
   if (!is_ec && !internal::IsEd25519(key)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_KEY_KIND",
-                      absl::StrCat("a key of kind ", internal::KeyTextOf(key),
-                                   " signs no statements; want EC P-256 or ED25519"));
+                      absl::StrCat("the key type ", internal::KeyTextOf(key),
+                                   " is not supported; use EC P-256 or ED25519"));
   }
   const internal::EvpMdCtxPtr context(EVP_MD_CTX_new());
   std::string out(static_cast<size_t>(EVP_PKEY_get_size(key)), '\0');

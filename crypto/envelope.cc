@@ -52,9 +52,9 @@ std::optional<uint64_t> ParseGeneration(std::string_view text) {
 }
 
 absl::Status Corrupt(std::string_view what) {
-  return CodedError(
-      StatusCode::kDataLoss, "KEY_CORRUPT",
-      absl::StrCat("the wrapped key is damaged: ", absl::string_view(what.data(), what.size())));
+  return CodedError(StatusCode::kDataLoss, "KEY_CORRUPT",
+                    absl::StrCat("the encrypted cluster key is damaged: ",
+                                 absl::string_view(what.data(), what.size())));
 }
 
 std::string GenerationBytes(uint64_t generation) {
@@ -80,32 +80,32 @@ absl::StatusOr<WrappedKey> ParseWrappedKey(std::string_view text) {
                                    kKeyTextCharsMax));
   }
   const std::optional<std::string_view> version = VersionOf(text);
-  if (!version.has_value()) return Corrupt("it does not begin as one");
+  if (!version.has_value()) return Corrupt("its prefix is invalid");
   if (*version != kVersion) {
     return CodedError(StatusCode::kUnimplemented, "KEY_UNSUPPORTED_VERSION",
-                      "the key is wrapped in a form that this release does not know; a newer one "
-                      "wrote it");
+                      "the cluster key was encrypted by a newer version of sotto, in a format that "
+                      "this version cannot read");
   }
   text.remove_prefix(kPrefix.size() + kVersion.size() + 1);
   const size_t first = text.find(':');
   const size_t second = first == std::string_view::npos ? first : text.find(':', first + 1);
   if (second == std::string_view::npos) return Corrupt("a field is missing");
   const std::optional<KekId> kek = ParseKekId(text.substr(0, first));
-  if (!kek.has_value()) return Corrupt("its second field is no id of a key-encryption key");
+  if (!kek.has_value()) return Corrupt("its second field is not a key-encryption key fingerprint");
   const std::optional<uint64_t> generation =
       ParseGeneration(text.substr(first + 1, second - first - 1));
-  if (!generation.has_value()) return Corrupt("its third field is no generation");
+  if (!generation.has_value()) return Corrupt("its third field is not a generation number");
   const std::string_view body = text.substr(second + 1);
-  if (body.find(':') != std::string_view::npos) return Corrupt("it has a field too many");
+  if (body.find(':') != std::string_view::npos) return Corrupt("it has too many fields");
   const absl::StatusOr<SecretBytes> box = DecodeBase64(body);
   if (!box.ok()) {
     return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_BASE64",
-                      absl::StrCat("the wrapped key's body of ", body.size(),
-                                   " characters is not strict base64: standard alphabet, exact "
-                                   "padding, no white space, no stray bits"));
+                      absl::StrCat("the body of the encrypted cluster key (", body.size(),
+                                   " characters) is not strict base64: use the standard alphabet, "
+                                   "exact padding, no whitespace and no stray bits"));
   }
   if (box->size() < kKekBoxOverheadBytes || !IsKeyLength(box->size() - kKekBoxOverheadBytes)) {
-    return Corrupt(absl::StrCat("its body has ", box->size(), " bytes"));
+    return Corrupt(absl::StrCat("its body has an invalid length of ", box->size(), " bytes"));
   }
   return WrappedKey{*kek, *generation, {box->view().begin(), box->view().end()}};
 }
@@ -114,7 +114,7 @@ absl::StatusOr<std::string> WrapKey(const ClusterKey& key, const Kek& kek) {
   const uint64_t generation = key.generation();
   if (generation == 0 || generation > kGenerationMax) {
     return CodedError(StatusCode::kInvalidArgument, "KEY_CORRUPT",
-                      absl::StrCat("no key has the generation ", generation));
+                      absl::StrCat("invalid key generation ", generation));
   }
   SOTTO_ASSIGN_OR_RETURN(
       const std::vector<uint8_t> box,
@@ -130,20 +130,20 @@ absl::StatusOr<ClusterKeyRef> UnwrapKey(std::string_view text, std::string_view 
   SOTTO_ASSIGN_OR_RETURN(const WrappedKey wrapped, ParseWrappedKey(text));
   const Kek* const kek = keks == nullptr ? nullptr : keks->Find(wrapped.kek);
   if (kek == nullptr) {
-    return CodedError(
-        StatusCode::kFailedPrecondition, "KEK_MISSING",
-        absl::StrCat("the key is wrapped under the key-encryption key ", ToString(wrapped.kek),
-                     keks == nullptr ? ", and this node has none (encryption.kek)"
-                                     : ", which this node does not have"));
+    return CodedError(StatusCode::kFailedPrecondition, "KEK_MISSING",
+                      absl::StrCat("the cluster key is encrypted with the key-encryption key ",
+                                   ToString(wrapped.kek),
+                                   keks == nullptr ? ", but encryption.kek is not set on this node"
+                                                   : ", which this node does not have"));
   }
   absl::StatusOr<SecretBytes> bytes = OpenUnderKek(
       *kek, KekUse::kClusterKey,
       {kLogicalName, cluster, IdBytes(wrapped.kek), GenerationBytes(wrapped.generation)},
       wrapped.box);
   if (ErrorCode(bytes.status()) == "KEY_CORRUPT") {
-    return Corrupt("changed after it was wrapped, or wrapped for another cluster or generation");
+    return Corrupt("it was modified, or it was encrypted for another cluster or generation");
   }
-  if (!bytes.ok()) return WithContext(bytes.status(), "the wrapped key");
+  if (!bytes.ok()) return WithContext(bytes.status(), "the encrypted cluster key");
   return ClusterKey::Create(*std::move(bytes), cluster, wrapped.generation, options.allow_weak);
 }
 

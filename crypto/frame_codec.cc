@@ -37,7 +37,7 @@ absl::Status FrameCodec::Impl::Agree(const ProcessIdentity& identity,
   }
   if (pair.agreement == Pair::Agreement::kDone) return absl::OkStatus();
   return CodedError(StatusCode::kInvalidArgument, "PEER_KEY_BAD",
-                    "the other process's X25519 key is a point of small order");
+                    "the peer's X25519 public key is invalid (a point of small order)");
 }
 
 absl::Status FrameCodec::Impl::Derive(const ClusterKey& key, std::span<const uint8_t> agreed,

@@ -22,14 +22,15 @@ absl::Status FrameCodec::Impl::CheckSizes(std::span<const uint8_t> plaintext,
                                           std::span<uint8_t> out) const {
   constexpr size_t kMax = kDatagramBytesMax - kFrameOverheadBytes;
   if (plaintext.empty() || plaintext.size() > kMax) {
-    return CodedError(
-        StatusCode::kInvalidArgument, "FRAME_SIZE",
-        absl::StrCat("a datagram's content of ", plaintext.size(), " bytes, want 1 to ", kMax));
+    return CodedError(StatusCode::kInvalidArgument, "FRAME_SIZE",
+                      absl::StrCat("the packet payload is ", plaintext.size(),
+                                   " bytes long; expected 1 to ", kMax));
   }
   if (out.size() < plaintext.size() + kFrameOverheadBytes) {
-    return CodedError(StatusCode::kInvalidArgument, "FRAME_SIZE",
-                      absl::StrCat("a buffer of ", out.size(), " bytes for a frame of ",
-                                   plaintext.size() + kFrameOverheadBytes));
+    return CodedError(
+        StatusCode::kInvalidArgument, "FRAME_SIZE",
+        absl::StrCat("a buffer of ", out.size(), " bytes is too small for a frame of ",
+                     plaintext.size() + kFrameOverheadBytes));
   }
   return absl::OkStatus();
 }
@@ -37,7 +38,7 @@ absl::Status FrameCodec::Impl::CheckSizes(std::span<const uint8_t> plaintext,
 absl::Status FrameCodec::Impl::NextSequence(Instant now) {
   if (sequence_ >= kDatagramSequenceMax) {
     return CodedError(StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
-                      "this process has used every datagram sequence");
+                      "this process has run out of packet sequence numbers and must be restarted");
   }
   ++sequence_;
   counter_floor_ = 0;
@@ -82,7 +83,8 @@ absl::StatusOr<size_t> FrameCodec::Impl::Seal(Instant now, const FramePeer& to,
                                               std::span<uint8_t> out) {
   const ClusterKeyRef key = ring_->sealing();
   if (key == nullptr) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEYRING_EMPTY", "no key to seal with");
+    return CodedError(StatusCode::kFailedPrecondition, "KEYRING_EMPTY",
+                      "there is no active cluster key to encrypt with");
   }
   SOTTO_RETURN_IF_ERROR(CheckSizes(plaintext, out));
   ExpireFormer(now);
@@ -102,7 +104,8 @@ absl::StatusOr<size_t> FrameCodec::Impl::Seal(Instant now, const FramePeer& to,
   if (context == nullptr ||
       !context->Seal(pair.seal.subkey, HeaderFor(*key, pair.seal.sequence, counter), to.boot_id,
                      plaintext, out.first(size))) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED", "sealing a datagram");
+    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+                                  "cannot encrypt a packet");
   }
   ++frames_sealed_[key->id()];
   return size;
@@ -113,13 +116,15 @@ absl::StatusOr<size_t> FrameCodec::Impl::SealHello(const BootId& to,
                                                    std::span<uint8_t> out) {
   const ClusterKeyRef key = ring_->sealing();
   if (key == nullptr) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEYRING_EMPTY", "no key to seal with");
+    return CodedError(StatusCode::kFailedPrecondition, "KEYRING_EMPTY",
+                      "there is no active cluster key to encrypt with");
   }
   SOTTO_RETURN_IF_ERROR(CheckSizes(plaintext, out));
   if (hello_counter_ >= kCounterTurn) {
     if (hello_sequence_ + 1 >= kStreamSequenceBit) {
-      return CodedError(StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
-                        "this process has used every hello sequence");
+      return CodedError(
+          StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
+          "this process has run out of sequence numbers for hello packets and must be restarted");
     }
     ++hello_sequence_;
     hello_counter_ = 1;
@@ -131,7 +136,8 @@ absl::StatusOr<size_t> FrameCodec::Impl::SealHello(const BootId& to,
   const bool sealed =
       scratch_.Rekey(subkey) && scratch_.Seal(subkey, header, to, plaintext, out.first(size));
   if (!sealed) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED", "sealing a hello");
+    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+                                  "cannot encrypt a hello packet");
   }
   ++frames_sealed_[key->id()];
   return size;

@@ -37,7 +37,7 @@ absl::Status Cut(std::string_view why) {
 absl::StatusOr<std::array<uint8_t, 16>> FingerprintOf(X509* x509) {
   uint8_t* der = nullptr;
   const int size = x509 == nullptr ? 0 : i2d_X509_PUBKEY(X509_get_X509_PUBKEY(x509), &der);
-  if (size <= 0) return Cut("the other end has shown no key");
+  if (size <= 0) return Cut("the peer presented no public key");
   const Hash256 hash =
       Sha256(std::string_view(reinterpret_cast<const char*>(der), static_cast<size_t>(size)));
   OPENSSL_free(der);
@@ -72,7 +72,7 @@ absl::Status GuestChannel::Drive(const Call& call) {
     if (result > 0) return absl::OkStatus();
     const int error = SSL_get_error(tls_->ssl.get(), result);
     if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE) {
-      return Cut("the connection broke: " + internal::DrainOpenSslErrors());
+      return Cut("the connection failed: " + internal::DrainOpenSslErrors());
     }
     const auto left =
         std::chrono::duration_cast<std::chrono::milliseconds>(deadline_ - Clock::now()).count();
@@ -81,7 +81,7 @@ absl::Status GuestChannel::Drive(const Call& call) {
     if (polled < 0 && errno == EINTR) continue;
     if (polled <= 0) {
       return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
-                        "the other end did not answer in time");
+                        "the peer did not respond in time");
     }
   }
 }
@@ -92,7 +92,7 @@ absl::Status GuestChannel::Begin(bool is_host) {
   std::string secret(kSessionBytes, '\0');
   if (SSL_export_keying_material(ssl, reinterpret_cast<uint8_t*>(secret.data()), secret.size(),
                                  kSessionLabel.data(), kSessionLabel.size(), nullptr, 0, 0) != 1) {
-    return Cut("the session has no secret");
+    return Cut("cannot derive a secret from the TLS session");
   }
   session_ = absl::BytesToHexString(secret);
   return absl::OkStatus();
@@ -111,10 +111,12 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Accept(int fd, const
       SSL_CTX_set_num_tickets(context, 0) != 1 ||
       SSL_CTX_use_certificate(context, shown->native().x509.get()) != 1 ||
       SSL_CTX_use_PrivateKey(context, key.get()) != 1) {
-    return Cut("no TLS for guests: " + internal::DrainOpenSslErrors());
+    return Cut("cannot set up TLS for joining hosts: " + internal::DrainOpenSslErrors());
   }
   tls->ssl.reset(SSL_new(context));
-  if (!tls->ssl || SSL_set_fd(tls->ssl.get(), fd) != 1) return Cut("no TLS for guests");
+  if (!tls->ssl || SSL_set_fd(tls->ssl.get(), fd) != 1) {
+    return Cut("cannot set up TLS for joining hosts");
+  }
   std::unique_ptr<GuestChannel> channel(new GuestChannel(std::move(tls), deadline));
   SOTTO_RETURN_IF_ERROR(channel->Begin(/*is_host=*/true));
   return channel;
@@ -123,23 +125,23 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Accept(int fd, const
 absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Connect(
     int fd, const std::array<uint8_t, 16>& host_key, Clock::time_point deadline) {
   auto tls = std::make_unique<Tls>(fd);
-  if (write(fd, &kGuestPreface, 1) != 1) return Cut("the connection broke");
+  if (write(fd, &kGuestPreface, 1) != 1) return Cut("the connection failed");
   tls->context.reset(SSL_CTX_new(TLS_client_method()));
   SSL_CTX* context = tls->context.get();
   if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) {
-    return Cut("no TLS: " + internal::DrainOpenSslErrors());
+    return Cut("cannot set up TLS: " + internal::DrainOpenSslErrors());
   }
   // The key is judged below; names, dates and issuer of its certificate mean nothing.
   SSL_CTX_set_verify(context, SSL_VERIFY_NONE, nullptr);
   tls->ssl.reset(SSL_new(context));
-  if (!tls->ssl || SSL_set_fd(tls->ssl.get(), fd) != 1) return Cut("no TLS");
+  if (!tls->ssl || SSL_set_fd(tls->ssl.get(), fd) != 1) return Cut("cannot set up TLS");
   std::unique_ptr<GuestChannel> channel(new GuestChannel(std::move(tls), deadline));
   SOTTO_RETURN_IF_ERROR(channel->Begin(/*is_host=*/false));
   SOTTO_ASSIGN_OR_RETURN(const auto shown,
                          FingerprintOf(SSL_get0_peer_certificate(channel->tls_->ssl.get())));
   if (shown != host_key) {
     return CodedError(absl::StatusCode::kPermissionDenied, "GUEST_WRONG_HOST",
-                      "who answers there is not the host that made this token");
+                      "the host at this address is not the one that issued the join token");
   }
   return channel;
 }
@@ -173,7 +175,7 @@ absl::StatusOr<std::string> GuestChannel::Read(size_t bytes_max) {
   SOTTO_RETURN_IF_ERROR(fill(head));
   size_t size = 0;
   for (const char c : head) size = size << 8 | static_cast<uint8_t>(c);
-  if (size > bytes_max) return Cut("the other end sends more than it may");
+  if (size > bytes_max) return Cut("the peer sent a message that exceeds the size limit");
   std::string message(size, '\0');
   SOTTO_RETURN_IF_ERROR(fill(message));
   return message;

@@ -24,21 +24,22 @@ std::span<const uint8_t> BytesOf(std::string_view text) {
 }
 
 absl::Status BadText(std::string_view text) {
-  std::string_view hint = "want base64 -w0 of 32 random bytes, one line";
+  std::string_view hint = "expected 32 random bytes as base64 on one line";
   const bool raw = std::any_of(text.begin(), text.end(), [](char c) {
     const auto byte = static_cast<uint8_t>(c);
     return byte >= 0x7f || (byte < 0x20 && c != '\r' && c != '\n');
   });
   if (text.ends_with('\r') || text.find("\r\n") != std::string_view::npos) {
-    hint = "it has the line end CR LF of another system";
+    hint = "it has Windows (CR LF) line endings";
   } else if (raw) {
-    hint = "it holds raw bytes: head -c32 /dev/urandom | base64 -w0";
+    hint = "it contains raw bytes; generate a key with: head -c32 /dev/urandom | base64 -w0";
   } else if (text.find_first_of("-_") != std::string_view::npos) {
-    hint = "it is in the URL-safe alphabet; write + for - and / for _";
+    hint = "it uses URL-safe base64; replace - with + and _ with /";
   }
-  return CodedError(StatusCode::kInvalidArgument, "KEK_BAD_BASE64",
-                    absl::StrCat("the ", text.size(), " characters are not strict base64: ",
-                                 absl::string_view(hint.data(), hint.size())));
+  return CodedError(
+      StatusCode::kInvalidArgument, "KEK_BAD_BASE64",
+      absl::StrCat("the key-encryption key (", text.size(), " characters) is not strict base64: ",
+                   absl::string_view(hint.data(), hint.size())));
 }
 
 }  // namespace
@@ -68,11 +69,13 @@ std::optional<KekId> ParseKekId(std::string_view text) {
 absl::StatusOr<KekRef> Kek::Create(SecretBytes key, bool allow_weak) {
   if (key.size() != kKeyBytes) {
     return CodedError(StatusCode::kInvalidArgument, "KEK_BAD_LENGTH",
-                      absl::StrCat("got ", key.size(), " bytes, want ", kKeyBytes));
+                      absl::StrCat("the key-encryption key is ", key.size(),
+                                   " bytes long; expected ", kKeyBytes));
   }
   if (!allow_weak && LooksWeak(key.view())) {
-    return CodedError(StatusCode::kInvalidArgument, "KEK_WEAK",
-                      "the bytes are not random: text, or few distinct values");
+    return CodedError(
+        StatusCode::kInvalidArgument, "KEK_WEAK",
+        "the key-encryption key is not random: it is text, or has too few distinct bytes");
   }
   std::shared_ptr<Kek> made(new Kek());
   SOTTO_RETURN_IF_ERROR(HkdfSha256(key.view(), {}, BytesOf(kKekIdLabel), made->id_.bytes));
@@ -82,7 +85,7 @@ absl::StatusOr<KekRef> Kek::Create(SecretBytes key, bool allow_weak) {
 
 absl::StatusOr<KekRef> ParseKekText(std::string_view text, bool allow_weak) {
   if (text.empty()) {
-    return CodedError(StatusCode::kInvalidArgument, "KEK_EMPTY", "it is empty");
+    return CodedError(StatusCode::kInvalidArgument, "KEK_EMPTY", "the key-encryption key is empty");
   }
   absl::StatusOr<SecretBytes> bytes = DecodeBase64(text);
   if (!bytes.ok()) return BadText(text);
@@ -91,8 +94,9 @@ absl::StatusOr<KekRef> ParseKekText(std::string_view text, bool allow_weak) {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
   });
   if (ErrorCode(kek.status()) != "KEK_BAD_LENGTH" || !hex) return kek;
-  return CodedError(StatusCode::kInvalidArgument, "KEK_BAD_LENGTH",
-                    absl::StrCat(kek.status().message(), "; it looks like hex, want base64"));
+  return CodedError(
+      StatusCode::kInvalidArgument, "KEK_BAD_LENGTH",
+      absl::StrCat(kek.status().message(), "; it looks like hex, but must be base64"));
 }
 
 absl::StatusOr<KekRingRef> KekRing::Create(KekRef active, std::vector<KekRef> others) {
@@ -106,13 +110,14 @@ absl::StatusOr<KekRingRef> KekRing::Create(KekRef active, std::vector<KekRef> ot
       ring->keks_.push_back(std::move(kek));
     } else if (!(held->secret() == kek->secret())) {
       return CodedError(StatusCode::kInvalidArgument, "KEK_ID_COLLISION",
-                        absl::StrCat("two key-encryption keys have the id ", ToString(kek->id())));
+                        absl::StrCat("two different key-encryption keys have the same fingerprint ",
+                                     ToString(kek->id())));
     }
   }
   if (ring->keks_.size() > kKeksMax) {
-    return CodedError(
-        StatusCode::kResourceExhausted, "KEK_TOO_MANY",
-        absl::StrCat(ring->keks_.size(), " key-encryption keys, want at most ", kKeksMax));
+    return CodedError(StatusCode::kResourceExhausted, "KEK_TOO_MANY",
+                      absl::StrCat(ring->keks_.size(),
+                                   " key-encryption keys are configured; the limit is ", kKeksMax));
   }
   return ring;
 }

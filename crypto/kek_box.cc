@@ -85,7 +85,8 @@ absl::Status Corrupt(std::string_view what) {
 absl::StatusOr<std::vector<uint8_t>> SealUnderKek(const Kek& kek, KekUse use, BoundFields fields,
                                                   std::span<const uint8_t> plaintext) {
   if (plaintext.empty() || plaintext.size() > kKekBoxPlaintextBytesMax) {
-    return absl::InvalidArgumentError(absl::StrCat("a box for ", plaintext.size(), " bytes"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("cannot encrypt a value of ", plaintext.size(), " bytes"));
   }
   const Labels labels = LabelsOf(use);
   std::vector<uint8_t> box(kKekBoxOverheadBytes + plaintext.size());
@@ -120,15 +121,15 @@ absl::StatusOr<SecretBytes> OpenUnderKek(const Kek& kek, KekUse use, BoundFields
                                          std::span<const uint8_t> box) {
   if (box.size() <= kKekBoxOverheadBytes ||
       box.size() > kKekBoxOverheadBytes + kKekBoxPlaintextBytesMax) {
-    return Corrupt(absl::StrCat("the sealed part has ", box.size(), " bytes"));
+    return Corrupt(absl::StrCat("the ciphertext has an invalid length of ", box.size(), " bytes"));
   }
   const Labels labels = LabelsOf(use);
   const std::span<const uint8_t> nonce = box.subspan(kCommitmentBytes, kNonceBytes);
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes commitment, Derive(kek, nonce, labels.commit));
   if (CRYPTO_memcmp(commitment.view().data(), box.data(), kCommitmentBytes) != 0) {
     return CodedError(StatusCode::kUnauthenticated, "KEK_MISMATCH",
-                      absl::StrCat("it names the key-encryption key ", ToString(kek.id()),
-                                   " and was not sealed under it"));
+                      absl::StrCat("the value refers to the key-encryption key ",
+                                   ToString(kek.id()), " but was encrypted with a different key"));
   }
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes key, Derive(kek, nonce, labels.key));
 
@@ -152,7 +153,7 @@ absl::StatusOr<SecretBytes> OpenUnderKek(const Kek& kek, KekUse use, BoundFields
   if (!decrypted || written != static_cast<int>(ciphertext.size())) return CipherFailed();
   if (EVP_DecryptFinal_ex(context.get(), plaintext.mutable_view().data() + written,
                           &final_written) != 1) {
-    return Corrupt("it was changed after it was sealed, or it was sealed for another place");
+    return Corrupt("the value was modified after encryption, or was encrypted for a different use");
   }
   return plaintext;
 }

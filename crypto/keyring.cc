@@ -87,16 +87,18 @@ absl::StatusOr<ClusterKeyRef> ClusterKey::Create(SecretBytes key, std::string_vi
       algorithm = AeadAlgorithm::kAes256Gcm;
       break;
     default:
-      return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_LENGTH",
-                        absl::StrCat("got ", key.size(), " bytes, want 16, 24 or 32"));
+      return CodedError(
+          StatusCode::kInvalidArgument, "KEY_BAD_LENGTH",
+          absl::StrCat("the key is ", key.size(), " bytes long; expected 16, 24 or 32"));
   }
   if (cluster.empty() || cluster.size() > kClusterBytesMax) {
-    return CodedError(StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
-                      absl::StrCat("a cluster's name of ", cluster.size(), " bytes"));
+    return CodedError(
+        StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
+        absl::StrCat("the cluster name has an invalid length of ", cluster.size(), " bytes"));
   }
   if (!allow_weak && LooksWeak(key.view())) {
     return CodedError(StatusCode::kInvalidArgument, "KEY_WEAK",
-                      "the key's bytes are not random: text, or few distinct values");
+                      "the key is not random: it is text, or has too few distinct bytes");
   }
   SOTTO_ASSIGN_OR_RETURN(const KeyId id, DeriveId(key, cluster));
   std::shared_ptr<ClusterKey> made(new ClusterKey());
@@ -111,14 +113,14 @@ absl::StatusOr<ClusterKeyRef> ClusterKey::Create(SecretBytes key, std::string_vi
 absl::Status Keyring::Install(ClusterKeyRef key) {
   if (const ClusterKeyRef present = Find(key->id())) {
     if (present->secret() == key->secret()) return absl::OkStatus();
-    return CodedError(StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-                      absl::StrCat("another key has the id ", ToString(key->id())));
+    return CodedError(
+        StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+        absl::StrCat("a different key already has the fingerprint ", ToString(key->id())));
   }
   if (keys_.size() >= kKeysMax) {
-    return CodedError(
-        StatusCode::kResourceExhausted, "KEY_RING_FULL",
-        absl::StrCat("the ring holds ", keys_.size(), " keys already; remove one before adding ",
-                     ToString(key->id())));
+    return CodedError(StatusCode::kResourceExhausted, "KEY_RING_FULL",
+                      absl::StrCat("the keyring is full with ", keys_.size(),
+                                   " keys; remove one before adding ", ToString(key->id())));
   }
   if (sealing_ == nullptr) sealing_ = key;
   keys_.push_back(std::move(key));
@@ -129,7 +131,7 @@ absl::Status Keyring::Use(KeyId id) {
   ClusterKeyRef key = Find(id);
   if (key == nullptr) {
     return CodedError(StatusCode::kNotFound, "KEY_UNKNOWN",
-                      absl::StrCat("no key ", ToString(id), " in the ring"));
+                      absl::StrCat("the key ", ToString(id), " is not in the keyring"));
   }
   sealing_ = std::move(key);
   return absl::OkStatus();
@@ -140,12 +142,12 @@ absl::Status Keyring::Remove(KeyId id) {
       std::find_if(keys_.begin(), keys_.end(), [id](const auto& key) { return key->id() == id; });
   if (at == keys_.end()) {
     return CodedError(StatusCode::kNotFound, "KEY_UNKNOWN",
-                      absl::StrCat("no key ", ToString(id), " in the ring"));
+                      absl::StrCat("the key ", ToString(id), " is not in the keyring"));
   }
   if (*at == sealing_) {
     return CodedError(StatusCode::kFailedPrecondition, "KEY_IN_USE",
                       absl::StrCat("key ", ToString(id),
-                                   " seals our frames; use another one before removing it"));
+                                   " is the active key; activate another key before removing it"));
   }
   keys_.erase(at);
   return absl::OkStatus();

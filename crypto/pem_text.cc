@@ -81,7 +81,7 @@ void PemText::Split(std::string_view text) {
     const size_t begin = text.find(kBegin, at);
     const size_t stray = text.substr(0, begin).find(kEnd, at);
     if (stray != std::string_view::npos) {
-      status_ = Damaged(line_of(stray), "the end of a block whose beginning is missing");
+      status_ = Damaged(line_of(stray), "a PEM END line has no matching BEGIN line");
       return;
     }
     if (begin == std::string_view::npos) return;
@@ -93,12 +93,12 @@ void PemText::Split(std::string_view text) {
         LabelAt(text, end, kEnd) != label) {
       status_ =
           Damaged(line_of(begin), absl::StrCat("the ", label.empty() ? "block" : std::string(label),
-                                               " that begins here is cut off"));
+                                               " that begins here is truncated"));
       return;
     }
     if (!IsKnown(label)) {
-      status_ = Damaged(line_of(begin), absl::StrCat("a block of the kind \"", std::string(label),
-                                                     "\", which can't be read here"));
+      status_ = Damaged(line_of(begin), absl::StrCat("a PEM block of type \"", std::string(label),
+                                                     "\" is not supported here"));
       return;
     }
     blocks_.push_back({label, text.substr(body, end - body), line_of(begin)});
@@ -107,13 +107,13 @@ void PemText::Split(std::string_view text) {
 }
 
 std::string PemText::Contents() const {
-  if (blocks_.empty()) return "nothing in PEM form";
+  if (blocks_.empty()) return "no PEM data";
   std::string text = "only ";
   std::vector<std::string_view> told;
   for (const PemBlock& block : blocks_) {
     if (std::find(told.begin(), told.end(), block.label) != told.end()) continue;
     absl::StrAppend(&text, told.empty() ? "" : ", ",
-                    block.label.empty() ? "something in DER" : std::string(block.label));
+                    block.label.empty() ? "DER data" : std::string(block.label));
     told.push_back(block.label);
     if (told.size() == 4) break;
   }
@@ -135,7 +135,7 @@ absl::StatusOr<std::string> DecodePemBlock(const PemBlock& block) {
       text += c;
     } else if (!IsSpace(c)) {
       OPENSSL_cleanse(text.data(), text.size());
-      return DamagedPemBlock(block, "a character in it is no base64");
+      return DamagedPemBlock(block, "it contains a character that is not valid base64");
     }
   }
   const size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;

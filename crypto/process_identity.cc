@@ -23,13 +23,13 @@ constexpr size_t kX25519Bytes = 32;
 absl::Status CheckNames(std::string_view cluster, std::string_view name) {
   if (cluster.empty() || cluster.size() > kClusterNameBytesMax) {
     return CodedError(StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
-                      absl::StrCat("a cluster's name of ", cluster.size(), " bytes, want 1 to ",
-                                   kClusterNameBytesMax));
+                      absl::StrCat("the cluster name is ", cluster.size(),
+                                   " bytes long; expected 1 to ", kClusterNameBytesMax));
   }
   if (name.empty() || name.size() > kMemberNameBytesMax) {
     return CodedError(StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
-                      absl::StrCat("a member's name of ", name.size(), " bytes, want 1 to ",
-                                   kMemberNameBytesMax));
+                      absl::StrCat("the member name is ", name.size(),
+                                   " bytes long; expected 1 to ", kMemberNameBytesMax));
   }
   return absl::OkStatus();
 }
@@ -39,7 +39,8 @@ absl::StatusOr<internal::EvpPkeyPtr> PrivateKey(std::span<const uint8_t> bytes) 
   internal::EvpPkeyPtr key(
       EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, nullptr, bytes.data(), bytes.size()));
   if (key != nullptr) return key;
-  return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED", "an X25519 private key");
+  return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+                                "cannot load the X25519 private key");
 }
 
 }  // namespace
@@ -73,14 +74,15 @@ absl::StatusOr<ProcessIdentityRef> ProcessIdentity::CreateForTest(
     std::span<const uint8_t> x25519_private) {
   SOTTO_RETURN_IF_ERROR(CheckNames(cluster, name));
   if (x25519_private.size() != kX25519Bytes) {
-    return absl::InvalidArgumentError("an X25519 private key has 32 bytes");
+    return absl::InvalidArgumentError("an X25519 private key must have 32 bytes");
   }
   SOTTO_ASSIGN_OR_RETURN(internal::EvpPkeyPtr key, PrivateKey(x25519_private));
   std::shared_ptr<ProcessIdentity> made(new ProcessIdentity());
   size_t size = made->public_.size();
   if (EVP_PKEY_get_raw_public_key(key.get(), made->public_.data(), &size) != 1 ||
       size != made->public_.size()) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED", "an X25519 public key");
+    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+                                  "cannot derive the X25519 public key");
   }
   made->cluster_ = cluster;
   made->name_ = name;
@@ -109,7 +111,7 @@ absl::StatusOr<SecretBytes> ProcessIdentity::Agree(
   if (!derived || agreed == SecretBytes(kX25519Bytes)) {
     ERR_clear_error();
     return CodedError(StatusCode::kInvalidArgument, "PEER_KEY_BAD",
-                      "the other process's X25519 key is a point of small order");
+                      "the peer's X25519 public key is invalid (a point of small order)");
   }
   return agreed;
 }

@@ -48,7 +48,7 @@ absl::StatusOr<X509CrlPtr> ReadOne(const PemBlock& block) {
   const uint8_t* end = at + der->size();
   X509CrlPtr crl(d2i_X509_CRL(nullptr, &at, static_cast<long>(der->size())));
   if (crl && at == end) return crl;
-  return Unreadable(MessageOf(DamagedPemBlock(block, "no revocation list comes out")));
+  return Unreadable(MessageOf(DamagedPemBlock(block, "it cannot be parsed as a revocation list")));
 }
 
 std::string HexOf(const ASN1_INTEGER* number) {
@@ -95,14 +95,14 @@ absl::Status RevocationLists::Read(std::string_view pem,
       // An authority that was renamed has the key of its former name.
       if (!HasNameOf(crl->get(), issuer) || !ClaimsKeyOf(crl->get(), issuer)) continue;
       if (IsSignedBy(crl->get(), issuer)) continue;
-      return Unreadable(absl::StrCat("line ", block.line, ": the revocation list of ",
-                                     authority->SubjectText(),
-                                     " does not have its signature: it was changed"));
+      return Unreadable(
+          absl::StrCat("line ", block.line, ": the revocation list of ", authority->SubjectText(),
+                       " has an invalid signature, so it was modified after signing"));
     }
     lists_.push_back(*std::move(crl));
   }
   if (lists_.empty()) {
-    return Unreadable(absl::StrCat("no revocation list; there is ", text.Contents()));
+    return Unreadable(absl::StrCat("expected a revocation list, but found ", text.Contents()));
   }
   return absl::OkStatus();
 }
@@ -143,8 +143,8 @@ absl::StatusOr<X509CrlPtr> ReadOwnRevocationList(std::string_view pem,
   const PemText text(pem);
   if (!text.status().ok()) return Unreadable(MessageOf(text.status()));
   if (text.blocks().size() != 1 || !text.blocks().front().IsRevocationList()) {
-    return Unreadable(absl::StrCat("want one revocation list and nothing else; there are ",
-                                   text.blocks().size(), " blocks"));
+    return Unreadable(absl::StrCat("expected exactly one revocation list, but found ",
+                                   text.blocks().size(), " PEM blocks"));
   }
   SOTTO_ASSIGN_OR_RETURN(X509CrlPtr crl, ReadOne(text.blocks().front()));
   if (!IsSignedBy(crl.get(), issuer->native().x509.get())) {

@@ -45,7 +45,7 @@ absl::StatusOr<std::unique_ptr<StreamSealer>> StreamSealer::CreateForTest(Cluste
                                                                           uint32_t sequence,
                                                                           uint32_t first_counter) {
   if (SpaceOf(sequence) != SequenceSpace::kStream) {
-    return absl::InvalidArgumentError("not a stream's sequence");
+    return absl::InvalidArgumentError("the sequence number does not belong to a stream");
   }
   std::unique_ptr<StreamSealer> made(new StreamSealer());
   Impl& impl = *made->impl_;
@@ -57,7 +57,8 @@ absl::StatusOr<std::unique_ptr<StreamSealer>> StreamSealer::CreateForTest(Cluste
                .counter = first_counter};
   SOTTO_RETURN_IF_ERROR(internal::DeriveSubkey(*key, {}, impl.next, to, impl.subkey));
   if (!impl.context.Rekey(impl.subkey)) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED", "keying a stream");
+    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+                                  "cannot set the encryption key for a connection");
   }
   return made;
 }
@@ -65,12 +66,12 @@ absl::StatusOr<std::unique_ptr<StreamSealer>> StreamSealer::CreateForTest(Cluste
 absl::Status StreamSealer::Seal(std::span<const uint8_t> plaintext, std::string& out) {
   if (plaintext.empty() || plaintext.size() > kStreamChunkBytesMax) {
     return CodedError(StatusCode::kInvalidArgument, "FRAME_SIZE",
-                      absl::StrCat("a stream chunk of ", plaintext.size(), " bytes, want 1 to ",
-                                   kStreamChunkBytesMax));
+                      absl::StrCat("the stream chunk is ", plaintext.size(),
+                                   " bytes long; expected 1 to ", kStreamChunkBytesMax));
   }
   if (impl_->next.counter > kCounterMax) {
     return CodedError(StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
-                      "the stream has carried as many frames as one key may seal");
+                      "the connection has reached the maximum number of frames for one key");
   }
   const size_t frame_size = plaintext.size() + kFrameOverheadBytes;
   out.resize(out.size() + frame_size);
@@ -81,7 +82,8 @@ absl::Status StreamSealer::Seal(std::span<const uint8_t> plaintext, std::string&
     return absl::OkStatus();
   }
   out.resize(out.size() - frame_size);
-  return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED", "sealing a stream frame");
+  return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+                                "cannot encrypt a stream frame");
 }
 
 class StreamOpener::Impl {

@@ -55,10 +55,10 @@ internal::Refusal Judge(const Connection& connection, X509* leaf, STACK_OF(X509)
   internal::Refusal refusal;
   peer.certificate = leaf != nullptr ? internal::CertificateOf(leaf) : nullptr;
   if (!peer.certificate) {
-    refusal.status = CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNREADABLE",
-                                absl::StrCat("the other end's certificate cannot be read, or has "
-                                             "more than ",
-                                             Certificate::kDerBytesMax, " bytes"));
+    refusal.status =
+        CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNREADABLE",
+                   absl::StrCat("the peer's certificate cannot be parsed, or is larger than ",
+                                Certificate::kDerBytesMax, " bytes"));
     refusal.x509_error = X509_V_ERR_UNSPECIFIED;
     return refusal;
   }
@@ -69,7 +69,7 @@ internal::Refusal Judge(const Connection& connection, X509* leaf, STACK_OF(X509)
   peer.identity = *std::move(identity);
   if (!connection.expected_name.empty() && peer.identity.name != connection.expected_name) {
     refusal.status = CodedError(absl::StatusCode::kPermissionDenied, "CERT_WRONG_NAME",
-                                absl::StrCat("the certificate names ", peer.identity.name,
+                                absl::StrCat("the certificate was issued to ", peer.identity.name,
                                              ", expected ", connection.expected_name));
     refusal.x509_error = X509_V_ERR_HOSTNAME_MISMATCH;
   }
@@ -127,7 +127,7 @@ std::vector<CertificateRef> CrossCertificatesFor(const Credentials& own, const T
 absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
                             const std::vector<CertificateRef>& crosses = {}) {
   if (SSL_use_certificate(ssl, credentials.certificate()->native().x509.get()) != 1) {
-    return Failed("the certificate was not taken");
+    return Failed("cannot load the certificate for TLS");
   }
   const internal::X509StackView chain(sk_X509_new_null());
   for (const CertificateRef& intermediate : credentials.chain()) {
@@ -135,7 +135,7 @@ absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
   }
   for (const CertificateRef& cross : crosses) sk_X509_push(chain.get(), cross->native().x509.get());
   if (SSL_set1_chain(ssl, chain.get()) != 1) {
-    return Failed("an intermediate certificate was not taken");
+    return Failed("cannot load an intermediate certificate for TLS");
   }
   // SSL_use_certificate drops a key that does not fit, and returns 1: hence the order, and the
   // check at the end.
@@ -143,7 +143,7 @@ absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
       SSL_check_private_key(ssl) != 1) {
     ERR_clear_error();
     return CodedError(absl::StatusCode::kInvalidArgument, "CERT_KEY_MISMATCH",
-                      "the private key is not the certificate's");
+                      "the private key does not match the certificate");
   }
   return absl::OkStatus();
 }
@@ -151,7 +151,7 @@ absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
 absl::StatusOr<SslCtxPtr> MakeContext() {
   ERR_clear_error();
   SslCtxPtr context(SSL_CTX_new(TLS_method()));
-  if (!context) return Failed("no TLS context");
+  if (!context) return Failed("cannot create a TLS context");
   SSL_CTX* ctx = context.get();
   std::string groups(kGroups);  // OpenSSL's macro casts away const
   SSL_CTX_set_security_level(ctx, internal::kSecurityLevel);
@@ -160,7 +160,7 @@ absl::StatusOr<SslCtxPtr> MakeContext() {
       SSL_CTX_set_max_proto_version(ctx, TLS1_3_VERSION) != 1 ||
       SSL_CTX_set_ciphersuites(ctx, kSuites) != 1 ||
       SSL_CTX_set1_groups_list(ctx, groups.data()) != 1) {
-    return Failed("versions, suites or groups were not taken");
+    return Failed("cannot set the TLS versions, cipher suites or groups");
   }
   SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
                                SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -172,7 +172,7 @@ absl::StatusOr<SslCtxPtr> MakeContext() {
   constexpr std::string_view kSessionContext = "sotto";
   if (SSL_CTX_set_session_id_context(ctx, reinterpret_cast<const uint8_t*>(kSessionContext.data()),
                                      kSessionContext.size()) != 1) {
-    return Failed("the session context was not taken");
+    return Failed("cannot set the TLS session context");
   }
   SSL_CTX_set_max_cert_list(ctx, kChainBytesMax);
   SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
@@ -225,7 +225,7 @@ absl::Status SelfTest(const TlsContext& tls, int64_t now_unix_s) {
   BIO* near_end = nullptr;
   BIO* far_end = nullptr;
   if (!client || !server || BIO_new_bio_pair(&near_end, 0, &far_end, 0) != 1) {
-    return Failed("the self-test could not begin");
+    return Failed("cannot start the TLS self-test");
   }
   SSL_set_bio(client.get(), near_end, near_end);
   SSL_set_bio(server.get(), far_end, far_end);
@@ -243,14 +243,14 @@ absl::Status SelfTest(const TlsContext& tls, int64_t now_unix_s) {
   if (client_done != 1 || server_done != 1) {
     if (!of_client.verdict.ok() && !ErrorCode(of_client.verdict).empty()) return of_client.verdict;
     if (!of_server.verdict.ok() && !ErrorCode(of_server.verdict).empty()) return of_server.verdict;
-    return Failed("the context cannot shake hands with itself");
+    return Failed("the handshake in the TLS self-test failed");
   }
   SOTTO_RETURN_IF_ERROR(tls.CheckHandshake(client.get(), of_client));
   SOTTO_RETURN_IF_ERROR(tls.CheckHandshake(server.get(), of_server));
   char byte = 's';
   if (SSL_write(server.get(), &byte, 1) != 1 || SSL_read(client.get(), &byte, 1) != 1 ||
       SSL_write(client.get(), &byte, 1) != 1 || SSL_read(server.get(), &byte, 1) != 1) {
-    return Failed("the context cannot pass a byte to itself");
+    return Failed("the data transfer in the TLS self-test failed");
   }
   return absl::OkStatus();
 }
@@ -302,20 +302,21 @@ void TlsContext::Prepare(SSL* ssl, bool is_server, std::string expected_name, Tl
 
 absl::Status TlsContext::CheckHandshake(SSL* ssl, const TlsPeer& peer) const {
   if (SSL_version(ssl) != TLS1_3_VERSION) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "TLS_VERSION",
-                      absl::StrCat("the connection is ", SSL_get_version(ssl), ", want TLSv1.3"));
+    return CodedError(
+        absl::StatusCode::kFailedPrecondition, "TLS_VERSION",
+        absl::StrCat("the connection uses ", SSL_get_version(ssl), ", but TLSv1.3 is required"));
   }
   const uint8_t* alpn = nullptr;
   unsigned int size = 0;
   SSL_get0_alpn_selected(ssl, &alpn, &size);
   if (std::string_view(reinterpret_cast<const char*>(alpn), size) != impl_->alpn) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "TLS_ALPN",
-                      absl::StrCat("the other end did not agree to ", impl_->alpn));
+                      absl::StrCat("the peer did not accept the ALPN protocol ", impl_->alpn));
   }
   const internal::X509Ptr shown(SSL_get1_peer_certificate(ssl));
   if (!shown || !peer.certificate) {
     return CodedError(absl::StatusCode::kUnauthenticated, "CERT_MISSING",
-                      "the other end showed no certificate");
+                      "the peer presented no certificate");
   }
   SOTTO_RETURN_IF_ERROR(peer.verdict);
   if (SSL_get_verify_result(ssl) != X509_V_OK) {

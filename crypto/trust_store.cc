@@ -48,7 +48,7 @@ Refusal ChainRefusal(X509_STORE_CTX* context) {
                                   X509_STORE_CTX_get_error_depth(context), ")");
   const X509* last = X509_STORE_CTX_get_current_cert(context);
   if (IsIssuerMissing(error) && last != nullptr) {
-    text = absl::StrCat("no trusted CA signed it; its issuer is ",
+    text = absl::StrCat("the certificate was issued by an unknown CA, ",
                         NameText(X509_get_issuer_name(last)));
   }
   for (const CodeOfError& entry : kCodes) {
@@ -95,7 +95,7 @@ Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
     return OwnRefusal("CERT_UNTRUSTED", "the certificate's extensions cannot be read");
   }
   if (X509_check_ca(leaf) != 0) {
-    return OwnRefusal("CERT_WRONG_USAGE", "a CA certificate cannot be used as a member certificate",
+    return OwnRefusal("CERT_WRONG_USAGE", "a CA certificate cannot be used as a node certificate",
                       X509_V_ERR_INVALID_PURPOSE);
   }
   // Without the extension OpenSSL takes every purpose as granted.
@@ -107,27 +107,29 @@ Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
   }
   const uint32_t usage = X509_get_extended_key_usage(leaf);
   if ((usage & XKU_SSL_SERVER) == 0 || (usage & XKU_SSL_CLIENT) == 0) {
-    return OwnRefusal("CERT_WRONG_USAGE",
-                      "the extended key usage must include both serverAuth and clientAuth",
-                      X509_V_ERR_INVALID_PURPOSE);
+    return OwnRefusal(
+        "CERT_WRONG_USAGE",
+        "the certificate's extended key usage must include both serverAuth and clientAuth",
+        X509_V_ERR_INVALID_PURPOSE);
   }
   if ((X509_get_key_usage(leaf) & KU_DIGITAL_SIGNATURE) == 0) {
-    return OwnRefusal("CERT_WRONG_USAGE", "the key usage lacks digitalSignature",
+    return OwnRefusal("CERT_WRONG_USAGE", "the certificate's key usage lacks digitalSignature",
                       X509_V_ERR_INVALID_PURPOSE);
   }
   for (int i = 1; i < sk_X509_num(chain); ++i) {
     X509* authority = sk_X509_value(chain, i);
     if (X509_check_purpose(authority, X509_PURPOSE_SSL_SERVER, 1) <= 0 ||
         X509_check_purpose(authority, X509_PURPOSE_SSL_CLIENT, 1) <= 0) {
-      return OwnRefusal("CERT_WRONG_USAGE",
-                        "a CA in its chain may not issue server and client certificates",
-                        X509_V_ERR_INVALID_PURPOSE);
+      return OwnRefusal(
+          "CERT_WRONG_USAGE",
+          "a CA in the chain is not allowed to issue both server and client certificates",
+          X509_V_ERR_INVALID_PURPOSE);
     }
   }
   EVP_PKEY* key = X509_get0_pubkey(leaf);
   if (!IsP256(key) && !IsEd25519(key)) {
-    return OwnRefusal("CERT_KEY_KIND", absl::StrCat("the key type is ", KeyTextOf(key),
-                                                    "; it must be EC P-256 or ED25519"));
+    return OwnRefusal("CERT_KEY_KIND", absl::StrCat("the key type ", KeyTextOf(key),
+                                                    " is not supported; use EC P-256 or ED25519"));
   }
   return {};
 }
@@ -142,13 +144,12 @@ Refusal CheckIdentity(const TrustStore& trust, CertificateRole role,
   if (identity->cluster != trust.cluster()) {
     return OwnRefusal("CERT_OTHER_CLUSTER",
                       absl::StrCat("the certificate is for cluster ", identity->cluster,
-                                   ", but this cluster is ", trust.cluster()));
+                                   ", but this node is in cluster ", trust.cluster()));
   }
   if (identity->role != role) {
-    return OwnRefusal(
-        "CERT_WRONG_ROLE",
-        absl::StrCat("the certificate has the role ", std::string(ToString(identity->role)),
-                     "; it must be ", std::string(ToString(role))));
+    return OwnRefusal("CERT_WRONG_ROLE", absl::StrCat("the certificate has the role ",
+                                                      std::string(ToString(identity->role)),
+                                                      ", expected ", std::string(ToString(role))));
   }
   return {};
 }
@@ -198,7 +199,7 @@ Refusal CheckRevocation(const TrustStore& trust, STACK_OF(X509) * chain) {
     if (!trust.native().revoked.Names(certificate, issuer)) continue;
     return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",
                        i == 0 ? "the certificate was revoked"
-                              : absl::StrCat("a CA in its chain, ",
+                              : absl::StrCat("the certificate of the issuing CA, ",
                                              NameText(X509_get_subject_name(certificate)),
                                              ", was revoked")),
             X509_V_ERR_CERT_REVOKED};
@@ -233,8 +234,8 @@ X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * show
   }
   if (!context) {
     refusal->x509_error = X509_V_ERR_UNSPECIFIED;
-    refusal->status =
-        OpenSslError(absl::StatusCode::kInternal, "CERT_UNTRUSTED", "verification could not start");
+    refusal->status = OpenSslError(absl::StatusCode::kInternal, "CERT_UNTRUSTED",
+                                   "cannot start certificate verification");
     return nullptr;
   }
   X509Chain chain(X509_STORE_CTX_get1_chain(context.get()));
@@ -255,10 +256,10 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
                                                int64_t now_unix_s, int64_t grace_s,
                                                Refusal* refusal) {
   if (leaf == nullptr || (untrusted != nullptr && sk_X509_num(untrusted) > kChainMax)) {
-    *refusal = {CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
-                           absl::StrCat("the chain is empty or has more than ", kChainMax,
-                                        " certificates")),
-                X509_V_ERR_CERT_CHAIN_TOO_LONG};
+    *refusal = {
+        CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
+                   absl::StrCat("the certificate chain is empty or longer than ", kChainMax)),
+        X509_V_ERR_CERT_CHAIN_TOO_LONG};
     return refusal->status;
   }
   const X509Chain chain = VerifyChain(trust, leaf, untrusted, {now_unix_s, grace_s}, refusal);
@@ -411,7 +412,7 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
     return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE", text);
   };
   if (ca_pem.size() > (1 << 20) || crl_pem.size() > (16 << 20)) {
-    return unreadable("the CA bundle or the revocation list is too long");
+    return unreadable("the CA bundle or the revocation list is too large");
   }
   std::shared_ptr<TrustStore> trust(new TrustStore());
   trust->issuers_ = issuers ? std::move(issuers) : MakeIssuerPool();
@@ -436,7 +437,7 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
   std::string trusted;
   for (const CertificateRef& authority : trust->authorities_) {
     if (X509_STORE_add_cert(trust->native_->store.get(), authority->native().x509.get()) != 1) {
-      return unreadable("OpenSSL rejected a certificate of the CA bundle");
+      return unreadable("cannot load a certificate from the CA bundle");
     }
     trust->native_->has_anchor_below_root |= !authority->IsSelfIssued();
     trusted += FingerprintOf(*authority);
@@ -460,7 +461,8 @@ std::vector<RevocationListInfo> TrustStore::RevocationLists() const {
 absl::Status TrustStore::LearnIssuer(const CertificateRef& authority, int64_t now_unix_s) const {
   X509* x509 = authority->native().x509.get();
   if (!authority->IsAuthority()) {
-    return CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED", "it is not a CA");
+    return CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
+                      "the certificate is not a CA certificate");
   }
   internal::Refusal refusal;
   if (internal::VerifyChain(*this, x509, nullptr, {now_unix_s, 0}, &refusal)) issuers_->Add(x509);

@@ -106,8 +106,9 @@ class Node::Impl {
     if (!state.ok()) return state;
     if (MustNotBlock()) return begun;
     if (future.wait_for(timeout + kLoopGrace) == std::future_status::ready) return future.get();
-    return CodedError(absl::StatusCode::kDeadlineExceeded, "NODE_UNRESPONSIVE",
-                      "the call was begun, but no thread runs the node's io_context");
+    return CodedError(
+        absl::StatusCode::kDeadlineExceeded, "NODE_UNRESPONSIVE",
+        "the call did not complete because no thread is running the node's io_context");
   }
 
   // This thread runs the embedder's loop, and may be the only one that does.
@@ -293,7 +294,7 @@ absl::StatusOr<PingResult> Node::Ping(std::string_view member, std::chrono::mill
   timeout = Bounded(timeout);
   const absl::Status begun =
       CodedError(absl::StatusCode::kFailedPrecondition, "MUST_NOT_BLOCK",
-                 "the round trip cannot be waited for in a thread that runs the node's io_context");
+                 "cannot wait for a round trip on a thread that runs the node's io_context");
   return impl_->Wait(timeout, absl::StatusOr<PingResult>(begun),
                      [member = std::string(member), timeout](NodeCore& core, auto done) {
                        core.Ping(member, timeout, std::move(done));

@@ -38,14 +38,16 @@ absl::Status ValidateAddresses(const NodeOptions& options) {
   SOTTO_RETURN_IF_ERROR(ValidateEndpoints("bind", options.bind));
   SOTTO_RETURN_IF_ERROR(ValidateEndpoints("advertise", options.advertise));
   if (options.join.size() > kContactsMax) {
-    return Invalid("OPTIONS_INVALID", "join", absl::StrCat("at most ", kContactsMax, " contacts"));
+    return Invalid("OPTIONS_INVALID", "join",
+                   absl::StrCat("must have at most ", kContactsMax, " addresses"));
   }
   for (const std::string& contact : options.join) {
     const auto parts = SplitHostPort(contact);
     if (!parts.ok()) return WithContext(parts.status(), "join");
   }
   if (options.hints.size() > kHintsMax) {
-    return Invalid("OPTIONS_INVALID", "hints", absl::StrCat("at most ", kHintsMax));
+    return Invalid("OPTIONS_INVALID", "hints",
+                   absl::StrCat("the number of entries must be at most ", kHintsMax));
   }
   for (const std::string& hint : options.hints) {
     const auto parts = SplitHostPort(hint);
@@ -68,9 +70,9 @@ absl::Status ValidateSecrets(const NodeOptions& options) {
   }
   std::set<KeyId> ids;
   for (const ClusterKeyRef& key : options.keys) {
-    if (!key) return Invalid("KEY_MISSING", "keys", "one of them is null");
+    if (!key) return Invalid("KEY_MISSING", "keys", "must not contain a null key");
     if (!ids.insert(key->id()).second) {
-      return Invalid("OPTIONS_INVALID", "keys", "one of them stands there twice");
+      return Invalid("OPTIONS_INVALID", "keys", "must not contain the same key twice");
     }
   }
   return absl::OkStatus();
@@ -84,10 +86,12 @@ NodeOptions NodeOptions::Wan() { return With(ProtocolOptions::Wan()); }
 
 absl::Status NodeOptions::Validate() const {
   if (!IsValidClusterName(cluster)) {
-    return Invalid("CLUSTER_NAME_INVALID", "cluster", "must have 1 to 40 of [A-Za-z0-9._-]");
+    return Invalid("CLUSTER_NAME_INVALID", "cluster",
+                   "must have 1 to 40 characters from [A-Za-z0-9._-]");
   }
   if (!IsValidMemberName(name)) {
-    return Invalid("MEMBER_NAME_INVALID", "name", "must have 1 to 128 of [A-Za-z0-9._-]");
+    return Invalid("MEMBER_NAME_INVALID", "name",
+                   "must have 1 to 128 characters from [A-Za-z0-9._-]");
   }
   if (const auto error = protocol.Validate()) {
     return Invalid("OPTIONS_INVALID", absl::StrCat("protocol.", error->field), error->message);
@@ -96,7 +100,8 @@ absl::Status NodeOptions::Validate() const {
   std::vector<Tag> sorted = tags;
   std::sort(sorted.begin(), sorted.end());
   if (!AreValidTags(sorted)) {
-    return Invalid("TAGS_INVALID", "tags", "must have distinct keys and at most 512 bytes in all");
+    return Invalid("TAGS_INVALID", "tags",
+                   "must have distinct keys and at most 512 bytes in total");
   }
   SOTTO_RETURN_IF_ERROR(ValidateSecrets(*this));
   if (boot_number == 0) return Invalid("OPTIONS_INVALID", "boot_number", "must be at least 1");

@@ -44,9 +44,10 @@ absl::StatusOr<RowValue> ReadRow(SystemsTable& table, std::string_view cluster) 
     if (!IsMissingRow(value.status())) return value.status();
   }
   return CodedError(absl::StatusCode::kNotFound, "KEY_MISSING",
-                    absl::StrCat(table.DisplayUrl(), ": Systems has neither a row ", own_row,
-                                 " nor ", std::string(kClusterKeyRow),
-                                 "; copy the cluster's key: sotto keys import --from FILE"));
+                    absl::StrCat(table.DisplayUrl(),
+                                 ": no cluster key found: the Systems table has no row named ",
+                                 own_row, " or ", std::string(kClusterKeyRow),
+                                 ". Import the cluster key with `sotto keys import --from FILE`"));
 }
 
 absl::StatusOr<StoredKey> KeyOfRow(SystemsTable& table, RowValue row, std::string_view cluster,
@@ -78,9 +79,9 @@ absl::StatusOr<ClusterKeyRef> ParseWrapped(std::string_view value, std::string_v
   if (key->generation() >= policy.generation_seen) return key;
   return CodedError(
       absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
-      absl::StrCat("the key ", ToString(key->id()), " is of generation ", key->generation(),
-                   ", and this node has used generation ", policy.generation_seen,
-                   ": an old backup was restored, or an old value was put back"));
+      absl::StrCat("the key ", ToString(key->id()), " is generation ", key->generation(),
+                   ", but this node has already used generation ", policy.generation_seen,
+                   ". The database or the key row was probably restored from an old backup"));
 }
 
 // The key of a row whatever the policy says of it; null if it does not open.
@@ -163,10 +164,12 @@ absl::StatusOr<ClusterKeyRef> ParseClusterKey(std::string_view value, std::strin
   if (IsWrappedKey(value)) return ParseWrapped(value, cluster, policy);
   SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, ParsePlain(value, cluster, policy));
   if (policy.keks == nullptr || policy.accept_plain) return key;
-  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_PLAIN_REFUSED",
-                    absl::StrCat("the key ", ToString(key->id()),
-                                 " stands there unwrapped, and this node has a key-encryption key: "
-                                 "whoever can write the database must not choose the key"));
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "KEY_PLAIN_REFUSED",
+      absl::StrCat(
+          "the key ", ToString(key->id()),
+          " is stored unencrypted, but this node has a key-encryption key. The node rejects it, "
+          "because anyone with write access to the database could have put it there"));
 }
 
 absl::StatusOr<ClusterKeyRef> ParseClusterKeyText(std::string_view text, std::string_view cluster,
@@ -223,10 +226,10 @@ absl::StatusOr<StoredKey> ImportClusterKey(SystemsTable& table, const ClusterKey
   if (same && WrappingKekOf(*before) == kek) return StoredKey{held, row, false, kek};
   if (before.has_value() && !same && !replace) {
     return CodedError(absl::StatusCode::kAlreadyExists, "KEY_EXISTS",
-                      absl::StrCat(table.DisplayUrl(), ", row ", row, " holds ",
+                      absl::StrCat(table.DisplayUrl(), ", row ", row, " already contains ",
                                    held != nullptr ? absl::StrCat("the key ", ToString(held->id()))
-                                                   : "something else",
-                                   " already; the key to import is ", ToString(key->id())));
+                                                   : "a different value",
+                                   "; the key to import is ", ToString(key->id())));
   }
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef written, NumberedBeside(key, held));
   SOTTO_ASSIGN_OR_RETURN(std::string wanted, KeyRowText(*written, policy));
@@ -238,7 +241,7 @@ absl::StatusOr<StoredKey> ImportClusterKey(SystemsTable& table, const ClusterKey
 absl::StatusOr<std::string> GenerateKeyText(size_t key_bytes) {
   if (key_bytes != 16 && key_bytes != 24 && key_bytes != 32) {
     return CodedError(absl::StatusCode::kInvalidArgument, "KEY_BAD_LENGTH",
-                      absl::StrCat("a key of ", key_bytes, " bytes, want 16, 24 or 32"));
+                      absl::StrCat("the key is ", key_bytes, " bytes long; expected 16, 24 or 32"));
   }
   SecretBytes bytes(key_bytes);
   SOTTO_RETURN_IF_ERROR(FillRandom(bytes.mutable_view()));

@@ -78,7 +78,8 @@ Database::Database(std::unique_ptr<SqlDriver> driver, milliseconds deadline, boo
 absl::StatusOr<std::unique_ptr<SqlConnection>> Database::Connect(SqlTime deadline) {
   const Turn turn(*this, deadline);  // the driver serves one call at a time
   if (!turn.is_mine()) {
-    return internal::DbTimeout(display_url(), "another call of this process used the connection");
+    return internal::DbTimeout(display_url(),
+                               "waiting for another request to release the connection");
   }
   return driver_->Connect(/*may_create=*/false, deadline);
 }
@@ -131,7 +132,8 @@ bool Database::IsWorthRetrying(const absl::Status& status) const {
 absl::Status Database::Transact(SqlMode mode, const Body& body, SqlTime deadline) {
   const Turn turn(*this, deadline);
   if (!turn.is_mine()) {
-    return internal::DbTimeout(display_url(), "another call of this process used the connection");
+    return internal::DbTimeout(display_url(),
+                               "waiting for another request to release the connection");
   }
   milliseconds pause = kRetryFirst;
   bool may_have_committed = false;

@@ -82,14 +82,14 @@ std::string ModeText(mode_t mode) { return absl::StrFormat("%04o", mode & 07777)
 absl::Status OpenError(const std::string& path, int error) {
   if (error == ENOENT || error == ENOTDIR) {
     return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
-                      absl::StrCat(path, ": there is no such file"));
+                      absl::StrCat(path, ": no such file"));
   }
   if (error == ENXIO) {
     return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
-                      absl::StrCat(path, ": it is a socket or a device, not a file"));
+                      absl::StrCat(path, ": is a socket or a device, not a regular file"));
   }
   return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
-                    absl::StrCat(path, ": can't be opened: ", ErrorText(error)));
+                    absl::StrCat(path, ": cannot open the file: ", ErrorText(error)));
 }
 
 bool IsTrustedOwner(uid_t owner, const FileRules& rules) {
@@ -100,14 +100,14 @@ absl::Status JudgeFolder(const std::string& folder, const struct stat& info,
                          const FileRules& rules) {
   if (!IsTrustedOwner(info.st_uid, rules)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
-                      absl::StrCat(folder, ": the folder belongs to uid ", info.st_uid,
-                                   ", who could exchange the secret in it"));
+                      absl::StrCat(folder, ": the directory is owned by uid ", info.st_uid,
+                                   ", who could replace the secret in it"));
   }
   if ((info.st_mode & 022) != 0 && (info.st_mode & S_ISVTX) == 0) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
-        absl::StrCat(folder, ": others can write this folder (", ModeText(info.st_mode),
-                     ") and exchange the secret in it; chmod go-w ", folder));
+        absl::StrCat(folder, ": other users can write to this directory (", ModeText(info.st_mode),
+                     ") and replace the secret in it. Run: chmod go-w ", folder));
   }
   return absl::OkStatus();
 }
@@ -116,8 +116,8 @@ absl::Status JudgeSecret(const std::string& path, const struct stat& info, int f
                          const FileRules& rules) {
   if (!IsTrustedOwner(info.st_uid, rules)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRONG_OWNER",
-                      absl::StrCat(path, ": it belongs to uid ", info.st_uid, ", not to uid ",
-                                   geteuid(), " or root"));
+                      absl::StrCat(path, ": the file is owned by uid ", info.st_uid,
+                                   "; it must be owned by uid ", geteuid(), " or root"));
   }
   const mode_t open = info.st_mode & 077;
   if (open == 0) return absl::OkStatus();
@@ -125,9 +125,10 @@ absl::Status JudgeSecret(const std::string& path, const struct stat& info, int f
       (rules.root_may_share || IsSharedWithUs(info, fd, rules))) {
     return absl::OkStatus();
   }
-  return CodedError(absl::StatusCode::kFailedPrecondition, "SECRET_READABLE",
-                    absl::StrCat(path, ": it holds a secret and is open to group or others (",
-                                 ModeText(info.st_mode), "); chmod 0600 ", path));
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "SECRET_READABLE",
+      absl::StrCat(path, ": the file contains a secret but is accessible to group or others (",
+                   ModeText(info.st_mode), "). Run: chmod 0600 ", path));
 }
 
 }  // namespace sotto

@@ -37,19 +37,20 @@ absl::StatusOr<Descriptor> OpenPlain(const std::string& path, struct stat* info)
   if (!S_ISREG(info->st_mode)) {
     return CodedError(
         absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
-        absl::StrCat(path, ": it is ", S_ISDIR(info->st_mode) ? "a folder" : "no regular file"));
+        absl::StrCat(path, ": is ",
+                     S_ISDIR(info->st_mode) ? "a directory, not a file" : "not a regular file"));
   }
   if ((info->st_mode & 002) != 0) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRITABLE",
-                      absl::StrCat(path, ": everybody can write it (", ModeText(info->st_mode),
-                                   "); chmod o-w ", path));
+                      absl::StrCat(path, ": the file is world-writable (", ModeText(info->st_mode),
+                                   "). Run: chmod o-w ", path));
   }
   return fd;
 }
 
 absl::Status TooLong(const std::string& path, size_t bytes_max) {
   return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
-                    absl::StrCat(path, ": longer than ", bytes_max, " bytes"));
+                    absl::StrCat(path, ": the file is larger than ", bytes_max, " bytes"));
 }
 
 // Reads up to `space`.size() bytes; fewer only at the end of the file.
@@ -60,7 +61,7 @@ absl::StatusOr<size_t> ReadAll(int fd, const std::string& path, std::span<uint8_
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) {
       return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
-                        absl::StrCat(path, ": reading failed: ", ErrorText(errno)));
+                        absl::StrCat(path, ": cannot read the file: ", ErrorText(errno)));
     }
     if (got == 0) break;
     have += static_cast<size_t>(got);
@@ -96,10 +97,10 @@ absl::Status WriteError(const std::string& path, int error) {
   }
   if (error == ENOENT || error == ENOTDIR) {
     return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
-                      absl::StrCat(path, ": its folder does not exist"));
+                      absl::StrCat(path, ": the parent directory does not exist"));
   }
   return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
-                    absl::StrCat(path, ": can't be written: ", ErrorText(error)));
+                    absl::StrCat(path, ": cannot write the file: ", ErrorText(error)));
 }
 
 // 0, or the errno of the first step that failed.
@@ -143,7 +144,7 @@ absl::Status WriteWhole(const std::string& path, std::string_view bytes, mode_t 
   if (error != 0 || !replace) unlinkat(folder.get(), temp.c_str(), 0);
   if (error == EEXIST) {
     return CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
-                      absl::StrCat(path, ": it exists already"));
+                      absl::StrCat(path, ": the file already exists"));
   }
   if (error != 0) return WriteError(path, error);
   // Without this the rename itself may be lost with the power.
@@ -153,11 +154,12 @@ absl::Status WriteWhole(const std::string& path, std::string_view bytes, mode_t 
 
 absl::Status FolderError(const std::string& path, int error) {
   if (error == ENOTDIR || error == EEXIST) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
-                      absl::StrCat(path, ": a file is in the way of this folder"));
+    return CodedError(
+        absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+        absl::StrCat(path, ": cannot create the directory, because a file exists in its path"));
   }
   return CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
-                    absl::StrCat(path, ": the folder can't be made: ", ErrorText(error)));
+                    absl::StrCat(path, ": cannot create the directory: ", ErrorText(error)));
 }
 
 }  // namespace
@@ -168,7 +170,7 @@ absl::StatusOr<SecretBytes> ReadSecretFile(const std::string& path, const FileRu
     if (bytes.has_value()) return *std::move(bytes);
   }
   return CodedError(absl::StatusCode::kUnavailable, "FILE_UNREADABLE",
-                    absl::StrCat(path, ": somebody writes it again and again while it is read"));
+                    absl::StrCat(path, ": the file kept changing while it was being read"));
 }
 
 absl::StatusOr<std::string> ReadPlainFile(const std::string& path, size_t bytes_max) {

@@ -75,14 +75,14 @@ absl::StatusOr<std::vector<std::string>> LookUpHost(const std::string& host,
   }).detach();
   std::unique_lock<std::mutex> lock(question->mutex);
   if (!question->done.wait_until(lock, deadline, [&] { return question->answer.has_value(); })) {
-    return internal::DbTimeout(where, absl::StrCat("the name ", host, " was looked up"));
+    return internal::DbTimeout(where, absl::StrCat("resolving the host name ", host));
   }
   Answer answer = *std::move(question->answer);
   if (answer.error != 0 || answer.addresses.empty()) {
     return internal::DbError(absl::StatusCode::kUnavailable, "DB_HOST_UNKNOWN", where,
-                             absl::StrCat("the host ", host, " has no address: ",
+                             absl::StrCat("cannot resolve the host ", host, ": ",
                                           answer.error != 0 ? gai_strerror(answer.error)
-                                                            : "none of a kind in use here"));
+                                                            : "no address of a supported family"));
   }
   return std::move(answer.addresses);
 }

@@ -39,9 +39,10 @@ constexpr std::array<Form, 4> kForms = {Form{Kind::kFile, "file:"}, Form{Kind::k
                                         Form{Kind::kEnvironment, "env:"}};
 
 absl::Status Invalid(std::string_view why) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "KEK_SOURCE_INVALID",
-                    absl::StrCat("encryption.kek ", absl::string_view(why.data(), why.size()),
-                                 "; want file:/path, folder:/path, credential:NAME or env:NAME"));
+  return CodedError(
+      absl::StatusCode::kInvalidArgument, "KEK_SOURCE_INVALID",
+      absl::StrCat("encryption.kek ", absl::string_view(why.data(), why.size()),
+                   "; expected file:/path, folder:/path, credential:NAME or env:NAME"));
 }
 
 bool IsWordChar(char c, std::string_view more) {
@@ -64,8 +65,8 @@ bool NamesTwo(std::string_view text) {
 
 absl::Status CheckName(const KekSource& source) {
   const std::string_view name = source.name;
-  if (name.empty()) return Invalid("names nothing behind the colon");
-  if (name.find('\0') != std::string_view::npos) return Invalid("holds a zero byte");
+  if (name.empty()) return Invalid("has nothing after the colon");
+  if (name.find('\0') != std::string_view::npos) return Invalid("contains a NUL byte");
   switch (source.kind) {
     case Kind::kFile:
     case Kind::kFolder:
@@ -73,20 +74,21 @@ absl::Status CheckName(const KekSource& source) {
     case Kind::kCredential:
       if (name.front() == '.' || name.size() > 255 ||
           !std::all_of(name.begin(), name.end(), [](char c) { return IsWordChar(c, "._-@:"); })) {
-        return Invalid("names no credential: letters, digits, \".\", \"_\", \"-\"");
+        return Invalid(
+            "has an invalid credential name (use letters, digits, \".\", \"_\" and \"-\")");
       }
       return absl::OkStatus();
     case Kind::kEnvironment:
       if ((name.front() >= '0' && name.front() <= '9') ||
           !std::all_of(name.begin(), name.end(), [](char c) { return IsWordChar(c, "_"); })) {
-        return Invalid("names no variable: letters, digits and \"_\"");
+        return Invalid("has an invalid variable name (use letters, digits and \"_\")");
       }
       if (name.starts_with("SOTTO_") && name.find("__") != std::string_view::npos) {
-        return Invalid("names a variable that is itself a setting");
+        return Invalid("names an environment variable that is reserved for a sotto setting");
       }
       return absl::OkStatus();
   }
-  return Invalid("is of no known kind");
+  return Invalid("has an unknown prefix");
 }
 
 absl::StatusOr<KekRef> ParseIn(std::span<const uint8_t> bytes, const std::string& where,
@@ -112,13 +114,13 @@ absl::StatusOr<KekRef> ReadFile(const std::string& path, const KekSettings& sett
 
 absl::Status FolderTrouble(const std::string& folder, int error) {
   if (error == ENOTDIR) {
-    return Invalid(absl::StrCat("names ", folder, " as a folder, and it is none"));
+    return Invalid(absl::StrCat("names ", folder, ", which is not a directory"));
   }
   const bool missing = error == ENOENT;
   return CodedError(missing ? absl::StatusCode::kNotFound : absl::StatusCode::kPermissionDenied,
                     missing ? "FILE_MISSING" : "FILE_UNREADABLE",
-                    absl::StrCat(folder, missing ? ": there is no such folder"
-                                                 : ": this user may not list the folder"));
+                    absl::StrCat(folder, missing ? ": no such directory"
+                                                 : ": this user cannot list the directory"));
 }
 
 // What stands there under names without a dot in front, folders left out. Sorted.
@@ -152,12 +154,12 @@ absl::StatusOr<std::string> FollowLink(const std::string& folder, const std::str
   const std::string target = RealPath(path);
   if (target.empty() || top.empty()) {
     return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
-                      absl::StrCat(path, ": the link leads to no file"));
+                      absl::StrCat(path, ": the target of the symbolic link does not exist"));
   }
   const std::string parent = FolderOf(target);
   if (parent == top || FolderOf(parent) == top) return path;
   return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
-                    absl::StrCat(path, ": it is a symbolic link that leads out of its folder"));
+                    absl::StrCat(path, ": the symbolic link points outside its directory"));
 }
 
 // The place of the one that wraps.
@@ -168,15 +170,15 @@ absl::StatusOr<size_t> ChooseActive(const std::string& folder,
   if (active.empty() && names.size() > 1) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, "KEK_AMBIGUOUS",
-        absl::StrCat(folder, " holds ", listed,
-                     ": say which one wraps, encryption.kek_active = \"<file name>\""));
+        absl::StrCat(folder, " contains several key-encryption keys: ", listed,
+                     ". Choose the one to encrypt with: encryption.kek_active = \"<file name>\""));
   }
   if (active.empty()) return 0;
   const auto found = std::find(names.begin(), names.end(), active);
   if (found != names.end()) return static_cast<size_t>(found - names.begin());
-  return CodedError(
-      absl::StatusCode::kNotFound, "KEK_ACTIVE_MISSING",
-      absl::StrCat("encryption.kek_active = \"", active, "\", and ", folder, " holds ", listed));
+  return CodedError(absl::StatusCode::kNotFound, "KEK_ACTIVE_MISSING",
+                    absl::StrCat("encryption.kek_active is \"", active, "\", but ", folder,
+                                 " contains only ", listed));
 }
 
 absl::StatusOr<KekRingRef> ReadFolder(const std::string& folder, const KekSettings& settings) {
@@ -184,12 +186,12 @@ absl::StatusOr<KekRingRef> ReadFolder(const std::string& folder, const KekSettin
   SOTTO_RETURN_IF_ERROR(CheckSecretFolder(folder, {.also_owner = settings.also_owner}));
   if (names.empty()) {
     return CodedError(absl::StatusCode::kNotFound, "KEK_FOLDER_EMPTY",
-                      absl::StrCat(folder, ": no file in it is a key-encryption key"));
+                      absl::StrCat(folder, ": the directory contains no key-encryption key file"));
   }
   if (names.size() > KekRing::kKeksMax) {
     return CodedError(
         absl::StatusCode::kResourceExhausted, "KEK_TOO_MANY",
-        absl::StrCat(folder, ": ", names.size(), " files, want at most ", KekRing::kKeksMax));
+        absl::StrCat(folder, ": ", names.size(), " key files; the limit is ", KekRing::kKeksMax));
   }
   SOTTO_ASSIGN_OR_RETURN(const size_t active, ChooseActive(folder, names, settings.active));
   std::vector<KekRef> keks;
@@ -210,7 +212,7 @@ absl::StatusOr<KekRef> ReadCredential(const std::string& name, const KekSettings
   if (folder == nullptr || folder[0] != '/') {
     return CodedError(absl::StatusCode::kFailedPrecondition, "KEK_NO_CREDENTIALS",
                       absl::StrCat("encryption.kek = \"credential:", name,
-                                   "\", and systemd gave this process no credentials"));
+                                   "\", but systemd passed no credentials to this process"));
   }
   return ReadFile(absl::StrCat(folder, "/", name), settings, /*is_credential=*/true);
 }
@@ -219,10 +221,10 @@ absl::StatusOr<KekRef> ReadVariable(const std::string& name, const KekSettings& 
   const char* const value = std::getenv(name.c_str());
   if (value == nullptr) {
     return CodedError(absl::StatusCode::kNotFound, "KEK_VARIABLE_MISSING",
-                      absl::StrCat("the variable ", name, " is not set"));
+                      absl::StrCat("the environment variable ", name, " is not set"));
   }
   return ParseIn({reinterpret_cast<const uint8_t*>(value), strlen(value)},
-                 absl::StrCat("the variable ", name), settings.allow_weak);
+                 absl::StrCat("the environment variable ", name), settings.allow_weak);
 }
 
 // The block that the process was started with holds the value: /proc shows it until it is wiped.
@@ -236,7 +238,8 @@ absl::StatusOr<KekRingRef> RingOfOne(absl::StatusOr<KekRef> kek, const KekSettin
   if (!settings.active.empty()) {
     return CodedError(absl::StatusCode::kNotFound, "KEK_ACTIVE_MISSING",
                       absl::StrCat("encryption.kek_active = \"", settings.active,
-                                   "\" names a file of a folder, and encryption.kek is no folder"));
+                                   "\" selects a file in a directory, but encryption.kek is not of "
+                                   "the form folder:/path"));
   }
   return KekRing::Create(*std::move(kek), {});
 }
@@ -248,14 +251,15 @@ absl::StatusOr<KekSource> ParseKekSource(std::string_view text) {
     if (!text.starts_with(form.prefix)) continue;
     if (NamesTwo(text)) {
       return CodedError(absl::StatusCode::kInvalidArgument, "KEK_TWO_SOURCES",
-                        "encryption.kek names two sources; of several keys, make a folder");
+                        "encryption.kek names two sources; to use several keys, put them in one "
+                        "directory and set folder:/path");
     }
     KekSource source{form.kind, std::string(text.substr(form.prefix.size()))};
     SOTTO_RETURN_IF_ERROR(CheckName(source));
     return source;
   }
   // The text is not repeated: somebody may have put the key itself there.
-  return Invalid("names no source");
+  return Invalid("has no recognized prefix");
 }
 
 std::string ToString(const KekSource& source) {

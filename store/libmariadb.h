@@ -18,7 +18,7 @@ struct Libmariadb : ClientLibrary {
                              "LIBMYSQL_PLUGINS", "MARIADB_PLUGIN_DIR", "MYSQL_PWD"}) {
       unsetenv(name);
     }
-    if (mysql_server_init(0, nullptr, nullptr) != 0) Fail("it does not start");
+    if (mysql_server_init(0, nullptr, nullptr) != 0) Fail("its initialization failed");
   }
 
   SOTTO_CLIENT_FUNCTION(mariadb_connection);

@@ -222,10 +222,10 @@ absl::Status FromNumber(unsigned number, const std::string& where, const std::st
     const bool is_about_value = row.code == "DB_DUPLICATE" || row.code == "KEY_TOO_LONG";
     return DbError(
         row.kind, row.code, where,
-        is_about_value ? absl::StrCat("the server refused a value (", number, ")") : text);
+        is_about_value ? absl::StrCat("the server rejected a value (", number, ")") : text);
   }
   return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", where,
-                 has_values ? absl::StrCat("the server refused the statement (MySQL ", number, ")")
+                 has_values ? absl::StrCat("the server rejected the statement (MySQL ", number, ")")
                             : absl::StrCat(text, " (MySQL ", number, ")"));
 }
 
@@ -254,7 +254,7 @@ SqlValue ValueOf(const MYSQL_FIELD& field, const char* data, size_t size) {
       if (field.charsetnr == kBinaryCharset) return SqlValue(SqlOther{"binary"});
       return SqlValue(std::string(text));
     default:
-      return SqlValue(SqlOther{absl::StrCat("of MySQL's number ", static_cast<int>(field.type))});
+      return SqlValue(SqlOther{absl::StrCat("MySQL type ", static_cast<int>(field.type))});
   }
 }
 
@@ -423,7 +423,7 @@ class MysqlConnection : public SqlConnection {
   absl::Status Late() {
     is_lost_ = true;
     handle_.Close();
-    return internal::DbTimeout(where_, "a statement ran");
+    return internal::DbTimeout(where_, "running a statement");
   }
 
   absl::Status LastError(bool has_values) {
@@ -529,14 +529,14 @@ class MysqlDriver : public SqlDriver {
         [&](int got) { return lib_.mysql_real_connect_cont(&connected, handle.get(), got); },
         deadline);
     WipeText(&password);
-    if (!in_time) return internal::DbTimeout(url_.display, "a connection was made");
+    if (!in_time) return internal::DbTimeout(url_.display, "connecting");
     if (connected == nullptr) return ConnectError(handle.get());
     // libmariadb leaves the socket of a TLS session as it was before the handshake, blocking; its
     // next read would then wait in the kernel, where no deadline reaches it.
     const my_socket fd = lib_.mysql_get_socket(handle.get());
     const int flags = fcntl(fd, F_GETFL);
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0) {
-      return internal::DbLost(url_.display, "its socket cannot be made to wait no longer");
+      return internal::DbLost(url_.display, "cannot make the socket non-blocking");
     }
     return std::make_unique<MysqlConnection>(lib_, url_.display, std::move(handle));
   }
@@ -571,8 +571,8 @@ class MysqlDriver : public SqlDriver {
     const unsigned number = lib_.mysql_errno(mysql);
     if (number == 1045 && password_.empty()) {
       return DbError(absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED", url_.display,
-                     absl::StrCat("the server does not let \"", url_.user,
-                                  "\" in without a password, and store.password_file names none"));
+                     absl::StrCat("the server requires a password for \"", url_.user,
+                                  "\", but store.password_file is not set"));
     }
     const absl::Status status =
         FromNumber(number, url_.display, FirstLine(lib_.mysql_error(mysql)), false);

@@ -32,7 +32,7 @@ constexpr size_t kStateBytesMax = 16'384;
 
 absl::Status Unwritable(const absl::Status& cause) {
   return CodedError(cause.code(), "STATE_UNWRITABLE",
-                    absl::StrCat("the node's state can't be kept: ", cause.message()));
+                    absl::StrCat("cannot save the node state: ", cause.message()));
 }
 
 // The lock's descriptor.
@@ -41,17 +41,17 @@ absl::StatusOr<int> TakeLock(const std::string& folder) {
   const int fd = open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
   if (fd < 0) {
     return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
-                      absl::StrCat(path, ": the lock can't be opened (errno ", errno, ")"));
+                      absl::StrCat(path, ": cannot open the lock file (errno ", errno, ")"));
   }
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
     const int error = errno;
     close(fd);
     if (error == EWOULDBLOCK) {
       return CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
-                        absl::StrCat(folder, ": another sottod uses this state folder"));
+                        absl::StrCat(folder, ": another sottod is using this state directory"));
     }
     return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
-                      absl::StrCat(path, ": the lock can't be taken (errno ", error, ")"));
+                      absl::StrCat(path, ": cannot lock the file (errno ", error, ")"));
   }
   return fd;
 }
@@ -137,13 +137,14 @@ absl::StatusOr<std::unique_ptr<NodeState>> NodeState::Open(const std::string& fo
   if (rename(path.c_str(), aside.c_str()) != 0) {
     return CodedError(
         absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
-        absl::StrCat(path, ": damaged, and it can't be moved aside (errno ", errno, ")"));
+        absl::StrCat(path, ": the state file is damaged and cannot be renamed (errno ", errno,
+                     ")"));
   }
   state->recovered_ =
       CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
-                 absl::StrCat(path, ": damaged; moved to ", aside,
-                              ", and the boot number starts again from the cluster's memory; "
-                              "which keys were used and removed is forgotten"));
+                 absl::StrCat(path, ": the state file is damaged and was moved to ", aside,
+                              ". The node recovers its restart counter from the cluster. Its "
+                              "record of used and removed keys is lost"));
   return state;
 }
 
@@ -161,13 +162,14 @@ absl::StatusOr<NodeState::Memory> NodeState::Read(const std::string& folder,
   Memory memory;
   if (is_damaged_size || !Parse(*text, &of_cluster, &of_name, &memory)) {
     return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
-                      absl::StrCat(path, ": damaged"));
+                      absl::StrCat(path, ": the state file is damaged"));
   }
   if (of_cluster != cluster || of_name != name) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, "STATE_OTHER_NODE",
-        absl::StrCat(path, ": the state of node \"", of_name, "\" of cluster \"", of_cluster,
-                     "\", not of \"", std::string(name), "\" of \"", std::string(cluster), "\""));
+        absl::StrCat(path, ": the state file belongs to node \"", of_name, "\" in cluster \"",
+                     of_cluster, "\", but this is node \"", std::string(name), "\" in cluster \"",
+                     std::string(cluster), "\""));
   }
   return memory;
 }
@@ -208,8 +210,10 @@ absl::StatusOr<uint32_t> NodeState::Bump() {
   const std::lock_guard<std::mutex> lock(mutex_);
   Memory next = memory_;
   if (next.boot_number == std::numeric_limits<uint32_t>::max()) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "STATE_EXHAUSTED",
-                      absl::StrCat(folder_, ": the boot number is at its end"));
+    return CodedError(
+        absl::StatusCode::kResourceExhausted, "STATE_EXHAUSTED",
+        absl::StrCat(folder_,
+                     ": the node's restart counter (boot number) has reached its maximum"));
   }
   ++next.boot_number;
   SOTTO_RETURN_IF_ERROR(Write(std::move(next)));

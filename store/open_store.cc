@@ -23,11 +23,11 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
   if (!options.password.empty()) {
     absl::StatusOr<SecretBytes> read =
         ReadSecretSource(options.password, kStorePasswordBytesMax, options.also_owner);
-    if (!read.ok()) return WithContext(read.status(), "the database's password");
+    if (!read.ok()) return WithContext(read.status(), "the database password");
     for (const uint8_t byte : read->view()) {
       if (byte == 0) {
         return CodedError(absl::StatusCode::kInvalidArgument, "SECRET_EMPTY",
-                          "the database's password: a NUL stands in it");
+                          "the database password contains a NUL byte");
       }
     }
     password = *std::move(read);
@@ -35,7 +35,7 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
   if (url.tls) {
     const absl::StatusOr<std::string> authorities = ReadPlainFile(url.ca_file);
     if (!authorities.ok()) {
-      return WithContext(authorities.status(), "the authorities that vouch for the database");
+      return WithContext(authorities.status(), "the CA file for the database server");
     }
   }
   return url.dialect == SqlDialect::kMysql

@@ -38,9 +38,8 @@ PeerBook::PeerBook(const std::string& folder, std::string_view cluster, std::str
   if (text.ok()) {
     recovered_ = Parse(*text);
   } else if (code == "FILE_TOO_LONG") {
-    recovered_ =
-        MoveAside(CodedError(absl::StatusCode::kDataLoss, "PEERS_DAMAGED",
-                             absl::StrCat(path_, ": longer than this node ever writes it")));
+    recovered_ = MoveAside(CodedError(absl::StatusCode::kDataLoss, "PEERS_DAMAGED",
+                                      absl::StrCat(path_, ": the peers file is too large")));
   } else {
     may_write_ = false;
     recovered_ = CodedError(absl::StatusCode::kPermissionDenied, "PEERS_UNREADABLE",
@@ -83,7 +82,7 @@ absl::Status PeerBook::Save() {
   const absl::Status written = AtomicWrite(path_, text, 0600);
   if (!written.ok()) {
     return CodedError(written.code(), "PEERS_UNWRITABLE",
-                      absl::StrCat("the list of peers can't be kept: ", written.message()));
+                      absl::StrCat("cannot save the peers file: ", written.message()));
   }
   on_disk_ = std::move(text);
   return absl::OkStatus();
@@ -131,8 +130,8 @@ absl::Status PeerBook::Parse(const std::string& text) {
                        lines[2] == absl::StrCat("node ", name_);
   if (!is_ours) {
     return MoveAside(CodedError(absl::StatusCode::kFailedPrecondition, "PEERS_FOREIGN",
-                                absl::StrCat(path_, ": not the list of node \"", name_,
-                                             "\" of cluster \"", cluster_, "\"")));
+                                absl::StrCat(path_, ": the peers file does not belong to node \"",
+                                             name_, "\" in cluster \"", cluster_, "\"")));
   }
   size_t bad = 0;
   for (size_t i = 3; i < lines.size(); ++i) {
@@ -145,7 +144,7 @@ absl::Status PeerBook::Parse(const std::string& text) {
     return absl::OkStatus();
   }
   return MoveAside(CodedError(absl::StatusCode::kDataLoss, "PEERS_DAMAGED",
-                              absl::StrCat(path_, ": damaged; ", peers_.size(),
+                              absl::StrCat(path_, ": the peers file is damaged; ", peers_.size(),
                                            " entries could be read, ", bad, " lines could not")));
 }
 
@@ -158,8 +157,8 @@ absl::Status PeerBook::MoveAside(absl::Status why) {
   }
   may_write_ = false;
   return CodedError(why.code(), ErrorCode(why),
-                    absl::StrCat(why.message(), "; it can't be moved aside (errno ", errno,
-                                 "), so nothing will be written"));
+                    absl::StrCat(why.message(), "; the file cannot be renamed (errno ", errno,
+                                 "), so the peer list will not be saved"));
 }
 
 }  // namespace sotto

@@ -163,7 +163,7 @@ absl::Status ConnectError(std::string_view message, const std::string& where) {
 }
 
 std::string TypeName(Oid type) {
-  return type == 17 ? "bytea" : absl::StrCat("of PostgreSQL's number ", type);
+  return type == 17 ? "bytea" : absl::StrCat("PostgreSQL type OID ", type);
 }
 
 SqlValue ValueOf(const Libpq& lib, const PGresult* result, int row, int column) {
@@ -338,7 +338,7 @@ class PostgresConnection : public SqlConnection {
   // Late: the connection is closed, and the server ends the statement by its own limit.
   absl::Status Late() {
     conn_.reset();
-    return internal::DbTimeout(where_, "a statement ran");
+    return internal::DbTimeout(where_, "running a statement");
   }
 
   // OK once libpq has a whole result to give.
@@ -407,7 +407,7 @@ class PostgresConnection : public SqlConnection {
     // Class 22 is about values, and may repeat them.
     const bool is_about_value = std::string_view(state).starts_with("22");
     return FromState(state, where_,
-                     text == nullptr || is_about_value ? "the server refused a value" : text);
+                     text == nullptr || is_about_value ? "the server rejected a value" : text);
   }
 
   const Libpq& lib_;
@@ -497,7 +497,8 @@ class PostgresDriver : public SqlDriver {
     const EnglishMessages english;
     Conn conn = Start(place, attrs);
     if (conn == nullptr) {
-      return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", url_.display, "no memory");
+      return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", url_.display,
+                     "out of memory");
     }
     lib_.PQsetErrorVerbosity(conn.get(), PQERRORS_VERBOSE);  // with the SQLSTATE
     lib_.PQsetNoticeProcessor(
@@ -507,7 +508,7 @@ class PostgresDriver : public SqlDriver {
     while (next != PGRES_POLLING_OK && next != PGRES_POLLING_FAILED) {
       const int events = next == PGRES_POLLING_READING ? POLLIN : POLLOUT;
       if (internal::PollUntil(lib_.PQsocket(conn.get()), events, -1, deadline) == 0) {
-        return internal::DbTimeout(url_.display, "a connection was made");
+        return internal::DbTimeout(url_.display, "connecting");
       }
       next = lib_.PQconnectPoll(conn.get());
     }
@@ -524,8 +525,8 @@ class PostgresDriver : public SqlDriver {
     if (ErrorCode(status) != "DB_AUTH_FAILED") return status;
     if (password_.empty() && lib_.PQconnectionUsedPassword(conn) != 0) {
       return DbError(status.code(), "DB_AUTH_FAILED", url_.display,
-                     absl::StrCat("the server wants a password for \"", url_.user,
-                                  "\", and store.password_file names none"));
+                     absl::StrCat("the server requires a password for \"", url_.user,
+                                  "\", but store.password_file is not set"));
     }
     return internal::WithPasswordDoubt(status, password_);
   }

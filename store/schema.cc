@@ -76,22 +76,22 @@ absl::StatusOr<int64_t> VersionIn(SqlTransaction& transaction) {
 
 absl::Status Newer(Database& database, int64_t found, int64_t known) {
   return DbError(absl::StatusCode::kFailedPrecondition, "SCHEMA_NEWER", database.display_url(),
-                 absl::StrCat("its tables are of version ", found, ", this program knows ", known,
-                              "; nothing was touched"));
+                 absl::StrCat("the database has schema version ", found,
+                              ", but this version of sotto supports only up to ", known,
+                              "; nothing was changed"));
 }
 
 absl::Status RunDdl(SqlTransaction& transaction, const std::string& sql) {
   const absl::Status status = transaction.Run(sql).status();
   if (ErrorCode(status) == "DB_PERMISSION" || ErrorCode(status) == "DB_READ_ONLY") {
-    return DbError(
-        absl::StatusCode::kPermissionDenied, "SCHEMA_NOT_ALLOWED", transaction.where(),
-        absl::StrCat(std::string(status.message()), "; the database's owner has to run: ", sql,
-                     "; all that is missing: sotto store schema"));
+    return DbError(absl::StatusCode::kPermissionDenied, "SCHEMA_NOT_ALLOWED", transaction.where(),
+                   absl::StrCat(std::string(status.message()), "; the database owner must run: ",
+                                sql, "; `sotto store schema` prints the SQL for all tables"));
   }
   // PostgreSQL, where the same table is made by others who know no lock of ours.
   if (ErrorCode(status) != "DB_DUPLICATE") return status;
   return DbError(absl::StatusCode::kAborted, "DB_CONFLICT", transaction.where(),
-                 "another program makes the same table");
+                 "another process is creating the same table");
 }
 
 // Until the transaction's end; on MySQL, where statements like ours end transactions, until
@@ -114,7 +114,7 @@ absl::Status Lock(SqlTransaction& transaction) {
   const int64_t* got = result.Number(0, 0);
   if (got != nullptr && *got == 1) return absl::OkStatus();
   return DbError(absl::StatusCode::kUnavailable, "DB_LOCKED", transaction.where(),
-                 "another node makes the tables");
+                 "another node is creating the tables");
 }
 
 void Unlock(SqlTransaction& transaction) {

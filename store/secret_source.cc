@@ -30,7 +30,7 @@ struct Source {
 absl::Status InvalidSource(std::string_view why) {
   return CodedError(
       absl::StatusCode::kInvalidArgument, "SECRET_SOURCE_INVALID",
-      absl::StrCat(std::string(why), "; want file:/path, credential:NAME or env:NAME"));
+      absl::StrCat(std::string(why), "; expected file:/path, credential:NAME or env:NAME"));
 }
 
 absl::StatusOr<Source> ParseSource(std::string_view text) {
@@ -38,19 +38,20 @@ absl::StatusOr<Source> ParseSource(std::string_view text) {
     if (!text.starts_with(kind) || text.substr(kind.size(), 1) != ":") continue;
     const std::string name(text.substr(kind.size() + 1));
     if (name.empty() || name.find('\0') != std::string::npos) {
-      return InvalidSource("the source names nothing");
+      return InvalidSource("the secret source has no valid name or path");
     }
     if (kind == "file") return Source{kind, name};
     const bool is_word = std::all_of(name.begin(), name.end(), [kind](unsigned char c) {
       return absl::ascii_isalnum(c) || c == '_' || (kind == "credential" && (c == '.' || c == '-'));
     });
     if (!is_word || name.size() > kNameBytesMax || name == "." || name == "..") {
-      return InvalidSource(kind == "env" ? "that is no name of a variable"
-                                         : "that is no name of a credential");
+      return InvalidSource(kind == "env" ? "invalid environment variable name"
+                                         : "invalid credential name");
     }
     return Source{kind, name};
   }
-  return InvalidSource("the secret itself does not stand in the configuration, only where it lies");
+  return InvalidSource(
+      "the setting must say where the secret is stored, and must not contain the secret itself");
 }
 
 absl::Status Missing(const std::string& message) {
@@ -70,7 +71,7 @@ absl::StatusOr<SecretBytes> TakeVariable(const std::string& name) {
   }
   const auto found = taken->find(name);
   if (found == taken->end()) {
-    return Missing(absl::StrCat("the environment has no variable ", name));
+    return Missing(absl::StrCat("the environment variable ", name, " is not set"));
   }
   return found->second.Clone();
 }
@@ -80,8 +81,8 @@ absl::StatusOr<SecretBytes> ReadFile(const Source& source, const FileRules& rule
   if (source.kind == "credential") {
     const char* folder = getenv("CREDENTIALS_DIRECTORY");
     if (folder == nullptr || *folder == '\0') {
-      return Missing(absl::StrCat("there is no credential ", source.name,
-                                  ": systemd has given this process none"));
+      return Missing(absl::StrCat("the credential ", source.name,
+                                  " is missing: systemd passed no credentials to this process"));
     }
     path = absl::StrCat(folder, "/", source.name);
   }
@@ -110,7 +111,7 @@ absl::StatusOr<SecretBytes> ReadSecretSource(std::string_view source, size_t byt
   }
   if (bytes->size() > bytes_max) {
     return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
-                      absl::StrCat(name, ": longer than ", bytes_max, " bytes"));
+                      absl::StrCat(name, ": the secret is longer than ", bytes_max, " bytes"));
   }
   return bytes;
 }

@@ -41,16 +41,18 @@ std::optional<Utf16Text> Utf16Of(Bytes typed) {
 absl::Status BadEncoding(std::string_view why) {
   return CodedError(
       absl::StatusCode::kInvalidArgument, "SECRET_ENCODING",
-      absl::StrCat("it is saved as UTF-16, and ", std::string(why), "; save it as UTF-8"));
+      absl::StrCat("the secret is encoded as UTF-16 and ", std::string(why), "; save it as UTF-8"));
 }
 
 absl::StatusOr<SecretBytes> FromUtf16(const Utf16Text& typed) {
-  if (typed.bytes.size() % 2 != 0) return BadEncoding("half a character stands at its end");
+  if (typed.bytes.size() % 2 != 0) return BadEncoding("ends with an incomplete character");
   SecretBytes space(typed.bytes.size() / 2 * 3);
   bool is_whole = false;
   const Bytes text = space.view().first(ToUtf8(typed, space.mutable_view(), &is_whole));
-  if (!is_whole) return BadEncoding("half a character stands in it");
-  if (TextOf(text).find('\0') != std::string_view::npos) return BadEncoding("a zero stands in it");
+  if (!is_whole) return BadEncoding("contains an incomplete character");
+  if (TextOf(text).find('\0') != std::string_view::npos) {
+    return BadEncoding("contains a NUL character");
+  }
   return SecretBytes(text);
 }
 
@@ -221,12 +223,14 @@ absl::StatusOr<std::string> ReadPemFile(const std::string& path, size_t bytes_ma
 std::string PasswordDoubt(std::span<const uint8_t> password) {
   const std::string_view text = TextOf(password);
   if (text.empty()) return "";
-  if (!IsUtf8(text)) return "it is not UTF-8: an editor saved it in another code page";
+  if (!IsUtf8(text)) {
+    return "it is not valid UTF-8, so an editor may have saved it in another encoding";
+  }
   if (text.find_first_of("\r\n") != std::string_view::npos) return "it has several lines";
-  if (WithoutQuotes(text) != text) return "it stands in quotes";
+  if (WithoutQuotes(text) != text) return "it is enclosed in quotes";
   const std::string_view bare = WithoutBlanks(text);
-  if (text.ends_with(bare) && text != bare) return "it begins with a blank";
-  return text == bare ? "" : "it ends with a blank";
+  if (text.ends_with(bare) && text != bare) return "it begins with whitespace";
+  return text == bare ? "" : "it ends with whitespace";
 }
 
 }  // namespace sotto

@@ -54,7 +54,7 @@ class Walk {
       SOTTO_ASSIGN_OR_RETURN(Descriptor file, OpenLast(name, info));
       if (file.ok()) return file;
     }
-    return NotRegular(path_, "it is a folder");
+    return NotRegular(path_, "is a directory, not a file");
   }
 
  private:
@@ -112,18 +112,19 @@ class Walk {
     }
     if (!file.ok() || fstat(file.get(), info) != 0) return OpenError(path_, errno);
     if (S_ISLNK(info->st_mode)) {
-      return NotRegular(path_, "it is a symbolic link; name the file itself");
+      return NotRegular(path_, "is a symbolic link; give the path of the file itself");
     }
-    if (S_ISDIR(info->st_mode)) return NotRegular(path_, "it is a folder");
-    if (!S_ISREG(info->st_mode)) return NotRegular(path_, "it is no regular file");
-    if (IsInProc(file.get())) return NotRegular(path_, "it lies in /proc, which holds no files");
+    if (S_ISDIR(info->st_mode)) return NotRegular(path_, "is a directory, not a file");
+    if (!S_ISREG(info->st_mode)) return NotRegular(path_, "is not a regular file");
+    if (IsInProc(file.get())) {
+      return NotRegular(path_, "is in /proc; sotto does not read secrets from there");
+    }
     const absl::Status status =
         JudgeSecret(path_, *info, purpose_ == OpenFor::kJudging ? -1 : file.get(), rules_);
     if (ErrorCode(status) == "SECRET_READABLE" && is_mounted_secret_) {
       return CodedError(
           status.code(), "SECRET_READABLE",
-          absl::StrCat(status.message(),
-                       "; a volume of Kubernetes has its modes from defaultMode: 0400"));
+          absl::StrCat(status.message(), "; for a Kubernetes volume, set defaultMode: 0400"));
     }
     SOTTO_RETURN_IF_ERROR(status);
     return file;
@@ -135,15 +136,16 @@ class Walk {
     struct stat info {};
     if (!link.ok() || fstat(link.get(), &info) != 0) return OpenError(path_, errno);
     if (!S_ISLNK(info.st_mode)) return OpenError(path_, ENOTDIR);
-    if (++links_ > kLinksMax) return NotRegular(path_, "its symbolic links lead in a circle");
+    if (++links_ > kLinksMax) return NotRegular(path_, "too many levels of symbolic links");
     if (IsInProc(link.get())) {
-      return NotRegular(path_, "it leads through a link in /proc, which is not followed");
+      return NotRegular(
+          path_, "the path goes through a symbolic link in /proc, which sotto does not follow");
     }
     // Above a file that is named itself, the folder that the links lead to is what counts.
     if (is_strict_ && !IsTrustedOwner(info.st_uid, rules_)) {
       return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRONG_OWNER",
-                        absl::StrCat(path_, ": the symbolic link ", place, " belongs to uid ",
-                                     info.st_uid, ", who could turn it to another file"));
+                        absl::StrCat(path_, ": the symbolic link ", place, " is owned by uid ",
+                                     info.st_uid, ", who could point it at another file"));
     }
     std::array<char, PATH_MAX> target{};
     const ssize_t size = readlinkat(link.get(), "", target.data(), target.size());

@@ -33,7 +33,7 @@ std::string InsertText(std::string_view table, std::span<const std::string_view>
 
 absl::Status NoNotify() {
   return CodedError(absl::StatusCode::kUnimplemented, "DB_NO_NOTIFY",
-                    "this database sends no notifications");
+                    "this database does not support notifications");
 }
 
 }  // namespace

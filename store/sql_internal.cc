@@ -25,7 +25,7 @@ absl::Status WithPasswordDoubt(const absl::Status& status, const SecretBytes& pa
   const std::string doubt = PasswordDoubt(password.view());
   if (doubt.empty()) return status;
   return CodedError(status.code(), ErrorCode(status),
-                    absl::StrCat(status.message(), "; of the password that was read: ", doubt));
+                    absl::StrCat(status.message(), "; check the password: ", doubt));
 }
 
 }  // namespace sotto::internal

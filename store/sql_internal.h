@@ -23,12 +23,12 @@ inline absl::Status DbError(absl::StatusCode kind, std::string_view code, std::s
 
 inline absl::Status DbTimeout(std::string_view where, std::string_view doing) {
   return DbError(absl::StatusCode::kDeadlineExceeded, "DB_TIMEOUT", where,
-                 absl::StrCat("no answer in time while ", std::string(doing)));
+                 absl::StrCat("timed out while ", std::string(doing)));
 }
 
 inline absl::Status DbLost(std::string_view where, std::string_view why) {
   return DbError(absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST", where,
-                 absl::StrCat("the connection is lost: ", std::string(why)));
+                 absl::StrCat("the connection was lost: ", std::string(why)));
 }
 
 // From now to `deadline`; never negative.

@@ -42,7 +42,8 @@ struct FileId {
 };
 
 absl::Status MissingFile(const std::string& path) {
-  return DbError(absl::StatusCode::kNotFound, "DB_MISSING", path, "there is no such database file");
+  return DbError(absl::StatusCode::kNotFound, "DB_MISSING", path,
+                 "the database file does not exist");
 }
 
 // An SQLite result to a status. `rc` is the extended code.
@@ -56,7 +57,7 @@ absl::Status FromSqlite(int rc, const std::string& path, const char* detail) {
     case SQLITE_LOCKED:
     case SQLITE_PROTOCOL:
       return DbError(absl::StatusCode::kUnavailable, "DB_LOCKED", path,
-                     "another program keeps the database locked");
+                     "the database is locked by another process");
     case SQLITE_NOTADB:
       return DbError(absl::StatusCode::kDataLoss, "DB_NOT_A_DATABASE", path,
                      "the file is not an SQLite database");
@@ -65,7 +66,7 @@ absl::Status FromSqlite(int rc, const std::string& path, const char* detail) {
                      absl::StrCat("the database is damaged: ", text));
     case SQLITE_READONLY:
       return DbError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", path,
-                     absl::StrCat("this user may not write the database: ", text));
+                     absl::StrCat("this user cannot write to the database: ", text));
     case SQLITE_FULL:
       return DbError(absl::StatusCode::kResourceExhausted, "DB_FULL", path,
                      "no space is left for the database");
@@ -73,7 +74,7 @@ absl::Status FromSqlite(int rc, const std::string& path, const char* detail) {
       return DbError(absl::StatusCode::kInvalidArgument, "KEY_TOO_LONG", path,
                      "the row's value is longer than 1024 bytes");
     case SQLITE_INTERRUPT:
-      return internal::DbTimeout(path, "a statement ran");
+      return internal::DbTimeout(path, "running a statement");
     case SQLITE_PERM:
     case SQLITE_AUTH:
       return DbError(absl::StatusCode::kPermissionDenied, "DB_UNREADABLE", path, text);
@@ -238,7 +239,7 @@ class SqliteDriver : public SqlDriver {
     if (access(path_.c_str(), F_OK) != 0) {
       if (errno == EACCES) {
         return DbError(absl::StatusCode::kPermissionDenied, "DB_UNREADABLE", path_,
-                       "this user may not look into its folder");
+                       "this user cannot access the directory of the database");
       }
       if (!may_create) return MissingFile(path_);
       SOTTO_RETURN_IF_ERROR(CreateFile());
@@ -248,7 +249,7 @@ class SqliteDriver : public SqlDriver {
     if (ErrorCode(rules) == "FILE_MISSING") return MissingFile(path_);
     if (ErrorCode(rules) == "FILE_UNREADABLE") {
       return DbError(absl::StatusCode::kPermissionDenied, "DB_UNREADABLE", path_,
-                     "this user may not read the database");
+                     "this user cannot read the database");
     }
     return rules;
   }
@@ -264,10 +265,11 @@ class SqliteDriver : public SqlDriver {
                      std::string(made.message()));
     }
     if (ErrorCode(made) == "FILE_MISSING") {
-      return DbError(absl::StatusCode::kNotFound, "DB_MISSING", path_, "its folder does not exist");
+      return DbError(absl::StatusCode::kNotFound, "DB_MISSING", path_,
+                     "the directory of the database does not exist");
     }
     return DbError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", path_,
-                   "this user may not make the file");
+                   "this user cannot create the database file");
   }
 
   const std::string path_;

@@ -27,8 +27,8 @@ constexpr uint16_t kMysqlPort = 3306;
 constexpr size_t kSocketBytesMax = 107;
 constexpr int kHostsMax = 16;
 constexpr std::string_view kPasswordPlace =
-    "a password does not belong into a URL, which is shown in many places: put it into a file of "
-    "mode 0600 and name that in store.password_file";
+    "the URL must not contain a password, because it appears in logs and command output. Put the "
+    "password in a file with mode 0600 and set store.password_file";
 
 absl::Status InvalidUrl(std::string_view url, std::string_view why) {
   return CodedError(absl::StatusCode::kInvalidArgument, "STORE_URL_INVALID",
@@ -87,7 +87,7 @@ class ServerUrl {
 
   absl::StatusOr<StoreUrl> Parse(std::string_view rest) {
     if (rest.find('#') != std::string_view::npos) {
-      return Invalid("\"#\" has no meaning here; inside a name write %23");
+      return Invalid("\"#\" is not allowed; inside a name, write %23");
     }
     std::string_view query = rest;
     std::string_view place = TakeUntil(&query, '?');
@@ -97,8 +97,10 @@ class ServerUrl {
     // A "/" in a password ends the hosts too early.
     if (path.find('@') != std::string_view::npos) return Invalid(kPasswordPlace);
     const auto database = DecodeName(path);
-    if (!database.has_value()) return Invalid("a broken % escape in the database's name");
-    if (database->find('/') != std::string::npos) return Invalid("the database's name has a \"/\"");
+    if (!database.has_value()) return Invalid("invalid % escape in the database name");
+    if (database->find('/') != std::string::npos) {
+      return Invalid("the database name contains a \"/\"");
+    }
     out_.database = *database;
     while (!query.empty()) SOTTO_RETURN_IF_ERROR(ParseParameter(TakeUntil(&query, '&')));
     SOTTO_RETURN_IF_ERROR(Finish());
@@ -109,8 +111,9 @@ class ServerUrl {
   absl::Status Invalid(std::string_view why) const { return InvalidUrl(url_, why); }
 
   std::string Form() const {
-    return absl::StrCat("want ", scheme_, "user@host/database, or ", scheme_,
-                        is_mysql_ ? "user@/database?socket=/path" : "user@/database?host=/folder");
+    return absl::StrCat(
+        "expected ", scheme_, "user@host/database, or ", scheme_,
+        is_mysql_ ? "user@/database?socket=/path" : "user@/database?host=/directory");
   }
 
   absl::Status ParseAuthority(std::string_view authority) {
@@ -119,7 +122,7 @@ class ServerUrl {
       const std::string_view user = authority.substr(0, at);
       if (user.find(':') != std::string_view::npos) return Invalid(kPasswordPlace);
       const auto name = DecodeName(user);
-      if (!name.has_value()) return Invalid("a broken % escape in the user's name");
+      if (!name.has_value()) return Invalid("invalid % escape in the user name");
       out_.user = *name;
       authority.remove_prefix(at + 1);
     }
@@ -141,26 +144,26 @@ class ServerUrl {
     StoreHost host;
     if (text.starts_with('[')) {
       const size_t end = text.find(']');
-      if (end == std::string_view::npos) return Invalid("a \"[\" without its \"]\"");
+      if (end == std::string_view::npos) return Invalid("a \"[\" has no matching \"]\"");
       host.name = std::string(text.substr(1, end - 1));
       in6_addr ignored{};
       if (inet_pton(AF_INET6, host.name.c_str(), &ignored) != 1) {
-        return Invalid("between [ and ] stands no IPv6 address");
+        return Invalid("the text between [ and ] is not an IPv6 address");
       }
       text.remove_prefix(end + 1);
-      if (!text.empty() && !text.starts_with(':')) return Invalid("want \":port\" after \"]\"");
+      if (!text.empty() && !text.starts_with(':')) return Invalid("expected \":port\" after \"]\"");
     } else {
       host.name = std::string(text.substr(0, text.find(':')));
       text.remove_prefix(host.name.size());
       const bool is_name = std::all_of(host.name.begin(), host.name.end(), [](unsigned char c) {
         return absl::ascii_isalnum(c) || c == '.' || c == '-' || c == '_';
       });
-      if (!is_name) return Invalid("the host is no name and no IP address");
-      if (host.name.empty()) return Invalid("a host without a name");
+      if (!is_name) return Invalid("the host is not a valid host name or IP address");
+      if (host.name.empty()) return Invalid("a host name is empty");
     }
     if (TakePrefix(&text, ":")) {
       const auto port = ParsePort(text);
-      if (!port.has_value()) return Invalid("the port is no number from 1 to 65535");
+      if (!port.has_value()) return Invalid("the port must be a number from 1 to 65535");
       host.port = *port;
     }
     out_.hosts.push_back(std::move(host));
@@ -178,7 +181,7 @@ class ServerUrl {
       return Invalid(kPasswordPlace);
     }
     const auto value = DecodeName(text);
-    if (!value.has_value()) return Invalid(absl::StrCat("a broken % escape in ", name));
+    if (!value.has_value()) return Invalid(absl::StrCat("invalid % escape in ", name));
     if (std::find(seen_.begin(), seen_.end(), name) != seen_.end()) {
       return Invalid(absl::StrCat(name, " is given twice"));
     }
@@ -208,20 +211,20 @@ class ServerUrl {
     } else if (name == "sslrootcert" || name == "ssl-ca") {
       const bool is_system = !is_mysql_ && value == "system";
       if (!is_system && !value.starts_with('/')) {
-        return Invalid(absl::StrCat(name, " wants an absolute path"));
+        return Invalid(absl::StrCat(name, " must be an absolute path"));
       }
       out_.ca_file = is_system ? std::string(kSystemAuthorities) : value;
     } else if (name == "connect_timeout") {
       int seconds = 0;
       const auto read = std::from_chars(value.data(), value.data() + value.size(), seconds);
       if (read.ec != std::errc() || read.ptr != value.data() + value.size()) {
-        return Invalid("connect_timeout is a number of seconds");
+        return Invalid("connect_timeout must be a number of seconds");
       }
       out_.connect_timeout = std::chrono::seconds(std::max(seconds, 0));
     } else if (name == "target_session_attrs") {
       if (std::find(kSessionAttrs.begin(), kSessionAttrs.end(), value) == kSessionAttrs.end()) {
         return Invalid(
-            absl::StrCat(name, " is one of ", absl::StrJoin(kSessionAttrs, ", ", AddWord)));
+            absl::StrCat(name, " must be one of ", absl::StrJoin(kSessionAttrs, ", ", AddWord)));
       }
       out_.session_attrs = value;
     } else if (name == "port") {
@@ -243,7 +246,7 @@ class ServerUrl {
     const bool is_socket = value.starts_with('/') && value.size() <= kSocketBytesMax &&
                            value.find(',') == std::string::npos;
     if (!out_.hosts.empty()) {
-      return Invalid(is_socket ? "a host and a Unix socket at once; leave one of them out"
+      return Invalid(is_socket ? "the URL has both a host and a Unix socket; remove one of them"
                                : "the host is given twice");
     }
     if (is_socket) {
@@ -251,8 +254,8 @@ class ServerUrl {
       return absl::OkStatus();
     }
     if (is_mysql_ || value.empty() || value.starts_with('/')) {
-      return Invalid(absl::StrCat(name, "= is for the ", is_mysql_ ? "path" : "folder",
-                                  " of one Unix socket, absolute"));
+      return Invalid(absl::StrCat(name, "= must be the absolute ", is_mysql_ ? "path" : "directory",
+                                  " of one Unix socket"));
     }
     return ParseHosts(value);
   }
@@ -264,12 +267,12 @@ class ServerUrl {
     std::vector<uint16_t> ports;
     while (!left.empty()) {
       const auto port = ParsePort(TakeUntil(&left, ','));
-      if (!port.has_value()) return Invalid("the port is no number from 1 to 65535");
+      if (!port.has_value()) return Invalid("the port must be a number from 1 to 65535");
       ports.push_back(*port);
     }
     const size_t places = std::max<size_t>(out_.hosts.size(), 1);
     if (ports.size() != 1 && ports.size() != places) {
-      return Invalid("want one port for all hosts, or one for each");
+      return Invalid("give one port for all hosts, or one port for each host");
     }
     if (out_.hosts.empty()) out_.port = ports.front();
     for (size_t i = 0; i < out_.hosts.size(); ++i) {
@@ -282,12 +285,17 @@ class ServerUrl {
   // ---- the whole --------------------------------------------------------------------------------
 
   absl::Status Finish() {
-    if (out_.database.empty()) return Invalid(absl::StrCat("it names no database; ", Form()));
+    if (out_.database.empty()) {
+      return Invalid(absl::StrCat("the database name is missing; ", Form()));
+    }
     if (out_.hosts.empty() && out_.socket.empty()) {
-      return Invalid(absl::StrCat("it names no host; ", Form()));
+      return Invalid(absl::StrCat("the host is missing; ", Form()));
     }
     if (out_.user.empty()) out_.user = OwnUserName();
-    if (out_.user.empty()) return Invalid("it names no user, and this process's has no name");
+    if (out_.user.empty()) {
+      return Invalid(
+          "the user name is missing, and the uid of this process has no name to use instead");
+    }
     SOTTO_RETURN_IF_ERROR(SetPorts());
     const uint16_t usual = is_mysql_ ? kMysqlPort : kPostgresPort;
     if (out_.port == 0) out_.port = usual;
@@ -323,24 +331,24 @@ class ServerUrl {
                                           "verify-ca", "verify_ca", "skip-verify"}) {
         if (mode != weak) continue;
         return Invalid(absl::StrCat(std::string(name), "=", mode_,
-                                    " lets another machine pass for the server; use ",
+                                    " does not verify the server's identity; use ",
                                     std::string(full), ", which is the default"));
       }
-      return Invalid(absl::StrCat(std::string(name), " knows ", std::string(full), " and ",
+      return Invalid(absl::StrCat(std::string(name), " must be ", std::string(full), " or ",
                                   is_mysql_ ? "DISABLED" : "disable"));
     }
     if (is_off && has_host && !IsAllOnLoopback()) {
       return Invalid(absl::StrCat(std::string(name), "=", mode_,
-                                  " would send the key in the clear; it is for loopback and Unix "
-                                  "sockets alone"));
+                                  " would send the cluster key unencrypted; it is allowed only for "
+                                  "loopback addresses and Unix sockets"));
     }
     if (!has_host && is_full) {
-      return Invalid(
-          absl::StrCat("there is no TLS on a Unix socket; leave ", std::string(name), " out"));
+      return Invalid(absl::StrCat("a Unix socket does not use TLS; remove ", std::string(name),
+                                  " from the URL"));
     }
     out_.tls = has_host && !is_off;
     if (!out_.tls && !out_.ca_file.empty()) {
-      return Invalid("authorities are named for a connection that has no TLS");
+      return Invalid("a CA file is set, but TLS is disabled for this connection");
     }
     if (out_.tls && out_.ca_file.empty()) out_.ca_file = std::string(kSystemAuthorities);
     return absl::OkStatus();
@@ -359,15 +367,21 @@ class ServerUrl {
 absl::StatusOr<std::string> SqlitePath(std::string_view url) {
   std::string_view path = url;
   if (!TakePrefix(&path, "sqlite:")) {
-    return InvalidUrl(url, "want sqlite:/absolute/path or sqlite:relative/path");
+    return InvalidUrl(url, "expected sqlite:/absolute/path or sqlite:relative/path");
   }
   if (path.starts_with("//") && !path.starts_with("///")) {
-    return InvalidUrl(url, "sqlite has no host; write sqlite:/absolute/path");
+    return InvalidUrl(url, "an SQLite URL has no host; write sqlite:/absolute/path");
   }
   while (path.starts_with("//")) path.remove_prefix(1);
-  if (path.empty() || path.ends_with('/')) return InvalidUrl(url, "it names no file");
-  if (path == ":memory:") return InvalidUrl(url, "a key must outlive the process");
-  if (path.find('\0') != std::string_view::npos) return InvalidUrl(url, "a NUL in the path");
+  if (path.empty() || path.ends_with('/')) return InvalidUrl(url, "the file name is missing");
+  if (path == ":memory:") {
+    return InvalidUrl(
+        url,
+        "an in-memory database is not allowed, because the cluster key must survive a restart");
+  }
+  if (path.find('\0') != std::string_view::npos) {
+    return InvalidUrl(url, "the path contains a NUL byte");
+  }
   return std::string(path);
 }
 
@@ -384,9 +398,8 @@ absl::StatusOr<StoreUrl> ParseStoreUrl(std::string_view url) {
     return ServerUrl(url, scheme.text, scheme.dialect).Parse(rest);
   }
   if (!url.starts_with("sqlite:")) {
-    return InvalidUrl(url,
-                      "want sqlite:/path, postgres://user@host/database or "
-                      "mysql://user@host/database");
+    return InvalidUrl(
+        url, "expected sqlite:/path, postgres://user@host/database or mysql://user@host/database");
   }
   StoreUrl out;
   SOTTO_ASSIGN_OR_RETURN(out.path, SqlitePath(url));

@@ -17,11 +17,12 @@ struct Row {
 };
 
 constexpr std::string_view kNoClientCertificate =
-    "sotto logs in to the database with a password, not with a certificate; leave it out";
+    "sotto authenticates to the database with a password, not a client certificate; remove this "
+    "parameter";
 constexpr std::string_view kOfTheRole =
-    "it belongs to the role, on the server: ALTER ROLE name SET setting = value";
+    "set it for the role on the server instead: ALTER ROLE name SET setting = value";
 constexpr std::string_view kNoRevocation =
-    "the revocation list of a database's authority is not read; leave it out";
+    "sotto does not read revocation lists for the database's CA; remove this parameter";
 
 constexpr Row kOfPostgres[] = {
     {"connect_timeout", Kind::kKnown},
@@ -49,15 +50,17 @@ constexpr Row kOfPostgres[] = {
     {"sslcompression", Kind::kIdle},
     {"sslnegotiation", Kind::kIdle},
     {"sslsni", Kind::kIdle},
-    {"hostaddr", Kind::kRefused, "a host is looked up by its name; leave it out"},
+    {"hostaddr", Kind::kRefused, "sotto resolves the host by its name; remove this parameter"},
     {"options", Kind::kRefused, kOfTheRole},
     {"search_path", Kind::kRefused, kOfTheRole},
-    {"service", Kind::kRefused, "service files are not read; write user, host and database out"},
+    {"service", Kind::kRefused,
+     "sotto does not read service files; put the user, host and database in the URL"},
     {"sslcert", Kind::kRefused, kNoClientCertificate},
     {"sslcrl", Kind::kRefused, kNoRevocation},
     {"sslcrldir", Kind::kRefused, kNoRevocation},
     {"sslkey", Kind::kRefused, kNoClientCertificate},
-    {"statement_timeout", Kind::kRefused, "each statement has a deadline already; leave it out"},
+    {"statement_timeout", Kind::kRefused,
+     "sotto sets its own timeout for each statement; remove this parameter"},
 };
 
 constexpr Row kOfMysql[] = {
@@ -105,7 +108,8 @@ std::string NearUrlParameters(SqlDialect dialect, std::string_view name) {
   std::string all;
   for (const Row& row : RowsOf(dialect)) {
     if (row.kind != Kind::kKnown) continue;
-    absl::StrAppend(&all, all.empty() ? "there are " : ", ", std::string(row.name));
+    absl::StrAppend(&all, all.empty() ? "the supported parameters are " : ", ",
+                    std::string(row.name));
     const size_t distance = EditDistance(name, row.name);
     if (distance >= least) continue;
     least = distance;

@@ -149,7 +149,8 @@ std::string StoreUrlFix(std::string_view url, std::string_view sqlite_url) {
     if (Has(lower, word)) return AnyServer("postgres://");
   }
   if (lower.empty() || lower.starts_with("sqlite") || lower.front() == '/') return Line(sqlite_url);
-  return absl::StrCat(Line(sqlite_url), " for this host alone; hosts that share a server: ",
+  return absl::StrCat(Line(sqlite_url),
+                      " for a database on this host only; for a shared database server: ",
                       AnyServer("postgres://"));
 }
 

@@ -64,9 +64,10 @@ absl::StatusOr<std::string> ValueOf(const SqlTransaction& transaction, const std
 }
 
 absl::Status ClashOf(const SqlTransaction& transaction, const std::string& name) {
-  return DbError(absl::StatusCode::kFailedPrecondition, "ROW_NAME_CLASH", transaction.where(),
-                 absl::StrCat("Systems holds a row that it takes for ", name,
-                              ", with other letters or blanks in its name"));
+  return DbError(
+      absl::StatusCode::kFailedPrecondition, "ROW_NAME_CLASH", transaction.where(),
+      absl::StrCat("the Systems table has a row whose name differs from ", name,
+                   " only in case or whitespace, and the database treats the two names as equal"));
 }
 
 }  // namespace
@@ -86,11 +87,11 @@ absl::StatusOr<std::string> ReadSystemsRow(SqlTransaction& transaction, std::str
   }
   if (count > 1 || result.rows.size() == kRowsMax) {
     return InvalidRow(transaction, "KEY_ROW_DUPLICATE",
-                      absl::StrCat("Systems holds several rows ", wanted));
+                      absl::StrCat("the Systems table has several rows named ", wanted));
   }
   if (found == nullptr) {
     return DbError(absl::StatusCode::kNotFound, "ROW_MISSING", transaction.where(),
-                   absl::StrCat("Systems has no row ", wanted));
+                   absl::StrCat("the Systems table has no row named ", wanted));
   }
   return ValueOf(transaction, wanted, *found);
 }
@@ -108,7 +109,7 @@ absl::Status AddSystemsRow(SqlTransaction& transaction, std::string_view name,
     if (ErrorCode(again.status()) == "ROW_MISSING") return ClashOf(transaction, text);
   }
   return DbError(absl::StatusCode::kAborted, "DB_CONFLICT", transaction.where(),
-                 absl::StrCat("another program added the row ", text, " at the same time"));
+                 absl::StrCat("another process added the row ", text, " at the same time"));
 }
 
 absl::Status SetSystemsRow(SqlTransaction& transaction, std::string_view name,
@@ -117,9 +118,9 @@ absl::Status SetSystemsRow(SqlTransaction& transaction, std::string_view name,
       const SqlResult result,
       transaction.Run("UPDATE Systems SET Value = ? WHERE Name = ?", {value, name}));
   if (result.changed == 1) return absl::OkStatus();
-  return InvalidRow(
-      transaction, "KEY_ROW_DUPLICATE",
-      absl::StrCat("Systems takes ", result.changed, " rows for ", std::string(name)));
+  return InvalidRow(transaction, "KEY_ROW_DUPLICATE",
+                    absl::StrCat("the Systems table has ", result.changed,
+                                 " rows that match the name ", std::string(name)));
 }
 
 absl::Status CheckSystemsTable(Database& database) {
@@ -139,7 +140,7 @@ absl::Status CreateSystemsTable(Database& database) {
     if (ErrorCode(status) != "DB_DUPLICATE") return status;
     // PostgreSQL, where two make it at the same time.
     return DbError(absl::StatusCode::kAborted, "DB_CONFLICT", transaction.where(),
-                   "another program made the table Systems at the same time");
+                   "another process created the Systems table at the same time");
   });
 }
 

@@ -17,12 +17,12 @@ using internal::DbError;
 absl::Status CheckSizes(std::string_view name, std::string_view value) {
   if (name.empty() || name.size() > SystemsTable::kNameBytesMax) {
     return CodedError(absl::StatusCode::kInvalidArgument, "ROW_NAME_INVALID",
-                      absl::StrCat("a row's name of ", name.size(), " bytes, want 1 to ",
+                      absl::StrCat("the row name is ", name.size(), " bytes long; expected 1 to ",
                                    SystemsTable::kNameBytesMax));
   }
   if (value.size() > SystemsTable::kValueBytesMax) {
     return CodedError(absl::StatusCode::kInvalidArgument, "KEY_TOO_LONG",
-                      absl::StrCat("a value of ", value.size(), " bytes, want at most ",
+                      absl::StrCat("the value is ", value.size(), " bytes long; the limit is ",
                                    SystemsTable::kValueBytesMax));
   }
   return absl::OkStatus();
@@ -81,8 +81,9 @@ absl::Status SystemsTable::Replace(std::string_view name,
     if (held.ok()) WipeText(&*held);
     if (is_done) return absl::OkStatus();
     if (!fits) {
-      return DbError(absl::StatusCode::kAborted, "ROW_CHANGED", transaction.where(),
-                     absl::StrCat("the row ", std::string(name), " holds another value by now"));
+      return DbError(
+          absl::StatusCode::kAborted, "ROW_CHANGED", transaction.where(),
+          absl::StrCat("the row ", std::string(name), " was changed by another process"));
     }
     return is_absent ? AddSystemsRow(transaction, name, value)
                      : SetSystemsRow(transaction, name, value);

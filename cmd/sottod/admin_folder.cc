@@ -15,19 +15,21 @@ namespace sotto {
 namespace {
 
 absl::Status Unusable(const std::string& folder, int error) {
-  return CodedError(absl::StatusCode::kPermissionDenied, "ADMIN_FOLDER_UNUSABLE",
-                    absl::StrCat("cannot make the folder ", folder, ": ", std::strerror(error)));
+  return CodedError(
+      absl::StatusCode::kPermissionDenied, "ADMIN_FOLDER_UNUSABLE",
+      absl::StrCat("cannot create the directory ", folder, ": ", std::strerror(error)));
 }
 
 }  // namespace
 
 absl::Status JudgeAdminFolder(const std::string& folder, const struct stat& info, uid_t owner) {
   if (info.st_uid == owner && (info.st_mode & 022) == 0) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "ADMIN_FOLDER_UNSAFE",
-                    absl::StrFormat("%s belongs to user %d with mode %04o: it must be ours (user "
-                                    "%d) and closed to writing by others, or anyone could put a "
-                                    "socket in our place",
-                                    folder, info.st_uid, info.st_mode & 07777, owner));
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "ADMIN_FOLDER_UNSAFE",
+      absl::StrFormat(
+          "the admin socket directory %s has owner uid %d and mode %04o. It must be owned by uid "
+          "%d and writable only by its owner, or another user could replace the socket",
+          folder, info.st_uid, info.st_mode & 07777, owner));
 }
 
 absl::Status CheckAdminPlace(const std::string& path, std::optional<uid_t> service) {
@@ -48,7 +50,7 @@ absl::Status CheckAdminPlace(const std::string& path, std::optional<uid_t> servi
       JudgeAdminFolder(name, info, is_unknown ? info.st_uid : service.value_or(geteuid())));
   if (lstat(path.c_str(), &info) != 0 || S_ISSOCK(info.st_mode)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kPermissionDenied, "ADMIN_SOCKET_UNUSABLE",
-                    absl::StrCat("something else has the name ", path));
+                    absl::StrCat("a file that is not a socket already exists at ", path));
 }
 
 }  // namespace sotto

@@ -78,7 +78,10 @@ Answer GetRtt(const Call& call) {
   SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({"a", "b"}));
   const Observer observer = ObserverOf(call.backend);
   const std::string a = call.target.Text("a");
-  if (a.empty()) return BadRequest("\"a\" is missing: the round trip from whom?");
+  if (a.empty()) {
+    return BadRequest(
+        "the parameter \"a\" is missing: name the member to measure the round-trip time from");
+  }
   std::string b = call.target.Text("b");
   if (b.empty()) b = observer.node;
   SOTTO_ASSIGN_OR_RETURN(const Duration rtt, call.backend.Rtt(a, b));
@@ -202,8 +205,7 @@ absl::Status CheckIsOwner(const Call& call) {
   return CodedError(
       absl::StatusCode::kPermissionDenied, "NOT_PERMITTED",
       absl::StrCat("user ", call.request.peer_uid,
-                   " is neither root nor this daemon's user, who alone may invite and "
-                   "throw out"));
+                   " may not invite or evict hosts: only root and the user that runs sottod may"));
 }
 
 Answer PostEvict(const Call& call) {
@@ -512,11 +514,12 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     return reply(target->path.starts_with(kPingPath) ? GetPing(call) : GetMember(call));
   }
   if (!methods.empty()) {
-    ApiReply refusal = Problem(405, "API_METHOD", "this call has the methods " + methods);
+    ApiReply refusal =
+        Problem(405, "API_METHOD", "HTTP method not allowed; this route accepts " + methods);
     refusal.allow = methods;
     return refusal;
   }
-  return Problem(404, "API_UNKNOWN_CALL", "this daemon knows no such call");
+  return Problem(404, "API_UNKNOWN_CALL", "sottod has no such API route");
 }
 
 }  // namespace sotto

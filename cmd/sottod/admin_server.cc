@@ -29,7 +29,7 @@ constexpr std::chrono::seconds kReachKept{10};
 constexpr size_t kQueryBacklogBytesMax = size_t{4} << 20;
 
 HttpResponse NoThread() {
-  return Problem(503, "API_BUSY", "the system grants this process no further thread");
+  return Problem(503, "API_BUSY", "sottod cannot start another thread: a system limit was reached");
 }
 
 // The ring's events for one client: a snapshot, then each change.
@@ -206,12 +206,14 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
   const std::optional<gid_t> group = only_looks ? options_.view_socket->group() : group_;
   const bool may_ask = MayAdminister(*peer, own_uid_, group);
   if (!may_ask || (only_looks && !IsLook(request))) {
-    const absl::Status refusal =
-        CodedError(absl::StatusCode::kPermissionDenied, "NOT_PERMITTED",
-                   may_ask ? "at admin.view_socket nothing can be changed, and nobody is asked"
-                           : absl::StrCat("user ", peer->uid,
-                                          " is neither root, nor this daemon's user, nor in ",
-                                          only_looks ? "admin.view_group" : "admin.group"));
+    const absl::Status refusal = CodedError(
+        absl::StatusCode::kPermissionDenied, "NOT_PERMITTED",
+        may_ask ? "admin.view_socket is read-only: it accepts no changes and no queries to other "
+                  "members"
+                : absl::StrCat(
+                      "user ", peer->uid,
+                      " is not root, not the user that runs sottod, and not in the group set in ",
+                      only_looks ? "admin.view_group" : "admin.group"));
     backend_->Audit("admin", peer->uid, peer->pid, refusal);
     HttpResponse reply = Problem(refusal, options_.real_values);
     reply.close = true;
@@ -263,7 +265,10 @@ void AdminServer::Impl::Show(ApiRequest request, Call call) {
   if (is_reach && !reach_.body.empty() && (is_showing_ || now - reached_ < kReachKept)) {
     return call->Answer(reach_);
   }
-  if (is_showing_) return call->Answer(Problem(503, "API_BUSY", "another one looks at the moment"));
+  if (is_showing_) {
+    return call->Answer(Problem(
+        503, "API_BUSY", "another request on the read-only socket is in progress; try again"));
+  }
   is_showing_ = true;
   if (is_reach) request.target = "/v1/reach?timeout_s=2";
   RunOn(pool_, std::move(request), std::move(call), [this, is_reach](const HttpResponse& reply) {

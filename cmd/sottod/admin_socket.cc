@@ -41,7 +41,7 @@ absl::Status FolderUnusable(std::string_view what, const std::string& path, int 
 
 absl::Status InUse(const std::string& path) {
   return CodedError(absl::StatusCode::kAlreadyExists, "ADMIN_SOCKET_IN_USE",
-                    absl::StrCat("another process listens on ", path));
+                    absl::StrCat("another process is already listening on ", path));
 }
 
 sockaddr_un AddressOf(const std::string& path) {
@@ -73,7 +73,7 @@ absl::StatusOr<gid_t> FindGroup(const std::string& name) {
   }
   if (error != 0 || found == nullptr) {
     return CodedError(absl::StatusCode::kNotFound, "ADMIN_GROUP_UNKNOWN",
-                      absl::StrCat("admin.group: this machine has no group \"", name, "\""));
+                      absl::StrCat("admin.group: this host has no group named \"", name, "\""));
   }
   return entry.gr_gid;
 }
@@ -83,10 +83,10 @@ absl::StatusOr<gid_t> FindGroup(const std::string& name) {
 absl::StatusOr<std::unique_ptr<AdminSocket>> AdminSocket::Open(const std::string& path,
                                                                const std::string& group) {
   if (path.size() >= sizeof(sockaddr_un::sun_path)) {
-    return CodedError(
-        absl::StatusCode::kInvalidArgument, "SOCKET_PATH_TOO_LONG",
-        absl::StrCat("admin.socket ", path, " has ", path.size(),
-                     " bytes; a Unix socket's path holds ", sizeof(sockaddr_un::sun_path) - 1));
+    return CodedError(absl::StatusCode::kInvalidArgument, "SOCKET_PATH_TOO_LONG",
+                      absl::StrCat("admin.socket ", path, " is ", path.size(),
+                                   " bytes long; the limit for a Unix socket path is ",
+                                   sizeof(sockaddr_un::sun_path) - 1));
   }
   std::unique_ptr<AdminSocket> socket(new AdminSocket());
   socket->path_ = path;
@@ -113,13 +113,15 @@ int AdminSocket::TakeListener() { return std::exchange(listen_fd_, -1); }
 
 absl::Status AdminSocket::PrepareFolder() {
   const bool made = mkdir(folder_.c_str(), 0700) == 0;
-  if (!made && errno != EEXIST) return FolderUnusable("cannot make the folder", folder_, errno);
+  if (!made && errno != EEXIST) {
+    return FolderUnusable("cannot create the directory", folder_, errno);
+  }
   const int fd = open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-  if (fd < 0) return FolderUnusable("cannot open the folder", folder_, errno);
+  if (fd < 0) return FolderUnusable("cannot open the directory", folder_, errno);
   struct stat info {};
   absl::Status status;
   if (fstat(fd, &info) != 0) {
-    status = FolderUnusable("cannot look at the folder", folder_, errno);
+    status = FolderUnusable("cannot stat the directory", folder_, errno);
   } else {
     status = JudgeAdminFolder(folder_, info, geteuid());
     if (status.ok() && group_) status = OpenToGroup(fd, info.st_mode, info.st_gid, made);
@@ -132,15 +134,15 @@ absl::Status AdminSocket::OpenToGroup(int folder_fd, mode_t mode, gid_t owner, b
   if ((mode & 0001) != 0 || (owner == *group_ && (mode & 0010) != 0)) return absl::OkStatus();
   if (!made && !IsRuntimeFolder(folder_)) {
     group_note_ =
-        absl::StrCat("admin.group has no effect, for ", folder_, " is closed to it: chgrp ",
-                     group_name_, " ", folder_, " && chmod g+x ", folder_);
+        absl::StrCat("admin.group has no effect because the group cannot enter ", folder_,
+                     ". Run: chgrp ", group_name_, " ", folder_, " && chmod g+x ", folder_);
     return absl::OkStatus();
   }
   if (fchown(folder_fd, static_cast<uid_t>(-1), *group_) == 0 && fchmod(folder_fd, 0750) == 0) {
     return absl::OkStatus();
   }
-  return FolderUnusable(absl::StrCat("the daemon's user is not in admin.group ", group_name_,
-                                     ", so that it cannot give it"),
+  return FolderUnusable(absl::StrCat("the user that runs sottod is not a member of admin.group ",
+                                     group_name_, ", so sottod cannot change the group of"),
                         folder_, errno);
 }
 
@@ -156,25 +158,29 @@ absl::Status AdminSocket::TakeLock() {
 absl::Status AdminSocket::ClearStale() {
   struct stat info {};
   if (lstat(path_.c_str(), &info) != 0) {
-    return errno == ENOENT ? absl::OkStatus() : Unusable("cannot look at", path_, errno);
+    return errno == ENOENT ? absl::OkStatus() : Unusable("cannot stat", path_, errno);
   }
-  if (!S_ISSOCK(info.st_mode)) return Unusable("something else has the name", path_, EEXIST);
+  if (!S_ISSOCK(info.st_mode)) {
+    return Unusable("a file that is not a socket already exists at", path_, EEXIST);
+  }
   const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return Unusable("cannot make a socket for", path_, errno);
+  if (fd < 0) return Unusable("cannot create a socket for", path_, errno);
   const sockaddr_un address = AddressOf(path_);
   const int result = connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
   const int error = result == 0 ? 0 : errno;
   close(fd);
   // A full backlog (EAGAIN) is somebody, too.
   if (error == 0 || error == EAGAIN || error == EINPROGRESS) return InUse(path_);
-  if (error != ECONNREFUSED) return Unusable("cannot tell who listens on", path_, error);
-  if (unlink(path_.c_str()) != 0) return Unusable("cannot remove the stale", path_, errno);
+  if (error != ECONNREFUSED) {
+    return Unusable("cannot check whether another process is listening on", path_, error);
+  }
+  if (unlink(path_.c_str()) != 0) return Unusable("cannot remove the stale socket", path_, errno);
   return absl::OkStatus();
 }
 
 absl::Status AdminSocket::Bind() {
   listen_fd_ = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (listen_fd_ < 0) return Unusable("cannot make a socket for", path_, errno);
+  if (listen_fd_ < 0) return Unusable("cannot create a socket for", path_, errno);
   const sockaddr_un address = AddressOf(path_);
   if (bind(listen_fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
     return Unusable("cannot bind", path_, errno);
@@ -182,7 +188,7 @@ absl::Status AdminSocket::Bind() {
   bound_ = true;
   // Nobody can connect before listen(), so the mode is right from the first connection on.
   if (group_ && chown(path_.c_str(), static_cast<uid_t>(-1), *group_) != 0) {
-    return Unusable("cannot give to admin.group:", path_, errno);
+    return Unusable("cannot set admin.group as the group of", path_, errno);
   }
   if (chmod(path_.c_str(), group_ ? 0660 : 0600) != 0) {
     return Unusable("cannot set the mode of", path_, errno);

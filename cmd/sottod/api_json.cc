@@ -285,9 +285,8 @@ absl::StatusOr<std::string> MemberJson(const DaemonSnapshot& s, std::string_view
     data["cases"] = CasesJson(s, cases);
     return Serialize(Envelope("sotto.member/1", ObserverOf(s), std::move(data)));
   }
-  return CodedError(
-      absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
-      absl::StrCat("no member of this cluster is known here as \"", std::string(name), "\""));
+  return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+                    absl::StrCat("this node knows no member named \"", std::string(name), "\""));
 }
 
 std::string EventsJson(const Observer& observer, const EventRing::Page& page) {

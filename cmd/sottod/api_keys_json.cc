@@ -137,7 +137,7 @@ absl::StatusOr<uint64_t> GenerationOf(const json::object& body) {
   const json::value* value = body.if_contains("generation");
   if (value == nullptr) return BadRequest("\"generation\" is missing");
   if (!value->is_int64() || value->get_int64() < 1) {
-    return BadRequest("\"generation\" is not a whole number above 0");
+    return BadRequest("\"generation\" must be a positive integer");
   }
   return static_cast<uint64_t>(value->get_int64());
 }
@@ -267,7 +267,8 @@ absl::StatusOr<ActivateOrder> ParseActivateBody(std::string_view text) {
   if (const json::value* seconds = body.if_contains("retire_after_s")) {
     if (!seconds->is_int64() || seconds->get_int64() < 0 ||
         seconds->get_int64() > kRetireAfterMax) {
-      return BadRequest("\"retire_after_s\" is not a whole number of seconds from 0 to ten years");
+      return BadRequest(
+          "\"retire_after_s\" must be a whole number of seconds between 0 and ten years");
     }
     out.retire_after_s = seconds->get_int64();
   }

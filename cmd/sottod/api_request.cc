@@ -32,10 +32,12 @@ std::string Quoted(std::string_view text) {
 
 absl::StatusOr<std::string> DecodeTarget(std::string_view text) {
   std::optional<std::string> out = PercentDecode(text);
-  if (!out) return BadRequest("a percent sign in the target without two hex digits");
+  if (!out) {
+    return BadRequest("the request URL has a percent sign that is not followed by two hex digits");
+  }
   const auto is_control = [](char c) { return static_cast<unsigned char>(c) < 0x20; };
   if (std::any_of(out->begin(), out->end(), is_control)) {
-    return BadRequest("a control character in the target");
+    return BadRequest("the request URL contains a control character");
   }
   return *std::move(out);
 }
@@ -49,12 +51,12 @@ absl::StatusOr<json::object> ParseObject(std::string_view text,
   json::error_code error;
   json::value value =
       json::parse(json::string_view(text.data(), text.size()), error, json::storage_ptr(), options);
-  if (error) return BadRequest("the body is not JSON: " + error.message());
-  if (!value.is_object()) return BadRequest("the body is not a JSON object");
+  if (error) return BadRequest("the request body is not valid JSON: " + error.message());
+  if (!value.is_object()) return BadRequest("the request body is not a JSON object");
   for (const auto& member : value.get_object()) {
     const std::string_view key(member.key().data(), member.key().size());
     if (std::find(known.begin(), known.end(), key) == known.end()) {
-      return BadRequest("unknown key " + Quoted(key));
+      return BadRequest("unknown JSON field " + Quoted(key));
     }
   }
   return std::move(value.get_object());
@@ -62,10 +64,11 @@ absl::StatusOr<json::object> ParseObject(std::string_view text,
 
 absl::StatusOr<std::string> TextOf(const json::value& value, std::string_view key,
                                    size_t bytes_max) {
-  if (!value.is_string()) return BadRequest(Quoted(key) + " holds something that is not a text");
+  if (!value.is_string()) return BadRequest(Quoted(key) + " contains a value that is not a string");
   const json::string& text = value.get_string();
   if (text.size() > bytes_max) {
-    return BadRequest(absl::StrCat(Quoted(key), ": a text of more than ", bytes_max, " bytes"));
+    return BadRequest(
+        absl::StrCat(Quoted(key), " contains a string longer than ", bytes_max, " bytes"));
   }
   return std::string(text.data(), text.size());
 }
@@ -75,9 +78,9 @@ absl::StatusOr<std::vector<std::string>> TextsOf(const json::object& body, std::
   std::vector<std::string> out;
   const json::value* value = body.if_contains(json::string_view(key.data(), key.size()));
   if (value == nullptr) return out;
-  if (!value->is_array()) return BadRequest(Quoted(key) + " is not a list");
+  if (!value->is_array()) return BadRequest(Quoted(key) + " must be an array");
   if (value->get_array().size() > count_max) {
-    return BadRequest(absl::StrCat(Quoted(key), " holds more than ", count_max, " entries"));
+    return BadRequest(absl::StrCat(Quoted(key), " has more than ", count_max, " entries"));
   }
   for (const json::value& entry : value->get_array()) {
     SOTTO_ASSIGN_OR_RETURN(std::string text, TextOf(entry, key, bytes_max));
@@ -90,7 +93,7 @@ absl::StatusOr<std::chrono::milliseconds> TimeoutFrom(double seconds) {
   const double seconds_max = std::chrono::duration<double>(kCommandTimeoutMax).count();
   if (!std::isfinite(seconds) || seconds <= 0 || seconds > seconds_max) {
     return BadRequest(
-        absl::StrCat("\"timeout_s\" is not a number above 0 and up to ", seconds_max));
+        absl::StrCat("\"timeout_s\" must be a number above 0 and at most ", seconds_max));
   }
   return std::chrono::milliseconds(std::max<int64_t>(1, std::llround(seconds * 1000)));
 }
@@ -106,7 +109,7 @@ absl::StatusOr<std::chrono::milliseconds> TimeoutOf(const json::object& body) {
 absl::StatusOr<bool> BoolOf(const json::object& body, std::string_view key, bool fallback) {
   const json::value* value = body.if_contains(json::string_view(key.data(), key.size()));
   if (value == nullptr) return fallback;
-  if (!value->is_bool()) return BadRequest(Quoted(key) + " is neither true nor false");
+  if (!value->is_bool()) return BadRequest(Quoted(key) + " must be true or false");
   return value->get_bool();
 }
 
@@ -115,14 +118,16 @@ absl::StatusOr<std::string> PayloadOf(const json::object& body) {
   const json::value* text = body.if_contains("payload");
   const json::value* base64 = body.if_contains("payload_base64");
   if (text != nullptr && base64 != nullptr) {
-    return BadRequest("\"payload\" and \"payload_base64\" are both given");
+    return BadRequest("set only one of \"payload\" and \"payload_base64\"");
   }
   if (text != nullptr) return TextOf(*text, "payload", kPayloadBytesMax);
   if (base64 == nullptr) return std::string();
   SOTTO_ASSIGN_OR_RETURN(const std::string coded,
                          TextOf(*base64, "payload_base64", 2 * kPayloadBytesMax));
   std::string payload;
-  if (!absl::Base64Unescape(coded, &payload)) return BadRequest("\"payload_base64\" is no base64");
+  if (!absl::Base64Unescape(coded, &payload)) {
+    return BadRequest("\"payload_base64\" is not valid base64");
+  }
   return payload;
 }
 
@@ -155,7 +160,7 @@ absl::Status BadRequest(std::string_view message) {
 absl::Status ApiTarget::CheckQuery(std::initializer_list<std::string_view> known) const {
   for (const auto& [key, value] : query) {
     if (std::find(known.begin(), known.end(), key) == known.end()) {
-      return BadRequest("unknown query key " + Quoted(key));
+      return BadRequest("unknown query parameter " + Quoted(key));
     }
   }
   return absl::OkStatus();
@@ -190,7 +195,7 @@ absl::StatusOr<std::chrono::milliseconds> ApiTarget::Timeout() const {
 
 absl::StatusOr<ApiTarget> ParseTarget(std::string_view target) {
   if (target.empty() || target[0] != '/' || target.size() > kTargetBytesMax) {
-    return BadRequest("the target is not a path");
+    return BadRequest("the request URL is not an absolute path, or is too long");
   }
   ApiTarget out;
   const size_t mark = target.find('?');
@@ -217,7 +222,9 @@ absl::StatusOr<JoinBody> ParseJoinBody(std::string_view text) {
   JoinBody out;
   SOTTO_ASSIGN_OR_RETURN(out.contacts,
                          TextsOf(body, "contacts", kJoinContactsMax, kContactBytesMax));
-  if (out.contacts.empty()) return BadRequest("\"contacts\" is empty: whom to join?");
+  if (out.contacts.empty()) {
+    return BadRequest("\"contacts\" is empty: give at least one address to join");
+  }
   SOTTO_ASSIGN_OR_RETURN(out.timeout, TimeoutOf(body));
   return out;
 }
@@ -235,7 +242,8 @@ absl::StatusOr<InviteParams> ParseInviteBody(std::string_view text) {
     if (value == nullptr) return absl::OkStatus();
     const int64_t* given = value->if_int64();
     if (given == nullptr || *given < 1 || *given > kInviteNumberMax) {
-      return BadRequest(absl::StrCat("\"", key, "\" is no number from 1 to ", kInviteNumberMax));
+      return BadRequest(
+          absl::StrCat("\"", key, "\" must be an integer from 1 to ", kInviteNumberMax));
     }
     *to = static_cast<std::remove_pointer_t<decltype(to)>>(*given);
     return absl::OkStatus();
@@ -265,7 +273,7 @@ absl::StatusOr<EvictOrder> ParseEvictBody(std::string_view text) {
   if (const json::value* name = body.if_contains("name")) {
     SOTTO_ASSIGN_OR_RETURN(order.name, TextOf(*name, "name", kMemberNameBytesMax));
   }
-  if (!IsValidMemberName(order.name)) return BadRequest("\"name\" is no member's name");
+  if (!IsValidMemberName(order.name)) return BadRequest("\"name\" is not a valid member name");
   if (const json::value* line = body.if_contains("line")) {
     SOTTO_ASSIGN_OR_RETURN(order.line, TextOf(*line, "line", kEvictionLineBytesMax));
   }

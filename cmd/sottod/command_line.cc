@@ -1,30 +1,49 @@
 #include "cmd/sottod/command_line.h"
 
 #include <CLI/CLI.hpp>
+#include <memory>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/config/config.h"
 #include "cmd/version.h"
 
 namespace sotto {
+namespace {
+
+// Prints the usage line before the description.
+class UsageFirstFormatter : public CLI::Formatter {
+ public:
+  std::string make_description(const CLI::App* /*app*/) const override { return ""; }
+  std::string make_usage(const CLI::App* app, std::string name) const override {
+    return absl::StrCat(CLI::Formatter::make_usage(app, std::move(name)), "\n",
+                        app->get_description(), "\n");
+  }
+};
+
+}  // namespace
 
 void DeclareCommandLine(CLI::App* app, DaemonFlags* flags) {
   app->name("sottod");
-  app->description(absl::StrCat("Examples:\n", std::string(kDaemonExamples),
-                                "\nsottod: ", std::string(kDaemonSummary), "\n\n"));
-  app->footer(absl::StrCat("\nSignals: ", std::string(kDaemonSignals),
-                           "Exit codes: ", std::string(kDaemonExitCodes)));
-  app->add_option(
-         "--config", flags->config,
-         absl::StrCat("configuration file (default: ", std::string(kDefaultConfigPath), ")"))
+  app->formatter(std::make_shared<UsageFirstFormatter>());
+  app->description(absl::StrCat("sottod is ", std::string(kDaemonSummary)));
+  app->set_help_flag("-h,--help", "Print this help and exit");
+  app->footer(absl::StrCat("Examples:\n", std::string(kDaemonExamples), "\nSignals:\n  ",
+                           std::string(kDaemonSignals), "\nExit codes:\n  ",
+                           std::string(kDaemonExitCodes)));
+  app->add_option("--config", flags->config,
+                  absl::StrCat("Read the configuration from this file (default: ",
+                               std::string(kDefaultConfigPath), ")"))
       ->type_name("PATH");
-  app->add_option("--set", flags->set, "one setting, above file and environment; may be repeated")
+  app->add_option("--set", flags->set,
+                  "Override one setting from the file or the environment (can be repeated)")
       ->type_name("SECTION.KEY=VALUE")
       ->allow_extra_args(false);
-  app->add_flag("--check", flags->check, "check the configuration and what it points to, then end");
+  app->add_flag("--check", flags->check,
+                "Check the configuration and the files and database that it names, then exit");
   app->add_flag("--accept-rollback", flags->accept_rollback,
-                "believe a database that was set back to an old backup; every node of the cluster "
-                "has to be started so, once");
+                "Accept the older cluster key in a database that was restored from a backup. Start "
+                "every node once with this option after a restore");
   app->set_version_flag("--version", absl::StrCat("sottod ", BuildVersion()));
 }
 

@@ -25,15 +25,21 @@ inline constexpr std::string_view kDaemonExamples =
     "  sottod --config gw-1.toml --check\n"
     "  SOTTO_NODE__NAME=gw-2 sottod\n";
 inline constexpr std::string_view kDaemonSummary =
-    "one member of an encrypted cluster. `sotto config init` writes its configuration.";
+    "the sotto cluster membership daemon. Run one sottod on each node. `sotto init` and\n"
+    "`sotto join` write its configuration and start it.";
 inline constexpr std::string_view kDaemonSignals =
-    "SIGTERM and SIGINT leave the cluster (at most 5 s) and end; a second one ends at once.\n"
-    "  SIGHUP reloads level, tags, handlers, certificates and key-encryption keys, all or "
-    "nothing.\n";
+    "SIGTERM or SIGINT: leave the cluster gracefully (within 5 s) and exit.\n"
+    "  A second SIGTERM or SIGINT exits immediately.\n"
+    "  SIGHUP: reload the log level, tags, handlers, certificates and key-encryption keys.\n"
+    "  If any of them is invalid, nothing changes.\n"
+    "  SIGUSR1: exit without leaving the cluster, so that other members see a restart.\n";
 inline constexpr std::string_view kDaemonExitCodes =
-    "0 ended as asked - 1 failed, or ended before the goodbye - 2 usage -\n"
-    "  75 busy, try again later (port, folder or socket in use, address or database not there) -\n"
-    "  78 bad configuration\n";
+    "0: stopped on request.\n"
+    "  1: failed, or exited before it finished leaving the cluster.\n"
+    "  2: invalid command line.\n"
+    "  75: temporary failure, try again later (a port, directory or socket is in use, or an\n"
+    "  address or the database is unavailable).\n"
+    "  78: invalid configuration.\n";
 
 // `flags` outlives the parse.
 void DeclareCommandLine(CLI::App* app, DaemonFlags* flags);

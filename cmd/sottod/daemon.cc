@@ -261,7 +261,9 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
 std::shared_ptr<AdminSocket> Daemon::OpenViewSocket(const Config::Admin& admin) {
   if (admin.view_socket.empty()) return nullptr;
   if (ShareFolder(admin)) {
-    view_trouble_ = "it lies in the folder of admin.socket, which is for another group";
+    view_trouble_ =
+        "it is in the same directory as admin.socket, which is for a different group; put it in a "
+        "separate directory";
     return nullptr;
   }
   auto socket = AdminSocket::Open(admin.view_socket, admin.view_group);
@@ -330,7 +332,8 @@ std::vector<HealthNote> Daemon::StartNotes(const std::string& group_note, bool s
   }
   if (!secrets_locked) {
     notes.push_back({"NO_SECURE_HEAP", NoteLevel::kNote,
-                     "memory for keys could not be locked; raise LimitMEMLOCK"});
+                     "sottod could not lock the memory that holds keys, so keys may be written to "
+                     "swap. Raise the memlock limit (LimitMEMLOCK in the systemd unit)"});
   }
   for (const HealthNote& note : notes) {
     log_->Write({LogLevel::kWarn, "start_note", {{"code", note.code}, {"message", note.text}}});
@@ -448,7 +451,8 @@ void Daemon::BeginLeave() {
 void Daemon::EndDuringStart(const AdminSocket& socket) {
   log_->Write({LogLevel::kInfo,
                "stopped",
-               {{"node", loaded_.config.node.name}, {"message", "told to end during the start"}}});
+               {{"node", loaded_.config.node.name},
+                {"message", "sottod received a stop signal during startup"}}});
   log_->Finish();
   unlink(socket.path().c_str());
   std::_Exit(kExitOk);
@@ -568,7 +572,9 @@ void Daemon::OnQuery(const ReceivedQuery& query) {
 DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log,
                      bool secrets_locked, bool accept_rollback) {
   EndGuard guard([log] {
-    log->Write({LogLevel::kWarn, "end_hung", {{"message", "something hung; ended all the same"}}});
+    log->Write({LogLevel::kWarn,
+                "end_hung",
+                {{"message", "the shutdown did not finish in time; sottod exits anyway"}}});
     log->Flush();
   });
   Daemon daemon(sources, loaded, log, &guard);

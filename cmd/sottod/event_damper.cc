@@ -31,8 +31,10 @@ std::optional<Event> EventDamper::OnDied(Event event) {
   if (std::exchange(flapper.waiting, std::nullopt)) return std::nullopt;
   if (flapper.deaths.size() >= kDeaths) {
     absl::StrAppend(&event.detail, event.detail.empty() ? "" : "; ", flapper.deaths.size(),
-                    " deaths in ", kWindowMinutes, " minutes: its return is told after ", kAnswersS,
-                    " s of answers");
+                    " deaths in ", kWindowMinutes,
+                    " minutes: the member is flapping, so its next return is reported only after "
+                    "it has responded for ",
+                    kAnswersS, " s");
   }
   return event;
 }
@@ -80,7 +82,7 @@ std::vector<Event> EventDamper::TakeDue(Instant now) {
     if (!flapper.waiting || flapper.waiting->answers_since > now - kAnswers) continue;
     Waiting waiting = *std::exchange(flapper.waiting, std::nullopt);
     waiting.returned.at = now;
-    waiting.returned.detail = absl::StrCat("it has answered for ", kAnswersS, " s");
+    waiting.returned.detail = absl::StrCat("the member has responded for ", kAnswersS, " s");
     due.push_back(std::move(waiting.returned));
     if (waiting.updated) due.push_back(*std::move(waiting.updated));
   }

@@ -8,34 +8,33 @@ namespace sotto {
 namespace {
 
 std::string RelaysText(const Evidence& evidence) {
-  if (evidence.relays_asked == 0) return "no other member was asked";
+  if (evidence.relays_asked == 0) return "no indirect probes";
   const int mute = evidence.relays_asked - evidence.relays_nacked;
-  std::vector<std::string> parts = {
-      absl::StrCat(evidence.relays_asked,
-                   evidence.relays_asked == 1 ? " other was asked" : " others were asked")};
+  std::vector<std::string> parts = {absl::StrCat(
+      evidence.relays_asked, evidence.relays_asked == 1 ? " indirect probe" : " indirect probes")};
   if (evidence.relays_nacked > 0) {
-    parts.push_back(absl::StrCat(evidence.relays_nacked, " heard nothing either"));
+    parts.push_back(absl::StrCat(evidence.relays_nacked, " failed"));
   }
-  if (mute > 0) parts.push_back(absl::StrCat(mute, " did not say"));
+  if (mute > 0) parts.push_back(absl::StrCat(mute, " with no report"));
   return absl::StrJoin(parts, ", ");
 }
 
 std::string_view StreamText(Evidence::Stream stream) {
-  return stream == Evidence::Stream::kFailed ? "TCP did not reach it either" : "TCP was not tried";
+  return stream == Evidence::Stream::kFailed ? "no reply over TCP" : "TCP not tried";
 }
 
 }  // namespace
 
 std::string EvidenceText(const Accuser& accuser) {
-  if (!accuser.evidence) return "it gave no evidence";
+  if (!accuser.evidence) return "no details reported";
   const Evidence& evidence = *accuser.evidence;
   std::vector<std::string> parts = {
-      evidence.direct_failed ? "its ping was not answered" : "it did not ping it itself",
+      evidence.direct_failed ? "no reply to a UDP ping" : "not pinged directly",
       RelaysText(evidence), std::string(StreamText(evidence.stream)),
-      absl::StrFormat("it had heard nothing from it for %.1f s",
+      absl::StrFormat("last heard %.1f s earlier",
                       static_cast<double>(evidence.silent_for.nanos()) / 1e9)};
   if (evidence.health_score > 0) {
-    parts.push_back(absl::StrCat(accuser.name, " itself was slow (health score ",
+    parts.push_back(absl::StrCat(accuser.name, " was itself running slowly (local health score ",
                                  evidence.health_score, " of 8)"));
   }
   return absl::StrJoin(parts, "; ");
@@ -44,7 +43,7 @@ std::string EvidenceText(const Accuser& accuser) {
 std::string LastEvidence(const std::vector<SuspicionCase>& cases) {
   if (cases.empty() || cases.back().accusers.empty()) return "";
   const Accuser& accuser = cases.back().accusers.back();
-  return accuser.evidence ? accuser.name + " says: " + EvidenceText(accuser) : "";
+  return accuser.evidence ? accuser.name + " reports: " + EvidenceText(accuser) : "";
 }
 
 }  // namespace sotto

@@ -111,9 +111,9 @@ class Run {
 
   ProgramResult Do() {
     if (const int error = Start(); error != 0) {
-      result_.status =
-          CodedError(absl::StatusCode::kUnavailable, "HANDLER_NOT_STARTED",
-                     absl::StrCat(run_.argv.front(), ": can't be started: ", std::strerror(error)));
+      result_.status = CodedError(
+          absl::StatusCode::kUnavailable, "HANDLER_NOT_STARTED",
+          absl::StrCat(run_.argv.front(), ": cannot start the handler: ", std::strerror(error)));
       return std::move(result_);
     }
     const Clock::time_point limit = Clock::now() + run_.timeout;
@@ -180,7 +180,7 @@ class Run {
       if (left.count() <= 0) {
         if (why_.ok()) {
           why_ = CodedError(absl::StatusCode::kDeadlineExceeded, "HANDLER_TIMEOUT",
-                            absl::StrCat(run_.argv.front(), ": still running after ",
+                            absl::StrCat(run_.argv.front(), ": the handler timed out after ",
                                          run_.timeout.count(), " ms"));
         }
         return;
@@ -204,8 +204,8 @@ class Run {
     if (fds[4].revents != 0 && why_.ok()) {
       why_ = CodedError(absl::StatusCode::kCancelled, "HANDLER_STOPPED",
                         absl::StrCat(run_.argv.front(),
-                                     ": ended, because the daemon ends or its "
-                                     "handler was taken out"));
+                                     ": the handler was stopped because sottod is shutting down or "
+                                     "the handler was removed from the configuration"));
     }
   }
 
@@ -226,9 +226,10 @@ class Run {
     if (n < 0 || run_.output_bytes_max == 0) return;
     if (result_.output.size() + static_cast<size_t>(n) > run_.output_bytes_max) {
       if (why_.ok()) {
-        why_ = CodedError(absl::StatusCode::kResourceExhausted, "HANDLER_OUTPUT_TOO_LONG",
-                          absl::StrCat(run_.argv.front(), ": more than ", run_.output_bytes_max,
-                                       " bytes of answer; nothing of it is used"));
+        why_ =
+            CodedError(absl::StatusCode::kResourceExhausted, "HANDLER_OUTPUT_TOO_LONG",
+                       absl::StrCat(run_.argv.front(), ": the handler wrote more than ",
+                                    run_.output_bytes_max, " bytes; its response was discarded"));
       }
       return;
     }
@@ -273,7 +274,7 @@ class Run {
     } else if (WIFSIGNALED(status)) {
       result_.status =
           CodedError(absl::StatusCode::kInternal, "HANDLER_FAILED",
-                     absl::StrCat(run_.argv.front(), ": ended by signal ", WTERMSIG(status)));
+                     absl::StrCat(run_.argv.front(), ": killed by signal ", WTERMSIG(status)));
     } else if (WEXITSTATUS(status) != 0) {
       result_.status =
           CodedError(absl::StatusCode::kInternal, "HANDLER_FAILED",

@@ -106,8 +106,9 @@ class HandlerRunner::Worker {
     const uint64_t dropped = ++stats_.dropped;
     lock.unlock();
     Warn("HANDLER_QUEUE_FULL",
-         absl::StrCat(config_.run.front(), ": ", config_.queue, " events wait already; ", dropped,
-                      " dropped in all"),
+         absl::StrCat(config_.run.front(), ": ", config_.queue,
+                      " events are queued, which is the handler's limit; ", dropped,
+                      " dropped so far"),
          "");
   }
 
@@ -125,9 +126,10 @@ class HandlerRunner::Worker {
     pthread_setname_np(pthread_self(), "sotto-handler");
     while (auto job = Next()) {
       if (job->deadline <= Clock::now()) {
-        Finish(CodedError(absl::StatusCode::kDeadlineExceeded, "HANDLER_TOO_LATE",
-                          absl::StrCat(config_.run.front(),
-                                       ": the query's time was over before its turn came")),
+        Finish(CodedError(
+                   absl::StatusCode::kDeadlineExceeded, "HANDLER_TOO_LATE",
+                   absl::StrCat(config_.run.front(),
+                                ": the query timed out while it waited in the handler's queue")),
                "");
         continue;
       }

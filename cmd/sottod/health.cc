@@ -36,35 +36,47 @@ void Add(Notes& notes, NoteLevel level, std::string_view code, std::string text)
 void AddStanding(const DaemonSnapshot& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.left) {
-    Add(notes, NoteLevel::kYellow, "LEFT", "this node has said goodbye; it hears and says nothing");
+    Add(notes, NoteLevel::kYellow, "LEFT",
+        "this node has left the cluster and no longer sends or receives gossip");
     return;
   }
   if (standing.name_conflict) {
     Add(notes, NoteLevel::kRed, "NAME_CONFLICT",
-        absl::StrCat("another process runs under the name ", s.node, "; this one is silent"));
+        absl::StrCat(
+            "another process is using the node name ", s.node,
+            ", so this node has stopped gossiping. Stop one of the two, or change node.name"));
   }
   if (standing.isolated) {
     Add(notes, NoteLevel::kRed, "ISOLATED",
-        "nobody has been heard for two probe rounds, or others are heard and none answers");
+        "this node is isolated: no member has replied to it for two probe rounds. Check the "
+        "network and the firewall");
   } else if (standing.minority) {
-    Add(notes, NoteLevel::kRed, "MINORITY", "fewer than half of the known members are alive here");
+    Add(notes, NoteLevel::kRed, "MINORITY",
+        "this node sees fewer than half of the known members as alive. It may be on the smaller "
+        "side of a network partition");
   }
   if (!standing.announced && !standing.name_conflict && s.up_s > kAnnounceS) {
     Add(notes, NoteLevel::kYellow, "NOT_ANNOUNCED",
-        absl::StrFormat("up for %.0f s, and not announced to the cluster yet", s.up_s));
+        absl::StrFormat(
+            "this node started %.0f s ago and has not announced itself to the cluster yet",
+            s.up_s));
   }
   if (standing.health_score >= kHealthScoreNote) {
     Add(notes, NoteLevel::kYellow, "SLOW_NODE",
-        absl::StrCat("this node misses its own deadlines (score ", standing.health_score,
-                     " of 8); its timers are stretched"));
+        absl::StrCat(
+            "this node is running slowly or losing packets (local health score ",
+            standing.health_score,
+            " of 8, where 0 is best), so it waits longer before it declares members dead"));
   }
   if (standing.sends_refused > 0) {
     Add(notes, NoteLevel::kYellow, "SENDS_REFUSED",
-        absl::StrCat("this machine refuses datagrams to ", standing.sends_refused, " members"));
+        absl::StrCat("this host's kernel refuses to send UDP packets to ", standing.sends_refused,
+                     " member(s). Check the local firewall and the routes"));
   }
   if (s.key_trouble_s_ago && *s.key_trouble_s_ago < kKeyTroubleS) {
     Add(notes, NoteLevel::kRed, "KEY_TROUBLE",
-        absl::StrFormat("frames of known members did not open %.0f s ago: the keys differ",
+        absl::StrFormat("this node could not decrypt packets from known members %.0f s ago: they "
+                        "use a different cluster key. Compare the keys with `sotto keys status`",
                         *s.key_trouble_s_ago));
   }
 }
@@ -100,22 +112,20 @@ void AddInbound(const DaemonSnapshot& s, Notes& notes) {
   const std::string address = AdvertisedOf(*s.view);
   if (standing.inbound == Inbound::kNothing) {
     Add(notes, NoteLevel::kRed, "ADVERTISE_UNREACHED",
-        absl::StrCat("no member reaches this node at ", address,
-                     ", the address that it advertises: neither a datagram nor a connection of "
-                     "theirs comes in there, though they answer what this node sends; they call it "
-                     "dead. Set gossip.advertise to an address that leads here, or open its port"));
+        absl::StrCat(
+            "no member can reach this node at its advertised address ", address,
+            ", over UDP or TCP. Outbound traffic works, but the other members consider this node "
+            "dead. Open the port in the firewall, or set gossip.advertise to a reachable address"));
   } else if (standing.inbound == Inbound::kStreamsOnly) {
     Add(notes, NoteLevel::kYellow, "ADVERTISE_UNREACHED",
-        absl::StrCat(
-            "no datagram of other members comes in at ", address,
-            ", the address that this node advertises, though their TCP connections do: let "
-            "UDP in on its port"));
+        absl::StrCat("no UDP packets from other members arrive at this node's advertised address ",
+                     address, ", although TCP connections do. Allow inbound UDP on that port"));
   } else if (!standing.doubted_by.empty()) {
     Add(notes, NoteLevel::kYellow, "ADVERTISE_UNREACHED",
-        absl::StrCat(absl::StrJoin(standing.doubted_by, ", "), " often get no answer at ", address,
-                     ", the address that this node advertises, neither by UDP nor by TCP, though "
-                     "this node reaches them: a firewall or address translation that lets only "
-                     "answers in looks like this"));
+        absl::StrCat(absl::StrJoin(standing.doubted_by, ", "),
+                     " often cannot reach this node at its advertised address ", address,
+                     ", over UDP or TCP. Outbound traffic works. Check for a firewall or NAT that "
+                     "blocks new inbound traffic"));
   }
 }
 
@@ -166,13 +176,13 @@ void AddContacts(const DaemonSnapshot& s, Notes& notes) {
   if (silent.empty()) return;
   const std::string list = absl::StrJoin(silent, ", ");
   Add(notes, NoteLevel::kYellow, "CONTACTS_UNREACHED",
-      is_alone
-          ? absl::StrCat("this node is alone: it has reached none of its contacts yet: ", list,
-                         ". If they are still to be started, this ends by itself; else check their "
-                         "addresses, and firewalls for UDP and TCP")
-          : absl::StrCat("this node has reached none of its contacts: ", list,
-                         ". Others have found it, but members that know only those contacts are a "
-                         "cluster of their own; correct gossip.join"));
+      is_alone ? absl::StrCat(
+                     "this node is alone: it has not reached any of its seed addresses yet: ", list,
+                     ". It keeps retrying. If those nodes are running, check the addresses and "
+                     "that firewalls allow UDP and TCP")
+               : absl::StrCat("this node has not reached any of its seed addresses: ", list,
+                              ". Other members have joined this node, but the nodes at those "
+                              "addresses may form a separate cluster. Check gossip.join"));
 }
 
 // As long as that is no fault yet. `sotto wait --healthy` goes by it.
@@ -184,19 +194,21 @@ void AddAwaited(const DaemonSnapshot& s, Notes& notes) {
   if (is_told || view.standing.left || view.standing.name_conflict) return;
   if (HasMetOthers(view) || !HasContacts(view)) return;
   Add(notes, NoteLevel::kNote, "CONTACTS_UNREACHED",
-      "this node has met no other member since its start; it goes on asking its contacts");
+      "this node has not reached another member since it started; it keeps retrying its seed "
+      "addresses");
 }
 
 void AddFlapping(const DaemonSnapshot& s, Notes& notes) {
   for (const std::string& name : s.flapping) {
-    std::string address = "its address";
+    std::string address = "an unknown address";
     for (const MemberInfo& member : s.view->members) {
       if (member.name != name || member.claims->addresses.empty()) continue;
       address = ToString(member.claims->addresses.front());
     }
     Add(notes, NoteLevel::kNote, "MEMBER_FLAPS",
-        absl::StrCat(name, " dies and returns again and again; it advertises ", address,
-                     ": sotto status on ", name, " says whether others reach it there"));
+        absl::StrCat(name, " is flapping between dead and alive. It advertises ", address,
+                     ". Run `sotto status` on ", name,
+                     " to see whether other members can reach that address"));
   }
 }
 
@@ -205,7 +217,7 @@ void AddStore(const DaemonSnapshot& s, Notes& notes) {
   // A key row that cannot be used needs a person; a database that is away only keeps rotation off.
   const bool about_key = s.store.code.starts_with("KEY") || s.store.code.starts_with("KEK");
   Add(notes, about_key ? NoteLevel::kRed : NoteLevel::kYellow, s.store.code,
-      absl::StrCat(s.store.message, "; the keys read before stay in use"));
+      absl::StrCat(s.store.message, "; this node keeps using the keys that it loaded earlier"));
 }
 
 NoteLevel LevelOf(ValidityLevel level) {
@@ -263,11 +275,13 @@ void AddRefusals(const DaemonSnapshot& s, Notes& notes) {
   const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
   if (is_cut_off && revoked != nullptr) {
     Add(notes, NoteLevel::kRed, "EVICTED",
-        absl::StrCat("this node is out of the cluster: its certificate is revoked, says ",
-                     revoked->peer));
+        absl::StrCat(
+            "this node was evicted from the cluster: its certificate is revoked, according to ",
+            revoked->peer));
   }
   Add(notes, is_alone && is_key ? NoteLevel::kYellow : NoteLevel::kNote, "PEERS_REFUSED",
-      absl::StrCat("refused in the last 10 minutes: ", counts, "; the last from ", last->peer));
+      absl::StrCat("peer connections rejected in the last 10 minutes: ", counts,
+                   "; most recent peer: ", last->peer));
 }
 
 // Names the way back in the notes of a node that the cluster may have locked out.
@@ -301,8 +315,8 @@ void AddHandlers(const DaemonSnapshot& s, Notes& notes) {
           absl::StrCat("the last run of a handler failed: ", handler.last_error));
     } else if (handler.waiting > 0 && handler.dropped > 0) {
       Add(notes, NoteLevel::kYellow, "HANDLER_TROUBLE",
-          absl::StrCat(handler.program, " is slower than its events come: ", handler.waiting,
-                       " wait, ", handler.dropped, " were dropped"));
+          absl::StrCat(handler.program, " cannot keep up with its events: ", handler.waiting,
+                       " queued, ", handler.dropped, " dropped"));
     }
   }
 }
@@ -312,11 +326,11 @@ void AddViews(const DaemonSnapshot& s, Notes& notes) {
   if (view.views_agree < view.views_known) {
     Add(notes, NoteLevel::kNote, "VIEWS_DIFFER",
         absl::StrCat(view.views_agree, " of ", view.views_known,
-                     " members last heard hold the same table"));
+                     " recently heard members have the same member list as this node"));
   }
   if (view.algorithm == AeadAlgorithm::kAes128Gcm) {
     Add(notes, NoteLevel::kNote, "KEY_128_BIT",
-        "the cluster key is of 128 bits; new ones have 256");
+        "the cluster key is 128 bits long; `sotto keys rotate` replaces it with a 256-bit key");
   }
 }
 
@@ -327,12 +341,16 @@ HealthCheck CheckJoined(const NodeView& view) {
   const auto answer = [](bool ok, std::string_view reason) {
     return HealthCheck{"joined", ok, std::string(reason)};
   };
-  if (standing.left || standing.leaving) return answer(false, "it leaves the cluster, or has left");
-  if (standing.name_conflict) return answer(false, "another process runs under its name");
-  if (!standing.announced) return answer(false, "it has not announced itself yet");
-  if (HasMetOthers(view)) return answer(true, "it has met other members");
-  if (HasContacts(view)) return answer(false, "none of its contacts has answered yet");
-  return answer(true, "it is alone by choice: it has no contact but itself");
+  if (standing.left || standing.leaving) {
+    return answer(false, "the node is leaving or has left the cluster");
+  }
+  if (standing.name_conflict) return answer(false, "another process is using this node's name");
+  if (!standing.announced) {
+    return answer(false, "the node has not announced itself to the cluster yet");
+  }
+  if (HasMetOthers(view)) return answer(true, "the node has reached other members");
+  if (HasContacts(view)) return answer(false, "no seed address has answered yet");
+  return answer(true, "the node has no other seed address, so it runs alone");
 }
 
 }  // namespace
@@ -369,11 +387,11 @@ std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertise
       others.push_back(ToString(Endpoint{address.ip.ip, endpoint.port}));
     }
     Add(notes, NoteLevel::kRed, "ADVERTISE_UNREACHED",
-        absl::StrCat("this node advertises ", ToString(endpoint), ", which ", had->interface,
-                     " has no longer; it has ",
+        absl::StrCat("this node advertises ", ToString(endpoint), ", but interface ",
+                     had->interface, " no longer has that address. It now has ",
                      others.empty() ? "no address" : absl::StrJoin(others, ", "),
-                     " now. Restart sottod, and correct gossip.bind and gossip.advertise first "
-                     "where they hold the old address"));
+                     ". If gossip.bind or gossip.advertise contains the old address, correct it. "
+                     "Then restart sottod"));
   }
   return notes;
 }
@@ -396,15 +414,17 @@ bool IsShown(const DaemonSnapshot& s, const MemberInfo& member) {
 std::vector<HealthCheck> CheckLiveness(const DaemonSnapshot& s) {
   const bool hangs = std::any_of(s.lasting_notes.begin(), s.lasting_notes.end(),
                                  [](const auto& note) { return note.code == "NODE_UNRESPONSIVE"; });
-  return {{"loop", !hangs, hangs ? "the protocol loop does not answer" : "the protocol loop runs"}};
+  return {{"loop", !hangs,
+           hangs ? "the protocol loop is not responding" : "the protocol loop is running"}};
 }
 
 std::vector<HealthCheck> CheckReadiness(const DaemonSnapshot& s) {
   const NodeView& view = *s.view;
   const bool has_key = !view.keys.empty();
   const bool is_bound = !view.bound.empty();
-  return {{"key", has_key, has_key ? "it has the cluster's key" : "it has no key"},
-          {"bound", is_bound, is_bound ? "its addresses are bound" : "no address is bound"},
+  return {{"key", has_key, has_key ? "the cluster key is loaded" : "no cluster key is loaded"},
+          {"bound", is_bound,
+           is_bound ? "the gossip addresses are bound" : "no gossip address is bound"},
           CheckJoined(view)};
 }
 

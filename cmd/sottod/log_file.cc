@@ -26,8 +26,12 @@ absl::Status Failed(const std::string& path, int error) {
     return CodedError(absl::StatusCode::kResourceExhausted, "DISK_FULL",
                       absl::StrCat(path, ": ", std::strerror(error)));
   }
-  if (error == EISDIR) return Unwritable(path, "this is a folder; name a file in it");
-  if (error == ENXIO) return Unwritable(path, "this is a socket, which can't be opened as a file");
+  if (error == EISDIR) {
+    return Unwritable(path, "the log file path is a directory; set log.file to a file");
+  }
+  if (error == ENXIO) {
+    return Unwritable(path, "the log file path is a socket, which cannot be opened as a file");
+  }
   return Unwritable(path, std::strerror(error));
 }
 
@@ -49,10 +53,10 @@ absl::Status CheckFolder(const std::string& path, std::optional<uid_t> user) {
     const fs::path above = folder.parent_path();
     folder = above.empty() ? fs::path(".") : above;
   }
-  if (!S_ISDIR(info.st_mode)) return Unwritable(path, folder.string() + " is no folder");
+  if (!S_ISDIR(info.st_mode)) return Unwritable(path, folder.string() + " is not a directory");
   if (!MayWrite(folder.string(), info, user)) {
-    return Unwritable(path, absl::StrCat("uid ", user.value_or(geteuid()), " may not write in ",
-                                         folder.string()));
+    return Unwritable(path, absl::StrCat("uid ", user.value_or(geteuid()),
+                                         " cannot write to the directory ", folder.string()));
   }
   return absl::OkStatus();
 }
@@ -67,7 +71,8 @@ absl::Status CheckLogFile(const std::string& path, std::optional<uid_t> user) {
   if (S_ISDIR(info.st_mode)) return Failed(path, EISDIR);
   if (S_ISSOCK(info.st_mode)) return Failed(path, ENXIO);
   if (!MayWrite(path, info, user)) {
-    return Unwritable(path, absl::StrCat("uid ", user.value_or(geteuid()), " may not write it"));
+    return Unwritable(path,
+                      absl::StrCat("uid ", user.value_or(geteuid()), " cannot write to this file"));
   }
   return absl::OkStatus();
 }

@@ -62,7 +62,7 @@ std::string FindingsText(const std::vector<ConfigFinding>& findings) {
                   Plural(CountFindings(findings, FindingLevel::kWarning), "warning"), ".");
   const StartExit exit = ExitOfFindings(findings);
   if (exit != kStartReady) text += " Nothing was started.";
-  if (exit == kStartTryAgain) text += " This may pass by itself: try again later.";
+  if (exit == kStartTryAgain) text += " The problem may be temporary: try again later.";
   return text;
 }
 
@@ -73,10 +73,11 @@ bool IsUnconfigured(const ConfigSources& sources, const ConfigResult& loaded) {
 }
 
 std::string UnconfiguredText() {
-  return absl::StrCat("error CONFIG_MISSING: this node has no configuration: there is no ",
-                      std::string(kDefaultConfigPath),
-                      "\n  why     It was not written yet, or lies elsewhere: sottod --config FILE."
-                      "\n  do      sotto config init --cluster NAME --bind ADDRESS");
+  return absl::StrCat(
+      "error CONFIG_MISSING: there is no configuration file at ", std::string(kDefaultConfigPath),
+      "\n  why     This host is not set up yet, or its configuration is in another file."
+      "\n  do      Create a cluster with `sotto init NAME`, or join one with `sotto join TOKEN`."
+      "\n          To use another file, run `sottod --config FILE`.");
 }
 
 // The findings of loading, and of a look at what the settings point to. The store is opened by

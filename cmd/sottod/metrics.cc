@@ -100,25 +100,30 @@ void AddFindings(const std::vector<HealthNote>& notes, const std::vector<Unmet>&
 
 void AddNode(const DaemonSnapshot& s, Families& out) {
   const Standing& standing = s.view->standing;
-  out.Gauge("sotto_build_info", "1; the release that runs").Add({{"version", s.version}}, 1);
-  out.Gauge("sotto_node_info", "1; whose series these are")
+  out.Gauge("sotto_build_info", "Version of sottod, as a label; the value is always 1")
+      .Add({{"version", s.version}}, 1);
+  out.Gauge("sotto_node_info", "Cluster name and node name, as labels; the value is always 1")
       .Add({{"cluster", s.cluster}, {"node", s.node}}, 1);
-  out.Gauge("sotto_start_time_seconds", "When this node started, since 1970")
+  out.Gauge("sotto_start_time_seconds", "Start time of this node, in seconds since the Unix epoch")
       .Add({}, static_cast<double>(s.view->epoch) / 1e9);
   std::array<size_t, 3> findings{};
   const std::vector<HealthNote> notes = FindHealthNotes(s);
   for (const HealthNote& note : notes) ++findings[static_cast<size_t>(note.level)];
-  out.Gauge("sotto_health_findings", "What sotto status has to say; red ones are urgent");
+  out.Gauge(
+      "sotto_health_findings",
+      "Number of health findings in sotto status, by level; red is critical, yellow is a warning");
   for (const NoteLevel level : {NoteLevel::kNote, NoteLevel::kYellow, NoteLevel::kRed}) {
     out.Add({{"level", std::string(ToString(level))}}, findings[static_cast<size_t>(level)]);
   }
   AddFindings(notes, s.unmet, out);
-  out.Gauge("sotto_local_health_score", "0 to 8: how far this node misses its own deadlines")
+  out.Gauge("sotto_local_health_score",
+            "Local health score, from 0 (healthy) to 8 (this node is slow or is losing packets)")
       .Add({}, standing.health_score);
   const bool reload_refused =
       std::any_of(s.lasting_notes.begin(), s.lasting_notes.end(),
                   [](const HealthNote& note) { return note.code == "RELOAD_FAILED"; });
-  out.Gauge("sotto_config_last_reload_successful", "0 if the last reload was refused")
+  out.Gauge("sotto_config_last_reload_successful",
+            "1 unless the last configuration reload was rejected")
       .Add({}, !reload_refused);
 }
 
@@ -144,14 +149,16 @@ void AddMembers(const DaemonSnapshot& s, Families& out) {
     shown.push_back(&member);
     ++counts[static_cast<size_t>(member.state)];
   }
-  out.Gauge("sotto_members", "Members as this node sees them, itself included");
+  out.Gauge("sotto_members",
+            "Number of members by state, as seen by this node and including this node");
   for (const MemberState state : kStates) {
     if (state == MemberState::kForgotten) continue;  // never shown
     out.Add({{"state", Word(state)}}, counts[static_cast<size_t>(state)]);
   }
   shown = MembersWithSeries(std::move(shown));
   if (!shown.empty()) {
-    out.Gauge("sotto_member_state", "1 for the state that a member is in, 0 for the others");
+    out.Gauge("sotto_member_state",
+              "1 for the current state of each member, 0 for the other states");
     for (const MemberInfo* member : shown) {
       for (const MemberState state : kStates) {
         if (state == MemberState::kForgotten) continue;
@@ -159,71 +166,78 @@ void AddMembers(const DaemonSnapshot& s, Families& out) {
       }
     }
   }
-  out.Counter("sotto_member_changes_total", "What became of members, by the words of sotto events");
+  out.Counter("sotto_member_changes_total", "Membership changes seen by this node, by event type");
   for (size_t i = 0; i < kMemberEventKinds; ++i) {
     out.Add({{"to", std::string(ToString(static_cast<EventKind>(i)))}},
             s.stats.protocol.member_events[i]);
   }
-  out.Counter("sotto_refutes_total", "Accusations of this node that it has answered")
+  out.Counter("sotto_refutes_total", "Times this node refuted a report that it was suspect or dead")
       .Add({}, s.stats.protocol.refutations);
-  out.Gauge("sotto_views_known", "Living members that have shown what their members table holds")
+  out.Gauge("sotto_views_known", "Live members that have reported a digest of their member list")
       .Add({}, view.views_known);
-  out.Gauge("sotto_views_agreeing", "Of them, those whose table is the same as this node's")
+  out.Gauge("sotto_views_agreeing", "Live members whose reported member list matches this node's")
       .Add({}, view.views_agree);
 }
 
 void AddDetection(const DaemonSnapshot& s, Families& out) {
   const ProtocolCounters& counters = s.stats.protocol;
-  out.Counter("sotto_probes_total", "Probes of members; void: this node was at fault, or they left")
+  out.Counter("sotto_probes_total",
+              "Probes sent to members, by result; void means that this node was at fault or the "
+              "member left")
       .Add({{"result", "answered"}}, counters.probes_answered)
       .Add({{"result", "failed"}}, counters.probes_failed)
       .Add({{"result", "void"}}, counters.probes_voided);
-  out.Histogram("sotto_probe_rtt_seconds", "Round trips of probes that the member answered itself")
+  out.Histogram("sotto_probe_rtt_seconds",
+                "Round-trip time of probes that the member answered directly")
       .Add({}, counters.probe_rtt);
-  out.Histogram("sotto_suspicion_seconds", "How long members were suspected, by how it ended")
+  out.Histogram("sotto_suspicion_seconds",
+                "Time that members spent in the suspect state, by outcome")
       .Add({{"end", "died"}}, counters.died_after)
       .Add({{"end", "refuted"}}, counters.refuted_after);
-  out.Gauge("sotto_broadcast_queue_length", "Statements that are still to be passed on")
+  out.Gauge("sotto_broadcast_queue_length", "Membership updates waiting to be gossiped")
       .Add({}, s.view->standing.broadcasts_queued);
-  out.Counter("sotto_loop_lags_total", "Turns of the protocol loop so late that probes suffer")
+  out.Counter("sotto_loop_lags_total", "Times the protocol loop ran late enough to affect probes")
       .Add({}, counters.loop_lags);
 }
 
 void AddFrames(const NodeStats& stats, Families& out) {
   out.Counter("sotto_frames_sent_total",
-              "Datagrams sent; hello: to who does not know this node yet")
+              "UDP packets sent; hello packets go to members that do not know this node yet")
       .Add({{"kind", "packet"}}, stats.frames_sent)
       .Add({{"kind", "hello"}}, stats.hellos_sent);
-  out.Counter("sotto_frames_received_total", "Datagrams received and opened")
+  out.Counter("sotto_frames_received_total", "UDP packets received and decrypted")
       .Add({{"kind", "packet"}}, stats.frames_received)
       .Add({{"kind", "hello"}}, stats.hellos_received);
-  out.Counter("sotto_frames_dropped_total", "Datagrams refused; sotto explain REASON");
+  out.Counter("sotto_frames_dropped_total",
+              "UDP packets dropped, by reason; sotto explain REASON describes each reason");
   for (size_t i = 1; i < kDropReasons; ++i) {
     out.Add({{"reason", std::string(ToString(static_cast<DropReason>(i)))}}, stats.drops[i]);
   }
-  out.Counter("sotto_frame_send_errors_total", "Datagrams that this machine did not let out")
+  out.Counter("sotto_frame_send_errors_total", "UDP packets that the kernel refused to send")
       .Add({}, stats.send_errors);
-  out.Counter("sotto_frame_bytes_sent_total", "Bytes of frames sent")
+  out.Counter("sotto_frame_bytes_sent_total", "Bytes of encrypted gossip sent, by transport")
       .Add({{"transport", "udp"}}, stats.udp_bytes_sent)
       .Add({{"transport", "tcp"}}, stats.sync_bytes_sent);
-  out.Counter("sotto_frame_bytes_received_total", "Bytes of frames received")
+  out.Counter("sotto_frame_bytes_received_total",
+              "Bytes of encrypted gossip received, by transport")
       .Add({{"transport", "udp"}}, stats.udp_bytes_received)
       .Add({{"transport", "tcp"}}, stats.sync_bytes_received);
 }
 
 void AddSyncs(const NodeStats& stats, Families& out) {
-  out.Counter("sotto_syncs_total", "Exchanges of the whole members table")
+  out.Counter("sotto_syncs_total", "Member list synchronizations with other members, by result")
       .Add({{"result", "equal"}}, stats.syncs_equal)
       .Add({{"result", "merged"}}, stats.syncs_merged)
       .Add({{"result", "busy"}}, stats.syncs_busy)
       .Add({{"result", "failed"}}, stats.syncs_failed);
   uint64_t refused = 0;
   for (const auto& [code, count] : stats.refusals) refused += count;
-  out.Counter("sotto_tls_connections_total", "TLS connections with members, by who opened them")
+  out.Counter("sotto_tls_connections_total", "TLS connections with members, by direction")
       .Add({{"direction", "in"}}, stats.tls_accepted)
       .Add({{"direction", "out"}}, stats.tls_dialed);
-  out.Counter("sotto_peers_refused_total",
-              "Refusals of connections, and of certificates and statements in datagrams")
+  out.Counter(
+         "sotto_peers_refused_total",
+         "Rejected peer connections, plus rejected certificates and signed updates in UDP packets")
       .Add({}, refused);
 }
 
@@ -235,13 +249,17 @@ void AddKeys(const DaemonSnapshot& s, Families& out) {
   const auto count = [&s](auto is_meant) {
     return std::count_if(s.keys.begin(), s.keys.end(), is_meant);
   };
-  out.Gauge("sotto_keyring_keys", "Keys that this node opens frames with; it seals with the active")
+  out.Gauge(
+         "sotto_keyring_keys",
+         "Cluster keys that this node can decrypt with, by state; it encrypts with the active key")
       .Add({{"state", "prepared"}}, count([&](const auto& k) { return k.generation > generation; }))
       .Add({{"state", "active"}}, count([&](const auto& k) { return k.id == sealing; }))
       .Add({{"state", "retired"}}, count([&](const auto& k) { return k.generation < generation; }));
-  out.Gauge("sotto_keyring_generation", "The active key's number in this node's store")
+  out.Gauge("sotto_keyring_generation",
+            "Generation number of the active cluster key in this node's database")
       .Add({}, generation);
-  out.Counter("sotto_key_seals_total", "Frames that this node has sealed under its active key")
+  out.Counter("sotto_key_seals_total",
+              "Frames that this node has encrypted with the active cluster key")
       .Add({{"key_id", ToString(sealing)}}, s.stats.frames_sealed);
 }
 
@@ -266,10 +284,9 @@ std::optional<int64_t> FirstAuthorityEnd(const std::vector<CertificateSummary>& 
 }
 
 void AddCertificates(const std::vector<CertificateSummary>& certificates, Families& out) {
-  out.Gauge(
-      "sotto_cert_expiry_timestamp_seconds",
-      "When it ends, since 1970: this node's certificate, the authorities above it, the first "
-      "revocation list");
+  out.Gauge("sotto_cert_expiry_timestamp_seconds",
+            "Expiry time of the node certificate, its CAs and the earliest revocation list, in "
+            "seconds since the Unix epoch");
   std::optional<int64_t> list;
   for (const CertificateSummary& one : certificates) {
     if (one.use == "node") {
@@ -287,11 +304,13 @@ void AddHost(const DaemonSnapshot& s, Families& out) {
   const StoreSummary& store = s.store;
   // A key that cannot be used was read from a database that is there.
   const bool is_up = store.ok || store.code.starts_with("KEY") || store.code.starts_with("KEK");
-  out.Gauge("sotto_sql_up", "0 if the database did not answer the last time").Add({}, is_up);
+  out.Gauge("sotto_sql_up", "1 if the database answered the last request, otherwise 0")
+      .Add({}, is_up);
   const double read =
       store.last_read_s_ago ? static_cast<double>(s.unix_ms) / 1e3 - *store.last_read_s_ago : 0;
   out.Gauge("sotto_sql_last_read_timestamp_seconds",
-            "When the keys were last read and found in order, since 1970; 0: not yet")
+            "Time of the last successful read of the keys from the database, in seconds since the "
+            "Unix epoch; 0 if there was none")
       .Add({}, read);
   uint64_t runs = 0, failed = 0, dropped = 0;
   for (const HandlerStats& handler : s.handlers) {
@@ -299,10 +318,11 @@ void AddHost(const DaemonSnapshot& s, Families& out) {
     failed += handler.failed;
     dropped += handler.dropped;
   }
-  out.Counter("sotto_handler_runs_total", "Runs of handlers' programs")
+  out.Counter("sotto_handler_runs_total", "Handler runs, by result")
       .Add({{"result", "ok"}}, runs - failed)
       .Add({{"result", "failed"}}, failed);
-  out.Counter("sotto_handler_events_dropped_total", "Events that found a handler's queue full")
+  out.Counter("sotto_handler_events_dropped_total",
+              "Events dropped because a handler's queue was full")
       .Add({}, dropped);
 }
 
@@ -318,7 +338,7 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
   AddSyncs(snapshot.stats, out);
   AddCertificates(snapshot.certificates, out);
   AddHost(snapshot, out);
-  out.Gauge("sotto_watch_clients", "Programs that follow this node's events")
+  out.Gauge("sotto_watch_clients", "Clients connected to this node's event stream")
       .Add({}, watch_clients);
   return out.Take();
 }

@@ -51,17 +51,19 @@ MonitorHandler::MonitorHandler(const AdminBackend* backend, std::vector<std::str
 
 void MonitorHandler::Handle(HttpRequest request, std::shared_ptr<HttpCall> call) {
   if (!hosts_.Allows(request.host)) {
-    return call->Answer(Refusal(421, "HTTP_HOST_REFUSED",
-                                absl::StrCat("this node does not go by the name ", request.host)));
+    return call->Answer(
+        Refusal(421, "HTTP_HOST_REFUSED",
+                absl::StrCat("this node does not accept the HTTP Host header ", request.host)));
   }
   std::string path = request.target.substr(0, request.target.find('?'));
   if (path != kMetrics && path != kLive && path != kReady) {
-    return call->Answer(Refusal(404, "API_UNKNOWN_CALL",
-                                "here are /metrics, /livez and /readyz; the API is on the admin "
-                                "socket"));
+    return call->Answer(Refusal(
+        404, "API_UNKNOWN_CALL",
+        "this listener serves only /metrics, /livez and /readyz; the API is on the admin socket"));
   }
   if (request.method != "GET") {
-    HttpResponse refusal = Refusal(405, "API_METHOD", "this call has the methods GET, HEAD");
+    HttpResponse refusal =
+        Refusal(405, "API_METHOD", "HTTP method not allowed; this route accepts GET, HEAD");
     refusal.allow = "GET, HEAD";
     return call->Answer(refusal);
   }

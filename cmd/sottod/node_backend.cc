@@ -106,7 +106,9 @@ DaemonSnapshot NodeBackend::Look() const {
   if (const uint64_t lost = parts_.log->lost(); lost > 0) {
     out.lasting_notes.push_back(
         {"LOG_LINES_LOST", NoteLevel::kYellow,
-         absl::StrCat(lost, " lines of this node's log found no reader, or no room on its disk")});
+         absl::StrCat(
+             lost,
+             " log lines were dropped because the log reader was too slow or the disk was full")});
   }
   if (parts_.flapping) out.flapping = parts_.flapping();
   out.handlers = parts_.handlers->Stats();
@@ -120,7 +122,9 @@ DaemonSnapshot NodeBackend::Look() const {
   if (!reload_refusal_.empty()) {
     out.lasting_notes.push_back(
         {"RELOAD_FAILED", NoteLevel::kYellow,
-         absl::StrCat("the last reload was refused, nothing has changed: ", reload_refusal_)});
+         absl::StrCat(
+             "the last reload was rejected, so the previous configuration is still in use: ",
+             reload_refusal_)});
   }
   return out;
 }
@@ -130,12 +134,10 @@ void NodeBackend::AddDiscoveryNote(DaemonSnapshot* out) const {
   if (parts_.discovery == nullptr || !out->store.ok) return;
   const absl::Status status = parts_.discovery->Report();
   if (status.ok()) return;
-  std::string text = absl::StrCat(
-      "this node does not find others through the database, or is not "
-      "found: ",
-      Describe(status));
+  std::string text =
+      absl::StrCat("peer discovery through the database is failing: ", Describe(status));
   if (IsNotAllowed(status)) {
-    absl::StrAppend(&text, "; its role needs SELECT, INSERT, UPDATE and DELETE on ",
+    absl::StrAppend(&text, "; grant the database user SELECT, INSERT, UPDATE and DELETE on ",
                     "ClusterDiscovery, or set discovery.enabled = false");
   }
   out->lasting_notes.push_back({"DISCOVERY_FAILED", NoteLevel::kYellow, std::move(text)});
@@ -144,13 +146,13 @@ void NodeBackend::AddDiscoveryNote(DaemonSnapshot* out) const {
 // Under mutex_.
 void NodeBackend::AddKeyNotes(const KeyReport& report, DaemonSnapshot* out) const {
   if (report.from_cache) {
-    out->lasting_notes.push_back(
-        {"KEY_FROM_CACHE", NoteLevel::kYellow,
-         "this node was started with the keys of its cache, and the database was not read since"});
+    out->lasting_notes.push_back({"KEY_FROM_CACHE", NoteLevel::kYellow,
+                                  "this node started with its cached keys and has not been able to "
+                                  "read the database since"});
   } else if (report.kek.empty() && parts_.keeper->agent().policy().keks != nullptr) {
-    out->lasting_notes.push_back(
-        {"KEY_PLAIN", NoteLevel::kYellow,
-         "the row holds the key unwrapped, although this node has a key-encryption key"});
+    out->lasting_notes.push_back({"KEY_PLAIN", NoteLevel::kYellow,
+                                  "the cluster key is stored unencrypted in the database, although "
+                                  "this node has a key-encryption key"});
   }
   out->unmet = report.unmet;
   const bool has_said = std::any_of(out->unmet.begin(), out->unmet.end(), [](const Unmet& one) {
@@ -177,7 +179,7 @@ DaemonSnapshot NodeBackend::Snapshot() const {
   DaemonSnapshot out = Look();
   if (!parts_.node->IsResponsive(kNodePatience)) {
     out.lasting_notes.push_back(
-        {"NODE_UNRESPONSIVE", NoteLevel::kRed, "the protocol loop has not answered for 2 s"});
+        {"NODE_UNRESPONSIVE", NoteLevel::kRed, "the protocol loop has not responded for 2 s"});
     std::lock_guard lock(mutex_);
     out.stats = last_stats_;
     out.refusals = last_refusals_;
@@ -233,8 +235,9 @@ absl::Status NodeBackend::Forget(std::string_view name) {
   if (!status.ok()) return was_awaited || (had_row.ok() && *had_row) ? absl::OkStatus() : status;
   if (!had_row.ok()) {
     return WithContext(had_row.status(),
-                       absl::StrCat("gossip has forgotten ", std::string(name),
-                                    ", its row in the store is still there; forget it again"));
+                       absl::StrCat("the member ", std::string(name),
+                                    " was removed from the member list but is still in the "
+                                    "database; run `sotto forget` for it again"));
   }
   return absl::OkStatus();
 }

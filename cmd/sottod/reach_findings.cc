@@ -72,15 +72,16 @@ class Finder {
     const std::string address = AddressOf(name);
     ReachFinding finding{"*", name, "nothing", "", ""};
     if (fault == Reach::kNothing) {
-      finding.text = absl::StrCat("* -> ", name, ": nobody gets a direct answer from ", address,
-                                  ", udp or tcp: its process hangs or is cut off, or its firewall "
-                                  "lets nothing in");
+      finding.text = absl::StrCat("* -> ", name, ": no member gets a direct reply from ", address,
+                                  " over UDP or TCP. The process is hung, the host is "
+                                  "disconnected, or its firewall blocks all inbound traffic");
       finding.fix = absl::StrCat("on ", name, ": systemctl status sottod; nft list ruleset");
     } else {
       finding.what = "tcp_only";
-      finding.text = absl::StrCat("* -> ", name, ": tcp reaches ", address,
-                                  ", udp does not, from nobody: its firewall drops UDP");
-      finding.fix = absl::StrCat("on ", name, ": let UDP port ", PortOf(address), " in and out");
+      finding.text = absl::StrCat("* -> ", name, ": every member reaches ", address,
+                                  " over TCP but not over UDP. Its firewall probably drops UDP");
+      finding.fix =
+          absl::StrCat("on ", name, ": allow UDP port ", PortOf(address), " inbound and outbound");
     }
     findings_.push_back(std::move(finding));
   }
@@ -103,23 +104,25 @@ class Finder {
     ReachFinding finding{from, to, "nothing", "", ""};
     if (there == Reach::kStream) {
       finding.what = "tcp_only";
-      finding.text = absl::StrCat(head, "tcp reaches ", address, ", udp does not come back");
-      finding.fix = absl::StrCat("let UDP port ", PortOf(address), " pass between ",
-                                 AddressOf(from), " and ", address, ", both ways");
+      finding.text = absl::StrCat(head, "TCP reaches ", address, ", but UDP gets no reply");
+      finding.fix = absl::StrCat("allow UDP port ", PortOf(address), " between ", AddressOf(from),
+                                 " and ", address, " in both directions");
     } else if (back == Reach::kDatagram || back == Reach::kStream) {
-      finding.text = absl::StrCat(head, "no direct answer from ", address, ", udp or tcp, while ",
-                                  to, " -> ", from, " works. One-way block");
-      finding.fix = absl::StrCat("check the firewall in front of ", to, " for new traffic from ",
-                                 AddressOf(from));
+      finding.text = absl::StrCat(head, "no direct reply from ", address, " over UDP or TCP, but ",
+                                  to, " -> ", from, " works. Traffic is blocked in one direction");
+      finding.fix = absl::StrCat("check that the firewall of ", to,
+                                 " allows new inbound traffic from ", AddressOf(from));
     } else if (back == Reach::kNothing) {
-      finding.text = absl::StrCat(head, "no direct answer from ", address,
-                                  ", udp or tcp, nor the other way. One direction that is blocked "
-                                  "looks the same, since no answer passes");
+      finding.text =
+          absl::StrCat(head, "no direct reply from ", address,
+                       " over UDP or TCP, and none in the opposite direction. A block in only one "
+                       "direction can also cause this, because it drops the replies");
       finding.fix = absl::StrCat("check routes and firewalls between ", AddressOf(from), " and ",
-                                 address, ", UDP and TCP");
+                                 address, " for UDP and TCP");
     } else {
-      finding.text = absl::StrCat(head, "no direct answer from ", address, ", udp or tcp; ", to,
-                                  " -> ", from, " is not known");
+      finding.text =
+          absl::StrCat(head, "no direct reply from ", address, " over UDP or TCP; the result for ",
+                       to, " -> ", from, " is unknown");
       finding.fix = absl::StrCat("on ", to, ": sotto ping ", from);
     }
     findings_.push_back(std::move(finding));

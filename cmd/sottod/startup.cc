@@ -76,8 +76,8 @@ std::vector<std::string> ContactsOf(const Config& config, const PeerBook& peers,
     log({LogLevel::kInfo,
          "not_rejoining",
          {{"why",
-           "this node was taken out by `sotto leave`; contacts come from gossip.join, "
-           "`sotto join` and the store's ClusterDiscovery alone"}}});
+           "this node left with `sotto leave`, so it does not contact its former peers. It joins "
+           "only through gossip.join, `sotto join` or database discovery"}}});
   }
   return contacts;
 }
@@ -90,8 +90,8 @@ absl::StatusOr<NodeKeys> ReadCache(const Config& config, const KekRing& keks,
   if (cache.active()->generation() < generation_seen) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
-        absl::StrCat(KeyCachePlaceOf(config).path(), ": its active key is of generation ",
-                     cache.active()->generation(), ", and this node has used generation ",
+        absl::StrCat(KeyCachePlaceOf(config).path(), ": the cached active key is generation ",
+                     cache.active()->generation(), ", but this node has already used generation ",
                      generation_seen));
   }
   NodeKeys ring;
@@ -154,10 +154,9 @@ absl::StatusOr<StoredKey> KeyOfSystems(const Config& config, const RunningParts&
     log({LogLevel::kWarn,
          "key_may_be_alone",
          {{"message",
-           "the nodes of gossip.join refuse this one unless they share this database. To take "
-           "their "
-           "key: sotto keys import --prepared --from FILE, then sotto keys activate "
-           "FINGERPRINT"}}});
+           "this node created a new cluster key. The nodes in gossip.join will reject this node "
+           "unless they share its database. To use their key, run `sotto keys import --prepared "
+           "--from FILE`, then `sotto keys activate FINGERPRINT`"}}});
   }
   return key;
 }
@@ -379,11 +378,13 @@ std::vector<HealthNote> CheckAdvertised(const Config& config, const NodeView& vi
     if (IsWildcard(endpoint) || IsUnroutable(endpoint)) {
       notes.push_back({"BAD_ADVERTISE", NoteLevel::kRed,
                        absl::StrCat("the advertised address ", ToString(endpoint),
-                                    " leads to no single machine; set gossip.advertise")});
+                                    " does not identify a single host, so other members cannot "
+                                    "reach this node. Set gossip.advertise")});
     } else if (IsLoopback(endpoint) && (has_outside_contact || has_outside_listener)) {
       notes.push_back({"BAD_ADVERTISE", NoteLevel::kYellow,
                        absl::StrCat("the advertised address ", ToString(endpoint),
-                                    " leads every other machine to itself; set gossip.advertise")});
+                                    " is a loopback address, so other hosts cannot reach this "
+                                    "node. Set gossip.advertise")});
     }
   }
   return notes;

@@ -39,7 +39,7 @@ std::string Shorten(std::string_view text, size_t bytes_max) {
   if (text.size() <= bytes_max) return std::string(text);
   size_t end = bytes_max;
   while (end + 3 > bytes_max && (static_cast<uint8_t>(text[end]) & 0xC0) == 0x80) --end;
-  return absl::StrCat(std::string(text.substr(0, end)), "… (", text.size() - end, " bytes more)");
+  return absl::StrCat(std::string(text.substr(0, end)), "… (", text.size() - end, " more bytes)");
 }
 
 std::string Hex(std::span<const uint8_t> bytes) {

@@ -43,7 +43,7 @@ void PutU32(uint32_t value, std::string& out) {
 
 absl::Status NotSealed() {
   return CodedError(absl::StatusCode::kFailedPrecondition, "STREAM_FAILED",
-                    "this stream has no session: the other end is this very process");
+                    "the connection has no session because this process connected to itself");
 }
 
 uint32_t GetU32(const uint8_t* bytes) {
@@ -104,7 +104,7 @@ absl::Status StreamChannel::Explain(std::string_view what, const error_code& ec)
   const std::string action(what);
   if (timed_out_) {
     return CodedError(absl::StatusCode::kDeadlineExceeded, "STREAM_TIMEOUT",
-                      absl::StrCat(action, ": the other end did not answer in time"));
+                      absl::StrCat(action, ": the peer did not respond in time"));
   }
   if (!peer_.verdict.ok() || ec.category() == asio::error::get_ssl_category()) {
     // Asio has taken the error off OpenSSL's queue into `ec`.
@@ -115,7 +115,7 @@ absl::Status StreamChannel::Explain(std::string_view what, const error_code& ec)
   if (ec == asio::error::eof || ec == asio::ssl::error::stream_truncated ||
       ec == asio::error::connection_reset || ec == asio::error::broken_pipe) {
     return CodedError(absl::StatusCode::kUnavailable, "STREAM_CLOSED",
-                      absl::StrCat(action, ": the other end closed the connection"));
+                      absl::StrCat(action, ": the peer closed the connection"));
   }
   return CodedError(absl::StatusCode::kUnavailable, "STREAM_FAILED",
                     absl::StrCat(action, ": ", ec.message()));
@@ -160,8 +160,10 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::ReadPreamble() {
   if (!status.ok()) co_return status;
   const uint32_t size = GetU32(header.data());
   if (size == 0 || size > kPreambleBytesMax) {
-    co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                         absl::StrCat("a preamble of ", size, " bytes"));
+    co_return CodedError(
+        absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+        absl::StrCat("the peer sent a connection preamble with an invalid length of ", size,
+                     " bytes"));
   }
   std::string bytes(size, '\0');
   status = co_await ReadExactly(reinterpret_cast<uint8_t*>(bytes.data()), size);
@@ -210,8 +212,9 @@ awaitable<absl::Status> StreamChannel::ReadFrame() {
   const size_t size = size_t{header[0]} << 8 | header[1];
   if (size <= kFrameOverheadBytes || size > kSealedFrameBytesMax) {
     last_drop_ = size <= kFrameOverheadBytes ? DropReason::kTooShort : DropReason::kTooLong;
-    co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                         absl::StrCat("a frame of ", size, " bytes"));
+    co_return CodedError(
+        absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+        absl::StrCat("the peer sent a frame with an invalid length of ", size, " bytes"));
   }
   frame_.resize(size);
   status = co_await ReadExactly(reinterpret_cast<uint8_t*>(frame_.data()), size);
@@ -219,9 +222,9 @@ awaitable<absl::Status> StreamChannel::ReadFrame() {
   last_drop_ = opener_->Open(
       std::span<const uint8_t>(reinterpret_cast<const uint8_t*>(frame_.data()), size), received_);
   if (last_drop_ == DropReason::kNone) co_return absl::OkStatus();
-  co_return CodedError(
-      absl::StatusCode::kUnauthenticated, "STREAM_FRAME_REFUSED",
-      absl::StrCat("a sealed frame was refused: ", std::string(ToString(last_drop_))));
+  co_return CodedError(absl::StatusCode::kUnauthenticated, "STREAM_FRAME_REFUSED",
+                       absl::StrCat("an encrypted frame from the peer was rejected: ",
+                                    std::string(ToString(last_drop_))));
 }
 
 awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
@@ -233,9 +236,9 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
       const uint32_t size =
           GetU32(reinterpret_cast<const uint8_t*>(received_.data()) + received_taken_);
       if (size > message_bytes_max_) {
-        co_return CodedError(
-            absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-            absl::StrCat("a message of ", size, " bytes, over the limit of ", message_bytes_max_));
+        co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+                             absl::StrCat("the peer sent a message of ", size,
+                                          " bytes, over the limit of ", message_bytes_max_));
       }
       if (available - 4 >= size) {
         std::string message = received_.substr(received_taken_ + 4, size);

@@ -39,7 +39,7 @@ constexpr size_t kAsideMax = 8;
 awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
                                                StreamTarget target) {
   absl::Status last = CodedError(absl::StatusCode::kUnavailable, "DIAL_NO_ADDRESS",
-                                 absl::StrCat(target.text, " has no address that can be dialed"));
+                                 absl::StrCat(target.text, " has no usable address"));
   bool unsent = true;
   bool refused = !target.routes.empty();
   for (const StreamTarget::Route& route : target.routes) {
@@ -173,10 +173,11 @@ absl::Status Conversation::BeginSealed(const Preamble& preamble) {
   const bool offered = key && !they_hold && !host_->OfferKey(key->id(), preamble).empty();
   if (!offered && (!we_hold || !they_hold)) {
     return CodedError(absl::StatusCode::kUnauthenticated, "KEY_MISMATCH",
-                      absl::StrCat(peer_.name, " seals with key ",
+                      absl::StrCat(peer_.name, " encrypts with cluster key ",
                                    preamble.sealing_key ? ToString(*preamble.sealing_key) : "none",
-                                   ", we with ", key ? ToString(key->id()) : "none", "; ",
-                                   we_hold ? "it does not hold ours" : "we do not hold its"));
+                                   " and this node with ", key ? ToString(key->id()) : "none", "; ",
+                                   we_hold ? "the peer does not have this node's key"
+                                           : "this node does not have the peer's key"));
   }
   absl::StatusOr<std::unique_ptr<StreamSealer>> sealer =
       StreamSealer::Create(key, identity_->boot_id(), peer_.boot_id, host_->NextStreamSequence());
@@ -205,7 +206,7 @@ awaitable<absl::Status> Conversation::HearPreamble(Preamble* theirs) {
 awaitable<absl::Status> Conversation::TellEvicted(Preamble* theirs) {
   if (++evicted_told_ > kEvictedPreamblesMax) {
     co_return CodedError(absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
-                         absl::StrCat(peer_.name, " tells evictions without an end"));
+                         absl::StrCat(peer_.name, " sent too many eviction records"));
   }
   if (evicted_told_ == 1) {
     const ClusterRecord& record = host_->cache().trust()->record();
@@ -318,7 +319,7 @@ awaitable<absl::StatusOr<StreamMessage>> Conversation::ReadMessage() {
   while (true) {
     if (++messages_ > kMessagesMax) {
       co_return CodedError(absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
-                           absl::StrCat(peer_.name, " sent too many messages in one stream"));
+                           absl::StrCat(peer_.name, " sent too many messages on one connection"));
     }
     const absl::StatusOr<std::string> bytes = co_await channel_->Read();
     if (!bytes.ok()) co_return bytes.status();
@@ -356,7 +357,7 @@ awaitable<absl::StatusOr<CertificateBundle>> Conversation::NextBundle() {
     if (auto* bundle = std::get_if<CertificateBundle>(&*message)) co_return std::move(*bundle);
     if (aside_.size() >= kAsideMax) {
       co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                           absl::StrCat(peer_.name, " does not answer a request for certificates"));
+                           absl::StrCat(peer_.name, " did not answer a request for certificates"));
     }
     aside_.push_back(*std::move(message));
   }
@@ -437,8 +438,9 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
         if (!dropped.why.ok()) host_->Refuse(dropped.why, peer_.name);
         // Nobody honest passes on what it has not verified.
         if (dropped.reason == DropReason::kBadSignature) {
-          co_return CodedError(absl::StatusCode::kUnauthenticated, "STATEMENT_FORGED",
-                               absl::StrCat(peer_.name, " sent a statement with a bad signature"));
+          co_return CodedError(
+              absl::StatusCode::kUnauthenticated, "STATEMENT_FORGED",
+              absl::StrCat(peer_.name, " sent a membership update with an invalid signature"));
         }
       }
       if (++turn % kStatementsPerTurn == 0 && host_->Now() - turn_began >= kTurn) {
@@ -477,7 +479,7 @@ awaitable<absl::StatusOr<Conversation::Table>> Conversation::ReceiveTable(SyncRo
     if (rows > rows_max) {
       co_return CodedError(
           absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
-          absl::StrCat(peer_.name, " sent a table of more than ", rows_max, " rows"));
+          absl::StrCat(peer_.name, " sent a member list with more than ", rows_max, " entries"));
     }
     table.dead_names.insert(table.dead_names.end(), part.dead_names.begin(), part.dead_names.end());
     absl::StatusOr<std::vector<StatementRef>> verified =
@@ -494,7 +496,7 @@ awaitable<absl::StatusOr<Conversation::Table>> Conversation::ReceiveTable(SyncRo
     auto* more = std::get_if<SyncRows>(&*next);
     if (more == nullptr) {
       co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                           absl::StrCat(peer_.name, " broke off its table"));
+                           absl::StrCat(peer_.name, " sent an incomplete member list"));
     }
     part = std::move(*more);
   }

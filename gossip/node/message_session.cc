@@ -33,7 +33,7 @@ absl::Status Unconfirmed(const absl::Status& why) {
 
 absl::Status Malformed(const std::string& peer) {
   return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                    absl::StrCat(peer, " answered a message with nonsense"));
+                    absl::StrCat(peer, " sent an invalid reply to a message"));
 }
 
 absl::Status StatusOf(Verdict verdict, const std::string& peer) {
@@ -43,15 +43,16 @@ absl::Status StatusOf(Verdict verdict, const std::string& peer) {
     case Verdict::kRefused:
       return CodedError(
           absl::StatusCode::kFailedPrecondition, "MESSAGE_REFUSED",
-          absl::StrCat(peer, " takes no messages: it was started without on_message"));
+          absl::StrCat(peer,
+                       " does not accept messages: it was started without an on_message callback"));
     case Verdict::kBusy:
-      return CodedError(absl::StatusCode::kUnavailable, "MEMBER_BUSY",
-                        absl::StrCat(peer,
-                                     " has as many messages waiting as it may; it was not "
-                                     "delivered"));
+      return CodedError(
+          absl::StatusCode::kUnavailable, "MEMBER_BUSY",
+          absl::StrCat(peer, " has a full message queue; the message was not delivered"));
     case Verdict::kFailed:
-      return CodedError(absl::StatusCode::kAborted, "MESSAGE_FAILED",
-                        absl::StrCat("the application on ", peer, " failed on the message"));
+      return CodedError(
+          absl::StatusCode::kAborted, "MESSAGE_FAILED",
+          absl::StrCat("the application on ", peer, " failed to process the message"));
     case Verdict::kGoOn:
       break;
   }
@@ -138,7 +139,7 @@ awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation> talk, AppMe
   talk->channel().AllowSteps(StreamChannel::kStepTimeout);
   if (!verdict) {
     co_return CodedError(absl::StatusCode::kDeadlineExceeded, "STREAM_TIMEOUT",
-                         "the application has not taken a message in time");
+                         "the application did not accept a message in time");
   }
   co_return co_await SendReceipt(talk, *verdict);
 }

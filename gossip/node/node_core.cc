@@ -128,8 +128,8 @@ absl::Status NodeCore::PrepareTls() {
   SOTTO_ASSIGN_OR_RETURN(const CertificateIdentity who, credentials_->certificate()->Identity());
   if (who.name != options_.name) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_WRONG_NAME",
-                      absl::StrCat("the certificate names node \"", who.name, "\", this node is \"",
-                                   options_.name, "\""));
+                      absl::StrCat("the certificate was issued to node \"", who.name,
+                                   "\", but this node is \"", options_.name, "\""));
   }
   return absl::OkStatus();
 }
@@ -148,13 +148,15 @@ absl::Status NodeCore::PrepareAddresses() {
   SOTTO_ASSIGN_OR_RETURN(transport_, UdpTransport::Open(executor_, bind));
   if (advertise.empty()) advertise = transport_->bound();
   if (advertise.size() > kAddressesMax) {
-    return Invalid("ADDRESS_INVALID", absl::StrCat("at most ", kAddressesMax, " addresses"));
+    return Invalid("ADDRESS_INVALID",
+                   absl::StrCat("a node can advertise at most ", kAddressesMax, " addresses"));
   }
   for (Endpoint& endpoint : advertise) {
     if (endpoint.port == 0) endpoint.port = transport_->bound().front().port;
     if (IsUnroutable(endpoint)) {
-      return Invalid("ADDRESS_UNROUTABLE", absl::StrCat("others cannot reach ", ToString(endpoint),
-                                                        "; say which address to advertise"));
+      return Invalid("ADDRESS_UNROUTABLE",
+                     absl::StrCat("other members cannot reach ", ToString(endpoint),
+                                  "; set an address to advertise"));
     }
   }
   advertised_ = std::move(advertise);

@@ -48,7 +48,7 @@ absl::Status CallPersist(const std::function<absl::Status(uint32_t)>& persist, u
   try {
     return persist(number);
   } catch (...) {
-    return absl::UnknownError("persist_boot has thrown an exception");
+    return absl::UnknownError("the persist_boot callback threw an exception");
   }
 }
 
@@ -160,8 +160,9 @@ awaitable<absl::StatusOr<StreamTarget>> NodeCore::ResolveContact(std::string con
                                                       redirect_error(use_awaitable, ec));
   timer->cancel();
   if (ec) {
-    co_return CodedError(absl::StatusCode::kUnavailable, "CONTACT_NOT_RESOLVED",
-                         absl::StrCat("cannot resolve contact ", contact, ": ", ec.message()));
+    co_return CodedError(
+        absl::StatusCode::kUnavailable, "CONTACT_NOT_RESOLVED",
+        absl::StrCat("cannot resolve the seed address ", contact, ": ", ec.message()));
   }
   for (const auto& entry : found) {
     const Endpoint endpoint = FromAsio(entry.endpoint().address(), entry.endpoint().port());
@@ -214,7 +215,7 @@ void NodeCore::FinishContact(uint32_t index, SyncResult result) {
   }
   if (result.outcome == SyncOutcome::kSelf) {
     result.status = CodedError(absl::StatusCode::kFailedPrecondition, "CONTACT_IS_SELF",
-                               "this address leads back to this node");
+                               "the seed address is this node's own address");
   }
   if (result.answered) contact_members_[index] = result.peer.name;
   ContactInfo& info = contact_infos_[index];
@@ -308,7 +309,7 @@ awaitable<void> NodeCore::Accept(size_t index) {
         admission_->AdmitAddress(remote.address().to_string()));
     if (!*place) {
       Refuse(CodedError(absl::StatusCode::kResourceExhausted, "STREAMS_EXHAUSTED",
-                        "too many connections that have shown no certificate yet"),
+                        "too many incoming connections have not completed the TLS handshake"),
              remote.address().to_string());
       continue;
     }

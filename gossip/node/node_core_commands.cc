@@ -35,7 +35,7 @@ absl::Status Invalid(std::string_view code, std::string_view message) {
 
 void NodeCore::Join(const std::vector<std::string>& contacts, std::chrono::milliseconds timeout,
                     std::function<void(absl::StatusOr<int>)> done) {
-  if (contacts.empty()) return done(Invalid("ADDRESS_INVALID", "no contact to join"));
+  if (contacts.empty()) return done(Invalid("ADDRESS_INVALID", "no seed address was given"));
   for (const std::string& contact : contacts) {
     const absl::Status status = SplitHostPort(contact).status();
     if (!status.ok()) return done(status);
@@ -46,9 +46,9 @@ void NodeCore::Join(const std::vector<std::string>& contacts, std::chrono::milli
     const auto index = static_cast<uint32_t>(known - contacts_.begin());
     if (known == contacts_.end()) {
       if (contacts_.size() >= kContactsMax) {
-        return done(
-            CodedError(absl::StatusCode::kResourceExhausted, "CONTACTS_EXHAUSTED",
-                       absl::StrCat("this node holds ", kContactsMax, " contacts already")));
+        return done(CodedError(absl::StatusCode::kResourceExhausted, "CONTACTS_EXHAUSTED",
+                               absl::StrCat("this node already has the maximum of ", kContactsMax,
+                                            " seed addresses")));
       }
       contacts_.push_back(contact);
       contact_infos_.push_back({.address = contact});
@@ -77,7 +77,7 @@ void NodeCore::Join(const std::vector<std::string>& contacts, std::chrono::milli
     auto finish = std::exchange(wait->done, nullptr);
     if (wait->answered > 0) return finish(wait->answered);
     finish(CodedError(absl::StatusCode::kUnavailable, "JOIN_FAILED",
-                      absl::StrCat("no contact answered in time", wait->failures)));
+                      absl::StrCat("no seed address answered in time", wait->failures)));
   });
   Pump();
 }
@@ -121,7 +121,7 @@ void NodeCore::FinishJoins(uint32_t contact, const absl::Status& status) {
       finish(wait->answered);
     } else {
       finish(CodedError(absl::StatusCode::kUnavailable, "JOIN_FAILED",
-                        absl::StrCat("no contact answered", wait->failures)));
+                        absl::StrCat("no seed address answered", wait->failures)));
     }
   }
 }
@@ -138,7 +138,8 @@ void NodeCore::Leave(std::chrono::milliseconds timeout, std::function<void(absl:
   timer->async_wait([finish](const error_code& ec) {
     if (ec) return;
     finish(CodedError(absl::StatusCode::kDeadlineExceeded, "LEAVE_TIMEOUT",
-                      "the goodbye was sent, but not as often as it should be"));
+                      "the node announced that it is leaving, but timed out before all "
+                      "retransmissions were sent"));
   });
   protocol_->Leave(Now());
   Pump();
@@ -147,11 +148,11 @@ void NodeCore::Leave(std::chrono::milliseconds timeout, std::function<void(absl:
 absl::Status NodeCore::Forget(std::string_view name) {
   if (name == options_.name) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "FORGET_SELF",
-                      "a node cannot forget itself; let it leave");
+                      "a node cannot forget itself; make it leave the cluster instead");
   }
   if (!protocol_->Forget(Now(), name)) {
     return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
-                      absl::StrCat("no member is called \"", std::string(name), "\""));
+                      absl::StrCat("there is no member named \"", std::string(name), "\""));
   }
   Pump();
   return absl::OkStatus();
@@ -161,8 +162,8 @@ absl::Status NodeCore::SetTags(std::vector<Tag> tags) {
   std::sort(tags.begin(), tags.end());
   if (!AreValidTags(tags)) {
     return Invalid("TAGS_INVALID",
-                   "tags need distinct keys of [A-Za-z0-9._-], printable values, and at most 512 "
-                   "bytes in all");
+                   "tags must have distinct keys made of [A-Za-z0-9._-], printable values, and at "
+                   "most 512 bytes in total");
   }
   protocol_->SetTags(Now(), std::move(tags));
   Pump();
@@ -226,8 +227,8 @@ absl::Status NodeCore::ReplaceTls(const TlsMaterial& material) {
   SOTTO_ASSIGN_OR_RETURN(const CertificateIdentity who, credentials->certificate()->Identity());
   if (who.name != options_.name) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_WRONG_NAME",
-                      absl::StrCat("the certificate names node \"", who.name, "\", this node is \"",
-                                   options_.name, "\""));
+                      absl::StrCat("the certificate was issued to node \"", who.name,
+                                   "\", but this node is \"", options_.name, "\""));
   }
   // Everything has passed: nothing below fails.
   const bool has_new_record = trust->record().Digest() != trust_->record().Digest();

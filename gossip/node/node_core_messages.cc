@@ -21,7 +21,7 @@ constexpr Duration kCoordinateEvery = Duration::Seconds(10);
 
 absl::Status Unknown(std::string_view member) {
   return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
-                    absl::StrCat("no member is called \"", std::string(member), "\""));
+                    absl::StrCat("there is no member named \"", std::string(member), "\""));
 }
 
 absl::Status IsSelf(std::string_view what) {
@@ -34,19 +34,21 @@ absl::Status DatagramStatus(const SayResult& result, size_t bytes) {
     case SayVerdict::kOk:
       return absl::OkStatus();
     case SayVerdict::kTooLarge:
-      return CodedError(absl::StatusCode::kInvalidArgument, "DATAGRAM_TOO_LARGE",
-                        absl::StrCat("a datagram of ", bytes, " bytes; on this node it may have ",
-                                     result.payload_max));
+      return CodedError(
+          absl::StatusCode::kInvalidArgument, "DATAGRAM_TOO_LARGE",
+          absl::StrCat("the datagram is ", bytes, " bytes long; the limit on this node is ",
+                       result.payload_max));
     case SayVerdict::kRateLimited:
       return CodedError(absl::StatusCode::kResourceExhausted, "DATAGRAM_RATE_LIMITED",
                         absl::StrCat("too many datagrams to this member; try again in ",
                                      result.wait.millis() + 1, " ms"));
     case SayVerdict::kNotReady:
       return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
-                        "the datagram was not sent: this node is not announced, or has left");
+                        "the datagram was not sent: this node has not announced itself to the "
+                        "cluster yet, or has left");
     default:
       return CodedError(absl::StatusCode::kUnavailable, "MEMBER_UNREACHABLE",
-                        "the message was not delivered: it is not alive");
+                        "the message was not delivered: the member is not alive");
   }
 }
 
@@ -65,9 +67,9 @@ void NodeCore::Send(std::string_view member, std::string payload, std::chrono::m
   const std::optional<MemberInfo> info = protocol_->Find(member);
   if (!info) return done(Unknown(member));
   if (payload.size() > kMessageBytesMax) {
-    return done(CodedError(
-        absl::StatusCode::kInvalidArgument, "MESSAGE_TOO_LARGE",
-        absl::StrCat("a message of ", payload.size(), " bytes, at most ", kMessageBytesMax)));
+    return done(CodedError(absl::StatusCode::kInvalidArgument, "MESSAGE_TOO_LARGE",
+                           absl::StrCat("the message is ", payload.size(),
+                                        " bytes long; the limit is ", kMessageBytesMax)));
   }
   outboxes_->Send(std::string(member), std::move(payload), timeout, std::move(done));
 }
@@ -76,7 +78,7 @@ absl::StatusOr<StreamTarget> NodeCore::Locate(const std::string& member) const {
   const std::optional<MemberInfo> info = protocol_->Find(member);
   const StatementRef alive = info ? AliveOf(*info) : nullptr;
   if (!alive || info->state > MemberState::kSuspect) {
-    return absl::UnavailableError("it is not alive");
+    return absl::UnavailableError("the member is not alive");
   }
   return TargetOf(*alive);
 }
@@ -102,8 +104,9 @@ void NodeCore::Ping(std::string_view member, std::chrono::milliseconds timeout,
   const std::optional<MemberInfo> info = protocol_->Find(member);
   if (!info) return done(Unknown(member));
   if (pings_.size() >= kPingWaitsMax) {
-    return done(CodedError(absl::StatusCode::kResourceExhausted, "PINGS_EXHAUSTED",
-                           absl::StrCat(pings_.size(), " pings are under way already")));
+    return done(CodedError(
+        absl::StatusCode::kResourceExhausted, "PINGS_EXHAUSTED",
+        absl::StrCat(pings_.size(), " pings are already in progress, which is the limit")));
   }
   const auto wait = std::make_shared<PingWait>(
       PingWait{{}, false, 0, asio::steady_timer(executor_, timeout), std::move(done)});
@@ -186,8 +189,8 @@ absl::StatusOr<Duration> NodeCore::Rtt(std::string_view a, std::string_view b) c
   }
   return CodedError(absl::StatusCode::kUnavailable, "RTT_UNKNOWN",
                     absl::StrCat(std::string(of_a == nullptr ? a : b),
-                                 " has not told its coordinate yet; nodes do so every ten seconds, "
-                                 "one at a time"));
+                                 " has not sent its network coordinate yet; nodes exchange "
+                                 "coordinates every ten seconds, one member at a time"));
 }
 
 }  // namespace sotto

@@ -23,37 +23,40 @@ absl::Status StatusOf(const SayResult& result, std::string_view kind, std::strin
     case SayVerdict::kInvalid:
       return kind == "query"
                  ? Invalid("QUERY_INVALID",
-                           absl::StrCat(what,
-                                        " has a name, filter, timeout or number of relays "
-                                        "that cannot be"))
-                 : Invalid("EVENT_INVALID",
-                           absl::StrCat(what, ": a name has 1 to ", kSaidNameBytesMax,
-                                        " bytes of [A-Za-z0-9._:/-], a letter or a digit first"));
+                           absl::StrCat(
+                               what, " has an invalid name, filter, timeout or number of relays"))
+                 : Invalid(
+                       "EVENT_INVALID",
+                       absl::StrCat(
+                           what, ": the name must have 1 to ", kSaidNameBytesMax,
+                           " characters from [A-Za-z0-9._:/-] and begin with a letter or a digit"));
     case SayVerdict::kReserved:
       return Invalid("SAID_NAME_RESERVED",
-                     absl::StrCat(what, ": names under ", std::string(kInternalPrefix),
-                                  " belong to the nodes themselves"));
+                     absl::StrCat(what, ": names that begin with ", std::string(kInternalPrefix),
+                                  " are reserved for sotto"));
     case SayVerdict::kTooLarge:
       return Invalid(kind == "answer" ? "ANSWER_TOO_LARGE" : "EVENT_TOO_LARGE",
-                     absl::StrCat(what, " does not fit: on this node its payload may have ",
+                     absl::StrCat(what, " is too large: the payload limit on this node is ",
                                   result.payload_max, " bytes"));
     case SayVerdict::kRateLimited:
       return CodedError(absl::StatusCode::kResourceExhausted, "EVENT_RATE_LIMITED",
-                        absl::StrCat(what, " came too soon after others; try again in ",
+                        absl::StrCat(what, " exceeds the rate limit; try again in ",
                                      result.wait.millis() + 1, " ms"));
     case SayVerdict::kNotReady:
       return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
                         absl::StrCat(what,
-                                     " cannot be said: this node is not announced, or is "
-                                     "leaving"));
+                                     " cannot be sent: this node has not announced itself to the "
+                                     "cluster yet, or is leaving"));
     case SayVerdict::kTooMany:
-      return CodedError(absl::StatusCode::kResourceExhausted, "QUERY_LIMIT",
-                        absl::StrCat(kOpenQueriesMax, " queries of this node are open"));
+      return CodedError(
+          absl::StatusCode::kResourceExhausted, "QUERY_LIMIT",
+          absl::StrCat(kOpenQueriesMax,
+                       " queries from this node are already in progress, which is the limit"));
     case SayVerdict::kUnknown:
       break;
   }
   return CodedError(absl::StatusCode::kNotFound, "QUERY_UNKNOWN",
-                    "this query was answered already, is over, or was never heard here");
+                    "the query was already answered, has timed out, or never reached this node");
 }
 
 }  // namespace

@@ -47,9 +47,10 @@ Outboxes::Outboxes(std::weak_ptr<SyncHost> host, asio::any_io_executor executor,
 void Outboxes::Send(const std::string& member, std::string payload,
                     std::chrono::milliseconds timeout, std::function<void(absl::Status)> done) {
   if (messages_ >= kMessagesMax || bytes_ + payload.size() > kBytesMax) {
-    return done(CodedError(
-        absl::StatusCode::kResourceExhausted, "MESSAGES_EXHAUSTED",
-        absl::StrCat(messages_, " messages of ", bytes_, " bytes wait to be sent already")));
+    return done(
+        CodedError(absl::StatusCode::kResourceExhausted, "MESSAGES_EXHAUSTED",
+                   absl::StrCat(messages_, " messages (", bytes_,
+                                " bytes) are already waiting to be sent; the send queue is full")));
   }
   const auto deadline = steady_clock::now() + timeout;
   auto message = std::make_shared<Message>(Message{
@@ -100,10 +101,12 @@ void Outboxes::OnTimeout(const std::string& member, const std::shared_ptr<Messag
   } else if (it != boxes_.end()) {
     std::erase(it->second.waiting, message);
   }
-  Finish(message,
-         CodedError(absl::StatusCode::kDeadlineExceeded, "MESSAGE_TIMEOUT",
-                    sending ? "no receipt came in time; it may have been delivered all the same"
-                            : "it was not sent in time: others were before it"));
+  Finish(
+      message,
+      CodedError(
+          absl::StatusCode::kDeadlineExceeded, "MESSAGE_TIMEOUT",
+          sending ? "no acknowledgement arrived in time; the message may still have been delivered"
+                  : "the message timed out in the send queue and was not sent"));
 }
 
 // ---- streams ------------------------------------------------------------------------------------
@@ -181,7 +184,7 @@ awaitable<absl::Status> Outboxes::Open(std::shared_ptr<SyncHost> host, std::stri
   *talk = co_await Dial(host, executor_, *target, &status);
   if (*talk && (*talk)->is_self()) {
     talk->reset();
-    status = absl::UnavailableError("its address leads back to this node");
+    status = absl::UnavailableError("the member's address points to this node");
   }
   co_return *talk ? absl::OkStatus() : Unreachable(Describe(status));
 }

@@ -60,7 +60,7 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   auto* rows = std::get_if<EventRows>(&*answer);
   if (rows == nullptr) {
     co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                         absl::StrCat(talk->peer().name, " did not tell its user events"));
+                         absl::StrCat(talk->peer().name, " did not send its user events"));
   }
   const std::vector<uint64_t> wanted = std::move(rows->wanted);
   status = co_await TakeEvents(talk, SyncSide::kClient, std::move(*rows));
@@ -71,8 +71,9 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   const absl::StatusOr<StreamMessage> taken = co_await talk->Next();
   if (!taken.ok()) co_return taken.status();
   if (std::holds_alternative<SyncDone>(*taken)) co_return absl::OkStatus();
-  co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                       absl::StrCat(talk->peer().name, " did not confirm our user events"));
+  co_return CodedError(
+      absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+      absl::StrCat(talk->peer().name, " did not acknowledge this node's user events"));
 }
 
 awaitable<absl::Status> CompareEvents(std::shared_ptr<Conversation> talk, SyncEqual theirs) {

@@ -88,8 +88,9 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
     result.status = co_await ExchangeTables(talk, std::move(*rows));
     if (result.status.ok()) result.outcome = SyncOutcome::kMerged;
   } else {
-    result.status = CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                               absl::StrCat(talk->peer().name, " answered a sync with nonsense"));
+    result.status =
+        CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+                   absl::StrCat(talk->peer().name, " sent an invalid reply to a member list sync"));
   }
   co_return result;
 }

@@ -24,8 +24,9 @@ void TakeTable(Conversation& talk, const SyncTable& table) {
 }
 
 absl::Status OutOfPlace(const Conversation& talk, const char* missing) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                    absl::StrCat(talk.peer().name, " did not send its ", missing, " in a sync"));
+  return CodedError(
+      absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+      absl::StrCat(talk.peer().name, " did not send its ", missing, " during a member list sync"));
 }
 
 // The rows that were asked for by their ids, at most `wanted`, into `table`.

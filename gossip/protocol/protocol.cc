@@ -211,7 +211,7 @@ void Protocol::HandleWallClock(Instant now, int64_t unix_s) {
   if (doubted && !clock_suspect_) {
     Emit(EventKind::kClockSuspect, *own_, {},
          std::to_string(expired.size()) + " of " + std::to_string(living_.size()) +
-             " certificates would have ended");
+             " certificates appear expired, so this host's clock is probably wrong");
   }
   clock_suspect_ = doubted;
   if (doubted) {

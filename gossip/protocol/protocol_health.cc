@@ -61,7 +61,8 @@ void Protocol::HandleSendFailed(Instant now, std::string_view name) {
   const std::vector<uint64_t> unsent = probes_.NoteRefused(member->number);
   if (!unsent.empty() && send_trouble_.BeginTelling(now_)) {
     Emit(EventKind::kSendsRefused, *own_, {},
-         "this machine refuses datagrams, those to " + member->name + " among them");
+         "this host's kernel refuses to send UDP packets to " + member->name +
+             " and possibly to other members");
   }
   for (const uint64_t nonce : unsent) {
     Cancel(TimerKind::kProbeTimeout, nonce);
@@ -77,7 +78,7 @@ void Protocol::EndMute() {
 
 void Protocol::EndRefusal(uint32_t member) {
   if (!send_trouble_.Clear(member)) return;
-  Emit(EventKind::kReconnected, *own_, {}, "datagrams leave this machine again");
+  Emit(EventKind::kReconnected, *own_, {}, "this host can send UDP packets again");
 }
 
 // ---- isolation ----------------------------------------------------------------------------------
@@ -88,14 +89,14 @@ void Protocol::Heard() {
   HoldSuspicions();
   CheckEventsSoon();
   Arm(TimerKind::kIsolation, now_ + SilenceMax());
-  UpdateIsolated("a member has been heard again");
+  UpdateIsolated("received traffic from a member again");
 }
 
 void Protocol::Answered() {
   const bool is_new = hearing_.Answer(now_);
   census_.Answer();
   EndMute();
-  if (is_new) UpdateIsolated("a member has answered again");
+  if (is_new) UpdateIsolated("a member has replied again");
 }
 
 void Protocol::UpdateIsolated(std::string detail) {
@@ -132,7 +133,7 @@ void Protocol::OnIsolationTimer() {
   if (now_ >= silent_at) {
     hearing_.ConcludeSilence();
     broadcasts_.DropAccusationsBy(self_.name);
-    UpdateIsolated("nobody has been heard for " +
+    UpdateIsolated("no traffic from any member for " +
                    std::to_string((now_ - hearing_.heard()).millis()) + " ms");
     return;
   }
@@ -160,7 +161,7 @@ Instant Protocol::WatchAnswers() {
   }
   if (now_ < said_at) return said_at;
   if (census_.is_unanswered() && hearing_.ConcludeUnanswered()) {
-    UpdateIsolated("others are heard, and none has answered for " +
+    UpdateIsolated("traffic from members arrives, but none has replied to this node for " +
                    std::to_string((now_ - hearing_.answered()).millis()) + " ms");
   }
   return now_ + options_.probe_interval / 2;

@@ -77,7 +77,7 @@ void Protocol::OnTwinAnswered(SyncOutcome outcome, const Source* peer) {
     const bool lives = outcome != SyncOutcome::kUnreachable && outcome != SyncOutcome::kSelf &&
                        peer && peer->name == self_.name && peer->boot_id == boot_id;
     if (lives) {
-      FallSilent("another process answers under this name");
+      FallSilent("another process is using this node's name");
       return;
     }
     // Perhaps it lives and we cannot reach it. Should it put itself above us, it was there first.
@@ -109,7 +109,7 @@ void Protocol::RaiseIncarnation(BroadcastClass broadcast_class) {
 
 void Protocol::RequestBoot(uint64_t boot_number) {
   if (boot_number > UINT32_MAX) {
-    FallSilent("the boot number cannot rise any further");
+    FallSilent("the node's restart counter (boot number) has reached its maximum");
     return;
   }
   if (boot_number <= boot_wanted_) return;
@@ -211,7 +211,7 @@ void Protocol::LearnRival(const Statement& statement) {
   if (statement.alive) {
     const BootId& boot_id = statement.alive->boot_id;
     if (boot_id == rival_ && boot_wanted_ == 0) {
-      FallSilent("another process under this name has put itself above this one");
+      FallSilent("another process has taken over this node's name");
       return;
     }
     if (boot_id != self_.boot_id) rival_ = boot_id;
@@ -354,8 +354,8 @@ bool Protocol::ReduceTags(const Statement& alive) {
   self_.tags = fitting_tags_;
   SignAlive(sign_class_);
   Emit(EventKind::kUpdated, *own_, {},
-       keeps_none ? "tags do not fit a datagram; none are told"
-                  : "tags do not fit a datagram; the former ones stay");
+       keeps_none ? "the tags do not fit in one UDP packet; no tags are announced"
+                  : "the tags do not fit in one UDP packet; the previous tags stay in effect");
   return true;
 }
 

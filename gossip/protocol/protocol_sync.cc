@@ -140,7 +140,7 @@ void Protocol::HandleSyncFinished(Instant now, SyncId id, SyncOutcome outcome, c
   // A contact that is our own name, run by another process: it was there first.
   if (reached && !standing_.announced && peer->name == self_.name &&
       peer->boot_id != self_.boot_id) {
-    FallSilent("another process answers under this name");
+    FallSilent("another process is using this node's name");
   }
   if (sync.contact) {
     OnContactFinished(*sync.contact, outcome, peer);

@@ -320,7 +320,7 @@ void Protocol::Refuse(MemberEntry& member) {
                 [&member](const auto& entry) { return entry.second == member.number; });
   if (!member.IsLiving()) return;
   SetState(member, MemberState::kDead);
-  if (member.told) Emit(EventKind::kDied, member, {}, "certificate refused");
+  if (member.told) Emit(EventKind::kDied, member, {}, "certificate rejected");
 }
 
 void Protocol::CheckMinority() {
@@ -331,8 +331,8 @@ void Protocol::CheckMinority() {
   Emit(minority ? EventKind::kMinority : EventKind::kReconnected, *own_, {},
        outnumbered == minority
            ? std::to_string(LivingCount()) + " of " + std::to_string(LivingCount() + dead_shown_) +
-                 " members are alive here"
-           : "fewer than half of the members answer");
+                 " members are alive, as seen from this node"
+           : "fewer than half of the members respond");
 }
 
 bool Protocol::HasExpired(const MemberEntry& member) const {

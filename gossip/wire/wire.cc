@@ -269,38 +269,40 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   wire::Preamble in;
   if (bytes.size() > kPreambleBytesMax || !Parse(bytes.data(), bytes.size(), &in) ||
       in.magic() != kPreambleMagic) {
-    return invalid("the other end's first words are not a preamble");
+    return invalid("the peer did not start with a sotto connection preamble");
   }
   Preamble out;
   if (in.version_min() < 1 || in.version_max() > 255 || in.version_min() > in.version_max()) {
-    return invalid("the preamble states versions that cannot be");
+    return invalid("the peer's preamble has an invalid version range");
   }
   out.version_min = static_cast<uint8_t>(in.version_min());
   out.version_max = static_cast<uint8_t>(in.version_max());
   out.cluster = std::move(*in.mutable_cluster());
   out.name = std::move(*in.mutable_name());
   if (!IsValidClusterName(out.cluster) || !IsValidMemberName(out.name)) {
-    return invalid("the preamble states names that cannot be");
+    return invalid("the peer's preamble has an invalid cluster or node name");
   }
-  if (!Get(in.boot_nonce(), &out.boot_nonce)) return invalid("the preamble has no boot nonce");
+  if (!Get(in.boot_nonce(), &out.boot_nonce)) {
+    return invalid("the peer's preamble has no boot nonce");
+  }
   if (in.keys_size() > static_cast<int>(kPreambleKeysMax)) {
-    return invalid("the preamble lists too many keys");
+    return invalid("the peer's preamble lists too many keys");
   }
   for (const uint32_t id : in.keys()) out.keys.push_back(KeyId{id});
   if (in.can_offer_size() > static_cast<int>(kPreambleKeysMax) ||
       in.offers_size() > static_cast<int>(kPreambleOffersMax)) {
-    return invalid("the preamble offers too many keys");
+    return invalid("the peer's preamble offers too many keys");
   }
   for (const uint32_t id : in.can_offer()) out.can_offer.push_back(KeyId{id});
   for (std::string& offer : *in.mutable_offers()) {
     if (offer.empty() || offer.size() > kPreambleOfferBytesMax) {
-      return invalid("the preamble offers a key of a length that cannot be");
+      return invalid("the peer's preamble offers a key with an invalid length");
     }
     out.offers.push_back(std::move(offer));
   }
   out.wants_keys = in.wants_keys();
   if (in.known_keys_size() > static_cast<int>(kPreambleKnownKeysMax)) {
-    return invalid("the preamble knows too many keys");
+    return invalid("the peer's preamble lists too many known keys");
   }
   for (const uint32_t id : in.known_keys()) out.known_keys.push_back(KeyId{id});
   out.sealing_number = in.sealing_number();
@@ -313,7 +315,7 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   if (in.has_sealing()) {
     out.sealing_key = KeyId{in.sealing_key()};
     if (std::find(out.keys.begin(), out.keys.end(), *out.sealing_key) == out.keys.end()) {
-      return invalid("the preamble seals with a key that it does not hold");
+      return invalid("the peer's preamble names an active key that is not in its key list");
     }
   }
   return out;
@@ -323,18 +325,20 @@ absl::StatusOr<BootId> CheckPreamble(const Preamble& preamble, std::string_view 
                                      std::string_view certificate_name) {
   if (preamble.cluster != cluster) {
     return CodedError(absl::StatusCode::kPermissionDenied, "CLUSTER_MISMATCH",
-                      absl::StrCat("the other end is of cluster ", preamble.cluster, ", ours is ",
-                                   std::string(cluster)));
+                      absl::StrCat("the peer is in cluster ", preamble.cluster,
+                                   ", but this node is in cluster ", std::string(cluster)));
   }
   if (preamble.name != certificate_name) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "CERT_WRONG_NAME",
-                      absl::StrCat("the other end claims to be ", preamble.name,
-                                   ", its certificate names ", std::string(certificate_name)));
+    return CodedError(
+        absl::StatusCode::kPermissionDenied, "CERT_WRONG_NAME",
+        absl::StrCat("the peer claims to be ", preamble.name,
+                     ", but its certificate was issued to ", std::string(certificate_name)));
   }
   if (preamble.version_min > kFrameVersion || preamble.version_max < kFrameVersion) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "VERSION_MISMATCH",
-                      absl::StrCat("the other end opens frames of version ", preamble.version_min,
-                                   " to ", preamble.version_max, ", ours have ", kFrameVersion));
+    return CodedError(
+        absl::StatusCode::kFailedPrecondition, "VERSION_MISMATCH",
+        absl::StrCat("the peer supports protocol versions ", preamble.version_min, " to ",
+                     preamble.version_max, ", but this node uses version ", kFrameVersion));
   }
   return MakeBootId(preamble.cluster, preamble.name, preamble.boot_nonce);
 }
@@ -345,11 +349,14 @@ namespace {
 
 absl::Status CheckStatements(const std::vector<std::string>& statements) {
   if (statements.size() > kSyncStatementsMax) {
-    return TooLong(absl::StrCat(statements.size(), " statements, at most ", kSyncStatementsMax));
+    return TooLong(absl::StrCat(statements.size(),
+                                " membership updates in one message; the limit is ",
+                                kSyncStatementsMax));
   }
   for (const std::string& statement : statements) {
     if (!IsStatementSize(statement.size())) {
-      return Malformed(absl::StrCat("a statement of ", statement.size(), " bytes"));
+      return Malformed(absl::StrCat("a membership update has an invalid length of ",
+                                    statement.size(), " bytes"));
     }
   }
   return absl::OkStatus();
@@ -360,57 +367,66 @@ struct StreamChecker {
   absl::Status operator()(const SyncRequest& m) const {
     return static_cast<uint8_t>(m.reason) <= static_cast<uint8_t>(SyncReason::kEvents)
                ? absl::OkStatus()
-               : Malformed("a reason for a sync that is not known");
+               : Malformed("a sync request has an unknown reason");
   }
   absl::Status operator()(const SyncRows& m) const {
     if (m.dead_names.size() > kSyncDeadNamesMax) {
-      return TooLong(absl::StrCat(m.dead_names.size(), " names, at most ", kSyncDeadNamesMax));
+      return TooLong(absl::StrCat(
+          m.dead_names.size(), " member names in one message; the limit is ", kSyncDeadNamesMax));
     }
     for (const std::string& name : m.dead_names) {
-      if (!IsValidMemberName(name)) return Malformed("a name that cannot be");
+      if (!IsValidMemberName(name)) return Malformed("a message contains an invalid member name");
     }
     if (m.ids.size() > kSyncStatementsMax) {
-      return TooLong(absl::StrCat(m.ids.size(), " ids, at most ", kSyncStatementsMax));
+      return TooLong(absl::StrCat(m.ids.size(), " update IDs in one message; the limit is ",
+                                  kSyncStatementsMax));
     }
     return CheckStatements(m.statements);
   }
   absl::Status operator()(const SyncTombstones& m) const { return CheckStatements(m.statements); }
   absl::Status operator()(const StreamStatements& m) const { return CheckStatements(m.statements); }
   absl::Status operator()(const WantCertificates& m) const {
-    return m.hashes.size() <= kStreamCertificatesMax ? absl::OkStatus()
-                                                     : TooLong("too many certificates asked for");
+    return m.hashes.size() <= kStreamCertificatesMax
+               ? absl::OkStatus()
+               : TooLong("a message requests too many certificates");
   }
   absl::Status operator()(const CertificateBundle& m) const {
-    if (m.ders.size() > kStreamCertificatesMax) return TooLong("too many certificates");
+    if (m.ders.size() > kStreamCertificatesMax) {
+      return TooLong("a message contains too many certificates");
+    }
     for (const std::string& der : m.ders) {
       if (!IsCertificateSize(der.size())) {
-        return Malformed(absl::StrCat("a certificate of ", der.size(), " bytes"));
+        return Malformed(
+            absl::StrCat("a certificate has an invalid length of ", der.size(), " bytes"));
       }
     }
     return absl::OkStatus();
   }
   absl::Status operator()(const WantStatement& m) const {
-    return IsValidMemberName(m.name) ? absl::OkStatus() : Malformed("a name that cannot be");
+    return IsValidMemberName(m.name) ? absl::OkStatus()
+                                     : Malformed("a message contains an invalid member name");
   }
   absl::Status operator()(const AppMessage& m) const {
     if (m.size > kMessageBytesMax || m.payload.size() > kMessageBytesMax) {
-      return TooLong("a message of an application that is too long");
+      return TooLong("an application message exceeds the size limit");
     }
     const bool announced = m.payload.empty() && m.size > kMessageDirectBytesMax;
-    return announced || m.payload.size() == m.size ? absl::OkStatus()
-                                                   : Malformed("a message of another size");
+    return announced || m.payload.size() == m.size
+               ? absl::OkStatus()
+               : Malformed("an application message does not have its declared size");
   }
   absl::Status operator()(const AppReceipt& m) const {
     return m.verdict >= AppReceipt::Verdict::kGoOn && m.verdict <= AppReceipt::Verdict::kFailed
                ? absl::OkStatus()
-               : Malformed("a receipt that is none");
+               : Malformed("a message acknowledgement is invalid");
   }
   absl::Status operator()(const EventIds& m) const {
-    return m.ids.size() <= kSyncEventsMax ? absl::OkStatus() : TooLong("too many user events");
+    return m.ids.size() <= kSyncEventsMax ? absl::OkStatus()
+                                          : TooLong("a message contains too many user events");
   }
   absl::Status operator()(const EventRows& m) const {
     if (m.statements.size() > kSyncEventsMax || m.wanted.size() > kSyncEventsMax) {
-      return TooLong("too many user events");
+      return TooLong("a message contains too many user events");
     }
     return CheckStatements(m.statements);
   }
@@ -501,7 +517,7 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
   switch (in.kind_case()) {
     case wire::StreamMessage::kSyncRequest: {
       const wire::SyncRequest& m = in.sync_request();
-      if (m.reason() > 255) return Malformed("a reason for a sync that is not known");
+      if (m.reason() > 255) return Malformed("a sync request has an unknown reason");
       return SyncRequest{
           {m.hash_low(), m.hash_high()}, static_cast<SyncReason>(m.reason()), m.by_ids()};
     }
@@ -524,7 +540,7 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
       WantCertificates out;
       for (const std::string& hash : in.want_certificates().items()) {
         if (!Get(hash, &out.hashes.emplace_back().bytes)) {
-          return Malformed("a certificate's hash that is none");
+          return Malformed("a message contains an invalid certificate hash");
         }
       }
       return out;
@@ -545,7 +561,9 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
       return AppMessage{in.app_message().size(),
                         std::move(*in.mutable_app_message()->mutable_payload())};
     case wire::StreamMessage::kAppReceipt:
-      if (in.app_receipt().verdict() > 255) return Malformed("a receipt that is none");
+      if (in.app_receipt().verdict() > 255) {
+        return Malformed("a message acknowledgement is invalid");
+      }
       return AppReceipt{static_cast<AppReceipt::Verdict>(in.app_receipt().verdict())};
     case wire::StreamMessage::kEventIds: {
       const auto& ids = in.event_ids().ids();
@@ -562,7 +580,7 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
       break;
   }
   return CodedError(absl::StatusCode::kUnimplemented, "MESSAGE_UNKNOWN",
-                    "a message of a kind that this version does not know");
+                    "the peer sent a message type that this version does not support");
 }
 
 }  // namespace
@@ -573,7 +591,7 @@ absl::StatusOr<std::string> EncodeStreamMessage(const StreamMessage& message) {
   wire::StreamMessage out;
   std::visit(StreamEncoder{&out}, message);
   if (out.ByteSizeLong() > kStreamMessageBytesMax) {
-    return TooLong(absl::StrCat("a message of ", out.ByteSizeLong(), " bytes, at most ",
+    return TooLong(absl::StrCat("the message is ", out.ByteSizeLong(), " bytes long; the limit is ",
                                 kStreamMessageBytesMax));
   }
   return out.SerializeAsString();
@@ -581,19 +599,21 @@ absl::StatusOr<std::string> EncodeStreamMessage(const StreamMessage& message) {
 
 absl::StatusOr<StreamMessage> DecodeStreamMessage(std::string_view bytes) {
   if (bytes.size() > kStreamMessageBytesMax) {
-    return TooLong(
-        absl::StrCat("a message of ", bytes.size(), " bytes, at most ", kStreamMessageBytesMax));
+    return TooLong(absl::StrCat("the message is ", bytes.size(), " bytes long; the limit is ",
+                                kStreamMessageBytesMax));
   }
   CodedInputStream scan(reinterpret_cast<const uint8_t*>(bytes.data()),
                         static_cast<int>(bytes.size()));
   size_t fields = 0;
   constexpr size_t kFieldsMax = kSyncStatementsMax + kSyncDeadNamesMax + 16;
   if (!HasFieldsAtMost(&scan, kFieldsMax, 1, &fields)) {
-    return fields > kFieldsMax ? TooLong("a message of too many parts")
-                               : Malformed("not a message of ours");
+    return fields > kFieldsMax ? TooLong("the message has too many fields")
+                               : Malformed("the data is not a valid sotto message");
   }
   wire::StreamMessage in;
-  if (!Parse(bytes.data(), bytes.size(), &in)) return Malformed("not a message of ours");
+  if (!Parse(bytes.data(), bytes.size(), &in)) {
+    return Malformed("the data is not a valid sotto message");
+  }
   absl::StatusOr<StreamMessage> out = TakeMessage(in);
   if (!out.ok()) return out;
   const absl::Status sound = std::visit(StreamChecker{}, *out);

@@ -16,7 +16,7 @@ constexpr char kHead[] = "sotto-kek-backup/1";
 
 absl::Status Invalid(std::string_view why) {
   return CodedError(absl::StatusCode::kDataLoss, "KEK_BACKUP_INVALID",
-                    absl::StrCat("no backup that can be put back: ", std::string(why)));
+                    absl::StrCat("the key backup cannot be restored: ", std::string(why)));
 }
 
 std::string EndOf(size_t count, std::string_view body) {
@@ -57,17 +57,19 @@ absl::StatusOr<std::vector<BackupEntry>> ParseKekBackup(std::string_view text,
   const std::string body(text.substr(0, end));
   std::vector<std::string> lines = absl::StrSplit(body, '\n');
   lines.pop_back();  // what is behind the last line end
-  if (text.substr(end) != EndOf(lines.size() - 1, body)) return Invalid("it was cut or changed");
+  if (text.substr(end) != EndOf(lines.size() - 1, body)) {
+    return Invalid("the file is truncated or was modified");
+  }
   if (lines[0] != absl::StrCat(kHead, " ", std::string(cluster))) {
     return Invalid(absl::StrCat("its first line is not \"", kHead, " ", std::string(cluster),
-                                "\": another cluster's, or another kind of file"));
+                                "\", so it is not a key backup of this cluster"));
   }
   std::vector<BackupEntry> entries;
   for (size_t i = 1; i < lines.size(); ++i) {
     BackupEntry entry;
     const std::vector<std::string> words = absl::StrSplit(lines[i], ' ');
     if (!ReadEntry(words, &entry)) {
-      return Invalid(absl::StrCat("line ", i + 1, " is no wrapped value"));
+      return Invalid(absl::StrCat("line ", i + 1, " is not an encrypted key"));
     }
     entries.push_back(std::move(entry));
   }

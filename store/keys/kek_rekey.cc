@@ -209,8 +209,8 @@ absl::Status Change::Backup() {
     if (!IsWrappedKey(TextOf(slot))) {
       return CodedError(StatusCode::kFailedPrecondition, "KEK_BACKUP_PLAIN",
                         absl::StrCat(slot.row ? WhereOf(*slot.row) : WhereOf(rows_),
-                                     " holds its key unwrapped, and a backup never does; nothing "
-                                     "was changed"));
+                                     " holds an unencrypted key, which cannot be written to a "
+                                     "backup; nothing was changed"));
     }
     entries.push_back({slot.row ? "" : rows_.row, slot.key->generation(), ToString(slot.key->id()),
                        TextOf(slot)});
@@ -241,11 +241,13 @@ absl::Status Change::PutBack(const BackupEntry& entry) {
   });
   if (slot == slots_.end() - 1) {
     const bool removed = rows_.Find(entry.generation) != nullptr;
-    Skip(where, removed ? "it was removed since, and never returns" : "it is not there any more");
+    Skip(where, removed
+                    ? "the key was removed after the backup, and a removed key cannot be restored"
+                    : "the key is no longer in the database");
     return absl::OkStatus();
   }
   if (ToString(slot->row->id) != entry.id) {
-    Skip(where, "another key is there: " + ToString(slot->row->id));
+    Skip(where, "the database has a different key for this generation: " + ToString(slot->row->id));
     return absl::OkStatus();
   }
   if (slot->row->value == entry.value) return absl::OkStatus();
@@ -256,7 +258,7 @@ absl::Status Change::PutBack(const BackupEntry& entry) {
   // What is there may be unreadable: that is what a backup is for.
   const auto held = KeyOfRow(*slot->row, params_.cluster, AnyKey(params_.policy));
   if (held.ok() && (*held)->secret() != (*key)->secret()) {
-    Skip(where, "another key of that id is there");
+    Skip(where, "the database has a different key with the same fingerprint");
     return absl::OkStatus();
   }
   slot->wanted = entry.value;
@@ -265,7 +267,7 @@ absl::Status Change::PutBack(const BackupEntry& entry) {
 
 absl::Status Change::PutSystemsBack(const BackupEntry& entry) {
   if (entry.row != rows_.row) {
-    Skip("the row " + entry.row, "the cluster's row is " + rows_.row + " by now");
+    Skip("the row " + entry.row, "the cluster now uses the row " + rows_.row);
     return absl::OkStatus();
   }
   Slot& systems = slots_.back();
@@ -274,15 +276,15 @@ absl::Status Change::PutSystemsBack(const BackupEntry& entry) {
   const bool same =
       held.ok() && (*held)->generation() == entry.generation && ToString((*held)->id()) == entry.id;
   if (!same || MirrorOfSystems() != nullptr) {
-    Skip(WhereOf(rows_), "another value is there by now");
+    Skip(WhereOf(rows_), "the row has changed since the backup");
     return absl::OkStatus();
   }
   KeyRows candidate;
   candidate.value = entry.value;
   const auto key = KeyOfSystems(candidate, params_.cluster, AnyKey(params_.policy));
-  if (!key.ok()) return WithContext(key.status(), "the backup, the row " + entry.row);
+  if (!key.ok()) return WithContext(key.status(), "the backup, row " + entry.row);
   if ((*key)->secret() != (*held)->secret() || (*key)->generation() != entry.generation) {
-    Skip(WhereOf(rows_), "another key of that id is there");
+    Skip(WhereOf(rows_), "the database has a different key with the same fingerprint");
     return absl::OkStatus();
   }
   systems.wanted = entry.value;
@@ -370,7 +372,7 @@ std::vector<KekId> Change::FutureKeks() const {
 absl::StatusOr<RekeyReport> Change::Run(Planner plan, std::string_view action) {
   if (params_.policy.keks == nullptr) {
     return CodedError(StatusCode::kFailedPrecondition, "KEK_NONE",
-                      "no key-encryption key is given");
+                      "no key-encryption key is configured (encryption.kek)");
   }
   if (params_.allow) SOTTO_RETURN_IF_ERROR(params_.allow(FutureKeks()));
   if (params_.dry_run) {

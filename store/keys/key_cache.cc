@@ -112,9 +112,9 @@ absl::StatusOr<std::string> ReadText(const std::string& path) {
   const std::string code = ErrorCode(bytes.status());
   if (code == "FILE_MISSING") {
     return CodedError(StatusCode::kNotFound, "KEY_CACHE_MISSING",
-                      absl::StrCat(path, ": no keys were kept there yet"));
+                      absl::StrCat(path, ": the key cache does not exist yet"));
   }
-  if (code == "FILE_TOO_LONG") return Corrupt(path, "it is too long");
+  if (code == "FILE_TOO_LONG") return Corrupt(path, "the file is too large");
   if (!bytes.ok()) return bytes.status();
   return std::string(bytes->view().begin(), bytes->view().end());
 }
@@ -123,30 +123,33 @@ absl::StatusOr<SecretBytes> OpenBox(const std::string& path, const Head& head,
                                     const KekRing& keks) {
   const std::optional<KekId> id = ParseKekId(head.kek);
   const absl::StatusOr<SecretBytes> box = DecodeBase64(head.box);
-  if (!id.has_value() || !box.ok()) return Corrupt(path, "its head is not in the right form");
+  if (!id.has_value() || !box.ok()) return Corrupt(path, "its header is invalid");
   const Kek* const kek = keks.Find(*id);
   if (kek == nullptr) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEK_MISSING",
-                      absl::StrCat(path, ": the key cache is sealed under the key-encryption key ",
-                                   head.kek, ", which this node does not have"));
+    return CodedError(
+        StatusCode::kFailedPrecondition, "KEK_MISSING",
+        absl::StrCat(path, ": the key cache is encrypted with the key-encryption key ", head.kek,
+                     ", which this node does not have"));
   }
   absl::StatusOr<SecretBytes> text =
       OpenUnderKek(*kek, KekUse::kKeyCache, {head.cluster, head.node, head.kek}, box->view());
-  if (ErrorCode(text.status()) == "KEY_CORRUPT") return Corrupt(path, "the seal is broken");
+  if (ErrorCode(text.status()) == "KEY_CORRUPT") return Corrupt(path, "it cannot be decrypted");
   if (!text.ok()) return WithContext(text.status(), path);
   return text;
 }
 
 absl::Status CheckAge(const std::string& path, int64_t written, int64_t now) {
   if (written > now + kFutureSecondsMax) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEY_CACHE_TOO_OLD",
-                      absl::StrCat(path, ": the key cache was written ", (written - now) / 3600,
-                                   " hours from now: this machine's clock cannot tell its age"));
+    return CodedError(
+        StatusCode::kFailedPrecondition, "KEY_CACHE_TOO_OLD",
+        absl::StrCat(path, ": the key cache has a timestamp ", (written - now) / 3600,
+                     " hours in the future, so its age is unknown; check this host's clock"));
   }
   if (now - written > kKeyCacheAgeMaxSeconds) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEY_CACHE_TOO_OLD",
-                      absl::StrCat(path, ": the key cache is ", (now - written) / 86'400,
-                                   " days old, and counts for ", kKeyCacheAgeMaxSeconds / 86'400));
+    return CodedError(
+        StatusCode::kFailedPrecondition, "KEY_CACHE_TOO_OLD",
+        absl::StrCat(path, ": the key cache is ", (now - written) / 86'400,
+                     " days old; the limit in days is ", kKeyCacheAgeMaxSeconds / 86'400));
   }
   return absl::OkStatus();
 }
@@ -163,7 +166,7 @@ std::string KeyCachePlace::path() const { return absl::StrCat(folder, "/key.cach
 
 absl::Status WriteKeyCache(const KeyCachePlace& place, const KekRing& keks, const KeyCache& cache) {
   if (!IsRing(cache.keys)) {
-    return absl::InvalidArgumentError("a key cache holds 1 to 4 keys, one of them active");
+    return absl::InvalidArgumentError("a key cache must hold 1 to 4 keys, one of them active");
   }
   const Kek& kek = *keks.active();
   Inner inner;
@@ -182,7 +185,7 @@ absl::Status WriteKeyCache(const KeyCachePlace& place, const KekRing& keks, cons
   const absl::Status written = AtomicWrite(place.path(), Format(head), 0600);
   if (written.ok()) return written;
   return CodedError(written.code(), "KEY_CACHE_UNWRITABLE",
-                    absl::StrCat("the key cache can't be kept: ", written.message()));
+                    absl::StrCat("cannot write the key cache: ", written.message()));
 }
 
 absl::StatusOr<KeyCache> ReadKeyCache(const KeyCachePlace& place, const KekRing& keks,
@@ -190,17 +193,17 @@ absl::StatusOr<KeyCache> ReadKeyCache(const KeyCachePlace& place, const KekRing&
   const std::string path = place.path();
   SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadText(path));
   const std::optional<Head> head = ParseHead(text);
-  if (!head.has_value()) return Corrupt(path, "its form or its checksum is wrong");
+  if (!head.has_value()) return Corrupt(path, "its format or checksum is wrong");
   if (head->cluster != place.cluster || head->node != place.node) {
-    return CodedError(
-        StatusCode::kFailedPrecondition, "KEY_CACHE_OTHER_NODE",
-        absl::StrCat(path, ": the key cache of node \"", head->node, "\" of cluster \"",
-                     head->cluster, "\", not of \"", place.node, "\" of \"", place.cluster, "\""));
+    return CodedError(StatusCode::kFailedPrecondition, "KEY_CACHE_OTHER_NODE",
+                      absl::StrCat(path, ": the key cache belongs to node \"", head->node,
+                                   "\" in cluster \"", head->cluster, "\", but this is node \"",
+                                   place.node, "\" in cluster \"", place.cluster, "\""));
   }
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes opened, OpenBox(path, *head, keks));
   const std::optional<Inner> inner =
       ParseInner(std::string(opened.view().begin(), opened.view().end()));
-  if (!inner.has_value()) return Corrupt(path, "what is sealed in it has no form");
+  if (!inner.has_value()) return Corrupt(path, "its decrypted content is malformed");
   SOTTO_RETURN_IF_ERROR(CheckAge(path, inner->written_unix_s, now_unix_s));
   KeyCache cache;
   cache.written_unix_s = inner->written_unix_s;
@@ -211,7 +214,7 @@ absl::StatusOr<KeyCache> ReadKeyCache(const KeyCachePlace& place, const KekRing&
     if (!key.ok()) return WithContext(key.status(), path);
     cache.keys.push_back({*std::move(key), line.state});
   }
-  if (!IsRing(cache.keys)) return Corrupt(path, "its keys are no ring");
+  if (!IsRing(cache.keys)) return Corrupt(path, "its keys do not form a valid keyring");
   return cache;
 }
 

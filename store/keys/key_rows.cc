@@ -109,8 +109,8 @@ void DropDoubles(KeyRows* out) {
       const bool is_double = std::any_of(
           kept.begin(), kept.end(), [&row](const KeyRow& other) { return other.id == row.id; });
       if (is_double) {
-        out->malformed = absl::StrCat("ClusterKeys, the row of generation ", row.generation,
-                                      ", with the id of another one");
+        out->malformed = absl::StrCat("table ClusterKeys, the row of generation ", row.generation,
+                                      ", which repeats the fingerprint of another row");
         WipeText(&row.value);
       } else {
         kept.push_back(std::move(row));
@@ -138,8 +138,8 @@ absl::Status ReadKeys(SqlTransaction& transaction, std::string_view cluster, Key
       WipeText(&row.value);
       const int64_t* generation = result.Number(i, 0);
       out->malformed = generation == nullptr
-                           ? "ClusterKeys, a row without a generation"
-                           : absl::StrCat("ClusterKeys, the row of generation ", *generation);
+                           ? "table ClusterKeys, a row without a generation"
+                           : absl::StrCat("table ClusterKeys, the row of generation ", *generation);
     }
   }
   DropDoubles(out);
@@ -158,7 +158,7 @@ absl::Status ReadMembers(SqlTransaction& transaction, std::string_view cluster, 
     if (ReadMemberRow(result, i, &member)) {
       out->members.push_back(std::move(member));
     } else {
-      out->malformed = absl::StrCat("ClusterMembers, the row of \"",
+      out->malformed = absl::StrCat("table ClusterMembers, the row of \"",
                                     absl::CHexEscape(member.name.substr(0, 64)), "\"");
     }
   }
@@ -187,8 +187,9 @@ absl::Status ReadRowInUse(SqlTransaction& transaction, std::string_view cluster,
   }
   out->row_status =
       CodedError(absl::StatusCode::kNotFound, "KEY_MISSING",
-                 absl::StrCat(transaction.where(), ": Systems has neither a row ",
-                              ClusterKeyRowOf(cluster), " nor ", std::string(kClusterKeyRow)));
+                 absl::StrCat(transaction.where(),
+                              ": no cluster key found: the Systems table has no row named ",
+                              ClusterKeyRowOf(cluster), " or ", std::string(kClusterKeyRow)));
   return absl::OkStatus();
 }
 
@@ -332,15 +333,15 @@ std::vector<std::string> NeededBy(const KeyRows& rows, uint64_t generation) {
 
 absl::Status CheckNotMoved(const KeyRows& rows) {
   if (rows.moved_to.empty()) return absl::OkStatus();
-  return CodedError(
-      absl::StatusCode::kFailedPrecondition, "STORE_MOVED",
-      absl::StrCat("the cluster's keys were copied to ", rows.moved_to, ", and are changed there"));
+  return CodedError(absl::StatusCode::kFailedPrecondition, "STORE_MOVED",
+                    absl::StrCat("the cluster keys were moved to ", rows.moved_to,
+                                 "; set store.url to that database to change them"));
 }
 
 absl::Status CheckWellFormed(const KeyRows& rows) {
   if (rows.malformed.empty()) return absl::OkStatus();
   return CodedError(absl::StatusCode::kDataLoss, "KEY_TABLE_MALFORMED",
-                    absl::StrCat(rows.malformed, ": sotto has not written it so"));
+                    absl::StrCat(rows.malformed, ": the row is malformed"));
 }
 
 absl::Status CheckRoom(const KeyRows& rows, size_t keys_max) {
@@ -355,13 +356,13 @@ absl::Status CheckRoom(const KeyRows& rows, size_t keys_max) {
   if (oldest != rows.keys.end()) {
     const std::vector<std::string> names = NeededBy(rows, oldest->generation);
     why = absl::StrCat("generation ", oldest->generation, " (", ToString(oldest->id), ")");
-    why = names.empty()
-              ? absl::StrCat("remove ", why, " first")
-              : absl::StrCat("bring back or forget ", absl::StrJoin(names, ", "),
-                             ": by their records they seal with nothing newer than ", why);
+    why = names.empty() ? absl::StrCat("remove ", why, " first")
+                        : absl::StrCat("restart or forget ", absl::StrJoin(names, ", "),
+                                       ", whose last reported active key is no newer than ", why);
   }
-  return CodedError(absl::StatusCode::kResourceExhausted, "KEY_RING_FULL",
-                    absl::StrCat(keys_max, " keys are in use; ", why));
+  return CodedError(
+      absl::StatusCode::kResourceExhausted, "KEY_RING_FULL",
+      absl::StrCat(keys_max, " cluster keys are installed, which is the limit; ", why));
 }
 
 bool IsBehind(const KeyRows& rows, uint64_t generation_seen) {
@@ -374,10 +375,10 @@ bool IsBehind(const KeyRows& rows, uint64_t generation_seen) {
 absl::Status Rollback(const KeyRows& rows, uint64_t generation_seen) {
   const KeyRow* active = rows.active();
   return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
-                    absl::StrCat("the database's ACTIVE key is of generation ",
+                    absl::StrCat("the active key in the database is generation ",
                                  active == nullptr ? 0 : active->generation,
-                                 ", and this node has used generation ", generation_seen,
-                                 ": an old backup was restored"));
+                                 ", but this node has already used generation ", generation_seen,
+                                 ". The database was probably restored from an old backup"));
 }
 
 absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_view cluster,
@@ -507,11 +508,11 @@ absl::StatusOr<ClusterKeyRef> KeyOfRow(const KeyRow& row, std::string_view clust
   const bool fits =
       key->id() == row.id && (!IsWrappedKey(row.value) || key->generation() == row.generation);
   if (!fits) {
-    return CodedError(
-        absl::StatusCode::kDataLoss, "KEY_CORRUPT",
-        absl::StrCat("ClusterKeys says that generation ", row.generation, " is ", ToString(row.id),
-                     ", and holds ", ToString(key->id()), " of generation ", key->generation(),
-                     ": a value was moved between rows, or changed"));
+    return CodedError(absl::StatusCode::kDataLoss, "KEY_CORRUPT",
+                      absl::StrCat("table ClusterKeys lists generation ", row.generation,
+                                   " as key ", ToString(row.id), ", but the row contains key ",
+                                   ToString(key->id()), " of generation ", key->generation(),
+                                   ". The value was modified or copied from another row"));
   }
   return WithGeneration(key, row.generation);
 }
@@ -531,13 +532,14 @@ absl::StatusOr<SystemsKey> KeyInSystems(const KeyRows& rows, std::string_view cl
   if (known->state == KeyState::kRetired || known->state == KeyState::kRemoved) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",
-        absl::StrCat("the row ", rows.row, " holds ", name, ", which is ",
-                     ToString(known->state).data(), ": an old key never becomes the key again"));
+        absl::StrCat("the row ", rows.row, " contains ", name, ", which is ",
+                     ToString(known->state).data(), "; an old key cannot become active again"));
   }
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef held, KeyOfRow(*known, cluster, open));
   if (held->secret() == key->secret()) return SystemsKey{nullptr, known};
   return CodedError(absl::StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-                    absl::StrCat("the row ", rows.row, " holds another key with the id of ", name));
+                    absl::StrCat("the row ", rows.row,
+                                 " contains a different key with the same fingerprint as ", name));
 }
 
 }  // namespace sotto

@@ -38,10 +38,12 @@ absl::Status CheckUsable(const KeyRows& rows) {
   if (!rows.row_status.ok()) return rows.row_status;
   if (rows.keys.empty()) {
     return CodedError(StatusCode::kNotFound, "KEY_TABLE_EMPTY",
-                      "ClusterKeys has no row of this cluster yet");
+                      "table ClusterKeys has no keys for this cluster yet");
   }
   if (rows.active() != nullptr) return absl::OkStatus();
-  return Forbidden("KEY_STATE", "ClusterKeys has not exactly one ACTIVE key of this cluster");
+  return Forbidden("KEY_STATE",
+                   "table ClusterKeys must have exactly one ACTIVE key for this cluster, but has "
+                   "none or several");
 }
 
 absl::Status SetState(SqlTransaction& transaction, std::string_view cluster, KeyRow* key,
@@ -61,7 +63,7 @@ KeyRow* FindRow(KeyRows& rows, uint64_t generation) {
 
 absl::Status UnknownKey(uint64_t generation) {
   return CodedError(StatusCode::kNotFound, "KEY_UNKNOWN",
-                    absl::StrCat("ClusterKeys has no generation ", generation));
+                    absl::StrCat("the database has no key of generation ", generation));
 }
 
 // A key beside all that the table knows.
@@ -82,14 +84,15 @@ absl::Status CheckUnused(const KeyRows& rows, const KeyRow& key) {
   }
   if (users.empty()) return absl::OkStatus();
   return Forbidden("KEY_IN_USE",
-                   absl::StrCat(absl::StrJoin(users, ", "), users.size() == 1 ? " seals" : " seal",
-                                " with ", Name(key), " already; activate it"));
+                   absl::StrCat(absl::StrJoin(users, ", "),
+                                users.size() == 1 ? " already encrypts" : " already encrypt",
+                                " with ", Name(key), "; activate that key instead of removing it"));
 }
 
 absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
   return CodedError(StatusCode::kAborted, "ROW_CHANGED",
-                    absl::StrCat("the row ", rows.row, " holds the new key ", ToString(key.id()),
-                                 ", written by hand: that one comes first"));
+                    absl::StrCat("the row ", rows.row, " contains the manually written key ",
+                                 ToString(key.id()), ", which must be activated first"));
 }
 
 absl::Status CheckBehind(const KeyRows& rows, const KeyPolicy& policy) {
@@ -106,7 +109,7 @@ absl::Status CheckSpread(const KeyRows& rows, const KeyTable::ActivateParams& pa
   if (lacking.empty()) return absl::OkStatus();
   std::sort(lacking.begin(), lacking.end());
   return Forbidden("KEY_NOT_SPREAD",
-                   absl::StrCat("generation ", params.generation, " is not held by ",
+                   absl::StrCat("generation ", params.generation, " is not installed yet on ",
                                 absl::StrJoin(lacking, ", ")));
 }
 
@@ -155,7 +158,8 @@ absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
     row.created_ms = row.activated_ms = Now();
     row.actor = std::string(actor);
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
-    const absl::Status status = Note(transaction, actor, "adopt", row, "the key of " + rows.row);
+    const absl::Status status =
+        Note(transaction, actor, "adopt", row, "imported from the row " + rows.row);
     WipeText(&row.value);
     return status;
   });
@@ -173,7 +177,8 @@ absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, KeyRows& rows, std:
     if (key == rows.keys.end()) return CheckRoom(rows, keys_max);
     key->retire_at_ms = Now();
     SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &*key, KeyState::kRemoved));
-    SOTTO_RETURN_IF_ERROR(Note(transaction, actor, "remove", *key, "made room for a newer one"));
+    SOTTO_RETURN_IF_ERROR(
+        Note(transaction, actor, "remove", *key, "removed to make room for a newer key"));
   }
   return absl::OkStatus();
 }
@@ -210,10 +215,13 @@ absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& pa
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     if (const KeyRow* same = rows.Find(params.key->id())) {
       if (same->state != KeyState::kRemoved) return absl::OkStatus();
-      return Forbidden("KEY_RETURNS", absl::StrCat(Name(*same), " was removed: it never returns"));
+      return Forbidden(
+          "KEY_RETURNS",
+          absl::StrCat(Name(*same), " was removed, and a removed key cannot be used again"));
     }
     if (rows.newest() != newest) {
-      return CodedError(StatusCode::kAborted, "ROW_CHANGED", "ClusterKeys has a newer key by now");
+      return CodedError(StatusCode::kAborted, "ROW_CHANGED",
+                        "a newer key was added to the database in the meantime");
     }
     return AddPrepared(transaction, rows, policy, params, params.key).status();
   });
@@ -238,9 +246,9 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
                                       " and cannot be prepared"));
       }
       if (next != nullptr && same == nullptr) {
-        return Forbidden("KEY_STATE", absl::StrCat(Name(*next),
-                                                   " is PREPARED already; activate "
-                                                   "it, or remove it"));
+        return Forbidden(
+            "KEY_STATE",
+            absl::StrCat(Name(*next), " is already PREPARED; activate or remove it first"));
       }
     }
     const KeyRow* newest = rows.newest_usable();
@@ -269,7 +277,7 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
     if (key->state != KeyState::kPrepared || key->generation < old_generation) {
       return Forbidden("KEY_STATE", absl::StrCat(Name(*key), " is ", ToString(key->state).data(),
                                                  key->state == KeyState::kPrepared
-                                                     ? " and older than the ACTIVE one"
+                                                     ? " and older than the ACTIVE key"
                                                      : "; only a PREPARED key can be activated"));
     }
     // Somebody's raw UPDATE is not overwritten unseen; what is no key is.
@@ -290,7 +298,7 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
     if (rows.value != key->value) {
       SOTTO_RETURN_IF_ERROR(SetSystemsRow(transaction, rows.row, key->value));
     }
-    std::string detail = absl::StrCat("instead of generation ", old_generation);
+    std::string detail = absl::StrCat("replaces generation ", old_generation);
     if (!params.without.empty()) {
       absl::StrAppend(&detail, "; without ", absl::StrJoin(params.without, ", "));
     }
@@ -306,7 +314,10 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
     if (key->state == KeyState::kRemoved) return absl::OkStatus();
     rows.DropMembers(params.apart);
     if (key->state == KeyState::kActive) {
-      return Forbidden("KEY_IN_USE", absl::StrCat(Name(*key), " is ACTIVE; rotate first"));
+      return Forbidden(
+          "KEY_IN_USE",
+          absl::StrCat(Name(*key),
+                       " is the ACTIVE key; run `sotto keys rotate` before you remove it"));
     }
     std::vector<std::string> needed;
     if (key->state == KeyState::kRetired && !params.is_forced) {
@@ -319,9 +330,10 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
     if (!needed.empty()) {
       return Forbidden(
           "KEY_STILL_NEEDED",
-          absl::StrCat(absl::StrJoin(needed, ", "), needed.size() == 1 ? " seals" : " seal",
-                       " with nothing newer than generation ", key->generation, ", as far as ",
-                       needed.size() == 1 ? "its record says" : "their records say"));
+          absl::StrCat(absl::StrJoin(needed, ", "),
+                       needed.size() == 1 ? " still encrypts" : " still encrypt",
+                       " with generation ", key->generation, " or an older key, according to ",
+                       needed.size() == 1 ? "its last report" : "their last reports"));
     }
     if (key->state == KeyState::kPrepared) SOTTO_RETURN_IF_ERROR(CheckUnused(rows, *key));
     // A raw UPDATE that is given up gives the row back.
@@ -350,14 +362,15 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy) {
       if (known->automatic) return absl::OkStatus();
       known->automatic = true;
       SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, known, KeyState::kPrepared));
-      return Note(transaction, "external", "prepare", *known, "written into the row " + rows.row);
+      return Note(transaction, "external", "prepare", *known, "found in the row " + rows.row);
     }
     SOTTO_RETURN_IF_ERROR(CheckRoom(rows));
     if (IsWrappedKey(rows.value) && found.key->generation() <= rows.newest()) {
-      return Forbidden("KEY_ROLLBACK", absl::StrCat("the row ", rows.row, " holds the unknown key ",
-                                                    ToString(found.key->id()), " as generation ",
-                                                    found.key->generation(),
-                                                    ", and ClusterKeys is at ", rows.newest()));
+      return Forbidden(
+          "KEY_ROLLBACK",
+          absl::StrCat("the row ", rows.row, " contains the unknown key ",
+                       ToString(found.key->id()), " as generation ", found.key->generation(),
+                       ", but the newest generation in table ClusterKeys is ", rows.newest()));
     }
     const uint64_t generation = std::max(found.key->generation(), rows.newest() + 1);
     SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, WithGeneration(found.key, generation));
@@ -370,7 +383,7 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy) {
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
     const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
-    return Note(transaction, "external", "prepare", row, "written into the row " + rows.row);
+    return Note(transaction, "external", "prepare", row, "found in the row " + rows.row);
   });
 }
 
@@ -385,8 +398,9 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     if (same != nullptr && same->state != KeyState::kRemoved) {
       const auto held = KeyOfRow(*same, cluster_, policy);
       if (held.ok() && (*held)->secret() != params.key->secret()) {
-        return CodedError(StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-                          absl::StrCat(Name(*same), " is another key with the same id"));
+        return CodedError(
+            StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+            absl::StrCat(Name(*same), " is a different key with the same fingerprint"));
       }
     }
     const uint64_t generation = is_active ? same->generation : rows.newest() + 1;
@@ -418,7 +432,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     row.created_ms = row.activated_ms = Now();
     row.actor = params.actor;
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
-    return Note(transaction, params.actor, "replace", row, "a key of the others, from a file");
+    return Note(transaction, params.actor, "replace", row,
+                "the other members' key, imported from a file");
   };
   SOTTO_RETURN_IF_ERROR(Locked(change));
   return out;
@@ -500,7 +515,8 @@ absl::Status KeyTable::MendValues(SqlTransaction& transaction, const std::vector
     WipeText(&row->value);
     SOTTO_ASSIGN_OR_RETURN(row->value, KeyRowText(*numbered, policy));
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, *row));
-    SOTTO_RETURN_IF_ERROR(Note(transaction, actor, "restore", *row, "its value was no such key"));
+    SOTTO_RETURN_IF_ERROR(
+        Note(transaction, actor, "restore", *row, "the stored value was not this key"));
   }
   return absl::OkStatus();
 }
@@ -532,7 +548,7 @@ absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
     const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
     if (key.state != KeyState::kActive) continue;
-    SOTTO_RETURN_IF_ERROR(Note(transaction, actor, "restore", row, "the table was behind"));
+    SOTTO_RETURN_IF_ERROR(Note(transaction, actor, "restore", row, "the database was out of date"));
   }
   return absl::OkStatus();
 }
@@ -544,12 +560,13 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
     const auto in_use = std::find_if(held.begin(), held.end(), [](const HeldKey& key) {
       return key.state == KeyState::kActive;
     });
-    if (in_use == held.end()) return Forbidden("KEY_STATE", "this node seals with no ACTIVE key");
+    if (in_use == held.end()) return Forbidden("KEY_STATE", "this node has no ACTIVE key");
     const KeyRow* same = rows.Find(in_use->key->id());
     if (same != nullptr && same->state == KeyState::kRemoved) {
-      return Forbidden("KEY_RETURNS", absl::StrCat(Name(*same),
-                                                   " was removed from this store, and "
-                                                   "this node still seals with it"));
+      return Forbidden(
+          "KEY_RETURNS",
+          absl::StrCat(Name(*same),
+                       " was removed from this database, but this node still encrypts with it"));
     }
     const KeyRow* active = rows.active();
     const bool behind = active == nullptr || active->generation < in_use->key->generation();
@@ -557,22 +574,24 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
     const std::vector<KeyRow*> damaged = DamagedRows(rows, held, policy);
     if (!behind && !row_wrong && damaged.empty()) {
       if (transaction.may_have_committed()) return absl::OkStatus();
-      return Forbidden(
-          "KEY_STATE",
-          absl::StrCat("the table is not behind this node: ", Name(*active), " is ACTIVE"));
+      return Forbidden("KEY_STATE", absl::StrCat("there is nothing to restore, because the "
+                                                 "database is not older than this node's keys: ",
+                                                 Name(*active), " is ACTIVE"));
     }
     const KeyId id = behind ? in_use->key->id() : active->id;
     const HeldKey* key = FindHeld(held, id);
     if (key == nullptr) {
-      return Forbidden("KEY_STATE", absl::StrCat("this node does not hold ", Name(*active),
-                                                 ", which is ACTIVE; ask one that does"));
+      return Forbidden("KEY_STATE",
+                       absl::StrCat("this node does not have the ACTIVE key, ", Name(*active),
+                                    "; run the command on a node that has it"));
     }
     if (behind) {
       SOTTO_RETURN_IF_ERROR(PutBack(transaction, rows, held, policy, retire_after_ms, actor));
     } else {
       SOTTO_RETURN_IF_ERROR(MendValues(transaction, damaged, held, policy, actor));
       if (damaged.empty()) {
-        SOTTO_RETURN_IF_ERROR(Note(transaction, actor, "restore", *active, "the row was no key"));
+        SOTTO_RETURN_IF_ERROR(
+            Note(transaction, actor, "restore", *active, "the row did not contain a valid key"));
       }
     }
     // From the key itself: what stands in either table may be the damage.

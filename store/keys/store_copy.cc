@@ -140,8 +140,8 @@ absl::Status Copy::CheckSource(const KeyRows& rows) const {
 
 absl::Status Copy::Refused(std::string_view what) const {
   return CodedError(StatusCode::kAlreadyExists, "STORE_NOT_EMPTY",
-                    absl::StrCat(target_.display_url(), " holds ", std::string(what), " of ",
-                                 params_.cluster, " already; nothing was written"));
+                    absl::StrCat(target_.display_url(), " already contains ", std::string(what),
+                                 " for cluster ", params_.cluster, "; nothing was written"));
 }
 
 absl::StatusOr<Copy::Found> Copy::LookAtTarget(const Holding& from, const KeyRows& held) const {
@@ -166,8 +166,8 @@ absl::StatusOr<Copy::Found> Copy::LookAtTarget(const Holding& from, const KeyRow
   for (const KeyRow& key : from.rows.keys) {
     const KeyRow* there = held.Find(key.generation);
     if (there == nullptr || there->id != key.id) {
-      return Refused(absl::StrCat("other keys than the source: no generation ", key.generation,
-                                  " with the id ", ToString(key.id), ", and keys"));
+      return Refused(absl::StrCat("keys that differ from the source (generation ", key.generation,
+                                  " with fingerprint ", ToString(key.id), " is missing)"));
     }
   }
   return Found::kFinished;
@@ -192,7 +192,7 @@ absl::Status Copy::Point(SqlTransaction& transaction, const std::string& to, boo
   if (ErrorCode(status) != "DB_DUPLICATE") return status;
   return CodedError(
       StatusCode::kAborted, "DB_CONFLICT",
-      absl::StrCat(transaction.where(), ": another copy was begun at the same moment"));
+      absl::StrCat(transaction.where(), ": another `sotto store copy` started at the same time"));
 }
 
 absl::Status Copy::WriteHistory(SqlTransaction& target, const std::vector<SqlRow>& history) const {
@@ -261,9 +261,10 @@ absl::Status Copy::Compare(const Holding& from) {
   SOTTO_RETURN_IF_ERROR(target_.Transact(SqlMode::kRead, read, params_.deadline));
   const std::string table = DifferenceOf(from, back);
   if (table.empty()) return absl::OkStatus();
-  return CodedError(StatusCode::kDataLoss, "STORE_COPY_DIFFERS",
-                    absl::StrCat(target_.display_url(), ": what was read back from ", table,
-                                 " is not what was written; the source is as it was"));
+  return CodedError(
+      StatusCode::kDataLoss, "STORE_COPY_DIFFERS",
+      absl::StrCat(target_.display_url(), ": the data read back from table ", table,
+                   " differs from what was written; the source database is unchanged"));
 }
 
 absl::Status Copy::Note(SqlTransaction& transaction, const std::string& detail) const {
@@ -317,12 +318,12 @@ absl::StatusOr<StoreCopyReport> Copy::Run() {
   for (const Database* database : {&source_, &target_}) {
     if (database->display_url().size() <= kMovedToBytesMax) continue;
     return CodedError(StatusCode::kInvalidArgument, "STORE_URL_INVALID",
-                      absl::StrCat("a store's URL of ", database->display_url().size(),
-                                   " bytes, want at most ", kMovedToBytesMax));
+                      absl::StrCat("the database URL is ", database->display_url().size(),
+                                   " bytes long; the limit is ", kMovedToBytesMax));
   }
   if (source_.display_url() == target_.display_url()) {
     return CodedError(StatusCode::kInvalidArgument, "STORE_SAME",
-                      absl::StrCat(source_.display_url(), " is the source and the target"));
+                      absl::StrCat(source_.display_url(), " is both the source and the target"));
   }
   event_ = {params_.now_ms, params_.actor, std::string(kAction), "", 0, {}};
   SOTTO_RETURN_IF_ERROR(CheckStore(source_, /*create=*/false));

@@ -160,7 +160,7 @@ TEST_F(CheckConfigTest, NamesTheIssuerThatIsMissingAndThoseThatAreThere) {
   ASSERT_EQ(findings_.size(), 1u);
   const std::string wanted = (*Certificate::FromPem(TestPki("other").ca_pem()))->SubjectText();
   const std::string held = (*Certificate::FromPem(pki_.ca_pem()))->SubjectText();
-  EXPECT_THAT(findings_[0].message, HasSubstr("no certificate of its issuer, " + wanted));
+  EXPECT_THAT(findings_[0].message, HasSubstr("issued by an unknown CA, " + wanted));
   EXPECT_THAT(findings_[0].message, HasSubstr(dir_.File("ca.crt") + " contains " + held));
   Put(TestPki("edge").Issue("gw-1"));
   Check();

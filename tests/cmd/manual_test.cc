@@ -77,7 +77,8 @@ TEST(Manual, TellsTheSameExitCodesAsTheDocs) {
 
 TEST(Manual, TellsOfTheDaemonsFlagsAndSignals) {
   const std::string page = DaemonPage();
-  for (const char* word : {"\\-\\-accept\\-rollback", "SIGHUP reloads", "75 busy", "\\-\\-set"}) {
+  for (const char* word :
+       {"\\-\\-accept\\-rollback", "SIGHUP: reload", "75: temporary", "\\-\\-set"}) {
     EXPECT_THAT(page, HasSubstr(word));
   }
 }

@@ -399,11 +399,12 @@ TEST(HealthAddresses, OneThatAnInterfaceHasLostIsToldWithTheNewOne) {
   ASSERT_EQ(notes.size(), 1u);
   EXPECT_EQ(notes[0].code, "ADVERTISE_UNREACHED");
   EXPECT_EQ(notes[0].level, NoteLevel::kRed);
-  EXPECT_THAT(notes[0].text, HasSubstr("10.0.3.11:7950, which eth0 has no longer"));
-  EXPECT_THAT(notes[0].text, HasSubstr("it has 10.0.3.57:7950 now"));
+  EXPECT_THAT(notes[0].text,
+              HasSubstr("10.0.3.11:7950, but interface eth0 no longer has that address"));
+  EXPECT_THAT(notes[0].text, HasSubstr("It now has 10.0.3.57:7950."));
   const std::vector<HealthNote> down = FindLostAddresses(own, before, {before[0]});
   ASSERT_EQ(down.size(), 1u);
-  EXPECT_THAT(down[0].text, HasSubstr("it has no address now"));
+  EXPECT_THAT(down[0].text, HasSubstr("It now has no address."));
   EXPECT_THAT(FindLostAddresses(own, before, before), testing::IsEmpty());
   // Behind address translation it was never this machine's.
   EXPECT_THAT(FindLostAddresses({*ParseEndpoint("192.0.2.7:7950")}, before, after),

@@ -230,7 +230,7 @@ TEST_F(LogTest, AMessageFillsNoMoreThanItsShare) {
       ->Write({LogLevel::kError, "reload_refused", {{"message", std::string(862'000, 'x')}}});
   ASSERT_EQ(Lines().size(), 1u);
   EXPECT_LT(Lines()[0].size(), kMessageBytesMax + 200);
-  EXPECT_THAT(Lines()[0], HasSubstr("xxx… (857904 bytes more)"));
+  EXPECT_THAT(Lines()[0], HasSubstr("xxx… (857904 more bytes)"));
 }
 
 TEST_F(LogTest, LinesOfManyThreadsAreWhole) {

@@ -195,29 +195,29 @@ TEST_F(MonitorTest, ANodeWhoseLoopHangsIsNotLive) {
   const HttpReply reply = Ask("GET /livez");
   EXPECT_EQ(reply.status, 503);
   EXPECT_EQ(reply.body, R"({"ok":false,"node":"gw-1","checks":[{"check":"loop","ok":false,)"
-                        R"("reason":"the protocol loop does not answer"}]})"
+                        R"("reason":"the protocol loop is not responding"}]})"
                         "\n");
   EXPECT_EQ(Ask("GET /metrics").status, 200);  // what was counted before still counts
 }
 
 TEST_F(MonitorTest, ReadyIsWhoHasMetOthersOrIsAloneByChoice) {
-  EXPECT_EQ(Ready("joined"), "yes: it has met other members");
+  EXPECT_EQ(Ready("joined"), "yes: the node has reached other members");
   const auto change = [this](auto edit) { backend_.SetSnapshot(WithView(MakeSnapshot(), edit)); };
   const auto alone = [](NodeView& view) { view.members.resize(1); };
   change(alone);
-  EXPECT_EQ(Ready("joined"), "yes: it is alone by choice: it has no contact but itself");
+  EXPECT_EQ(Ready("joined"), "yes: the node has no other seed address, so it runs alone");
   ContactInfo self{.address = "gw-1:7950", .configured = true, .is_self = true, .failure = {}};
   ContactInfo other{.address = "gw-2:7950", .configured = true, .failure = {}};
   change([&](NodeView& view) {
     alone(view);
     view.contacts = {self};
   });
-  EXPECT_THAT(Ready("joined"), testing::StartsWith("yes: it is alone by choice"));
+  EXPECT_THAT(Ready("joined"), testing::StartsWith("yes: the node has no other seed address"));
   change([&](NodeView& view) {
     alone(view);
     view.contacts = {self, other};
   });
-  EXPECT_EQ(Ready("joined"), "no: none of its contacts has answered yet");
+  EXPECT_EQ(Ready("joined"), "no: no seed address has answered yet");
   // The last one that lives stays in service.
   change([&](NodeView& view) {
     for (MemberInfo& member : view.members) {
@@ -225,11 +225,11 @@ TEST_F(MonitorTest, ReadyIsWhoHasMetOthersOrIsAloneByChoice) {
     }
     view.contacts = {other};
   });
-  EXPECT_EQ(Ready("joined"), "yes: it has met other members");
+  EXPECT_EQ(Ready("joined"), "yes: the node has reached other members");
   change([](NodeView& view) { view.standing.left = true; });
-  EXPECT_EQ(Ready("joined"), "no: it leaves the cluster, or has left");
+  EXPECT_EQ(Ready("joined"), "no: the node is leaving or has left the cluster");
   change([](NodeView& view) { view.keys.clear(); });
-  EXPECT_EQ(Ready("key"), "no: it has no key");
+  EXPECT_EQ(Ready("key"), "no: no cluster key is loaded");
 }
 
 TEST_F(MonitorTest, ADatabaseThatIsAwayLeavesANodeReady) {

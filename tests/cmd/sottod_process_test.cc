@@ -148,11 +148,13 @@ class SottodTest : public testing::Test {
   std::string socket_ = folder_.File("run/admin.sock");
 };
 
-TEST_F(SottodTest, HelpOpensWithExamplesAndTellsTheExitCodes) {
+TEST_F(SottodTest, HelpShowsUsageExamplesAndExitCodes) {
   const Ended help = RunToEnd({"--help"});
   EXPECT_EQ(help.exit, 0);
-  EXPECT_THAT(help.output, StartsWith("Examples:\n  sottod --config"));
-  EXPECT_THAT(help.output, HasSubstr("75 busy, try again later"));
+  EXPECT_THAT(help.output, StartsWith("Usage: sottod [OPTIONS]\n"));
+  EXPECT_THAT(help.output, HasSubstr("Examples:\n  sottod --config"));
+  EXPECT_THAT(help.output, HasSubstr("SIGUSR1"));
+  EXPECT_THAT(help.output, HasSubstr("75: temporary failure, try again later"));
   EXPECT_EQ(RunToEnd({"--version"}).output, "sottod 0.2.0\n");
 }
 
@@ -275,7 +277,7 @@ TEST_F(SottodTest, ASignalEndsAStartThatHangs) {
     node.Signal(signal);
     EXPECT_EQ(node.WaitForExit(), 0) << node.Output();
     EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(4));
-    EXPECT_THAT(node.Output(), HasSubstr("told to end during the start"));
+    EXPECT_THAT(node.Output(), HasSubstr("received a stop signal during startup"));
     EXPECT_NE(access(socket_.c_str(), F_OK), 0);
     close(connection);
   }
@@ -286,8 +288,8 @@ TEST_F(SottodTest, WithoutAConfigurationItSaysHowToGetOne) {
   if (access("/etc/sotto/sottod.toml", F_OK) == 0) GTEST_SKIP() << "this machine has one";
   const Ended ended = RunToEnd({});
   EXPECT_EQ(ended.exit, 78);
-  EXPECT_THAT(ended.output, HasSubstr("there is no /etc/sotto/sottod.toml"));
-  EXPECT_THAT(ended.output, HasSubstr("sotto config init --cluster"));
+  EXPECT_THAT(ended.output, HasSubstr("there is no configuration file at /etc/sotto/sottod.toml"));
+  EXPECT_THAT(ended.output, HasSubstr("sotto init NAME"));
 }
 
 TEST_F(SottodTest, AnAddressThatMayStillComeIsNoLastingFault) {

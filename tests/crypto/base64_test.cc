@@ -130,7 +130,8 @@ TEST(Base64Test, WrongLengths) {
   for (const size_t size : {1u, 15u, 17u, 31u, 33u, 64u}) {
     const std::string text = Encode(Sequence(size));
     EXPECT_EQ(CodeOf(text), "KEY_BAD_LENGTH");
-    EXPECT_THAT(MessageOf(text), HasSubstr("got " + std::to_string(size) + " bytes, want 16, 24"));
+    EXPECT_THAT(MessageOf(text),
+                HasSubstr("the key is " + std::to_string(size) + " bytes long; expected 16, 24"));
     EXPECT_THAT(MessageOf(text), Not(HasSubstr("hex")));
   }
   EXPECT_EQ(CodeOf(""), "KEY_EMPTY");

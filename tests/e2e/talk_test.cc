@@ -203,13 +203,13 @@ TEST_F(Talk, WhyAMemberWasSuspectedIsTold) {
   const json::value& last = cases.back();
   EXPECT_EQ(last.at("end").as_string(), "died");
   ASSERT_FALSE(last.at("accusers").as_array().empty());
-  EXPECT_NE(json::serialize(last).find("its ping was not answered"), std::string::npos)
+  EXPECT_NE(json::serialize(last).find("no reply to a UDP ping"), std::string::npos)
       << json::serialize(last);
   lab_->process(2)->Signal(SIGCONT);
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(15))) << Views();
   const auto events = lab_->Get(0, "/v1/events?since=0&limit=1000");
   ASSERT_TRUE(events.ok());
-  EXPECT_NE(json::serialize(*events).find("says: its ping was not answered"), std::string::npos);
+  EXPECT_NE(json::serialize(*events).find("reports: no reply to a UDP ping"), std::string::npos);
 }
 
 }  // namespace

@@ -238,8 +238,7 @@ TEST_F(Mute, IsSaidAsIsolatedWithinTenSecondsAndChangesNothingElse) {
   HearFor(Duration::Seconds(10), [] {});
   ASSERT_EQ(d.Count(EventKind::kIsolated), 1u);
   EXPECT_GE(d.EventsOf(EventKind::kIsolated)[0].at, cut + Duration::Seconds(7));
-  EXPECT_NE(d.EventsOf(EventKind::kIsolated)[0].detail.find("none has answered"),
-            std::string::npos);
+  EXPECT_NE(d.EventsOf(EventKind::kIsolated)[0].detail.find("none has replied"), std::string::npos);
   EXPECT_TRUE(d.core.standing().isolated);
   EXPECT_FALSE(d.core.standing().minority);
   EXPECT_GE(d.stream_pings.size(), 3u) << "streams were tried as well";

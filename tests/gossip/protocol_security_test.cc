@@ -302,7 +302,7 @@ TEST_F(Refused, TheLivingIsDeadAtOnceAndSentNothing) {
   Refuse(d.AliveOf("a", Inc(1)));
   EXPECT_EQ(d.StateOf("a"), MemberState::kDead);
   ASSERT_EQ(d.Count(EventKind::kDied, "a"), 1u);
-  EXPECT_EQ(d.EventsOf(EventKind::kDied)[0].detail, "certificate refused");
+  EXPECT_EQ(d.EventsOf(EventKind::kDied)[0].detail, "certificate rejected");
   EXPECT_EQ(d.core.FindBoot(FakeBootId("a")), nullptr);
   d.Forget();
   d.Receive("a", {{Ping{1}, WantOwner{"b"}}, {}});
@@ -544,7 +544,7 @@ TEST(Security, AnAliveThatNoDatagramHoldsIsNotTold) {
   EXPECT_EQ(d.core.own_alive()->incarnation, d.core.incarnation());
   ASSERT_EQ(d.Count(EventKind::kUpdated, "me"), 1u);
   EXPECT_EQ(d.EventsOf(EventKind::kUpdated, "me")[0].detail,
-            "tags do not fit a datagram; the former ones stay");
+            "the tags do not fit in one UDP packet; the previous tags stay in effect");
   // It can still answer.
   d.RunFor(Duration::Seconds(5));
   d.Forget();

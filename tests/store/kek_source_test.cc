@@ -247,7 +247,7 @@ TEST_F(KekFolder, FollowsNoLinkOutOfItself) {
   Write(dir_.File("elsewhere"), kKekText);
   ASSERT_EQ(symlink(dir_.File("elsewhere").c_str(), File("kek").c_str()), 0);
   EXPECT_EQ(Look(Source()), "FILE_NOT_REGULAR");
-  EXPECT_THAT(MessageOf(Source()), HasSubstr("leads out"));
+  EXPECT_THAT(MessageOf(Source()), HasSubstr("points outside"));
   ASSERT_EQ(unlink(File("kek").c_str()), 0);
   ASSERT_EQ(mkdir(File("a").c_str(), 0700), 0);
   ASSERT_EQ(mkdir(File("a/b").c_str(), 0700), 0);
