@@ -85,7 +85,7 @@ class KeyCourier {
 
   // ---- the cluster record and the key history (decision 0028) -----------------------------------
 
-  // The node's cluster record: before its first stream, and after each change before any key passes.
+  // The cluster record: before the first stream, and after each change before any key passes.
   virtual void OnRecord(const ClusterRecord& /*record*/) {}
   // A hash of the key history. 0: this courier keeps none, and the next two are not called.
   virtual uint64_t HistoryDigest() { return 0; }

@@ -1,4 +1,4 @@
-// What `sotto` ends with. The table stands in docs/operations.md and is tested.
+// What `sotto` ends with. The table stands in docs/scripting.md and is tested.
 #ifndef SOTTO_CMD_SOTTO_EXIT_CODE_H_
 #define SOTTO_CMD_SOTTO_EXIT_CODE_H_
 

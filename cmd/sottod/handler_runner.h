@@ -1,7 +1,7 @@
 // Runs the programs of [[handler]] on events, user events and queries.
 //
 // Each handler has a worker of its own: one run at a time, in the order of the events. What waits
-// is bounded; what does not fit is dropped and counted. docs/operations.md has what a program is
+// is bounded; what does not fit is dropped and counted. docs/handlers.md has what a program is
 // given: its environment holds nothing of the daemon's own.
 // Threads: every method from any thread; none blocks, but Replace and the destructor, which end
 // what runs (SIGTERM, then SIGKILL). `answer` of a query is called on a worker's thread.

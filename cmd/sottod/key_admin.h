@@ -123,8 +123,8 @@ class KeyAdmin {
   // A new key in the table, or the one that waits there already. STORE_NOT_SHARED, KEY_RING_FULL,
   // KEY_ROLLBACK, STORE_MOVED, SCHEMA_NOT_ALLOWED, DB_*.
   virtual absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) = 0;
-  // The key that replaces the exposed or leaked ones. It is made now unless it exists. As above, and
-  // STATE_UNWRITABLE.
+  // The key that replaces the exposed or leaked ones. It is made now unless it exists. As above,
+  // and STATE_UNWRITABLE.
   virtual absl::StatusOr<PrepareOutcome> ReplaceKey(const ReplaceOrder& order) = 0;
   // Also of a key that is active already: OK. KEY_UNKNOWN, KEY_NOT_SPREAD (which living members
   // lack it), KEY_STATE (it is retired or removed), STORE_NOT_SHARED, DB_*.

@@ -30,8 +30,8 @@ class KeyOperations final : public KeyAdmin {
   absl::StatusOr<std::vector<KeyCheck>> VerifyKeys(bool repair, const std::string& actor) override;
 
  private:
-  // Gets the members' answers, and tells them what the table holds. With `is_news` false, answers of
-  // the last second are good enough. `table` null: the database is down.
+  // Gets the members' answers, and tells them what the table holds. With `is_news` false, answers
+  // of the last second are good enough. `table` null: the database is down.
   void Ask(KeyTable* table, bool is_news);
   absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table);
   void AddUnmet(const KeyRows& rows, KeyOverview* out) const;

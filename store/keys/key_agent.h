@@ -163,8 +163,8 @@ class KeyAgent {
   void NoteNumber(KeyId id, uint64_t number);
   // The highest number of any key here, stored or not.
   uint64_t HighestKnownNumber() const;
-  // The secret of an older key, from a member. With it, this node can give the current key to a host
-  // that was down before this node joined.
+  // The secret of an older key, from a member. With it, this node can give the current key to a
+  // host that was down before this node joined.
   void InheritSecret(KeyId id, uint64_t number, SecretBytes secret);
   // These keys leave the ring and the lineage and do not return, except the key in use and newer
   // ones. Returns whether the ring changed.

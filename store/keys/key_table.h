@@ -80,8 +80,8 @@ class KeyTable {
     bool own_store = false;
     // Called with the key just before its row is written; an error ends the step.
     std::function<absl::Status(const ClusterKey&)> before_row = nullptr;
-    // The key that the new one replaces, even if that one is only PREPARED. If the table has a newer
-    // key by now, that key is the result and nothing is added.
+    // The key that the new one replaces, even if that one is only PREPARED. If the table has a
+    // newer key by now, that key is the result and nothing is added.
     std::optional<KeyId> replaces = std::nullopt;
     // In a full shared table, the oldest key is removed to make room.
     bool makes_room = false;

@@ -51,8 +51,8 @@ class RotationDriver {
   RotationDriver(KeyContext* context, KeyGossip* gossip, KeySurvey* survey)
       : context_(*context), gossip_(*gossip), survey_(*survey) {}
 
-  // Does the step that is due. Returns the plan, with the step's failure in `blocked`; nothing while
-  // this node waits for answers that may change it.
+  // Does the step that is due. Returns the plan, with the step's failure in `blocked`; nothing
+  // while this node waits for answers that may change it.
   std::optional<RotationPlan> Drive(const KeyRows& rows, KeyTable& table);
 
   // Adds a new key, or returns the prepared one. This node then drives an automatic key.

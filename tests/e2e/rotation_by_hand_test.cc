@@ -1,4 +1,5 @@
-// The key of three hosts with an SQLite file each is changed by hand, as docs/keys.md tells it: one
+// The key of three hosts with an SQLite file each is changed by hand, as docs/key-rotation.md says:
+// one
 // of them is away, and they do not number their keys alike.
 #include <boost/json.hpp>
 #include <string>

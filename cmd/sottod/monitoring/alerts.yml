@@ -56,6 +56,23 @@ groups:
           summary: "{{ $labels.instance }} has reported a health warning for 30 minutes"
           description: "Run `sotto status` on that host to see the problem and how to fix it."
 
+      - alert: SottoKeyExposed
+        expr: >-
+          sotto_health_finding{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports an unfinished eviction or leak response ({{ $labels.code }})"
+          description: "Run `sotto status` on that host. It names the host that blocks it and the command that helps."
+
+      - alert: SottoKeyChangeBlocked
+        expr: sotto_unmet_blocked_by > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} blocks a key change or an eviction ({{ $labels.code }})"
+          description: "Run `sotto status` on {{ $labels.instance }} to see the command that helps."
+
       - alert: SottoFramesForged
         expr: rate(sotto_frames_dropped_total{reason="bad_tag"}[5m]) > 0
         for: 5m

@@ -161,3 +161,26 @@ tests:
             exp_annotations:
               summary: "Nodes in cluster edge encrypt with 2 different keys"
               description: "A key rotation normally takes seconds. Run `sotto keys status` to find the nodes that use an old key."
+
+  - name: a leaked key that a stopped host keeps alive
+    interval: 1m
+    input_series:
+      - {series: 'sotto_health_finding{job="sotto", instance="a", code="KEY_NOT_DESTROYED", level="yellow"}', values: "1x10"}
+      - {series: 'sotto_health_finding{job="sotto", instance="a", code="KEY_PLAIN", level="yellow"}', values: "1x10"}
+      - {series: 'sotto_unmet_blocked_by{job="sotto", instance="a", code="KEY_NOT_DESTROYED", member="c"}', values: "1x10"}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SottoKeyExposed, exp_alerts: []}
+      - eval_time: 6m
+        alertname: SottoKeyExposed
+        exp_alerts:
+          - exp_labels: {severity: critical, job: sotto, instance: a, code: KEY_NOT_DESTROYED, level: yellow}
+            exp_annotations:
+              summary: "a reports an unfinished eviction or leak response (KEY_NOT_DESTROYED)"
+              description: "Run `sotto status` on that host. It names the host that blocks it and the command that helps."
+      - eval_time: 6m
+        alertname: SottoKeyChangeBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: sotto, instance: a, code: KEY_NOT_DESTROYED, member: c}
+            exp_annotations:
+              summary: "c blocks a key change or an eviction (KEY_NOT_DESTROYED)"
+              description: "Run `sotto status` on a to see the command that helps."
