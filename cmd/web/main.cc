@@ -92,7 +92,7 @@ int main(int argc, char** argv) {
   std::string config = sotto::kDefaultWebConfig;
   app.add_option("--config", config, absl::StrCat("Configuration file (default: ", config, ")"))
       ->type_name("FILE");
-  app.set_version_flag("--version", absl::StrCat("sotto-web ", std::string(sotto::kVersion)),
+  app.set_version_flag("--version", absl::StrCat("sotto-web ", sotto::BuildVersion()),
                        "Print the version and exit");
   app.footer(sotto::kHelpFooter);
   CLI11_PARSE(app, argc, argv);

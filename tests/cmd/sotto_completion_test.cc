@@ -32,7 +32,8 @@ class Bash : public ::testing::Test {
     // Stands in for `sotto` where the script asks for names.
     std::ofstream(dir_.File("sotto"))
         << "#!/bin/sh\ncase \"$1\" in members) printf 'gw-1\\ngw-2\\n' ;; "
-           "explain) printf 'KEY_WEAK\\n' ;; keys) printf '13\\n12\\n' ;; esac\n";
+           "explain) printf 'KEY_WEAK\\n' ;; keys) printf '13\\tactive\\n12\\tretired\\n' ;; "
+           "esac\n";
     std::filesystem::permissions(dir_.File("sotto"), std::filesystem::perms::owner_all);
   }
 
@@ -72,6 +73,7 @@ TEST_F(Bash, OffersVerbsFlagsValuesAndNames) {
   EXPECT_TRUE(has("sotto keys rotate --skip ", "gw-2"));
   EXPECT_FALSE(has("sotto keys rotate --retire-after ", "gw-2"));
   EXPECT_TRUE(has("sotto keys remove ", "12"));
+  EXPECT_FALSE(has("sotto keys remove ", "retired"));
   EXPECT_TRUE(has("sotto keys remove 12 --yes-lock-out gw", "gw-1"));
   EXPECT_TRUE(has("sotto keys import --from " + dir_.path() + "/sotto.b", dir_.File("sotto.bash")));
 }

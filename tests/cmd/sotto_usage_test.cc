@@ -363,6 +363,12 @@ TEST(Version, SaysItsOwnWithoutADaemon) {
                     "data":{"version":"9.9.9","api":1,"frame_version":1}})");
   EXPECT_NE(RunSotto({"--target", dir.File("s"), "version"}).out.find("sottod 9.9.9\n"),
             std::string::npos);
+  FakeDaemon stamped(dir.File("t"));
+  stamped.Answer("GET /v1/version",
+                 R"({"schema":"sotto.version/1","observer":"a","as_of":"x","complete":true,
+                     "data":{"version":"9.9.9","api":1,"frame_version":1,"commit":"1f0c5a2"}})");
+  EXPECT_NE(RunSotto({"--target", dir.File("t"), "version"}).out.find("sottod 9.9.9+1f0c5a2\n"),
+            std::string::npos);
 }
 
 }  // namespace

@@ -52,6 +52,13 @@ class Packages(unittest.TestCase):
         errors = [line for line in done.stdout.splitlines() if line.startswith("E:")]
         self.assertEqual((done.returncode, errors), (0, []))
 
+    def test_each_program_reports_the_version_and_commit_of_its_package(self) -> None:
+        release, _, build = run("dpkg-deb", "--field", self.tool, "Version").strip().partition("+")
+        commit = build.split(".", 2)[2]
+        for place, name in (("tool", "sotto"), ("tool", "sottod"), ("web", "sotto-web")):
+            lines = run(f"{self.folder.name}/{place}/usr/bin/{name}", "--version").splitlines()
+            self.assertEqual(lines[0], f"{name} {release}+{commit}")
+
     def test_it_is_small(self) -> None:
         # Optimised, as it is shipped, it is smaller: tests/examples/out_of_tree.py --config opt.
         self.assertLess(os.path.getsize(self.tool), 4 * MB)

@@ -147,8 +147,8 @@ std::string SummaryText(const json::value& status, const json::array& files) {
   utsname system{};
   uname(&system);
   const json::value& data = Member(status, "data");
-  std::string text = "sotto " + std::string(kVersion) + " on " + system.sysname + " " +
-                     system.release + "\n" + TextOf(Member(data, "cluster")) + ", seen from " +
+  std::string text = "sotto " + BuildVersion() + " on " + system.sysname + " " + system.release +
+                     "\n" + TextOf(Member(data, "cluster")) + ", seen from " +
                      TextOf(Member(data, "node")) + ": " + TextOf(Member(data, "health")) + "\n\n";
   for (const auto& [state, count] : ObjectOf(Member(data, "members"))) {
     if (CountOf(count) > 0)

@@ -90,6 +90,8 @@ std::vector<Field> MemberFields() {
            },
        .raw = [](const json::value& row) { return TextOf(Member(row, "certificate_sha256")); },
        .wide = true});
+  fields.push_back(Plain("VERSION", "version"));
+  fields.back().wide = true;
   return fields;
 }
 
@@ -271,6 +273,7 @@ void PrintMember(const json::value& member, std::ostream& out) {
   line("boot id", TextOf(Member(member, "boot_id")));
   line("certificate", TextOf(Member(member, "certificate_sha256")));
   line("valid until", TextOf(Member(member, "certificate_not_after")));
+  line("version", TextOf(Member(member, "version")));
   PrintCases(member, out);
 }
 

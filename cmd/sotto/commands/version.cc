@@ -15,19 +15,27 @@ namespace sotto::cli {
 namespace {
 
 int RunVersion(Context& context) {
-  boost::json::object data{{"sotto", std::string(kVersion)}, {"sottod", nullptr}};
+  boost::json::object data{{"sotto", std::string(kVersion)},
+                           {"sottod", nullptr},
+                           {"sotto_commit", nullptr},
+                           {"sottod_commit", nullptr}};
+  if (!BuildCommit().empty()) data["sotto_commit"] = std::string(BuildCommit());
   auto client = context.Client();
   if (client.ok()) {
     client->set_timeout_s(context.TimeoutOr(1));
     // That no daemon runs is no error here.
     const auto answer = client->Get("/v1/version");
-    if (answer.ok()) data["sottod"] = Member(Member(*answer, "data"), "version");
+    if (answer.ok()) {
+      data["sottod"] = Member(Member(*answer, "data"), "version");
+      data["sottod_commit"] = Member(Member(*answer, "data"), "commit");
+    }
   }
   const boost::json::value envelope = LocalEnvelope("sotto.versions/1", std::move(data));
   return PrintOne(context, envelope, [&](std::ostream& out) {
     const std::string daemon = TextOf(Member(Member(envelope, "data"), "sottod"));
-    out << "sotto " << kVersion << '\n';
-    if (!daemon.empty()) out << "sottod " << Escape(daemon) << '\n';
+    const std::string commit = TextOf(Member(Member(envelope, "data"), "sottod_commit"));
+    out << "sotto " << BuildVersion() << '\n';
+    if (!daemon.empty()) out << "sottod " << Escape(VersionText(daemon, commit)) << '\n';
   });
 }
 
