@@ -87,6 +87,9 @@ class KeyCourier {
 
   // The cluster record: before the first stream, and after each change before any key passes.
   virtual void OnRecord(const ClusterRecord& /*record*/) {}
+  // Whether outsiders may know the key. A member that is handed such a key hears so with it.
+  virtual bool IsExposed(KeyId /*id*/) { return false; }
+  virtual void OnExposed(KeyId /*id*/) {}
   // A hash of the key history. 0: this courier keeps none, and the next two are not called.
   virtual uint64_t HistoryDigest() { return 0; }
   // The history for a member whose own has `digest`. It travels encrypted under the cluster key.

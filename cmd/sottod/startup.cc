@@ -264,7 +264,8 @@ void MakeKeeper(const Config& config, const LogSink& log, RunningParts* parts) {
   options.roster = {config.node.state_dir, config.gossip.protocol.keep_dead.millis(),
                     config.gossip.protocol.keep_left.millis()};
   for (const KnownPeer& peer : parts->peers->Peers()) {
-    options.roster.peers[peer.name] = std::min(peer.seen_unix_s, UnixSeconds()) * 1'000;
+    options.roster.peers[peer.name] =
+        std::max<int64_t>(UnixSeconds() - peer.seen_unix_s, 0) * 1'000;
   }
   parts->keeper = std::make_shared<KeyKeeper>(std::move(options), parts->database, parts->agent);
 }

@@ -158,7 +158,14 @@ std::vector<std::string> Conversation::OffersTo(const Preamble& theirs) const {
 
 // Each is judged by itself: one that cannot be used leaves the stream as it is.
 void Conversation::TakeOffers(const Preamble& theirs) {
+  // The mark comes with the key, in case the stream breaks before the history. It counts only for a
+  // key that the other end hands over, because a certificate alone must not mark keys.
+  std::vector<KeyId> exposed = theirs.exposed_keys;
+  std::erase_if(exposed, [this](KeyId id) { return host_->keyring().Find(id) != nullptr; });
   for (const std::string& wrapped : theirs.offers) host_->TakeKey(peer_.name, wrapped);
+  for (const KeyId id : exposed) {
+    if (host_->keyring().Find(id) != nullptr) host_->NoteExposedKey(id);
+  }
 }
 
 absl::Status Conversation::BeginSealed(const Preamble& preamble) {

@@ -52,6 +52,7 @@ class SyncHost {
   // Lines of evictions: who is out counts no more from here on, and its streams are cut.
   virtual void LearnEvicted(std::string_view lines) = 0;
   // As in KeyCourier.
+  virtual void NoteExposedKey(KeyId /*id*/) {}
   virtual std::string KeyHistoryFor(uint64_t /*digest*/) { return {}; }
   virtual void MergeKeyHistory(std::string_view /*history*/) {}
   // A frame under this key has opened: we seal with it, too, if it is newer than ours.

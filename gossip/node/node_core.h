@@ -116,6 +116,7 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
   void TakeKey(const std::string& from, const std::string& wrapped) override;
   void NoteUnknownKey(KeyId id) override;
   void LearnEvicted(std::string_view lines) override;
+  void NoteExposedKey(KeyId id) override;
   std::string KeyHistoryFor(uint64_t digest) override;
   void MergeKeyHistory(std::string_view history) override;
   void ConsiderSealing(KeyId id) override;

@@ -307,8 +307,15 @@ bool NodeCore::MayPassKey(KeyId id) { return options_.courier && options_.courie
 void NodeCore::DescribeKeys(Preamble* own) {
   if (!options_.courier) return;
   own->known_keys = options_.courier->KnownKeys();
+  for (const KeyId id : own->keys) {
+    if (options_.courier->IsExposed(id)) own->exposed_keys.push_back(id);
+  }
   own->history_digest = options_.courier->HistoryDigest();
   if (own->sealing_key) own->sealing_number = options_.courier->NumberOf(*own->sealing_key);
+}
+
+void NodeCore::NoteExposedKey(KeyId id) {
+  if (options_.courier) options_.courier->OnExposed(id);
 }
 
 std::string NodeCore::KeyHistoryFor(uint64_t digest) {

@@ -259,6 +259,7 @@ std::string EncodePreamble(const Preamble& preamble) {
   out.set_more_evicted(preamble.more_evicted);
   out.set_record_digest(preamble.record_digest);
   out.set_history_digest(preamble.history_digest);
+  for (const KeyId id : preamble.exposed_keys) out.add_exposed_keys(id.value);
   return out.SerializeAsString();
 }
 
@@ -285,7 +286,7 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   if (!Get(in.boot_nonce(), &out.boot_nonce)) {
     return invalid("the peer's preamble has no boot nonce");
   }
-  if (in.keys_size() > static_cast<int>(kPreambleKeysMax)) {
+  if (std::max(in.keys_size(), in.exposed_keys_size()) > static_cast<int>(kPreambleKeysMax)) {
     return invalid("the peer's preamble lists too many keys");
   }
   for (const uint32_t id : in.keys()) out.keys.push_back(KeyId{id});
@@ -312,6 +313,7 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   out.more_evicted = in.more_evicted();
   out.record_digest = in.record_digest();
   out.history_digest = in.history_digest();
+  for (const uint32_t id : in.exposed_keys()) out.exposed_keys.push_back(KeyId{id});
   if (in.has_sealing()) {
     out.sealing_key = KeyId{in.sealing_key()};
     if (std::find(out.keys.begin(), out.keys.end(), *out.sealing_key) == out.keys.end()) {

@@ -126,6 +126,7 @@ struct Preamble {
   // ClusterRecord::Digest and KeyCourier::HistoryDigest; 0: the sender has no such thing.
   uint64_t record_digest = 0;
   uint64_t history_digest = 0;
+  std::vector<KeyId> exposed_keys;  // of `keys`, as KeyCourier::IsExposed says
   friend bool operator==(const Preamble&, const Preamble&) = default;
 };
 

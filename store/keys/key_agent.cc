@@ -24,6 +24,7 @@ constexpr int64_t kAckEveryMs = 60'000;
 constexpr std::string_view kClaimVersion = "keys1";
 constexpr std::string_view kTakesKeys = "takes";  // earlier releases read no seventh word
 constexpr std::string_view kExposed = "exposed";
+constexpr std::string_view kDown = "down";
 // Rows in use beyond this are somebody's, and would cost every node the opening of each.
 constexpr size_t kLiveRowsMax = 4 * kStoredKeysMax;
 // Looks in a row that do not find what a member has handed over.
@@ -149,7 +150,8 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
        claim.trouble.empty() ? std::string("-") : claim.trouble,
        keks.empty() ? std::string("-") : absl::StrJoin(keks, ","),
        std::string(claim.takes_keys ? kTakesKeys : "-"), absl::StrCat(claim.leak_digest),
-       absl::StrCat(claim.stale_keys), std::string(claim.is_exposed ? kExposed : "-")},
+       absl::StrCat(claim.stale_keys), std::string(claim.is_exposed ? kExposed : "-"),
+       std::string(claim.knows_down_host ? kDown : "-")},
       " ");
 }
 
@@ -176,12 +178,13 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
     }
   }
   claim.takes_keys = words.size() > 6 && words[6] == kTakesKeys;
-  if (words.size() < 10) return claim;
+  if (words.size() < 11) return claim;
   if (!ParseNumber(std::string_view(words[7]), &claim.leak_digest) ||
       !ParseNumber(std::string_view(words[8]), &claim.stale_keys)) {
     return std::nullopt;
   }
   claim.is_exposed = words[9] == kExposed;
+  claim.knows_down_host = words[10] == kDown;
   return claim;
 }
 

@@ -32,8 +32,7 @@ KeyContext::KeyContext(KeyOptions key_options, KeyHost* key_host,
 }
 
 void KeyContext::UpdateRoster(const NodeView& view) {
-  roster.Update(view, host.UnixMs(),
-                [this](const std::string& name) { return host.AdmittedMsOf(name); });
+  roster.Update(view, [this](const std::string& name) { return host.AdmittedMsOf(name); });
 }
 
 absl::Status KeyContext::ObserveMembers(const KeyRows& rows) {

@@ -223,6 +223,7 @@ KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
     claim.sealing_id = sealing;
   }
   claim.takes_keys = context_.own_store;
+  claim.knows_down_host = context_.roster.HasDownHost();
   context_.ledger.Describe(&claim);
   const std::lock_guard lock(mutex_);
   if (claim.trouble.empty()) claim.trouble = ErrorCode(reports_.write_status);

@@ -67,6 +67,8 @@ class KeyGossip final : public KeyCourier {
   bool OnKeyTold(KeyId id, std::string_view member) override;
   void OnKeyRemoved(KeyId id, std::string_view member) override { removals_.OnRemoved(id, member); }
   void OnRecord(const ClusterRecord& record) override;
+  bool IsExposed(KeyId id) override { return context_.ledger.marks().Of(id) != KeyMark::kNone; }
+  void OnExposed(KeyId id) override { context_.ledger.MarkExposed(id); }
   uint64_t HistoryDigest() override { return context_.ledger.Digest(); }
   std::string HistoryFor(uint64_t digest) override;
   void MergeHistory(std::string_view history) override;

@@ -67,7 +67,7 @@ KeyLedger::KeyLedger(KeyAgent* agent, std::shared_ptr<NodeState> state)
   Load();
   CheckRecordFile();
   // A crash can come between the order to destroy a key and its removal from the table.
-  ApplyToAgent();
+  has_ring_changed_ = agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed));
 }
 
 // ---- marks --------------------------------------------------------------------------------------
@@ -94,6 +94,12 @@ bool KeyLedger::OnRecord(const ClusterRecord& record) {
   return true;
 }
 
+void KeyLedger::MarkExposed(KeyId id) {
+  const std::lock_guard lock(mutex_);
+  const NodeKeys ring = agent_->ring();
+  if (const NodeKey* key = ring.Find(id)) Raise({id, KeyMark::kExposed, key->number}, ring);
+}
+
 void KeyLedger::MarkAllLeaked() {
   const std::lock_guard lock(mutex_);
   const NodeKeys ring = agent_->ring();
@@ -107,6 +113,7 @@ void KeyLedger::Destroy(const std::set<KeyId>& ids) {
   const NodeKeys ring = agent_->ring();
   for (const KeyId id : ids) Raise({id, KeyMark::kDestroyed}, ring);
   CloseMarks(ring, agent_->lineage());
+  if (agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed))) has_ring_changed_ = true;
 }
 
 bool KeyLedger::Raise(KeyMarks::Entry entry, const NodeKeys& ring) {
@@ -124,7 +131,14 @@ bool KeyLedger::CloseMarks(const NodeKeys& ring, const KeyLineage& lineage) {
       if (!IsUpcoming(ring, id)) changed = Raise({id, KeyMark::kLeaked}, ring) || changed;
     }
   }
-  marks_.Trim(known);
+  // A flood of invented marks must not displace the orders for keys that this node has used.
+  std::set<KeyId> kept = known;
+  const std::map<uint64_t, KeyId> removed = agent_->removed();
+  for (auto key = removed.rbegin(); key != removed.rend() && kept.size() < KeyMarks::kMax / 2;
+       ++key) {
+    kept.insert(key->second);
+  }
+  marks_.Trim(kept);
   return changed;
 }
 
@@ -135,7 +149,8 @@ KeyMarks KeyLedger::marks() const {
 
 bool KeyLedger::ApplyToAgent() {
   const std::lock_guard lock(mutex_);
-  return agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed));
+  const bool changed = agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed));
+  return std::exchange(has_ring_changed_, false) || changed;
 }
 
 void KeyLedger::Describe(KeyClaim* claim) const {
@@ -160,7 +175,7 @@ int64_t KeyLedger::ActiveSince(const KeyRow& active, int64_t now_ms) {
   std::erase_if(active_since_, [&](const auto& key) {
     return key.first != active.id && !IsCurrent(ring, key.first);
   });
-  return std::min(active.activated_ms, active_since_[active.id]);
+  return active_since_[active.id];
 }
 
 bool KeyLedger::MergeAge(KeyId id, int64_t since_ms) {
@@ -256,8 +271,8 @@ void KeyLedger::Load() {
     NoteDamage(lineage);
     return;
   }
-  // A new host has neither file, and `sotto join` removes both from a host that rejoins.
-  if (IsMissing(body.status()) && IsMissing(lineage)) return;
+  // A new host has none of the three files, and `sotto join` removes them from one that rejoins.
+  if (IsMissing(body.status()) && IsMissing(lineage) && !Roster::Exists(folder)) return;
   stored_orders_ = Orders();
   NoteDamage(lineage);
   // Earlier releases wrote neither this file nor the roster.

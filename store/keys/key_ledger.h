@@ -37,12 +37,14 @@ class KeyLedger {
 
   // Returns whether the record orders a new key change.
   bool OnRecord(const ClusterRecord& record);
+  // A member has just handed this key over, and says that it has a mark.
+  void MarkExposed(KeyId id);
   // Marks every key that this node knows as leaked.
   void MarkAllLeaked();
-  // The mark of the key in use, or of a newer one, rises to kLeaked only.
+  // The agent drops the keys at once. The mark of the key in use, or of a newer one, rises to kLeaked only.
   void Destroy(const std::set<KeyId>& ids);
   KeyMarks marks() const;
-  // Makes the agent drop the destroyed keys. Returns whether its ring changed.
+  // Makes the agent drop the destroyed keys. Returns whether its ring changed since the last call.
   bool ApplyToAgent();
   // Adds what this node reports about its marks.
   void Describe(KeyClaim* claim) const;
@@ -98,6 +100,7 @@ class KeyLedger {
   bool has_record_ = false;  // the file `evicted` must exist
   std::string damage_;
   bool has_merged_ = false;
+  bool has_ring_changed_ = false;
   uint64_t durable_leak_digest_ = 0;
   size_t durable_stale_ = 0;
 

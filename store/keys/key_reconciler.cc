@@ -96,6 +96,8 @@ absl::StatusOr<KeyLook> KeyReconciler::ReadTable(KeyTable& table) {
     read_again();
   }
   if (!look.read) return look;
+  // A roster without the other files would look like a loss of state at the next start.
+  if (!std::exchange(has_saved_, true)) write_status_.Update(context_.ledger.Save());
   ObserveMembers(look.rows);
   if (context_.own_store && StoreTakenKeys(look.rows.newest(), table)) read_again();
   if (look.read && survey_.RecordAnswers(look.rows, table)) read_again();

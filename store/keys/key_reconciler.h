@@ -89,7 +89,8 @@ class KeyReconciler {
   bool has_left_ = false;
 
   // By Step alone.
-  bool refresh_due_ = false;   // the node does not have the agent's ring yet
+  bool refresh_due_ = false;  // the node does not have the agent's ring yet
+  bool has_saved_ = false;
   absl::Status write_status_;  // the first write of this step that failed
   StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_;
 };

@@ -20,6 +20,7 @@ absl::Status LeakCleanup::Begin(std::set<std::string> lock_out) {
     const std::lock_guard lock(mutex_);
     context_.ledger.MarkAllLeaked();
     lock_out_ = std::move(lock_out);
+    awaited_.clear();
   }
   context_.host.Wake(KeyWake::kNow);
   return context_.ledger.Save();
@@ -31,7 +32,6 @@ absl::Status LeakCleanup::Destroy(const std::set<KeyId>& ids) {
     context_.ledger.Destroy(ids);
     is_informing_ = true;
   }
-  context_.ledger.ApplyToAgent();
   context_.host.Wake(KeyWake::kNow);
   return context_.ledger.Save();
 }
@@ -91,17 +91,25 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
   for (const MemberInfo& member : view->members) {
     if (member.claims->software.empty()) earlier.insert(member.name);
   }
+  std::set<std::string> asked;
+  for (LivingMember& member : survey_.Living(rows)) asked.insert(std::move(member.name));
+  const std::vector<std::string> down = context_.Down(rows);
+  {
+    const std::lock_guard lock(mutex_);
+    for (const std::string& name : down) {
+      if (awaited_.contains(name)) asked.insert(name);
+    }
+  }
   std::vector<std::string> names;
-  for (LivingMember& member : survey_.Living(rows)) {
-    if (earlier.contains(member.name) || programs.contains(member.name)) continue;
+  for (const std::string& name : asked) {
+    if (earlier.contains(name) || programs.contains(name)) continue;
     KeyClaim claim;
-    if (member.name == context_.options.node) {
+    if (name == context_.options.node) {
       context_.ledger.Describe(&claim);
-    } else if (const auto answer = answers.find(member.name); answer != answers.end()) {
+    } else if (const auto answer = answers.find(name); answer != answers.end()) {
       claim = answer->second.claim;
     }
-    if (claim.leak_digest != digest || claim.stale_keys != 0)
-      names.push_back(std::move(member.name));
+    if (claim.leak_digest != digest || claim.stale_keys != 0) names.push_back(name);
   }
   return names;
 }
@@ -125,32 +133,55 @@ void LeakCleanup::Finish(const KeyRows& rows) {
   // The rotation driver replaces the key first.
   if (marks.Of(rows.newest_usable()->id) >= KeyMark::kLeaked || leaked.contains(active->id)) return;
   const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.host.SteadyMs());
-  KeyQuery query = survey_.QueryFor(rows);
-  if (leaked.empty()) {
-    const bool is_done = Unconfirmed(rows).empty();
-    if (!is_done) AskPaced(context_, survey_, query, lasted_ms);
-    lock.lock();
-    if (context_.ledger.marks().LeakDigest() != marks.LeakDigest()) return;
-    is_informing_ = !is_done;
-    lock_out_.reset();
-    return;
-  }
+  if (leaked.empty()) return Inform(rows, lasted_ms);
   const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
   if (lasted_ms < (is_ordered_here ? kFlightMs : TakeOverDelayMs(rank))) {
     return context_.host.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
   }
+  KeyQuery query = survey_.QueryFor(rows);
   query.waits_for = Needing(rows);
+  // Another member may know a host that this node does not. Only an operator may lock that out.
+  if (!is_ordered_here && query.waits_for.empty()) {
+    for (const auto& [name, answer] : survey_.Answers()) {
+      if (answer.claim.knows_down_host) return AskPaced(context_, survey_, query, lasted_ms);
+    }
+  }
   if (!query.waits_for.empty()) {
     // A host that is down may stay down for long, so most members leave the asking to a few.
     const bool is_due = survey_.SinceLastAsk() > (is_ordered_here || rank == 0 ? 0 : 600'000);
     if (is_due) AskPaced(context_, survey_, query, lasted_ms);
     return;
   }
-  context_.ledger.Destroy(leaked);
+  Order(leaked, rows);
+}
+
+void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
+  const std::vector<std::string> open = Unconfirmed(rows);
+  const std::set<std::string> live = context_.roster.Get().live;
+  const auto is_live = [&](const std::string& name) { return live.contains(name); };
+  if (std::any_of(open.begin(), open.end(), is_live)) {
+    AskPaced(context_, survey_, survey_.QueryFor(rows), lasted_ms);
+  }
+  const std::lock_guard lock(mutex_);
+  // An operator may have reported another leak meanwhile.
+  if (!context_.ledger.marks().With(KeyMark::kLeaked).empty()) return;
+  std::erase_if(awaited_, [&](const std::string& name) {
+    return !std::binary_search(open.begin(), open.end(), name);
+  });
+  is_informing_ = !open.empty();
+  lock_out_.reset();
+}
+
+void LeakCleanup::Order(const std::set<KeyId>& leaked, const KeyRows& rows) {
   for (const KeyId id : leaked) {
     if (rows.FindLive(id) != nullptr) survey_.NoteRemoved(id);
   }
-  lock.lock();
+  std::set<std::string> known = context_.roster.Get().live;
+  for (std::string& name : context_.Down(rows)) known.insert(std::move(name));
+  const std::lock_guard lock(mutex_);
+  context_.ledger.Destroy(leaked);
+  std::erase_if(known, [&](const auto& name) { return lock_out_ && lock_out_->contains(name); });
+  awaited_ = std::move(known);
   is_informing_ = true;
   context_.host.Log({LogLevel::kWarn,
                      "leaked_keys_destroyed",

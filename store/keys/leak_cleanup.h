@@ -38,18 +38,24 @@ class LeakCleanup {
 
   // The known hosts that may still need a leaked key, sorted.
   std::vector<std::string> Needing(const KeyRows& rows) const;
-  // The live members of this version that have not confirmed this node's marks, sorted.
+  // The members of this version that have not confirmed this node's marks, sorted: the live ones,
+  // and those that this node's order was meant for.
   std::vector<std::string> Unconfirmed(const KeyRows& rows) const;
   // The members that this node still has to inform of its order; empty if it gave none.
   std::vector<std::string> Uninformed(const KeyRows& rows) const;
 
  private:
+  void Order(const std::set<KeyId>& leaked, const KeyRows& rows);
+  void Inform(const KeyRows& rows, int64_t lasted_ms);
+
   KeyContext& context_;
   KeySurvey& survey_;
   mutable std::mutex mutex_;  // guards what follows
   // The hosts that may be locked out. Set while this node works on an operator's command.
   std::optional<std::set<std::string>> lock_out_;
   bool is_informing_ = false;
+  // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
+  std::set<std::string> awaited_;
   KeyTimer timer_;  // by the reconciler alone
 };
 

@@ -15,10 +15,8 @@ namespace sotto {
 namespace {
 
 constexpr char kHeader[] = "sotto-roster 1";
-// The stored time of last contact is this coarse, so that an idle node writes once an hour.
-constexpr int64_t kSeenStepMs = 3'600'000;
-// One such host is enough to pause the schedule, and the key history must fit into one message.
-constexpr size_t kLegacyBytesMax = 1'024;
+// The stored time of absence is this coarse, so that a node rarely writes while a host is down.
+constexpr int64_t kAbsenceStepMs = 600'000;
 
 std::string PathIn(const std::string& state_dir) { return state_dir + "/roster"; }
 
@@ -38,10 +36,10 @@ Roster::Roster(Options options) : options_(std::move(options)) {
     }
     if (ErrorCode(body.status()) != "FILE_MISSING") damage_ = body.status();
   }
-  for (const auto& [name, seen_ms] : options_.peers) hosts_[name].seen_ms = seen_ms;
+  for (const auto& [name, absent_ms] : options_.peers) hosts_[name].absent_ms = absent_ms;
 }
 
-// Each line is "NAME STATE KEYS SEEN READMITTED ASKED_BOOT".
+// Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT".
 void Roster::Parse(const std::string& body) {
   on_disk_ = body;
   for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
@@ -49,7 +47,7 @@ void Roster::Parse(const std::string& body) {
     Host host;
     uint32_t state = 0, keys = 0;
     if (words.size() < 6 || !IsValidMemberName(words[0]) || !absl::SimpleAtoi(words[1], &state) ||
-        !absl::SimpleAtoi(words[2], &keys) || !absl::SimpleAtoi(words[3], &host.seen_ms) ||
+        !absl::SimpleAtoi(words[2], &keys) || !absl::SimpleAtoi(words[3], &host.absent_ms) ||
         !absl::SimpleAtoi(words[4], &host.readmitted_ms) ||
         !absl::SimpleAtoi(words[5], &host.asked_boot) || state > 2 || keys > 2) {
       continue;
@@ -78,7 +76,7 @@ bool Roster::IsEvictedLocked(const std::string& name) const {
   return host == hosts_.end() || host->second.readmitted_ms < until->second;
 }
 
-void Roster::Update(const NodeView& view, int64_t now_ms, const AdmittedAt& admitted_at) {
+void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at) {
   // Asked without the lock, because the node calls OnEvictions while it holds its own.
   std::map<std::string, int64_t> admitted;
   for (const MemberInfo& member : view.members) {
@@ -86,6 +84,10 @@ void Roster::Update(const NodeView& view, int64_t now_ms, const AdmittedAt& admi
     if (IsEvicted(member.name)) admitted[member.name] = admitted_at(member.name);
   }
   const std::lock_guard lock(mutex_);
+  // Another thread may have brought a newer view.
+  if (view.now < updated_) return;
+  const int64_t elapsed_ms = has_met_member_ ? (view.now - updated_).millis() : 0;
+  updated_ = view.now;
   gone_.clear();
   std::set<std::string> shown;
   for (const MemberInfo& member : view.members) {
@@ -99,20 +101,19 @@ void Roster::Update(const NodeView& view, int64_t now_ms, const AdmittedAt& admi
       gone_.insert(member.name);
     } else if (hosts_.size() < kHostsMax || hosts_.contains(member.name)) {
       shown.insert(member.name);
-      See(member, now_ms - (view.now - member.since).millis(), now_ms);
+      See(member);
     }
   }
   for (auto& [name, host] : hosts_) {
-    host.seen_ms = std::min(host.seen_ms, now_ms);
+    host.absent_ms = host.state == State::kLive ? 0 : host.absent_ms + elapsed_ms;
     if (host.state == State::kLive && !shown.contains(name)) host.state = State::kDead;
   }
   std::erase_if(hosts_, [&](const auto& host) {
-    return !shown.contains(host.first) &&
-           (IsEvictedLocked(host.first) || HasExpired(host.second, now_ms));
+    return !shown.contains(host.first) && (IsEvictedLocked(host.first) || HasExpired(host.second));
   });
 }
 
-void Roster::See(const MemberInfo& member, int64_t since_ms, int64_t now_ms) {
+void Roster::See(const MemberInfo& member) {
   Host& host = hosts_[member.name];
   host.boot = std::max<uint32_t>(member.incarnation.boot_number(), 1);
   if (!member.claims->software.empty()) {
@@ -121,23 +122,21 @@ void Roster::See(const MemberInfo& member, int64_t since_ms, int64_t now_ms) {
   }
   if (member.state <= MemberState::kSuspect) {
     host.state = State::kLive;
-    host.seen_ms = now_ms;
     has_met_member_ = true;
     return;
   }
-  if (host.seen_ms == 0) host.seen_ms = since_ms;
   // The member table cannot forget a member that left, so the roster remembers that decision.
   if (host.state == State::kForgotten) return;
   host.state = member.state == MemberState::kLeft ? State::kLeft : State::kDead;
 }
 
 // For a host that the member table does not show.
-bool Roster::HasExpired(const Host& host, int64_t now_ms) const {
+bool Roster::HasExpired(const Host& host) const {
   if (host.keys == Keys::kTakesNone && host.state != State::kForgotten) return false;
   if (host.boot != 0) return true;  // the table has dropped it
   // This node itself may have been down for longer than the retention time.
   if (!has_met_member_) return false;
-  return now_ms - host.seen_ms >
+  return host.absent_ms >
          (host.state == State::kDead ? options_.keep_dead_ms : options_.keep_left_ms);
 }
 
@@ -175,25 +174,11 @@ Roster::Census Roster::Get() const {
   return census;
 }
 
-std::string Roster::ExportLegacy() const {
-  std::string text;
-  for (const std::string& name : Get().take_none) {
-    if (text.size() < kLegacyBytesMax) absl::StrAppend(&text, "legacy ", name, "\n");
-  }
-  return text;
-}
-
-void Roster::InheritLegacy(std::string_view history, int64_t now_ms) {
+bool Roster::HasDownHost() const {
   const std::lock_guard lock(mutex_);
-  if (!std::exchange(is_new_, false)) return;
-  for (const absl::string_view line :
-       absl::StrSplit(absl::string_view(history.data(), history.size()), '\n')) {
-    const std::vector<std::string> words = absl::StrSplit(line, ' ');
-    if (words.size() != 2 || words[0] != "legacy" || !IsValidMemberName(words[1])) continue;
-    if (hosts_.size() >= kHostsMax) return;
-    Host& host = hosts_.try_emplace(words[1], Host{.seen_ms = now_ms}).first->second;
-    if (host.keys == Keys::kUnknown) host.keys = Keys::kTakesNone;
-  }
+  return std::any_of(hosts_.begin(), hosts_.end(), [this](const auto& host) {
+    return host.second.state <= State::kLeft && !IsEvictedLocked(host.first);
+  });
 }
 
 absl::Status Roster::Save() {
@@ -205,8 +190,8 @@ absl::Status Roster::Save() {
     for (const auto& [name, host] : hosts_) {
       const State state = host.state == State::kLive ? State::kDead : host.state;
       absl::StrAppend(&text, name, " ", static_cast<int>(state), " ", static_cast<int>(host.keys),
-                      " ", host.seen_ms / kSeenStepMs * kSeenStepMs, " ", host.readmitted_ms, " ",
-                      host.asked_boot, "\n");
+                      " ", host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
+                      host.readmitted_ms, " ", host.asked_boot, "\n");
     }
   }
   if (text == on_disk_) return absl::OkStatus();

@@ -5,7 +5,8 @@
 // A host drops out when it is forgotten or evicted, or after the member table's retention time. A
 // member of an earlier release that cannot receive keys stays until it is upgraded or forgotten.
 //
-// It is stored in the file `roster` of the state directory. Times are Unix milliseconds.
+// It is stored in the file `roster` of the state directory. Absence is measured by the steady
+// clock while this node runs and has met a member, so a wrong clock makes it forget nobody.
 // Threads: every method from any thread. The constructor and Save block on the disk.
 #ifndef SOTTO_STORE_KEYS_ROSTER_H_
 #define SOTTO_STORE_KEYS_ROSTER_H_
@@ -34,7 +35,7 @@ class Roster {
     std::string state_dir;  // empty: nothing is stored
     int64_t keep_dead_ms = int64_t{7} * 86'400'000;
     int64_t keep_left_ms = int64_t{2} * 86'400'000;
-    // When each known peer was last seen. Used if there is no roster yet, as after an upgrade.
+    // How long ago each known peer was seen. Used if there is no roster yet, as after an upgrade.
     std::map<std::string, int64_t> peers = {};
   };
 
@@ -65,7 +66,7 @@ class Roster {
   const Options& options() const { return options_; }
 
   void OnEvictions(const Evictions& evictions);
-  void Update(const NodeView& view, int64_t now_ms, const AdmittedAt& admitted_at);
+  void Update(const NodeView& view, const AdmittedAt& admitted_at);
   // A member with another store answered whether it receives keys from members.
   void NoteAnswer(const std::string& name, bool takes_keys);
   // Returns whether the host was counted.
@@ -73,6 +74,7 @@ class Roster {
   // Whether the record evicts this name, and no later host with the name was seen.
   bool IsEvicted(const std::string& name) const;
   Census Get() const;
+  bool HasDownHost() const;
 
   // Lines for the key history that name the hosts which cannot receive keys. The member table may
   // have dropped such a host before a new node joins.
@@ -89,16 +91,16 @@ class Roster {
   struct Host {
     State state = State::kDead;
     Keys keys = Keys::kUnknown;
-    int64_t seen_ms = 0;
+    int64_t absent_ms = 0;
     int64_t readmitted_ms = 0;  // the eviction of this name that the host is known to be newer than
     uint32_t asked_boot = 0;    // the boot number at which `keys` was determined
     uint32_t boot = 0;          // not stored; 0: the member table has not shown it since this start
   };
 
   void Parse(const std::string& body);
-  void See(const MemberInfo& member, int64_t since_ms, int64_t now_ms);
+  void See(const MemberInfo& member);
   bool IsEvictedLocked(const std::string& name) const;
-  bool HasExpired(const Host& host, int64_t now_ms) const;
+  bool HasExpired(const Host& host) const;
 
   const Options options_;
   absl::Status damage_;
@@ -107,7 +109,7 @@ class Roster {
   std::map<std::string, int64_t> evicted_until_;
   std::set<std::string> gone_;
   bool has_met_member_ = false;
-  bool is_new_ = true;     // it knew no host at its start, and has not received a key history
+  Instant updated_;
   std::mutex save_mutex_;  // held during Save; guards on_disk_
   std::string on_disk_ = "none";
 };

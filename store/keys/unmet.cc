@@ -37,7 +37,7 @@ Unmet KeysStillNeeded(const std::vector<std::string>& down,
     absl::StrAppend(&text, " Not yet using the new key: ", NameList(behind), ".");
   }
   if (down.empty()) {
-    text += " Run `sotto keys status` to see the progress.";
+    text += " If this lasts, run `sotto keys rotate --now` again. It names the hosts in the way.";
   } else {
     absl::StrAppend(&text, " Destroying them would lock out hosts that are down: ", NameList(down),
                     ". Start those hosts, or run `sotto keys rotate --now");
@@ -53,8 +53,9 @@ Unmet KeysStillNeeded(const std::vector<std::string>& down,
 }
 
 Unmet KeysNotConfirmed(std::vector<std::string> members) {
-  std::string text = absl::StrCat("Destroyed keys may still be accepted by ", NameList(members),
-                                  ". Run `sotto status` there to see why.");
+  std::string text =
+      absl::StrCat("Destroyed keys may still be accepted by ", NameList(members),
+                   ". Start a host that is down, or run `sotto status` on it to see why.");
   return {"KEY_NOT_DESTROYED", std::move(text), std::move(members)};
 }
 

@@ -225,6 +225,35 @@ TEST(KeyLedger, TakesAMarkWithAnUnknownNumberAndLowersTheNumber) {
             absl::StrCat("mark ", ToString(Id(7)), " ", host.agent->HighestKnownNumber(), " 3\n"));
 }
 
+TEST(KeyLedger, ARowFromAnotherClockDoesNotAgeANewKey) {
+  Host host(1, 1);
+  KeyRow active;
+  active.id = Id(1);
+  active.activated_ms = kNow;
+  host.ledger->ActiveSince(active, kNow);
+  host.Rotate();
+  active.id = Id(2);
+  EXPECT_EQ(host.ledger->ActiveSince(active, kNow + 365 * kDay), kNow + 365 * kDay);
+}
+
+TEST(KeyLedger, TheReconcilerHearsOfAKeyThatACommandDestroyed) {
+  Host host(1, 2);
+  host.ledger->Destroy({Id(1)});
+  EXPECT_EQ(host.agent->ring().keys.size(), 1U);
+  EXPECT_TRUE(host.ledger->ApplyToAgent());
+  EXPECT_FALSE(host.ledger->ApplyToAgent());
+}
+
+TEST(KeyLedger, LosingBothKeyFilesIsReported) {
+  Host host(1, 1);
+  SOTTO_ASSERT_OK(Roster({host.folder.path()}).Save());
+  std::filesystem::remove(host.folder.File("key-history"));
+  std::filesystem::remove(host.folder.File("known-keys"));
+  host.Start(Evicting("x", true));
+  EXPECT_EQ(ErrorCode(host.ledger->damage()), "STATE_CORRUPT");
+  EXPECT_EQ(host.Mark(1), KeyMark::kExposed);
+}
+
 TEST(KeyLedger, SkipsLinesThatItCannotUse) {
   Host host(1, 2);
   const uint64_t digest = host.ledger->Digest();
@@ -244,6 +273,7 @@ class RosterTest : public testing::Test {
   Roster::Census See(const std::vector<std::pair<std::string, MemberState>>& members,
                      int64_t now_ms = kNow, int64_t admitted_ms = 0) {
     NodeView view;
+    view.now = Instant() + Duration::Millis(now_ms - kNow);
     for (const auto& [name, state] : members) {
       const auto claims = std::make_shared<AliveClaims>();
       if (name != "old") claims->software = "0.2.0";
@@ -252,7 +282,7 @@ class RosterTest : public testing::Test {
       member.state = state;
       member.claims = claims;
     }
-    roster_->Update(view, now_ms, [&](const std::string&) { return admitted_ms; });
+    roster_->Update(view, [&](const std::string&) { return admitted_ms; });
     SOTTO_EXPECT_OK(roster_->Save());
     return roster_->Get();
   }
@@ -266,11 +296,13 @@ constexpr MemberState kAlive = MemberState::kAlive;
 TEST_F(RosterTest, RemembersAbsentHostsAcrossARestartUntilTheirTimeIsUp) {
   See({{"a", kAlive}, {"b", kAlive}, {"c", MemberState::kLeft}});
   Start();
-  EXPECT_THAT(See({}, kNow + 30 * kDay).dead, ElementsAre("a", "b")) << "it may have been off";
-  EXPECT_THAT(See({{"a", kAlive}}, kNow + kDay).left, ElementsAre("c"));
-  EXPECT_THAT(See({{"a", kAlive}}, kNow + 3 * kDay).left, IsEmpty());
-  EXPECT_THAT(See({{"a", kAlive}}, kNow + 3 * kDay).dead, ElementsAre("b"));
-  EXPECT_THAT(See({{"a", kAlive}}, kNow + 8 * kDay).dead, IsEmpty());
+  constexpr int64_t kMet = kNow + 30 * kDay;
+  EXPECT_THAT(See({}, kMet).dead, ElementsAre("a", "b")) << "this node may be the one cut off";
+  EXPECT_THAT(See({{"a", kAlive}}, kMet).left, ElementsAre("c"));
+  EXPECT_THAT(See({{"a", kAlive}}, kMet + 3 * kDay).left, IsEmpty());
+  Start();
+  EXPECT_THAT(See({{"a", kAlive}}).dead, ElementsAre("b"));
+  EXPECT_THAT(See({{"a", kAlive}}, kNow + 5 * kDay).dead, IsEmpty());
 }
 
 TEST_F(RosterTest, KeepsAnEarlierReleaseUntilItIsForgotten) {
@@ -278,6 +310,7 @@ TEST_F(RosterTest, KeepsAnEarlierReleaseUntilItIsForgotten) {
   roster_->NoteAnswer("old", /*takes_keys=*/false);
   EXPECT_THAT(See({{"old", kAlive}}).unasked, IsEmpty());
   Start();
+  See({{"a", kAlive}});
   EXPECT_THAT(See({{"a", kAlive}}, kNow + 400 * kDay).legacy, ElementsAre("old"));
   EXPECT_TRUE(roster_->Forget("old"));
   EXPECT_THAT(See({{"a", kAlive}}, kNow + 400 * kDay).legacy, IsEmpty());

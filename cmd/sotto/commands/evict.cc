@@ -86,6 +86,7 @@ absl::StatusOr<std::string> SignWith(const Flags& flags, const KeyStatus& keys) 
   if (!flags.access_removed) {
     SOTTO_ASSIGN_OR_RETURN(lines, SignEviction(*pair, authority.cluster, flags.name, now_ms));
   }
+  // An entry without an order would replace one that ordered a key change.
   if (!keys.security || flags.keep_key) return lines;
   const KeyHolder* member = keys.Find(flags.name);
   const bool shares_store =
