@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/certificate.h"
 #include "crypto/removal.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
@@ -40,16 +41,24 @@ absl::Status CheckLines(const std::string& lines, const std::string& name, const
                               " joined. The clock of the host that signed it is behind"));
 }
 
-// Whether the host writes to this node's key table. Without the table, a server counts as shared.
+// Whether the host can read this node's key table. A server may be stalled, so it is not asked.
 bool SharesStore(KeyKeeper& keys, const std::string& name) {
   const KeyContext& context = keys.reconciler().context();
   if (context.sharing.IsApart(name)) return false;
-  const absl::StatusOr<std::shared_ptr<KeyTable>> table =
-      context.store_away ? absl::UnavailableError("") : keys.Table();
-  const absl::StatusOr<KeyRows> rows = table.ok() ? (*table)->Read() : table.status();
-  if (rows.ok() && rows->FindMember(name) != nullptr) return true;
   // A host that was forgotten has no row, but it still has the password of a shared server.
-  return !context.sharing.is_kept();
+  if (!context.own_store) return true;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.Table();
+  const absl::StatusOr<KeyRows> rows = table.ok() ? (*table)->Read() : table.status();
+  return !rows.ok() || rows->FindMember(name) != nullptr;
+}
+
+// An eviction covers the admissions up to now, so a clock that is behind would revoke nothing.
+absl::Status CheckClock(const Node& node) {
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(node.Tls().cert_pem));
+  if (UnixSeconds() >= own->not_before_unix_s()) return absl::OkStatus();
+  return Invalid(
+      "this host's clock is behind the start of its own certificate. Set the clock, or "
+      "run the command on another issuer. Nothing was changed");
 }
 
 absl::StatusOr<std::string> SignLines(Node& node, KeyKeeper& keys, const std::string& state_dir,
@@ -95,6 +104,7 @@ absl::StatusOr<std::string> LinesFor(Node& node, KeyKeeper& keys, const std::str
     return CodedError(absl::StatusCode::kFailedPrecondition, "MEMBER_IS_SELF",
                       "a node cannot evict itself. Run the command on another member");
   }
+  SOTTO_RETURN_IF_ERROR(CheckClock(node));
   std::string lines = order.line;
   if (lines.empty()) {
     SOTTO_ASSIGN_OR_RETURN(lines, SignLines(node, keys, state_dir, order));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -11,6 +12,7 @@
 #include "crypto/envelope.h"
 #include "crypto/frame_codec.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/key_courier.h"
 #include "store/file_rules.h"
@@ -24,7 +26,6 @@ constexpr int64_t kAckEveryMs = 60'000;
 constexpr std::string_view kClaimVersion = "keys1";
 constexpr std::string_view kTakesKeys = "takes";  // earlier releases read no seventh word
 constexpr std::string_view kExposed = "exposed";
-constexpr std::string_view kDown = "down";
 // Rows in use beyond this are somebody's, and would cost every node the opening of each.
 constexpr size_t kLiveRowsMax = 4 * kStoredKeysMax;
 // Looks in a row that do not find what a member has handed over.
@@ -144,15 +145,18 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
   for (const KekId& kek : claim.keks) {
     if (keks.size() < kClaimKeksMax) keks.push_back(ToString(kek));
   }
-  return absl::StrJoin(
+  std::string text = absl::StrJoin(
       {std::string(kClaimVersion), KeyWord(claim.held, claim.held_id),
        KeyWord(claim.sealing, claim.sealing_id), absl::StrCat(claim.key_drops),
        claim.trouble.empty() ? std::string("-") : claim.trouble,
        keks.empty() ? std::string("-") : absl::StrJoin(keks, ","),
        std::string(claim.takes_keys ? kTakesKeys : "-"), absl::StrCat(claim.leak_digest),
-       absl::StrCat(claim.stale_keys), std::string(claim.is_exposed ? kExposed : "-"),
-       std::string(claim.knows_down_host ? kDown : "-")},
+       absl::StrCat(claim.stale_keys), std::string(claim.is_exposed ? kExposed : "-")},
       " ");
+  for (const std::string& name : claim.down) {
+    if (text.size() + 1 + name.size() <= kKeyClaimBytesMax) absl::StrAppend(&text, " ", name);
+  }
+  return text;
 }
 
 std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
@@ -178,13 +182,13 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
     }
   }
   claim.takes_keys = words.size() > 6 && words[6] == kTakesKeys;
-  if (words.size() < 11) return claim;
+  if (words.size() < 10) return claim;
   if (!ParseNumber(std::string_view(words[7]), &claim.leak_digest) ||
       !ParseNumber(std::string_view(words[8]), &claim.stale_keys)) {
     return std::nullopt;
   }
   claim.is_exposed = words[9] == kExposed;
-  claim.knows_down_host = words[10] == kDown;
+  std::copy_if(words.begin() + 10, words.end(), std::back_inserter(claim.down), IsValidMemberName);
   return claim;
 }
 

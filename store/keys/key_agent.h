@@ -77,7 +77,7 @@ struct KeyClaim {
   uint64_t leak_digest = 0;  // KeyMarks::LeakDigest of the marks on its disk; 0: it does not say
   uint64_t stale_keys = 0;   // leaked or destroyed keys that it still accepts
   bool is_exposed = false;   // the key that it encrypts with has a mark
-  bool knows_down_host = false;
+  std::vector<std::string> down;  // known hosts that are not live; as many as fit
 };
 // One line, at most kKeyClaimBytesMax; nothing in it is secret.
 std::string EncodeKeyClaim(const KeyClaim& claim);

@@ -26,6 +26,12 @@ KeyContext::KeyContext(KeyOptions key_options, KeyHost* key_host,
       roster(options.roster),
       sharing(options.sharing) {
   ledger.NoteDamage(roster.damage());
+  const std::string& state_dir = options.roster.state_dir;
+  if (ledger.had_history() && !state_dir.empty() && !Roster::Exists(state_dir)) {
+    ledger.NoteDamage(absl::DataLossError(state_dir + "/roster is missing"));
+  }
+  // From now on each of the files proves that the others existed. A step reports a failure.
+  if (ledger.Save().ok()) roster.Save().IgnoreError();
   store_away = options.from_cache;
   is_apart = !sharing.Get().apart.empty();
   own_store = options.sharing.one_machine || is_apart;

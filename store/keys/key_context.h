@@ -72,9 +72,10 @@ struct KeyContext {
   Roster roster;
   SharingWatch sharing;
 
-  std::atomic<bool> store_away{false};  // the last step could not read the table
-  std::atomic<bool> own_store{false};   // this store may belong to this host alone
-  std::atomic<bool> is_apart{false};    // a known member uses another store
+  std::atomic<bool> store_away{false};          // the last step could not read the table
+  std::atomic<bool> own_store{false};           // this store may belong to this host alone
+  std::atomic<bool> is_apart{false};            // a known member uses another store
+  std::atomic<bool> has_met_known_host{false};  // a host from before this start is live
 };
 
 }  // namespace sotto

@@ -43,6 +43,8 @@ KeySet KeyGossip::Keys() {
 }
 
 std::string KeyGossip::OfferTo(KeyId id, const KeyPeer& peer) {
+  // Without its record, this node cannot tell whether the peer was evicted.
+  if (context_.ledger.has_lost_record() && !context_.has_met_known_host) return {};
   return context_.agent->OfferTo(id, peer);
 }
 
@@ -223,7 +225,7 @@ KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
     claim.sealing_id = sealing;
   }
   claim.takes_keys = context_.own_store;
-  claim.knows_down_host = context_.roster.HasDownHost();
+  claim.down = context_.roster.Down();
   context_.ledger.Describe(&claim);
   const std::lock_guard lock(mutex_);
   if (claim.trouble.empty()) claim.trouble = ErrorCode(reports_.write_status);

@@ -54,7 +54,7 @@ class KeyGossip final : public KeyCourier {
   void Begin(Node* node, const LogSink& log) override { context_.host.Begin(node, log); }
   void Stop() override { context_.host.Stop(); }
   KeySet Keys() override;
-  std::string Offer(KeyId id) override { return context_.agent->Offer(id); }
+  std::string Offer(KeyId id) override { return OfferTo(id, {}); }
   absl::Status Take(std::string_view wrapped) override;
   bool UseNewer(KeyId id) override;
   bool OnUnknownKey(KeyId id) override;

@@ -79,6 +79,7 @@ bool KeyLedger::OnRecord(const ClusterRecord& record) {
   has_record_ = has_record_ || record.Digest() != ClusterRecord().Digest();
   bool is_new = false;
   if (orders_) {
+    has_lost_record_ = false;
     is_new = !std::includes(orders_->begin(), orders_->end(), orders.begin(), orders.end());
   } else if (stored_orders_) {
     // A record that lost orders gets them again from a member, and they count as new then.
@@ -266,6 +267,7 @@ void KeyLedger::Load() {
   KeyLineage::Load(folder, &lineage);
   const absl::StatusOr<std::string> body = ReadCheckedFile(folder + kFileName, kHeader);
   if (body.ok()) {
+    had_history_ = true;
     on_disk_ = *body;
     for (const std::string& line : Split(*body, '\n')) ParseStored(line);
     NoteDamage(lineage);
@@ -284,6 +286,7 @@ void KeyLedger::CheckRecordFile() {
   const std::string lines = ReadEvicted(state_->folder(), &problem);
   if (problem.ok() || (IsMissing(problem) && !has_record_)) return;
   NoteDamage(problem);
+  has_lost_record_ = true;
   // The damage is on disk before the file looks whole again.
   if (!Save().ok()) return;
   WriteEvicted(state_->folder(), lines.substr(0, lines.rfind('\n') + 1)).IgnoreError();
@@ -293,6 +296,7 @@ void KeyLedger::ParseStored(const std::string& line) {
   const Words words = Split(line, ' ');
   if (const std::optional<KeyMarks::Entry> mark = KeyMarks::ParseLine(line)) marks_.Raise(*mark);
   if (line == "has-record") has_record_ = true;
+  if (line == "lost-record") has_lost_record_ = true;
   if (line.starts_with("damage ")) damage_ = line.substr(sizeof("damage ") - 1);
   if (words.size() != 3) return;
   Orders orders;
@@ -313,7 +317,8 @@ std::string KeyLedger::Format() const {
     absl::StrAppend(&text, "orders ", stored_orders_->count, " ", stored_orders_->digest, "\n");
   }
   if (has_record_) text += "has-record\n";
-  if (!damage_.empty()) absl::StrAppend(&text, "damage ", damage_, "\n");
+  if (has_lost_record_) text += "lost-record\n";
+  if (!damage_.empty() && is_damage_stored_) absl::StrAppend(&text, "damage ", damage_, "\n");
   for (const auto& [id, since_ms] : active_since_) {
     absl::StrAppend(&text, "active ", ToString(id), " ", since_ms, "\n");
   }
@@ -367,9 +372,16 @@ void KeyLedger::NoteDamage(const absl::Status& problem) {
   absl::StrAppend(&damage_, damage_.empty() ? "" : "; ", text);
 }
 
-void KeyLedger::OnCaughtUp() {
+void KeyLedger::OnCaughtUp(bool is_alone) {
   const std::lock_guard lock(mutex_);
+  is_damage_stored_ = !is_alone;
   if (has_merged_) damage_.clear();
+  if (has_merged_ || is_alone) has_lost_record_ = false;
+}
+
+bool KeyLedger::has_lost_record() const {
+  const std::lock_guard lock(mutex_);
+  return has_lost_record_;
 }
 
 }  // namespace sotto

@@ -69,8 +69,13 @@ class KeyLedger {
   // STATE_CORRUPT: a state file was damaged or missing. It lasts until OnCaughtUp.
   absl::Status damage() const;
   void NoteDamage(const absl::Status& problem);
-  // This node sees every known member. Clears the damage once a member has sent its history.
-  void OnCaughtUp();
+  // This node sees every known member. Clears the damage once a member has sent its history. A node
+  // that knows no member reports the damage until its next start.
+  void OnCaughtUp(bool is_alone = false);
+  // Whether the file `key-history` was there at the start.
+  bool had_history() const { return had_history_; }
+  // Whether the cluster record was damaged or missing, and has not changed since.
+  bool has_lost_record() const;
 
  private:
   // The key changes that were ordered when the marks were last brought up to date.
@@ -90,6 +95,7 @@ class KeyLedger {
 
   KeyAgent* const agent_;
   const std::shared_ptr<NodeState> state_;
+  bool had_history_ = false;  // set by the constructor
 
   mutable std::mutex mutex_;  // guards what follows; taken before the agent's
   KeyMarks marks_;
@@ -99,6 +105,8 @@ class KeyLedger {
   std::optional<std::set<std::string>> orders_;
   bool has_record_ = false;  // the file `evicted` must exist
   std::string damage_;
+  bool is_damage_stored_ = true;
+  bool has_lost_record_ = false;
   bool has_merged_ = false;
   bool has_ring_changed_ = false;
   uint64_t durable_leak_digest_ = 0;
@@ -106,7 +114,7 @@ class KeyLedger {
 
   std::mutex save_mutex_;  // held during Save; guards what follows
   std::string on_disk_;
-  uint64_t lineage_saved_ = 0;  // as KeyAgent::lineage_changes counts
+  std::optional<uint64_t> lineage_saved_;  // as KeyAgent::lineage_changes counts
 };
 
 }  // namespace sotto

@@ -96,8 +96,6 @@ absl::StatusOr<KeyLook> KeyReconciler::ReadTable(KeyTable& table) {
     read_again();
   }
   if (!look.read) return look;
-  // A roster without the other files would look like a loss of state at the next start.
-  if (!std::exchange(has_saved_, true)) write_status_.Update(context_.ledger.Save());
   ObserveMembers(look.rows);
   if (context_.own_store && StoreTakenKeys(look.rows.newest(), table)) read_again();
   if (look.read && survey_.RecordAnswers(look.rows, table)) read_again();
@@ -113,7 +111,11 @@ absl::StatusOr<KeyLook> KeyReconciler::ReadTable(KeyTable& table) {
 void KeyReconciler::ObserveMembers(const KeyRows& rows) {
   write_status_.Update(context_.ObserveMembers(rows));
   const Roster::Census census = context_.roster.Get();
-  if (census.dead.empty()) context_.ledger.OnCaughtUp();
+  if (census.dead.empty()) context_.ledger.OnCaughtUp(census.live.empty() && census.left.empty());
+  const auto is_live = [&](const std::string& name) { return census.live.contains(name); };
+  if (std::any_of(known_at_start_.begin(), known_at_start_.end(), is_live)) {
+    context_.has_met_known_host = true;
+  }
   // If every node asked at each join, every member would answer every other. So a node asks ahead
   // of a key change only where the rows do not show who shares its store, and asks members of
   // earlier releases whether they can receive keys.
@@ -297,15 +299,13 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
                                   report.waits_for.empty() ? reports.waits_for : report.waits_for,
                                   report.blocked.ok() ? report.status : report.blocked));
   } else if (!marks.With(KeyMark::kLeaked).empty()) {
-    const std::vector<std::string> absent = context_.Down(rows);
+    const std::set<std::string> absent = cleanup_.DownAnywhere(rows);
     std::vector<std::string> down;
     for (std::string& name : cleanup_.Needing(rows)) {
-      if (std::binary_search(absent.begin(), absent.end(), name)) down.push_back(std::move(name));
+      if (absent.contains(name)) down.push_back(std::move(name));
     }
     std::vector<std::string> behind = reports.waits_for;
-    std::erase_if(behind, [&](const std::string& name) {
-      return std::binary_search(absent.begin(), absent.end(), name);
-    });
+    std::erase_if(behind, [&](const std::string& name) { return absent.contains(name); });
     unmet.push_back(KeysStillNeeded(down, behind));
   } else if (std::vector<std::string> names = cleanup_.Uninformed(rows); !names.empty()) {
     unmet.push_back(KeysNotConfirmed(std::move(names)));

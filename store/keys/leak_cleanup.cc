@@ -55,6 +55,20 @@ absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable&
   return removed;
 }
 
+std::set<std::string> LeakCleanup::DownAnywhere(const KeyRows& rows) const {
+  const std::vector<std::string> own = context_.Down(rows);
+  std::set<std::string> down(own.begin(), own.end());
+  const Roster::Census census = context_.roster.Get();
+  for (const auto& [member, answer] : survey_.Answers()) {
+    for (const std::string& name : answer.claim.down) {
+      const bool is_settled = census.live.contains(name) || census.gone.contains(name) ||
+                              name == context_.options.node || context_.roster.IsEvicted(name);
+      if (!is_settled) down.insert(name);
+    }
+  }
+  return down;
+}
+
 std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
   const KeyMarks marks = context_.ledger.marks();
   const KeyAnswers answers = survey_.Answers();
@@ -71,14 +85,14 @@ std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
     const KeyMember* row = rows.FindMember(name);
     return row != nullptr && row->sealing && is_safe(rows.Find(*row->sealing));
   };
-  std::vector<std::string> names = context_.Down(rows);
-  for (LivingMember& member : survey_.Living(rows)) names.push_back(std::move(member.name));
+  std::set<std::string> known = DownAnywhere(rows);
+  for (LivingMember& member : survey_.Living(rows)) known.insert(std::move(member.name));
+  std::vector<std::string> names(known.begin(), known.end());
   const std::lock_guard lock(mutex_);
   std::erase_if(names, [&](const std::string& name) {
     if (name == context_.options.node) return is_safe(rows.active());
     return has_moved(name) || (lock_out_ && lock_out_->contains(name));
   });
-  std::sort(names.begin(), names.end());
   return names;
 }
 
@@ -116,9 +130,19 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
 
 std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
   std::unique_lock lock(mutex_);
-  if (!is_informing_) return {};
+  const bool is_informing = is_informing_;
+  const std::set<std::string> informed = informed_;
   lock.unlock();
-  return Unconfirmed(rows);
+  std::vector<std::string> names;
+  if (is_informing) names = Unconfirmed(rows);
+  if (informed.empty()) return names;
+  const std::shared_ptr<const NodeView> view = context_.host.View();
+  for (const MemberInfo& member : view->members) {
+    const bool is_earlier =
+        member.state <= MemberState::kSuspect && member.claims->software.empty();
+    if (is_earlier && informed.contains(member.name)) names.push_back(member.name);
+  }
+  return names;
 }
 
 void LeakCleanup::Finish(const KeyRows& rows) {
@@ -140,12 +164,6 @@ void LeakCleanup::Finish(const KeyRows& rows) {
   }
   KeyQuery query = survey_.QueryFor(rows);
   query.waits_for = Needing(rows);
-  // Another member may know a host that this node does not. Only an operator may lock that out.
-  if (!is_ordered_here && query.waits_for.empty()) {
-    for (const auto& [name, answer] : survey_.Answers()) {
-      if (answer.claim.knows_down_host) return AskPaced(context_, survey_, query, lasted_ms);
-    }
-  }
   if (!query.waits_for.empty()) {
     // A host that is down may stay down for long, so most members leave the asking to a few.
     const bool is_due = survey_.SinceLastAsk() > (is_ordered_here || rank == 0 ? 0 : 600'000);
@@ -181,6 +199,7 @@ void LeakCleanup::Order(const std::set<KeyId>& leaked, const KeyRows& rows) {
   const std::lock_guard lock(mutex_);
   context_.ledger.Destroy(leaked);
   std::erase_if(known, [&](const auto& name) { return lock_out_ && lock_out_->contains(name); });
+  informed_ = known;
   awaited_ = std::move(known);
   is_informing_ = true;
   context_.host.Log({LogLevel::kWarn,

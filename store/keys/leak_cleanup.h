@@ -36,12 +36,16 @@ class LeakCleanup {
   // Orders the leaked keys destroyed once that is safe, and sends the order to the members.
   void Finish(const KeyRows& rows);
 
+  // The hosts that are down, as this node or a member knows. A member that joined later has never
+  // seen them.
+  std::set<std::string> DownAnywhere(const KeyRows& rows) const;
   // The known hosts that may still need a leaked key, sorted.
   std::vector<std::string> Needing(const KeyRows& rows) const;
   // The members of this version that have not confirmed this node's marks, sorted: the live ones,
   // and those that this node's order was meant for.
   std::vector<std::string> Unconfirmed(const KeyRows& rows) const;
-  // The members that this node still has to inform of its order; empty if it gave none.
+  // The members that may not have carried out this node's order, including those that run an
+  // earlier release and cannot confirm it. Empty if this node gave no order since its start.
   std::vector<std::string> Uninformed(const KeyRows& rows) const;
 
  private:
@@ -56,7 +60,8 @@ class LeakCleanup {
   bool is_informing_ = false;
   // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
   std::set<std::string> awaited_;
-  KeyTimer timer_;  // by the reconciler alone
+  std::set<std::string> informed_;  // the members that were live at that order
+  KeyTimer timer_;                  // by the reconciler alone
 };
 
 }  // namespace sotto

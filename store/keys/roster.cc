@@ -174,11 +174,13 @@ Roster::Census Roster::Get() const {
   return census;
 }
 
-bool Roster::HasDownHost() const {
+std::vector<std::string> Roster::Down() const {
   const std::lock_guard lock(mutex_);
-  return std::any_of(hosts_.begin(), hosts_.end(), [this](const auto& host) {
-    return host.second.state <= State::kLeft && !IsEvictedLocked(host.first);
-  });
+  std::vector<std::string> names;
+  for (const auto& [name, host] : hosts_) {
+    if (host.state <= State::kLeft && !IsEvictedLocked(name)) names.push_back(name);
+  }
+  return names;
 }
 
 absl::Status Roster::Save() {

@@ -74,7 +74,8 @@ class Roster {
   // Whether the record evicts this name, and no later host with the name was seen.
   bool IsEvicted(const std::string& name) const;
   Census Get() const;
-  bool HasDownHost() const;
+  // The hosts in `dead` and `left` of the census, sorted.
+  std::vector<std::string> Down() const;
 
   // Lines for the key history that name the hosts which cannot receive keys. The member table may
   // have dropped such a host before a new node joins.

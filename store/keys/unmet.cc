@@ -53,9 +53,9 @@ Unmet KeysStillNeeded(const std::vector<std::string>& down,
 }
 
 Unmet KeysNotConfirmed(std::vector<std::string> members) {
-  std::string text =
-      absl::StrCat("Destroyed keys may still be accepted by ", NameList(members),
-                   ". Start a host that is down, or run `sotto status` on it to see why.");
+  std::string text = absl::StrCat("Destroyed keys may still be accepted by ", NameList(members),
+                                  ". Start the host if it is down, upgrade it if it runs an "
+                                  "earlier release, or run `sotto status` on it.");
   return {"KEY_NOT_DESTROYED", std::move(text), std::move(members)};
 }
 

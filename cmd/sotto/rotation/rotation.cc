@@ -135,8 +135,8 @@ bool Rotation::Open() {
   record_.retire_after_s = order_.retire_after_s.value_or(status_.retire_after_s);
   if (!status_.remark.empty()) record_.remark = status_.remark_code + ": " + status_.remark;
   CountDrops();
-  absl::Status named = CheckNames(status_, "--skip", order_.skip);
-  named.Update(CheckNames(status_, "--yes-lock-out", order_.lock_out));
+  // --yes-lock-out may name a host that only other members know. A wrong name locks out nobody.
+  const absl::Status named = CheckNames(status_, "--skip", order_.skip);
   if (!named.ok()) return Stop(RotationEnd::kFailed, named);
   if (pause_->interrupted()) return Stop(RotationEnd::kInterrupted);
   const bool replaces = status_.security && (order_.now || order_.after_eviction);

@@ -71,7 +71,8 @@ std::string Within(std::string_view sentence) {
   if (!text.empty() && text.back() == '.') text.pop_back();
   const bool is_word = text.size() > 1 && text[1] >= 'a' && text[1] <= 'z';
   const bool is_article = text.rfind("A ", 0) == 0;
-  if (is_word || is_article) text[0] = static_cast<char>(text[0] - 'A' + 'a');
+  const bool is_upper = !text.empty() && text[0] >= 'A' && text[0] <= 'Z';
+  if (is_upper && (is_word || is_article)) text[0] = static_cast<char>(text[0] - 'A' + 'a');
   return text;
 }
 
