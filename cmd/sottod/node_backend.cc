@@ -15,6 +15,7 @@
 #include "cmd/sottod/evictor.h"
 #include "cmd/sottod/health.h"
 #include "cmd/sottod/process.h"
+#include "cmd/sottod/token_revocation.h"
 #include "cmd/version.h"
 #include "crypto/succession.h"
 #include "crypto/validity.h"
@@ -249,22 +250,22 @@ absl::StatusOr<EvictOutcome> NodeBackend::Evict(const EvictOrder& order) {
   if (!config_.store.password.empty() || !config_.store.password_file.empty()) {
     outcome.still_knows.emplace_back("store.password");
   }
-  if (order.check || order.access_removed) return outcome;
-  // What follows is left undone where it fails, and logged: the member is out.
-  const auto not_done = [&](const char* what, const absl::Status& status) {
-    parts_.log->Write({LogLevel::kWarn,
-                       what,
-                       {{"member", order.name},
-                        {"code", ErrorCode(status)},
-                        {"message", std::string(status.message())}}});
-  };
-  const absl::StatusOr<RevokedTokens> ended = parts_.join_server->RevokeTokensOf(order.name);
-  if (!ended.ok()) not_done("invitations_not_ended", ended.status());
-  outcome.ended_invitations = ended.ok() ? ended->tokens : 0;
-  // Its place is free. Whom gossip does not know has none.
+  if (order.access_removed) return outcome;
+  const TokenRevocation tokens =
+      AskTokenRevocation(*parts_.node, order.name, std::chrono::seconds(1));
+  outcome.ended_invitations = tokens.tokens;
+  outcome.admitted_hosts = tokens.admitted;
+  outcome.issuers_pending = tokens.pending;
+  for (const auto& [issuer, code] : tokens.failed) outcome.issuers_pending.push_back(issuer);
+  if (order.check) return outcome;
+  // The eviction stands even if a step below fails, so a failure is only logged.
   const absl::Status forgotten = Forget(order.name);
   if (!forgotten.ok() && ErrorCode(forgotten) != "MEMBER_UNKNOWN") {
-    not_done("evicted_not_forgotten", forgotten);
+    parts_.log->Write({LogLevel::kWarn,
+                       "evicted_not_forgotten",
+                       {{"member", order.name},
+                        {"code", ErrorCode(forgotten)},
+                        {"message", std::string(forgotten.message())}}});
   }
   const absl::Status told = parts_.node->SendEvent(kEvictedEvent, order.name, /*coalesce=*/false);
   if (!told.ok()) {

@@ -41,7 +41,8 @@ class KeyLedger {
   void MarkExposed(KeyId id);
   // Marks every key that this node knows as leaked.
   void MarkAllLeaked();
-  // The agent drops the keys at once. The mark of the key in use, or of a newer one, rises to kLeaked only.
+  // The agent drops the keys at once. The mark of the key in use, or of a newer one, rises to
+  // kLeaked only.
   void Destroy(const std::set<KeyId>& ids);
   KeyMarks marks() const;
   // Makes the agent drop the destroyed keys. Returns whether its ring changed since the last call.
