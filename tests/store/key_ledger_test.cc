@@ -318,9 +318,9 @@ TEST_F(RosterTest, KeepsAnEarlierReleaseUntilItIsForgotten) {
 
 TEST(Roster, OnlyANewNodeInheritsTheHostsThatTakeNoKeys) {
   Roster first({}), second({});
-  first.InheritLegacy("age 1 2\nlegacy old\nlegacy \x1b\nlegacy a b\n", kNow);
-  second.InheritLegacy(first.ExportLegacy(), kNow);
-  second.InheritLegacy("legacy later\n", kNow);
+  first.InheritLegacy("age 1 2\nlegacy old\nlegacy \x1b\nlegacy a b\n");
+  second.InheritLegacy(first.ExportLegacy());
+  second.InheritLegacy("legacy later\n");
   EXPECT_THAT(second.Get().take_none, ElementsAre("old"));
   EXPECT_TRUE(second.Forget("old"));
   EXPECT_THAT(second.ExportLegacy(), IsEmpty());
