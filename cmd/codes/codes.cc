@@ -26,7 +26,7 @@ std::vector<CodeInfo> Collect() {
         internal::TrustPages(), internal::JoiningPages(), internal::IssuerPages(),
         internal::DaemonPages(), internal::HandlerPages(), internal::MessagePages(),
         internal::ReachPages(), internal::SaidPages(), internal::WebPages(), internal::WordsPages(),
-        internal::CaPages(), internal::RejoinPages()}) {
+        internal::RejoinPages(), internal::CaPages()}) {
     all.insert(all.end(), pages.begin(), pages.end());
   }
   std::sort(all.begin(), all.end(),

@@ -100,6 +100,7 @@ DaemonSnapshot NodeBackend::Look() const {
   for (HealthNote& note : parts_.eviction_guard->Notes()) {
     out.lasting_notes.push_back(std::move(note));
   }
+  for (HealthNote& note : parts_.ca->Notes()) out.lasting_notes.push_back(std::move(note));
   for (HealthNote& note :
        FindLostAddresses(out.view->advertised, interfaces_, LookAtThisHost().addresses)) {
     out.lasting_notes.push_back(std::move(note));

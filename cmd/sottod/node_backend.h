@@ -44,6 +44,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     JoinServer* join_server = nullptr;
     CaKeeper* ca = nullptr;
     EvictionGuard* eviction_guard = nullptr;
+    CaKeeper* ca = nullptr;
     KekLoader kek_loader;
     DiscoveryKeeper* discovery = nullptr;  // null: it is not enabled
     PeerKeeper* peers = nullptr;

@@ -142,7 +142,7 @@ std::string KeyGossip::HistoryFor(uint64_t digest) {
 }
 
 void KeyGossip::MergeHistory(std::string_view history) {
-  context_.roster.InheritLegacy(history, context_.host.UnixMs());
+  context_.roster.InheritLegacy(history);
   if (context_.ledger.Merge(history, context_.host.UnixMs())) context_.host.Wake(KeyWake::kAsked);
 }
 

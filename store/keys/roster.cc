@@ -17,6 +17,8 @@ namespace {
 constexpr char kHeader[] = "sotto-roster 1";
 // The stored time of absence is this coarse, so that a node rarely writes while a host is down.
 constexpr int64_t kAbsenceStepMs = 600'000;
+// One such host is enough to pause the schedule, and the key history must fit into one message.
+constexpr size_t kLegacyBytesMax = 1'024;
 
 std::string PathIn(const std::string& state_dir) { return state_dir + "/roster"; }
 
@@ -181,6 +183,27 @@ std::vector<std::string> Roster::Down() const {
     if (host.state <= State::kLeft && !IsEvictedLocked(name)) names.push_back(name);
   }
   return names;
+}
+
+std::string Roster::ExportLegacy() const {
+  std::string text;
+  for (const std::string& name : Get().take_none) {
+    if (text.size() < kLegacyBytesMax) absl::StrAppend(&text, "legacy ", name, "\n");
+  }
+  return text;
+}
+
+void Roster::InheritLegacy(std::string_view history) {
+  const std::lock_guard lock(mutex_);
+  if (!std::exchange(is_new_, false)) return;
+  for (const absl::string_view line :
+       absl::StrSplit(absl::string_view(history.data(), history.size()), '\n')) {
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    if (words.size() != 2 || words[0] != "legacy" || !IsValidMemberName(words[1])) continue;
+    if (hosts_.size() >= kHostsMax) return;
+    Host& host = hosts_[words[1]];
+    if (host.keys == Keys::kUnknown) host.keys = Keys::kTakesNone;
+  }
 }
 
 absl::Status Roster::Save() {

@@ -81,7 +81,7 @@ class Roster {
   // have dropped such a host before a new node joins.
   std::string ExportLegacy() const;
   // Only a new node reads them, and only once, so that a forgotten host does not return.
-  void InheritLegacy(std::string_view history, int64_t now_ms);
+  void InheritLegacy(std::string_view history);
 
   // Writes the file if it changed. STATE_UNWRITABLE.
   absl::Status Save();
@@ -111,6 +111,7 @@ class Roster {
   std::set<std::string> gone_;
   bool has_met_member_ = false;
   Instant updated_;
+  bool is_new_ = true;     // it knew no host at its start, and has not received a key history
   std::mutex save_mutex_;  // held during Save; guards on_disk_
   std::string on_disk_ = "none";
 };
