@@ -17,8 +17,12 @@ constexpr CodeInfo kPages[] = {
      "sotto ca rotate --compromised changes one host only. The others trust the stolen CA and use "
      "the old cluster key until they rejoin.",
      "Run sotto invite NAME here and sotto join TOKEN --new-ca on that host. For a stolen host, "
-     "run "
-     "sotto forget NAME."},
+     "run sotto evict NAME."},
+    {"REJOIN_UNFINISHED", "sottod does not start, because a rejoin of this host did not finish.",
+     "sotto join was interrupted while it replaced the certificate and the keys, so they may not "
+     "belong together.",
+     "Run the same sotto join command again. If its token has expired, run sotto invite NAME on an "
+     "issuer."},
     {"CA_ROTATION_FAILED", "This host cannot continue to replace the CA.",
      "A step failed, for example because the disk is full or the database is down. The message "
      "names the cause.",

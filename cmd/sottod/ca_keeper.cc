@@ -8,6 +8,7 @@
 
 #include "cmd/config/check_config.h"
 #include "crypto/ca_rotation.h"
+#include "crypto/removal.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -302,6 +303,10 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const KnownHosts& 
   if (prepared_->is_compromised) {
     std::set<std::string> others = to_rejoin_.names();
     for (const auto& [name, host] : hosts) others.insert(name);
+    // The new CA voids the old evictions. Health must keep naming hosts that can read the database.
+    for (const Removal& removal : Removals(node_->Trust()->record())) {
+      if (removal.has_store_access) others.insert(removal.name);
+    }
     others.erase(parts_.host.config.node.name);
     SOTTO_RETURN_IF_ERROR(to_rejoin_.Set(fingerprint, std::move(others)));
     SOTTO_RETURN_IF_ERROR(reset_.Begin(prepared_->ca));

@@ -31,7 +31,7 @@ constexpr Advice kAdvice[] = {
      "Down: HOSTS. Start each host, or run sotto ca rotate --yes-lock-out NAME on an issuer"},
     {CaStep::kMustRejoin,
      "Not rejoined: HOSTS. Run sotto invite NAME here and sotto join TOKEN --new-ca there. For a "
-     "stolen host, run sotto forget with its name"},
+     "stolen host, run sotto evict with its name"},
 };
 
 std::string AdviceFor(const CaStatus& status) {

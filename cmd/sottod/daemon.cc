@@ -480,10 +480,8 @@ void Daemon::Tick() {
   log_->Tick();
   parts_.callbacks->Tick();
   parts_.eviction_guard->Tick();
-  if (!parts_.eviction_guard->is_evicted()) {
-    issuers_->Tick();
-    ca_keeper_->Tick();
-  }
+  if (!parts_.eviction_guard->is_evicted()) issuers_->Tick();
+  ca_keeper_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));

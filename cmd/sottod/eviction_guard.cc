@@ -82,11 +82,10 @@ void EvictionGuard::Begin(Node* node, JoinServer* server, AgentQueries* queries)
 void EvictionGuard::Update(Node& node) {
   const std::vector<Refusal> refusals = node.Refusals();
   const TrustStoreRef trust = node.Trust();
-  const bool has_reloaded = trust_generation_.exchange(trust->generation()) != trust->generation();
-  const std::string admission = has_reloaded ? AdmissionOf(node.Tls().cert_pem) : "";
+  std::string admission = AdmissionOf(node.Tls().cert_pem);
   const std::lock_guard lock(mutex_);
   const bool was_evicted = self_.is_evicted();
-  if (has_reloaded) self_.SetAdmission(admission, UnixMillis());
+  self_.SetAdmission(std::move(admission), UnixMillis());
   self_.Update(*node.View(), refusals, trust->evictions(), UnixMillis());
   if (self_.is_evicted() == was_evicted) return;
   if (was_evicted) {
@@ -161,7 +160,7 @@ absl::Status EvictionGuard::CheckMayAdmit(Node& node) {
   if (!self_.is_evicted() && (is_answered || self_.RejectedBy().empty())) return absl::OkStatus();
   return CodedError(
       absl::StatusCode::kFailedPrecondition, "ISSUER_EVICTED",
-      absl::StrCat(name_, " has been evicted, so it issues no tokens and admits no ", "hosts"));
+      absl::StrCat(name_, " has been evicted, so it issues no tokens and admits no hosts"));
 }
 
 bool EvictionGuard::MayRunHandlers(const Event& event) {

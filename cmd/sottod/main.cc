@@ -21,6 +21,7 @@
 #include "cmd/sottod/log.h"
 #include "cmd/sottod/outbox.h"
 #include "cmd/sottod/process.h"
+#include "cmd/sottod/startup.h"
 #include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
 
@@ -94,6 +95,13 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
   if (IsUnconfigured(sources, loaded)) {
     Say(UnconfiguredText());
     return kStartBadConfig;
+  }
+  const absl::Status prepared =
+      loaded.ok() && !flags.check ? PrepareIdentity(loaded.config) : absl::OkStatus();
+  if (!prepared.ok()) {
+    Say(ErrorText(ErrorCode(prepared), std::string(prepared.message()),
+                  RealValuesOf(loaded.config)));
+    return ExitCodeOf(prepared);
   }
   const std::vector<ConfigFinding> findings = Check(loaded, flags.check);
   const StartExit verdict = ExitOfFindings(findings);

@@ -96,7 +96,6 @@ DaemonSnapshot NodeBackend::Look() const {
                         key.key->id() == ring.sealing ? report.kek : ""});
   }
   AddDiscoveryNote(&out);
-  for (HealthNote& note : parts_.ca->Notes()) out.lasting_notes.push_back(std::move(note));
   for (HealthNote& note : parts_.eviction_guard->Notes()) {
     out.lasting_notes.push_back(std::move(note));
   }

@@ -42,7 +42,6 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     CertificateKeeper* certificate_keeper = nullptr;
     IssuerService* issuers = nullptr;
     JoinServer* join_server = nullptr;
-    CaKeeper* ca = nullptr;
     EvictionGuard* eviction_guard = nullptr;
     CaKeeper* ca = nullptr;
     KekLoader kek_loader;

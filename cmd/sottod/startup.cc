@@ -1,9 +1,12 @@
 #include "cmd/sottod/startup.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/sottod/discovery_keeper.h"
@@ -12,11 +15,15 @@
 #include "cmd/start_exit.h"
 #include "cmd/version.h"
 #include "crypto/certificate.h"
+#include "crypto/certificate_request.h"
 #include "crypto/envelope.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "store/certificates/effective_ca.h"
+#include "store/certificates/issuer.h"
+#include "store/certificates/renewed_pair.h"
 #include "store/file_rules.h"
 #include "store/keys/key_table.h"
 #include "store/keys/local_server.h"
@@ -279,6 +286,34 @@ void MakeJoinServer(const Config& config, const LogSink& log, RunningParts* part
       [guard = parts->eviction_guard](Node& node) { return guard->CheckMayAdmit(node); }});
 }
 
+// An issuer that has lost `renewed.pem` after a CA rotation has only a certificate of the retired
+// CA. It may be the only host that can sign a new one.
+absl::Status RenewUnderNewCa(const Config& config) {
+  const std::string& state_dir = config.node.state_dir;
+  SOTTO_RETURN_IF_ERROR(Issuer::Open(state_dir).status());
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
+  const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
+  const std::string cas = EffectiveCaPem(state_dir, config.node.cluster, files.ca_pem);
+  if (cas == files.ca_pem) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> chain,
+                         Certificate::AllFromPem(files.cert_pem));
+  SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust,
+                         TrustStore::Create(cas, "", config.node.cluster, 1, nullptr, ""));
+  if (chain.empty()) return absl::OkStatus();
+  const absl::Status verdict =
+      trust->Verify(*chain.front(), chain, CertificateRole::kNode, kAnyTime).status();
+  if (ErrorCode(verdict) != "CERT_UNTRUSTED") return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::OpenTrusted(state_dir, cas));
+  SOTTO_ASSIGN_OR_RETURN(const std::string request, CreateCertificateRequest(files.key_pem));
+  SOTTO_ASSIGN_OR_RETURN(
+      const CertificateRef renewed,
+      issuer.Renew({config.node.cluster, CertificateRole::kNode, config.node.name}, *chain.front(),
+                   request));
+  PemPair pair{ToPem(*renewed), files.key_pem};
+  const absl::Cleanup wipe_pair = [&pair] { WipeText(&pair.key_pem); };
+  return KeepRenewedPair(state_dir, files.configured, pair);
+}
+
 }  // namespace
 
 DaemonExit ExitCodeOf(const absl::Status& status) {
@@ -311,6 +346,17 @@ TlsMaterial ToMaterial(const TlsFiles& files) {
   TlsMaterial material{files.ca_pem, files.cert_pem, files.key_pem, files.crl_pem};
   material.evicted = files.evicted;
   return material;
+}
+
+absl::Status PrepareIdentity(const Config& config) {
+  const std::string& state_dir = config.node.state_dir;
+  if (access((state_dir + "/rejoin-unfinished").c_str(), F_OK) == 0) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "REJOIN_UNFINISHED",
+                      "the last `sotto join` on this host did not finish");
+  }
+  // If this fails, the configuration check reports the untrusted certificate.
+  static_cast<void>(RenewUnderNewCa(config));
+  return absl::OkStatus();
 }
 
 absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollback,

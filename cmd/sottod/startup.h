@@ -66,6 +66,10 @@ struct RunningParts {
   std::unique_ptr<Node> node;
 };
 
+// Call it before the configuration is checked. It lets an issuer replace its own certificate if a
+// CA rotation has retired it. FAILED_PRECONDITION REJOIN_UNFINISHED.
+absl::Status PrepareIdentity(const Config& config);
+
 // Takes the state folder, reads the keys, raises the boot number durably, starts the node. Where
 // the database is away, the keys come from the key cache, unless store.when_down says no. Blocks on
 // disk and database. The error's code says what to mend.

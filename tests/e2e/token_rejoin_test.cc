@@ -239,6 +239,53 @@ TEST_F(TokenRejoin, AnotherClusterIsRefusedAndANewCaNeedsTheFlag) {
   EXPECT_TRUE(Sees(3, 2));
 }
 
+TEST_F(TokenRejoin, AnEvictedMemberReplacesAStolenCaAndTheOthersRejoin) {
+  Add(2);
+  Add(3);
+  ASSERT_EQ(On(1, {"evict", Name(2), "--yes"}).exit, 0);
+  ASSERT_TRUE(Reports(2, "EVICTED"));
+  const std::vector<std::string> reset = {"ca",    "rotate",     "--compromised",
+                                          "--yes", "--recovery", folder_.File("new.recovery")};
+  const Result replaced = On(2, reset);
+  ASSERT_EQ(replaced.exit, 0) << replaced.output;
+  EXPECT_THAT(On(2, reset).output, HasSubstr("CA_ROTATION_REFUSED"));
+  // A token of the stolen CA must not take the recovered host back.
+  EXPECT_THAT(Sotto({"join", Invite(1, {Name(2)}), "--dir", Dir(2)}).output,
+              HasSubstr("JOIN_OTHER_CA"));
+  for (const int host : {1, 3}) {
+    const Result result = Sotto({"join", Invite(2, {Name(host)}), "--dir", Dir(host), "--new-ca"});
+    ASSERT_EQ(result.exit, 0) << result.output;
+  }
+  EXPECT_TRUE(Sees(1, 3) && Sees(3, 2) && Sees(2, 1));
+  EXPECT_TRUE(Eventually([&] { return Get(2, "/v1/ca", "data.phase") == "\"stable\""; }));
+}
+
+TEST_F(TokenRejoin, TheOnlyIssuerLosesItsCertificateAfterACaRotation) {
+  Add(2);
+  const Result rotated = On(1, {"ca", "rotate", "--recovery", folder_.File("new.recovery")});
+  ASSERT_EQ(rotated.exit, 0) << rotated.output;
+  Kill(1);
+  ASSERT_TRUE(fs::remove(Dir(1) + "/state/renewed.pem"));
+  Start(1);
+  EXPECT_TRUE(Sees(1, 2));
+}
+
+TEST_F(TokenRejoin, AnInterruptedRejoinKeepsTheDaemonStoppedUntilItIsRepeated) {
+  Add(2);
+  Kill(2);
+  const std::string token = Invite(1, {Name(2)}), obstacle = Dir(2) + "/state/key.cache";
+  fs::remove(obstacle);
+  fs::create_directory(obstacle);
+  EXPECT_THAT(Sotto({"join", token, "--dir", Dir(2)}).output, HasSubstr("FILE_UNWRITABLE"));
+  const std::string log = folder_.File("refused");
+  EXPECT_EQ(Run("sottod", {"--config", Dir(2) + "/sottod.toml"}, log)->Wait(seconds(30)), 78);
+  EXPECT_THAT(ReadFile(log), HasSubstr("REJOIN_UNFINISHED"));
+  fs::remove(obstacle);
+  const Result again = Sotto({"join", token, "--dir", Dir(2)});
+  EXPECT_EQ(again.exit, 0) << again.output;
+  EXPECT_TRUE(Sees(2, 1));
+}
+
 TEST_F(TokenRejoin, AReplacedHostCannotReturn) {
   Add(2);
   Kill(2);

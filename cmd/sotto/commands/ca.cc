@@ -186,6 +186,11 @@ absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client, co
   const json::value& data = Member(status, "data");
   const std::string phase = TextOf(Member(data, "phase"));
   json::object order{{"lock_out", json::array(flags.lock_out.begin(), flags.lock_out.end())}};
+  if (flags.compromised && phase == "rejoining" && !flags.restart) {
+    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
+                               "this host has already replaced the CA, and hosts are rejoining"),
+                    "do", "see sotto ca status. If the new CA was stolen too, add --restart");
+  }
   const bool is_open = phase == "rotating" || phase == "retiring";
   if (flags.compromised ? phase == "resetting" : is_open && !flags.restart) {
     context.Note("Continuing the rotation that is in progress.");
@@ -291,7 +296,7 @@ void PrintAfterCompromise(const json::value& data, std::ostream& out) {
   out << "These hosts still trust the old CA: " << JoinWords(hosts) << ".\n"
       << "  For each host that you trust: sotto invite NAME here, and there: sotto join TOKEN "
          "--new-ca\n"
-      << "  For a stolen host: sotto forget NAME\n";
+      << "  For a stolen host: sotto evict NAME\n";
 }
 
 int PrintFinished(Context& context, json::value envelope, const Flags& flags,
@@ -316,15 +321,16 @@ int PrintFinished(Context& context, json::value envelope, const Flags& flags,
 }
 
 int RunRotate(Context& context, const Flags& flags) {
-  if (flags.compromised && (flags.restart || !flags.lock_out.empty())) {
-    return context.Fail(Complaint{kExitUsage, "USAGE",
-                                  "--compromised locks out every other host, so it takes neither "
-                                  "--yes-lock-out nor --restart"});
+  if (flags.compromised && !flags.lock_out.empty()) {
+    return context.Fail(
+        Complaint{kExitUsage, "USAGE",
+                  "--compromised locks out every other host, so it does not take --yes-lock-out"});
   }
   const auto client = ClientOf(context);
   if (!client.ok()) return context.Fail(client.status());
   if (flags.compromised &&
-      !context.Confirm("This host will reject every other host until it rejoins. Continue?")) {
+      !context.Confirm("This host will treat every other host as dead until it rejoins, and will "
+                       "run its event handlers for them. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
   absl::StatusOr<RecoveryFile> file = Begin(context, *client, flags);

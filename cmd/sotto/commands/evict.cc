@@ -149,7 +149,9 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const json::value
   };
   note("down", "Down: ", ". A host that is down learns of the eviction when it reconnects.");
   note("earlier_release", "Running an earlier release: ",
-       ". Such a member cannot report a key that it shared with " + name + " during a partition.");
+       ". Such a member cannot report a key that it shared with " + name +
+           " during a partition. If one is an issuer, run `sotto invite --end` on it to revoke its "
+           "tokens.");
   if (NumberOf(Member(data, "ended_invitations")).value_or(0) > 0) {
     context.Note("Revoked the join token that " + name +
                  " used. Run `sotto invite` for a new one.");

@@ -27,6 +27,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "store/certificates/effective_ca.h"
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/issuer.h"
 #include "store/certificates/renewed_pair.h"
@@ -40,8 +41,9 @@ namespace {
 
 // The state files that belong to the former certificate and the former keys. The tokens in
 // `invitations` must not become valid again when an evicted issuer rejoins.
-constexpr const char* kReplacedStateFiles[] = {
-    "renewed.pem", "known-keys", "key-history", "key.cache", "invitations", "revoked", "roster"};
+constexpr const char* kReplacedStateFiles[] = {"renewed.pem", "known-keys",  "key-history",
+                                               "key.cache",   "invitations", "revoked",
+                                               "roster",      "ca-renew",    "ca-rejoin"};
 
 absl::Status FileError(const std::string& action, const std::string& path) {
   return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
@@ -140,8 +142,15 @@ absl::Status SetUntrustedCaAside(const Config& config, const Joined& joined) {
 // Whether the cluster trusts a CA of this host, or has retired one in a planned replacement.
 bool HasCommonCa(const Config& config, const Joined& offer) {
   const std::string record = ReadEvicted(config.node.state_dir) + "\n" + offer.evicted;
-  const absl::StatusOr<TrustStoreRef> own = TrustStore::Create(
-      ReadPlainFile(config.tls.ca).value_or(""), "", offer.cluster, 1, nullptr, record);
+  // After `sotto ca rotate --compromised`, the configured files still hold the stolen CA.
+  std::string ca_pem = ReadPlainFile(config.tls.ca).value_or("");
+  PemPair pair{ReadPlainFile(config.tls.cert).value_or(""), ""};
+  const absl::Status replaced =
+      UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config));
+  WipeText(&pair.key_pem);
+  if (!replaced.ok()) return false;
+  const absl::StatusOr<TrustStoreRef> own =
+      TrustStore::Create(ca_pem, "", offer.cluster, 1, nullptr, record);
   const absl::StatusOr<TrustStoreRef> theirs =
       TrustStore::Create(offer.authority_pem, "", offer.cluster, 1, nullptr, offer.evicted);
   if (!theirs.ok()) return false;
@@ -155,7 +164,7 @@ bool HasCommonCa(const Config& config, const Joined& offer) {
     }
   }
   // The CA file may be lost.
-  const auto chain = Certificate::AllFromPem(ReadPlainFile(config.tls.cert).value_or(""));
+  const auto chain = Certificate::AllFromPem(pair.certificate_pem);
   if (!chain.ok() || chain->empty()) return false;
   const absl::Status verdict =
       (*theirs)->Verify(*chain->front(), *chain, CertificateRole::kNode, kAnyTime).status();
@@ -197,6 +206,11 @@ void PendingKey::Remove() { unlink(path_.c_str()); }
 std::string PreviousKey(const Config& config) {
   const std::optional<uid_t> owner = FolderOwner(config.tls.key);
   PemPair pair{ReadPlainFile(config.tls.cert).value_or(""), ReadPrivateKey(config.tls.key, owner)};
+  std::string ca_pem;
+  if (!UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) {
+    WipeText(&pair.key_pem);
+    return {};
+  }
   UseRenewedPair(config.node.state_dir, &pair, ServiceOwner(config));
   return std::move(pair.key_pem);
 }
@@ -244,6 +258,9 @@ absl::Status InstallIdentity(const Config& config, const Joined& joined,
   // The lock keeps a supervisor from starting sottod on half of the files.
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<NodeState> state,
                          NodeState::Open(state_dir, config.node.cluster, config.node.name));
+  // sottod does not start while this file exists: it could mix the new key with the former CA.
+  const std::string unfinished = state_dir + "/rejoin-unfinished";
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(unfinished, "", 0600));
   SOTTO_RETURN_IF_ERROR(WriteKek(config, joined.gift.kek));
   SOTTO_ASSIGN_OR_RETURN(const bool has_new_keys, ReplaceClusterKeys(config, joined));
   if (has_new_keys) SOTTO_RETURN_IF_ERROR(state->AcceptRollbackTo(0));
@@ -259,6 +276,8 @@ absl::Status InstallIdentity(const Config& config, const Joined& joined,
   SOTTO_RETURN_IF_ERROR(WriteTlsFiles(config, joined, key_pem));
   // Until here, this file has kept the node from trusting a compromised CA in its configured files.
   SOTTO_RETURN_IF_ERROR(DeleteFile(state_dir + "/replaced-ca.pem"));
+  SOTTO_RETURN_IF_ERROR(SyncDirectory(state_dir));
+  SOTTO_RETURN_IF_ERROR(DeleteFile(unfinished));
   return SyncDirectory(state_dir);
 }
 
