@@ -127,9 +127,10 @@ absl::StatusOr<SecretBytes> OpenUnderKek(const Kek& kek, KekUse use, BoundFields
   const std::span<const uint8_t> nonce = box.subspan(kCommitmentBytes, kNonceBytes);
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes commitment, Derive(kek, nonce, labels.commit));
   if (CRYPTO_memcmp(commitment.view().data(), box.data(), kCommitmentBytes) != 0) {
-    return CodedError(StatusCode::kUnauthenticated, "KEK_MISMATCH",
-                      absl::StrCat("the value refers to the key-encryption key ",
-                                   ToString(kek.id()), " but was encrypted with a different key"));
+    return CodedError(
+        StatusCode::kUnauthenticated, "KEK_MISMATCH",
+        absl::StrCat("cannot decrypt the stored key: it is labelled with the key-encryption key ",
+                     ToString(kek.id()), ", but was encrypted with a different key"));
   }
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes key, Derive(kek, nonce, labels.key));
 

@@ -109,8 +109,8 @@ absl::Status CheckSpread(const KeyRows& rows, const KeyTable::ActivateParams& pa
   if (lacking.empty()) return absl::OkStatus();
   std::sort(lacking.begin(), lacking.end());
   return Forbidden("KEY_NOT_SPREAD",
-                   absl::StrCat("generation ", params.generation, " is not installed yet on ",
-                                absl::StrJoin(lacking, ", ")));
+                   absl::StrCat("the cluster key of generation ", params.generation,
+                                " is not installed yet on ", absl::StrJoin(lacking, ", ")));
 }
 
 }  // namespace

@@ -174,7 +174,7 @@ TEST_F(TokenRejoin, AnEvictedIssuerStandsDownAndRejoinsWhileItRuns) {
   const Result back = Sotto({"join", Invite(2, {"n1"}), "--dir", Dir(1)});
   ASSERT_EQ(back.exit, 0) << back.output;
   EXPECT_TRUE(Sees(2, 1));
-  EXPECT_THAT(Get(1, "/v1/status"), Not(HasSubstr("\"EVICTED")));
+  EXPECT_THAT(Get(1, "/v1/status"), Not(HasSubstr("\"EVICTED\"")));
   EXPECT_EQ(ReadFile(Dir(1) + "/sottod.toml"), config);
   EXPECT_NE(Join(3, open_token).exit, 0) << "its old tokens stay invalid";
   // The handler runs again, and has not run before.

@@ -358,7 +358,8 @@ void AddCa(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
   const std::string recovery_help =
-      "The recovery file to create (default: CLUSTER-ID.recovery, next to --config or in your "
+      "The recovery file to create (default: CLUSTER-ID.recovery, in the directory of the --config "
+      "file, or else in your "
       "home directory)";
   Verb ca = root.Sub("ca", "Show or replace the cluster's CA");
   ca.Example("sotto ca", "The same as sotto ca status").Run([&context] {

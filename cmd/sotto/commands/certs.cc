@@ -288,7 +288,9 @@ void AddCerts(Verb& root) {
       .Text("--dir", &flags->dir, "DIR", dir_help)
       .Switch("--renew", &flags->renew,
               "Replace existing files, and keep the old certificate in former/")
-      .Switch("--admin", &flags->admin, "Issue a client certificate for a person; nodes reject it")
+      .Switch("--admin", &flags->admin,
+              "Issue a certificate that identifies an administrator. It cannot be used as a node "
+              "certificate")
       .Choice("--kind", &flags->kind, {"p256", "ed25519"}, "Key type (default: p256)")
       .Number("--days", &flags->days, 1, 825, "N",
               "Days until the certificate expires (default: 800)")

@@ -205,7 +205,8 @@ void AddInit(Verb& root) {
             "Name of the cluster; it appears in every certificate")
       .Text("--name", &flags->name, "NAME", "Name of this node (default: the hostname)")
       .Text("--bind", &flags->bind, "ADDR",
-            "Address to listen on, UDP and TCP (default: the address of the default route, port "
+            "Address to listen on, UDP and TCP (default: this host's address on the interface with "
+            "the default route, port "
             "7950)")
       .Choice("--profile", &flags->profile, {"local", "lan", "wan"},
               "Timer settings for the type of network (default: lan)")
