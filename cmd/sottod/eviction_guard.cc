@@ -82,10 +82,11 @@ void EvictionGuard::Begin(Node* node, JoinServer* server, AgentQueries* queries)
 void EvictionGuard::Update(Node& node) {
   const std::vector<Refusal> refusals = node.Refusals();
   const TrustStoreRef trust = node.Trust();
-  std::string admission = AdmissionOf(node.Tls().cert_pem);
+  const bool has_reloaded = trust_generation_.exchange(trust->generation()) != trust->generation();
+  const std::string admission = has_reloaded ? AdmissionOf(node.Tls().cert_pem) : "";
   const std::lock_guard lock(mutex_);
   const bool was_evicted = self_.is_evicted();
-  self_.SetAdmission(std::move(admission), UnixMillis());
+  if (has_reloaded) self_.SetAdmission(admission, UnixMillis());
   self_.Update(*node.View(), refusals, trust->evictions(), UnixMillis());
   if (self_.is_evicted() == was_evicted) return;
   if (was_evicted) {

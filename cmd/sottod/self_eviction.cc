@@ -45,9 +45,9 @@ SelfEviction::SelfEviction(const std::string& state_dir, std::string admission)
 void SelfEviction::SetAdmission(std::string admission, int64_t now_unix_ms) {
   if (admission == admission_) return;
   admission_ = std::move(admission);
-  admission_changed_unix_ms_ = now_unix_ms;
+  admitted_unix_ms_ = now_unix_ms;
   rejections_.clear();
-  is_file_damaged_ = false;
+  is_evicted_ = is_file_damaged_ = false;
 }
 
 void SelfEviction::Update(const NodeView& view, const std::vector<Refusal>& refusals,
@@ -59,8 +59,7 @@ void SelfEviction::Update(const NodeView& view, const std::vector<Refusal>& refu
     // The peer is an address unless TLS has authenticated it.
     const bool is_member = IsValidMemberName(refusal.peer);
     if (refusal.code == "TLS_REFUSED_REVOKED" && is_member && is_recent(refusal.unix_ms)) {
-      if (evictions.UntilMs(refusal.peer) >= refusal.unix_ms) continue;
-      if (refusal.unix_ms <= admission_changed_unix_ms_) continue;
+      if (std::max(evictions.UntilMs(refusal.peer), admitted_unix_ms_) >= refusal.unix_ms) continue;
       const auto [known, is_new] = rejections_.try_emplace(refusal.peer);
       if (is_new) known->second.first_unix_ms = refusal.unix_ms;
       known->second.last_unix_ms = refusal.unix_ms;

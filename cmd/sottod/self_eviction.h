@@ -32,7 +32,7 @@ class SelfEviction {
   // until a member accepts this node.
   SelfEviction(const std::string& state_dir, std::string admission);
 
-  // If the running node has a new admission, earlier rejections no longer count.
+  // The running node may have a certificate of a new admission. Earlier rejections then end.
   void SetAdmission(std::string admission, int64_t now_unix_ms);
   void Update(const NodeView& view, const std::vector<Refusal>& refusals,
               const Evictions& evictions, int64_t now_unix_ms);
@@ -56,7 +56,7 @@ class SelfEviction {
   };
 
   std::string admission_;
-  int64_t admission_changed_unix_ms_ = 0;
+  int64_t admitted_unix_ms_ = 0;  // when SetAdmission last changed it
   std::string stored_text_;
   std::map<std::string, Times, std::less<>> rejections_;  // by member
   bool is_file_damaged_ = false;
