@@ -269,9 +269,10 @@ void AddRefusals(const DaemonSnapshot& s, Notes& notes) {
   for (const auto& [code, count] : by_code) {
     absl::StrAppend(&counts, counts.empty() ? "" : ", ", code, " ", count);
   }
-  // A stranger may knock at any node; one that nobody of its cluster takes in has the wrong key.
+  // A stranger may connect to any node. A node that no member accepts has the wrong key or CA.
   const bool is_alone = IsAlone(*s.view);
-  const bool is_key = by_code.count("KEY_MISMATCH") > 0;
+  const bool is_rejected =
+      by_code.contains("KEY_MISMATCH") || by_code.contains("TLS_REFUSED_UNKNOWN_CA");
   const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
   if (is_cut_off && revoked != nullptr) {
     Add(notes, NoteLevel::kRed, "EVICTED",
@@ -279,7 +280,7 @@ void AddRefusals(const DaemonSnapshot& s, Notes& notes) {
             "this node was evicted from the cluster: its certificate is revoked, according to ",
             revoked->peer));
   }
-  Add(notes, is_alone && is_key ? NoteLevel::kYellow : NoteLevel::kNote, "PEERS_REFUSED",
+  Add(notes, is_alone && is_rejected ? NoteLevel::kYellow : NoteLevel::kNote, "PEERS_REFUSED",
       absl::StrCat("peer connections rejected in the last 10 minutes: ", counts,
                    "; most recent peer: ", last->peer));
 }
@@ -292,8 +293,12 @@ void AddRejoinAdvice(const DaemonSnapshot& s, Notes& notes) {
   if (first != notes.end()) {
     notes.erase(std::remove_if(first + 1, notes.end(), is_evicted), notes.end());
   }
+  // After `sotto ca rotate --compromised`, it is the other hosts that must rejoin.
+  const bool awaits_others = std::any_of(notes.begin(), notes.end(), [](const HealthNote& note) {
+    return note.code == "CA_REJOIN_PENDING";
+  });
   const bool is_locked_out =
-      (IsAlone(*s.view) || s.view->standing.isolated) &&
+      !awaits_others && (IsAlone(*s.view) || s.view->standing.isolated) &&
       std::any_of(s.refusals.begin(), s.refusals.end(), [](const Refusal& refusal) {
         return refusal.code == "KEY_MISMATCH" || refusal.code == "CERT_UNTRUSTED" ||
                refusal.code == "TLS_REFUSED_UNKNOWN_CA" || refusal.code == "TLS_REFUSED_EXPIRED";

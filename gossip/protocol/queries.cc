@@ -102,13 +102,15 @@ bool HeardQueries::Admit(const Statement& query) {
           origins_.begin(), origins_.end(),
           [](const auto& a, const auto& b) { return a.second.used < b.second.used; }));
     }
-    it = origins_.emplace(query.signer, Record{boot_number, 0, {}, 0}).first;
+    it = origins_.emplace(query.signer, Record{boot_number, 0, {}, 0, query.certificate}).first;
   }
   Record& record = it->second;
   record.used = next_use_++;
-  if (boot_number < record.boot_number) return false;
-  if (boot_number > record.boot_number) record = {boot_number, 0, {}, record.used};
+  // A host that replaces another counts its boots from 1 again, and has a new certificate.
+  if (boot_number < record.boot_number && query.certificate == record.certificate) return false;
+  if (boot_number != record.boot_number) record = {boot_number, 0, {}, record.used, {}};
   if (lamport <= record.floor || !record.recent.insert(lamport).second) return false;
+  record.certificate = query.certificate;
   if (record.recent.size() > kRecentMax) {
     record.floor = *record.recent.begin();
     record.recent.erase(record.recent.begin());

@@ -109,6 +109,7 @@ class HeardQueries {
     uint64_t floor = 0;         // at or below it nothing is new
     std::set<uint64_t> recent;  // above it: what has been heard
     uint64_t used = 0;
+    Hash256 certificate;  // of the newest query
   };
 
   void DropEnded(Instant now);

@@ -26,7 +26,7 @@ TEST(HumanDuration, ReadsAsPeopleSayIt) {
       {59, "59s"},       {59.7, "1m"},      {200, "3m 20s"},
       {660, "11m"},      {3599, "59m"},     {3600, "1h"},
       {15120, "4h 12m"}, {86400, "1d"},     {273600, "3d 4h"},
-      {-5, "0s"},        {1e30, "ages"},    {std::numeric_limits<double>::quiet_NaN(), "-"},
+      {-5, "0s"},        {1e30, "forever"}, {std::numeric_limits<double>::quiet_NaN(), "-"},
   };
   for (const auto& [seconds, text] : rows) EXPECT_EQ(HumanDuration(seconds), text) << seconds;
 }

@@ -105,6 +105,15 @@ TEST(HeardQueries, LetsEachInOnce) {
   EXPECT_FALSE(heard.Admit(*Query("a", 9, 1))) << "the former one";
 }
 
+TEST(HeardQueries, HearsAReplacementHostWithALowerBootNumber) {
+  HeardQueries heard;
+  ASSERT_TRUE(heard.Admit(*Query("a", 5, 7)));
+  Statement replacement = *Query("a", 6, 1);
+  replacement.certificate.bytes[0] ^= 1;
+  EXPECT_TRUE(heard.Admit(replacement));
+  EXPECT_FALSE(heard.Admit(replacement));
+}
+
 // However many follow: none is let in again.
 TEST(HeardQueries, ReplaysStayOutForEver) {
   HeardQueries heard;

@@ -41,10 +41,9 @@ int RunForget(Context& context, const std::string& name) {
     if (!near.empty()) complaint.Add("what", "did you mean \"" + near + "\"?");
     return context.Fail(complaint);
   }
-  return PrintDone(context, *envelope,
-                   name +
-                       " was removed from the member list. It rejoins automatically if it contacts "
-                       "the cluster again.");
+  return PrintDone(
+      context, *envelope,
+      name + " was removed from the member list. It can return while its certificate is valid.");
 }
 
 }  // namespace
