@@ -24,17 +24,18 @@ constexpr CodeInfo kPages[] = {
      "Run the same sotto join command again. If its token has expired, run sotto invite NAME on an "
      "issuer."},
     {"CA_ROTATION_FAILED", "This host cannot continue to replace the CA.",
-     "A step failed, for example because the disk is full or the database is down. The message "
-     "names the cause.",
-     "Fix the cause. The daemon retries every few seconds, and sotto ca status shows the "
-     "progress."},
+     "A step failed, for example because the disk is full or the database is down.",
+     "Run sotto ca status to see the failed step, and fix its cause. The daemon retries every few "
+     "seconds."},
     {"CA_ROTATION_PENDING", "A CA rotation has not finished.",
      "The old CA stays trusted until every known host has a certificate of the new CA.",
      "sotto ca status shows the hosts. Start a host that is down, or run sotto ca rotate "
      "--yes-lock-out NAME on an issuer."},
     {"CA_ROTATION_REFUSED", "The CA rotation was not started.",
-     "A planned rotation needs a valid root CA, and no member may run an earlier release.",
-     "Do what the message says, then run sotto ca rotate again."},
+     "A planned rotation needs a valid root CA, and no member may run an earlier release. Another "
+     "replacement may also be in progress.",
+     "Check sotto ca status and the versions in sotto members -o wide. Upgrade or forget the "
+     "members that run an earlier release."},
 };
 
 }  // namespace

@@ -581,7 +581,7 @@ TEST_F(Files, WhoForgotTheStoreIsToldHowToMakeIt) {
   with_store.emplace_back("--create-store");
   const RunResult late = RunSotto(with_store);
   EXPECT_EQ(late.exit, 5);
-  EXPECT_TRUE(Has(late.err, "do      " + way)) << late.err;
+  EXPECT_TRUE(Has(late.err, "run once: " + way)) << late.err;
   EXPECT_FALSE(Has(RunSotto({"explain", "DB_MISSING"}).out, "config init"));
 }
 

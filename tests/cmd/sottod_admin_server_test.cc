@@ -221,12 +221,12 @@ TEST_F(AdminServerTest, TheFixHasWhatTheCallerSent) {
   const auto fix_of = [](const HttpReply& reply) {
     return std::string(boost::json::parse(reply.body).at("fix").as_string());
   };
-  EXPECT_THAT(fix_of(http.Get("/v1/rtt?a=gw-2&b=gw-9")), HasSubstr("sotto ping gw-2 "));
+  EXPECT_THAT(fix_of(http.Get("/v1/rtt?a=gw-2&b=gw-9")), HasSubstr("`sotto ping gw-2`"));
   const std::string join = fix_of(http.Post("/v1/join", R"({"contacts":["nobody:1"]})"));
-  EXPECT_THAT(join, HasSubstr("nc -vz nobody 1;"));
+  EXPECT_THAT(join, HasSubstr("`nc -vz nobody 1`"));
   EXPECT_THAT(join, HasSubstr("sotto --target unix:/srv/s status"));
   // A text that no member can have as its name is not put into a command.
-  EXPECT_THAT(fix_of(http.Get("/v1/rtt?a=x;reboot&b=gw-9")), HasSubstr("sotto ping NAME "));
+  EXPECT_THAT(fix_of(http.Get("/v1/rtt?a=x;reboot&b=gw-9")), HasSubstr("`sotto ping NAME`"));
 }
 
 // The data of each piece, after its event's word.

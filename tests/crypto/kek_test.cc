@@ -37,9 +37,9 @@ TEST(ParseKekText, EveryBadTextHasItsCode) {
     const char* hint;
   } kRows[] = {
       {"empty", "", "KEK_EMPTY", ""},
-      {"31 bytes", Counting(31), "KEK_BAD_LENGTH", "got 31 "},
-      {"33 bytes", Counting(33), "KEK_BAD_LENGTH", "got 33 "},
-      {"16 bytes", Counting(16), "KEK_BAD_LENGTH", "got 16 "},
+      {"31 bytes", Counting(31), "KEK_BAD_LENGTH", "is 31 bytes long"},
+      {"33 bytes", Counting(33), "KEK_BAD_LENGTH", "is 33 bytes long"},
+      {"16 bytes", Counting(16), "KEK_BAD_LENGTH", "is 16 bytes long"},
       {"64 hex digits", std::string(32, 'a') + std::string(32, '7'), "KEK_BAD_LENGTH", "hex"},
       {"CRLF", good + "\r", "KEK_BAD_BASE64", "CR LF"},
       {"two lines with CRLF", good + "\r\n\r\n", "KEK_BAD_BASE64", "CR LF"},
@@ -51,7 +51,7 @@ TEST(ParseKekText, EveryBadTextHasItsCode) {
       {"URL-safe", "_-" + good.substr(2), "KEK_BAD_BASE64", "URL-safe"},
       {"equal bytes", EncodeBase64(std::vector<uint8_t>(32, 7)), "KEK_WEAK", "not random"},
       {"a passphrase", EncodeBase64(BytesOf("correct horse battery staple 4711")), "KEK_BAD_LENGTH",
-       "got 33"},
+       "is 33 bytes long"},
       {"a password", EncodeBase64(BytesOf("correct horse battery staple 47!")), "KEK_WEAK", ""},
   };
   for (const auto& row : kRows) {

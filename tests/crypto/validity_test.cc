@@ -44,6 +44,8 @@ TEST(Validity, SixtyDaysAheadOrInTheLastThirdOfAShorterLife) {
       if (kind == ValidityKind::kAuthority) items.push_back(Item(ValidityKind::kNode, 800, 700));
       if (row.soon) {
         EXPECT_THAT(Judged(items), ElementsAre("1 CERT_EXPIRES_SOON")) << row.life;
+      } else if (kind == ValidityKind::kAuthority && row.life >= 800) {
+        EXPECT_THAT(Judged(items), ElementsAre("1 CA_EXPIRES_SOON")) << row.life;
       } else {
         EXPECT_THAT(Judged(items), IsEmpty()) << row.life;
       }

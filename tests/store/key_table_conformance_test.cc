@@ -117,7 +117,7 @@ TEST_F(KeyTableConformance, RotatesStepByStepAndEachStepAgain) {
   };
   Ack("gw-1", 2, 1);
   EXPECT_THAT(activate(), HasCode("KEY_NOT_SPREAD"));
-  EXPECT_THAT(std::string(activate().message()), HasSubstr("held by gw-2"));
+  EXPECT_THAT(std::string(activate().message()), HasSubstr("not installed yet on gw-2"));
   EXPECT_EQ(States(), "1:ACTIVE 2:PREPARED ");
   Ack("gw-2", 2, 1);
   SOTTO_EXPECT_OK(activate());
@@ -375,7 +375,7 @@ TEST_F(KeyTableConformance, LeavesOutWhatItCannotRead) {
       "Automatic) "
       "VALUES ('edge', 2, 'nonsense', 'ACTIVE', 'x', 1, 0)");
   const KeyRows rows = Read();
-  EXPECT_EQ(rows.malformed, "ClusterKeys, the row of generation 2");
+  EXPECT_EQ(rows.malformed, "table ClusterKeys, the row of generation 2");
   EXPECT_EQ(rows.keys.size(), 1u);
   EXPECT_THAT(Table().Prepare(policy_, {}), HasCode("KEY_TABLE_MALFORMED"));
   Run("UPDATE ClusterKeys SET KeyId = '00000000' WHERE Generation = 2");

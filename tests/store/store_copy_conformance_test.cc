@@ -219,7 +219,7 @@ TEST_F(StoreCopyConformance, NeverWritesOverKeysThatAreThere) {
   const std::string before = Rows(Server()).value;
   const auto refused = Copy(*File(), *Server());
   EXPECT_THAT(refused.status(), HasCode("STORE_NOT_EMPTY"));
-  EXPECT_THAT(std::string(refused.status().message()), HasSubstr("keys of edge"));
+  EXPECT_THAT(std::string(refused.status().message()), HasSubstr("keys for cluster edge"));
   EXPECT_EQ(Rows(Server()).value, before);
   EXPECT_TRUE(IsLive(File()));
   EXPECT_TRUE(IsLive(Server()));

@@ -170,6 +170,7 @@ tests:
       - {series: 'sotto_unmet_blocked_by{job="sotto", instance="a", code="KEY_NOT_DESTROYED", member="c"}', values: "1x10"}
     alert_rule_test:
       - {eval_time: 2m, alertname: SottoKeyExposed, exp_alerts: []}
+      - {eval_time: 2m, alertname: SottoKeyChangeBlocked, exp_alerts: []}
       - eval_time: 6m
         alertname: SottoKeyExposed
         exp_alerts:
