@@ -219,7 +219,7 @@ int RunEvict(Context& context, const Flags& flags) {
   bool can_check = false;
   auto envelope = Order(*client, flags, &can_check);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  if (can_check) *envelope = AwaitMembers(context, *client, flags.name, *std::move(envelope));
+  if (can_check) *envelope = AwaitMembers(context, *client, flags.name, *envelope);
   const json::value& data = Member(*envelope, "data");
   const size_t confirmed = ArrayOf(Member(data, "refused_by")).size();
   const size_t live = confirmed + ArrayOf(Member(data, "unheard")).size();

@@ -304,7 +304,8 @@ void AddKeysRemove(Verb& keys) {
             "The key's generation number or fingerprint, as `sotto keys ls` shows them")
       // Consent must not come from the environment.
       .ListOfWords("--yes-lock-out", &flags->lock_out, "MEMBER",
-                   "Remove the key even if that locks out this host (repeatable)")
+                   "Remove the key even if MEMBER still needs it and is locked out. Repeat the "
+                   "option for each member")
       .Example("sotto keys remove 12", "Refused while a known host may still need generation 12")
       .Run([&context, flags] { return RunRemove(context, *flags); });
 }

@@ -155,7 +155,8 @@ int ListMembers(Context& context, const Flags& flags) {
 void AddListFlags(Verb& verb, Flags* flags) {
   verb.Switch("-w,--watch", &flags->watch, "Keep running and show changes as they happen")
       .Switch("--all", &flags->all,
-              "Also list forgotten members and members that have been gone for a long time")
+              "Also list members that were removed with sotto forget, or have been gone for a long "
+              "time")
       .List("--filter", &flags->filters, "KEY=VALUE",
             "List only matching members, such as state=dead, name=gw-1 or tag.role=gateway; can be "
             "repeated")
