@@ -55,7 +55,7 @@ class CaKeeper final : public CaAdmin {
   struct Prepared {
     PemPair ca;
     std::string fingerprint;
-    bool is_compromised = false;
+    bool is_compromised;
     std::string after;  // the newest CA when this one was created
     ~Prepared();
   };
