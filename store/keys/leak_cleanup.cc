@@ -191,21 +191,26 @@ void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
 }
 
 void LeakCleanup::Order(const std::set<KeyId>& leaked, const KeyRows& rows) {
-  for (const KeyId id : leaked) {
-    if (rows.FindLive(id) != nullptr) survey_.NoteRemoved(id);
-  }
   std::set<std::string> known = context_.roster.Get().live;
   for (std::string& name : context_.Down(rows)) known.insert(std::move(name));
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   context_.ledger.Destroy(leaked);
+  // The ledger keeps a key that is newer than the one in use. A later step tries again.
+  std::set<KeyId> destroyed = leaked;
+  for (const KeyId id : context_.ledger.marks().With(KeyMark::kLeaked)) destroyed.erase(id);
+  if (destroyed.empty()) return;
   std::erase_if(known, [&](const auto& name) { return lock_out_ && lock_out_->contains(name); });
   informed_ = known;
   awaited_ = std::move(known);
   is_informing_ = true;
   context_.host.Log({LogLevel::kWarn,
                      "leaked_keys_destroyed",
-                     {{"keys", absl::StrCat(leaked.size())},
+                     {{"keys", absl::StrCat(destroyed.size())},
                       {"locked_out", lock_out_ ? absl::StrJoin(*lock_out_, ",") : ""}}});
+  lock.unlock();
+  for (const KeyId id : destroyed) {
+    if (rows.FindLive(id) != nullptr) survey_.NoteRemoved(id);
+  }
   context_.host.Wake(KeyWake::kNow);
 }
 

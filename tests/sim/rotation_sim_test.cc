@@ -15,6 +15,11 @@ uint64_t NumberFrom(const char* variable, uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
+// In this seed, a lying member marks a prepared key as leaked, which cannot be destroyed yet.
+TEST(RotationSim, ALeakedPreparedKeyCausesNoBusyLoop) {
+  EXPECT_EQ(RunRotationSim(1284).violation, "");
+}
+
 TEST(RotationSim, KeepsEveryInvariant) {
   const uint64_t chosen = NumberFrom("SIM_SEED", 0);
   const uint64_t first = chosen == 0 ? 1 : chosen;
