@@ -169,7 +169,7 @@ void UdpTransport::Close() {
 bool UdpTransport::ReceiveFrom(Socket& socket, const std::shared_ptr<Receive>& receive) {
   DatagramBatch& batch = DatagramBatch::Mine();
   for (int turn = 0; turn < kBatchesPerTurn; ++turn) {
-    // ICMP errors of earlier sends surface here and count as nothing: they prove nothing.
+    // The socket is not connected and has no IP_RECVERR, so ICMP errors are not reported here.
     const size_t received = batch.Receive(socket.socket.native_handle());
     for (size_t i = 0; i < received; ++i) {
       (*receive)(batch.sender(i), batch.datagram(i));

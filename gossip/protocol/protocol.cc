@@ -1,9 +1,11 @@
 #include "gossip/protocol/protocol.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/announcing.h"
 #include "gossip/protocol/fixed_point.h"
 
 namespace sotto {
@@ -273,6 +275,11 @@ MemberInfo Protocol::InfoOf(const MemberEntry& member) const {
     info.is_self = true;
     info.incarnation = incarnation_;
     info.state = own_leave_ ? MemberState::kLeft : MemberState::kAlive;
+    if (!sign_pending_ && HasUnsignedTags(own_alive_, self_.tags)) {
+      auto claims = std::make_shared<AliveClaims>(*info.claims);
+      claims->tags = self_.tags;
+      info.claims = std::move(claims);
+    }
     return info;
   }
   info.accusers = AccusersOf(member);

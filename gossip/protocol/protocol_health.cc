@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/protocol/announcing.h"
 #include "gossip/protocol/protocol.h"
 
 namespace sotto {
@@ -84,7 +85,12 @@ void Protocol::EndRefusal(uint32_t member) {
 // ---- isolation ----------------------------------------------------------------------------------
 
 void Protocol::Heard() {
-  if (!hearing_.Hear(now_)) return;
+  const bool was_isolated = hearing_.Hear(now_);
+  if (!sign_pending_ && boot_wanted_ == 0 && HasUnsignedTags(own_alive_, self_.tags) &&
+      !SeemsUnreachable(hearing_, options_, now_)) {
+    RaiseIncarnation(BroadcastClass::kUpdate);
+  }
+  if (!was_isolated) return;
   if (options_.quick_checks) health_.Excuse();
   HoldSuspicions();
   CheckEventsSoon();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/announcing.h"
 #include "gossip/protocol/probe_times.h"
 #include "gossip/protocol/protocol.h"
 
@@ -319,6 +320,11 @@ void Protocol::OnOwnAliveSigned(const StatementRef& statement) {
   if (ReduceTags(*statement)) return;
   const bool first = !standing_.announced;
   const bool is_newcomer = first && !own_->row.owner();
+  // A new certificate is signed at once, because connections present it. While this node is
+  // unreachable, only a sync or the reply to an accusation delivers that Alive.
+  const bool is_withheld = !first && sign_class_ == BroadcastClass::kUpdate &&
+                           SeemsUnreachable(hearing_, options_, now_) &&
+                           !ChangesRoute(*own_alive_, *statement);
   standing_.announced = true;
   own_alive_ = statement;
   own_->alive = statement;
@@ -329,7 +335,7 @@ void Protocol::OnOwnAliveSigned(const StatementRef& statement) {
   if (first) TellContacts();
   if (is_newcomer && IsJoiningCrowd() && joining_.GoesByContact()) {
     joining_.LeaveUntold();
-  } else {
+  } else if (!is_withheld) {
     Broadcast(sign_class_, statement);
   }
   TellAccusers();
@@ -373,6 +379,9 @@ void Protocol::SetTags(Instant now, std::vector<Tag> tags) {
   Enter(now);
   if (tags == self_.tags) return;
   self_.tags = std::move(tags);
+  // Heard() announces them when traffic arrives again.
+  const bool has_peers = !living_.empty() || retries_.size() > 0;
+  if (has_peers && SeemsUnreachable(hearing_, options_, now_)) return;
   RaiseIncarnation(BroadcastClass::kUpdate);
 }
 

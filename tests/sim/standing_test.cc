@@ -121,5 +121,52 @@ INSTANTIATE_TEST_SUITE_P(Sizes, StandingTest,
                                   std::to_string(run.param.nodes);
                          });
 
+// Drops everything that is sent to node 0, which changes a tag every `pace`.
+void ExpectDeathDespiteTags(uint32_t nodes, Duration pace) {
+  World world({.scenario = "standing_test", .seed = 1, .nodes = nodes});
+  world.StartAll();
+  ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(60), "start")) << world.Report();
+  for (uint32_t i = 1; i < nodes; ++i) world.network().CutOneWay(i, 0);
+  const Instant cut = world.now();
+  std::vector<Tag> tags;
+  for (int load = 0; world.now() - cut < Duration::Seconds(90); ++load) {
+    tags = {{"load", std::to_string(load)}};
+    world.SetTags(0, tags);
+    world.RunFor(pace);
+    ASSERT_EQ(world.core(0).Find("n0")->claims->tags, tags) << "the node shows its own tags";
+    if (world.now() - cut < Duration::Seconds(15)) continue;
+    for (uint32_t i = 1; i < nodes; ++i) {
+      ASSERT_EQ(world.StateAt(i, "n0"), MemberState::kDead)
+          << "n" << i << " of " << nodes << " after " << (world.now() - cut).millis() << " ms";
+    }
+  }
+  world.network().MendAll();
+  ASSERT_TRUE(world.ExpectAgreement(world.HealBound(), "heal")) << world.Report();
+  EXPECT_EQ(world.core(1).Find("n0")->claims->tags, tags);
+}
+
+TEST(Unreachable, TagChangesDoNotKeepAMemberAlive) {
+  for (const uint32_t nodes : {2U, 3U, 20U}) {
+    ExpectDeathDespiteTags(nodes, Duration::Millis(200));
+    ExpectDeathDespiteTags(nodes, Duration::Seconds(2));
+  }
+}
+
+TEST(Unreachable, TagsSetDuringAShortOutageArriveAfterIt) {
+  World world({.scenario = "standing_test", .seed = 1, .nodes = 2});
+  world.StartAll();
+  ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(60), "start")) << world.Report();
+  world.network().Isolate(0);
+  world.RunFor(Duration::Millis(2'100));
+  const std::vector<Tag> tags = {{"role", "spare"}};
+  const Incarnation before = world.core(0).incarnation();
+  world.SetTags(0, tags);
+  EXPECT_EQ(world.core(0).incarnation(), before);
+  world.network().MendAll();
+  EXPECT_TRUE(world.RunUntil([&] { return world.core(1).Find("n0")->claims->tags == tags; },
+                             Duration::Seconds(2)));
+  EXPECT_EQ(world.counters().false_deaths, 0U);
+}
+
 }  // namespace
 }  // namespace sotto::sim
