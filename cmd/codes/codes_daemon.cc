@@ -13,11 +13,13 @@ constexpr CodeInfo kPages[] = {
      "sottod cannot create, open or set the group of the directory of the admin socket.",
      "The parent directory is missing or not writable, or the path is a symbolic link. If "
      "admin.group is set, the user that runs sottod must be a member of that group.",
-     "Create the directory: `install -d -m 0700 -o sotto /run/sotto`. If admin.group is set, add "
-     "sottod's user to that group with `usermod -aG GROUP USER`."},
+     "If admin.group is set, add sottod's user to that group with `usermod -aG GROUP USER`. If "
+     "the directory is missing, create it: `install -d -m 0700 -o sotto /run/sotto`."},
     {"ADMIN_GROUP_SHUT_OUT", "Users in admin.group cannot access the admin socket.",
-     "The group has permission on the socket but not on the directory that contains it.",
-     "Give the group execute permission on that directory, or let sottod create the directory."},
+     "The user that runs sottod is not a member of the group, or the group cannot enter the "
+     "directory that contains the socket.",
+     "Add sottod's user to the group with `usermod -aG GROUP USER`. Give the group execute "
+     "permission on the directory, or let sottod create the directory."},
     {"ADMIN_GROUP_UNKNOWN", "The group named in admin.group does not exist on this host.",
      "The name is misspelled, or the group has not been created.",
      "Correct admin.group, or create the group: `groupadd --system GROUP`."},
@@ -166,8 +168,9 @@ constexpr CodeInfo kPages[] = {
     {"LOG_UNWRITABLE", "sottod cannot open the log file for writing.",
      "log.file is a directory, or sottod may not write there. The packaged systemd unit makes "
      "most of the file system read-only.",
-     "Create the directory with `install -d -o sotto /var/log/sotto`. Under systemd, also allow "
-     "it with ReadWritePaths= in a unit drop-in. To log to standard error, unset log.file."},
+     "Use a file in /var/log/sotto, which the package creates. Another directory must be writable "
+     "for sottod's user, and needs ReadWritePaths= in a drop-in of the unit. To log to standard "
+     "error, unset log.file."},
     {"MEMBER_UNKNOWN", "The cluster has no member with that name.",
      "The name is misspelled, or the member was removed from the member list.",
      "List all members with `sotto members --all`."},
@@ -215,6 +218,9 @@ constexpr CodeInfo kPages[] = {
     {"RELOAD_FAILED", "The reload failed, and sottod keeps its previous configuration.",
      "The new configuration or a certificate is invalid.",
      "Run `sotto config check`, fix the errors, and reload again."},
+    {"RESTART_NEEDED", "The configuration has changes that sottod has not applied.",
+     "The last reload found changed settings that take effect only when sottod starts.",
+     "Run `sotto config check`, then `systemctl restart sottod`. Or undo the changes and reload."},
     {"SENDS_REFUSED", "This host's kernel is rejecting outgoing UDP packets from sottod.",
      "An outbound firewall rule blocks them, a route or address family is missing, or the send "
      "buffers are full. Probes that could not be sent do not count against other members.",

@@ -88,6 +88,7 @@ class Checker {
     const ServiceUser service(config_.node.state_dir);
     if (service.is_active()) CheckSettingsFiles();
     CheckFiles();
+    AddAll(CheckServiceRights(config_));
     if (!config_.node.cluster.empty()) CheckStore();
     if (service.is_active()) TellForWhom(before);
     return std::move(findings_);

@@ -27,6 +27,10 @@ std::vector<ConfigFinding> CheckContactNames(
 // this user.
 std::vector<ConfigFinding> CheckPlaces(const Config& config, std::optional<uid_t> service);
 
+// What sottod.service, if it runs this node, and the groups of this process do not permit. Call it
+// as the service's user. `root`: the directory below which the unit files are.
+std::vector<ConfigFinding> CheckServiceRights(const Config& config, const std::string& root = "/");
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_CONFIG_CHECK_PLACES_H_

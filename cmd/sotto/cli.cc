@@ -75,6 +75,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddDebug(root);
   group("Other");
   AddConfig(root);
+  AddReload(root);
   AddMkpasswd(root);
   AddDemo(*root.app(), context);
   AddCompletion(root);

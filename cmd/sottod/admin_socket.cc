@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "cmd/config/service_user.h"
 #include "cmd/sottod/admin_folder.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -78,7 +79,33 @@ absl::StatusOr<gid_t> FindGroup(const std::string& name) {
   return entry.gr_gid;
 }
 
+std::string NotAMember(const std::string& group) {
+  const std::string user = UserName(geteuid());
+  return absl::StrCat("the user ", user, " must be a member of the group ", group,
+                      " (run `usermod -aG ", group, " ", user, "`). Cannot change the group of");
+}
+
+absl::Status GiveToGroup(const std::string& path, gid_t group, mode_t rights) {
+  struct stat info {};
+  if (lstat(path.c_str(), &info) != 0) return Unusable("cannot stat", path, errno);
+  if (S_ISLNK(info.st_mode)) return Unusable("cannot change the group of", path, ELOOP);
+  if (info.st_gid != group && lchown(path.c_str(), static_cast<uid_t>(-1), group) != 0) {
+    return Unusable("cannot change the group of", path, errno);
+  }
+  if ((info.st_mode & rights) != rights &&
+      chmod(path.c_str(), (info.st_mode & 07777) | rights) != 0) {
+    return Unusable("cannot set the mode of", path, errno);
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
+
+absl::Status RestoreGroup(const SocketGroup& files) {
+  SOTTO_RETURN_IF_ERROR(GiveToGroup(files.socket, files.group, 0060));
+  if (files.directory.empty()) return absl::OkStatus();
+  return GiveToGroup(files.directory, files.group, 0010);
+}
 
 absl::StatusOr<std::unique_ptr<AdminSocket>> AdminSocket::Open(const std::string& path,
                                                                const std::string& group) {
@@ -111,6 +138,11 @@ AdminSocket::~AdminSocket() {
 
 int AdminSocket::TakeListener() { return std::exchange(listen_fd_, -1); }
 
+std::optional<SocketGroup> AdminSocket::group_files() const {
+  if (!group_) return std::nullopt;
+  return SocketGroup{*group_, path_, manages_folder_ ? folder_ : ""};
+}
+
 absl::Status AdminSocket::PrepareFolder() {
   const bool made = mkdir(folder_.c_str(), 0700) == 0;
   if (!made && errno != EEXIST) {
@@ -131,8 +163,10 @@ absl::Status AdminSocket::PrepareFolder() {
 }
 
 absl::Status AdminSocket::OpenToGroup(int folder_fd, mode_t mode, gid_t owner, bool made) {
-  if ((mode & 0001) != 0 || (owner == *group_ && (mode & 0010) != 0)) return absl::OkStatus();
-  if (!made && !IsRuntimeFolder(folder_)) {
+  if ((mode & 0001) != 0) return absl::OkStatus();
+  manages_folder_ = made || IsRuntimeFolder(folder_);
+  if (owner == *group_ && (mode & 0010) != 0) return absl::OkStatus();
+  if (!manages_folder_) {
     group_note_ =
         absl::StrCat("admin.group has no effect because the group cannot enter ", folder_,
                      ". Run: chgrp ", group_name_, " ", folder_, " && chmod g+x ", folder_);
@@ -141,9 +175,8 @@ absl::Status AdminSocket::OpenToGroup(int folder_fd, mode_t mode, gid_t owner, b
   if (fchown(folder_fd, static_cast<uid_t>(-1), *group_) == 0 && fchmod(folder_fd, 0750) == 0) {
     return absl::OkStatus();
   }
-  return FolderUnusable(absl::StrCat("the user that runs sottod is not a member of admin.group ",
-                                     group_name_, ", so sottod cannot change the group of"),
-                        folder_, errno);
+  const int error = errno;
+  return FolderUnusable(NotAMember(group_name_), folder_, error);
 }
 
 absl::Status AdminSocket::TakeLock() {
@@ -188,7 +221,8 @@ absl::Status AdminSocket::Bind() {
   bound_ = true;
   // Nobody can connect before listen(), so the mode is right from the first connection on.
   if (group_ && chown(path_.c_str(), static_cast<uid_t>(-1), *group_) != 0) {
-    return Unusable("cannot set admin.group as the group of", path_, errno);
+    const int error = errno;
+    return Unusable(NotAMember(group_name_), path_, error);
   }
   if (chmod(path_.c_str(), group_ ? 0660 : 0600) != 0) {
     return Unusable("cannot set the mode of", path_, errno);

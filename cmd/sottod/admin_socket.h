@@ -22,6 +22,17 @@
 
 namespace sotto {
 
+// The files that sottod has given to a socket's group.
+struct SocketGroup {
+  gid_t group = 0;
+  std::string socket;
+  std::string directory;  // empty if the administrator manages its permissions
+};
+
+// Gives the files to the group again. systemd resets the group of a RuntimeDirectory= and of its
+// contents before it runs any command of the unit, such as ExecReload=. ADMIN_SOCKET_UNUSABLE.
+absl::Status RestoreGroup(const SocketGroup& files);
+
 class AdminSocket {
  public:
   //   SOCKET_PATH_TOO_LONG    a Unix socket's path holds 107 bytes
@@ -40,6 +51,8 @@ class AdminSocket {
   int TakeListener();
   const std::string& path() const { return path_; }
   std::optional<gid_t> group() const { return group_; }
+  // Nothing if no group is configured.
+  std::optional<SocketGroup> group_files() const;
   // Why admin.group has no effect, with what to do; empty if it has, or there is none.
   const std::string& group_note() const { return group_note_; }
 
@@ -59,6 +72,7 @@ class AdminSocket {
   int lock_fd_ = -1;
   int listen_fd_ = -1;
   bool bound_ = false;
+  bool manages_folder_ = false;
 };
 
 // Who is at the other end, as the kernel says.

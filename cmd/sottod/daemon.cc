@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -110,6 +111,9 @@ class Daemon {
   void BeginReload();
   void BeginLeave();
   void EndForRestart();
+  void FeedWatchdog(std::chrono::microseconds interval);
+  void KeepSocketsReachable(const AdminSocket& admin, const AdminSocket* view);
+  void RestoreSocketGroups() const;
   void WaitForTick();
   void Tick();
   void BeginDiscovery();
@@ -134,6 +138,8 @@ class Daemon {
   asio::io_context io_{1};
   asio::signal_set signals_;
   asio::steady_timer tick_;
+  asio::steady_timer watchdog_{io_};
+  std::vector<SocketGroup> socket_groups_;  // constant after the start
   bool leaving_ = false;
   bool restarting_ = false;
   std::string health_ = "healthy";
@@ -200,6 +206,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   if (!socket.ok()) return socket.status();
   SOTTO_ASSIGN_OR_RETURN(AdminServer::Options serving, ServingOptions(config));
   serving.view_socket = OpenViewSocket(config.admin);
+  KeepSocketsReachable(**socket, serving.view_socket.get());
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
     absl::StatusOr<RunningParts> parts = StartParts(
@@ -219,6 +226,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   if (!certificates.ok()) return certificates.status();
   view.certificates = *std::move(certificates);
   view.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
+  view.before_reload = [this] { RestoreSocketGroups(); };
   peers_ = std::make_unique<PeerKeeper>(
       std::move(parts_.peers), [log = log_](const LogRecord& record) { log->Write(record); });
   view.peers = peers_.get();
@@ -273,6 +281,25 @@ std::shared_ptr<AdminSocket> Daemon::OpenViewSocket(const Config::Admin& admin) 
   }
   view_trouble_ = (*socket)->group_note();
   return *std::move(socket);
+}
+
+void Daemon::KeepSocketsReachable(const AdminSocket& admin, const AdminSocket* view) {
+  for (const AdminSocket* socket : {&admin, view}) {
+    if (socket == nullptr) continue;
+    if (auto files = socket->group_files()) socket_groups_.push_back(*std::move(files));
+  }
+  const std::string failure = LinkServiceSocket(admin.path());
+  if (failure.empty()) return;
+  log_->Write({LogLevel::kWarn,
+               "socket_not_linked",
+               {{"message", failure + ". `systemctl reload sottod` will fail"}}});
+}
+
+void Daemon::RestoreSocketGroups() const {
+  for (const SocketGroup& files : socket_groups_) {
+    const absl::Status status = RestoreGroup(files);
+    if (!status.ok()) log_->Write(FailureRecord("socket_group_not_restored", status));
+  }
 }
 
 void Daemon::BeginDiscovery() {
@@ -363,6 +390,7 @@ void Daemon::LogReady() {
 DaemonExit Daemon::Run() {
   WaitForSignal();
   WaitForTick();
+  if (const auto timeout = WatchdogTimeout()) FeedWatchdog(*timeout / 6);
   Tick();
   io_.run();
 
@@ -465,6 +493,18 @@ void Daemon::EndAtOnce() {
   std::_Exit(kExitFailed);
 }
 
+// The service manager hears nothing while this thread or the protocol loop is stuck.
+void Daemon::FeedWatchdog(std::chrono::microseconds interval) {
+  const auto patience = std::min<std::chrono::microseconds>(interval, kTickInterval);
+  if (parts_.node->IsResponsive(std::chrono::ceil<std::chrono::milliseconds>(patience))) {
+    NotifyAlive();
+  }
+  watchdog_.expires_after(interval);
+  watchdog_.async_wait([this, interval](error_code error) {
+    if (!error) FeedWatchdog(interval);
+  });
+}
+
 void Daemon::WaitForTick() {
   tick_.expires_after(kTickInterval);
   tick_.async_wait([this](error_code error) {
@@ -478,6 +518,7 @@ void Daemon::WaitForTick() {
 // when health has changed.
 void Daemon::Tick() {
   log_->Tick();
+  RestoreSocketGroups();
   parts_.callbacks->Tick();
   parts_.eviction_guard->Tick();
   if (!parts_.eviction_guard->is_evicted()) issuers_->Tick();

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/codes/codes.h"
 #include "cmd/sottod/log_file.h"
 #include "cmd/sottod/text.h"
@@ -123,6 +124,12 @@ LogShape ChooseShape(LogFormat format, bool to_file) {
   return isatty(STDERR_FILENO) != 0 ? LogShape::kText : LogShape::kJson;
 }
 
+std::string WithJournalPriority(std::string_view text, LogLevel level) {
+  if (!IsJournal()) return std::string(text);
+  const std::string prefix(JournalPrefix(level));
+  return prefix + absl::StrReplaceAll(std::string(text), {{"\n", "\n" + prefix}});
+}
+
 std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms) {
   if (shape == LogShape::kJson) return JsonLine(record, unix_ms);
   const std::string level(ToString(record.level));
@@ -138,6 +145,12 @@ absl::StatusOr<std::unique_ptr<DaemonLog>> DaemonLog::Open(Options options) {
   SOTTO_ASSIGN_OR_RETURN(const int fd, OpenTarget(options.file));
   std::unique_ptr<DaemonLog> log(new DaemonLog(std::move(options)));
   log->lines_ = log->MakeOutbox(fd);
+  if (IsJournal() && !log->options_.file.empty()) {
+    log->journal_ =
+        std::make_unique<Outbox>(LinesTo(STDERR_FILENO, /*owns=*/false), Outbox::Options());
+  } else {
+    log->adds_priority_ = IsJournal() && log->options_.shape != LogShape::kJournal;
+  }
   return log;
 }
 
@@ -207,7 +220,11 @@ void DaemonLog::WriteLine(LogRecord record, uint64_t count) {
   for (auto& [key, value] : record.fields) {
     if (value.size() > kMessageBytesMax) value = Shorten(value);
   }
-  lines_->Put(FormatLine(record, options_.shape, NowMs()));
+  const std::string priority(adds_priority_ ? JournalPrefix(record.level) : "");
+  lines_->Put(priority + FormatLine(record, options_.shape, NowMs()));
+  if (journal_ != nullptr && record.level == LogLevel::kError) {
+    journal_->Put(FormatLine(record, LogShape::kJournal, NowMs()));
+  }
 }
 
 void DaemonLog::TellRepeats(int64_t now_ms, bool all) {
@@ -247,7 +264,11 @@ std::shared_ptr<Outbox> DaemonLog::lines() const {
 }
 
 // For a reader who is only slow. Others may write meanwhile.
-void DaemonLog::Flush() { lines()->Flush(std::chrono::milliseconds(500)); }
+void DaemonLog::Flush() {
+  constexpr std::chrono::milliseconds kPatience(500);
+  lines()->Flush(kPatience);
+  if (journal_ != nullptr) journal_->Flush(kPatience);
+}
 
 uint64_t DaemonLog::lost() const { return lines()->lost(); }
 

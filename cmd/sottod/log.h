@@ -19,6 +19,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -33,6 +34,9 @@ enum class LogShape : uint8_t { kText, kJournal, kJson };
 
 // What `format` means for standard error of this process (or for a file).
 LogShape ChooseShape(LogFormat format, bool to_file);
+
+// `text` for standard error. If that is the journal, each line begins with the priority of `level`.
+std::string WithJournalPriority(std::string_view text, LogLevel level);
 
 // One line without its end. `count` above 0 stands for that many records.
 std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms);
@@ -90,7 +94,9 @@ class DaemonLog {
 
   const Options options_;
   std::atomic<LogLevel> level_;
-  mutable std::mutex mutex_;  // guards what follows
+  std::unique_ptr<Outbox> journal_;  // gets the errors too if the log goes to a file; may be null
+  bool adds_priority_ = false;       // the journal gets lines in another form than its own
+  mutable std::mutex mutex_;         // guards what follows
   std::shared_ptr<Outbox> lines_;
   std::map<std::string, Repeat> repeats_;
 };

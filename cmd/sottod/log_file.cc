@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -32,6 +33,11 @@ absl::Status Failed(const std::string& path, int error) {
   if (error == ENXIO) {
     return Unwritable(path, "the log file path is a socket, which cannot be opened as a file");
   }
+  if (error == EROFS) {
+    return Unwritable(path,
+                      "the file system is read-only for sottod. Under systemd, use /var/log/sotto, "
+                      "or add ReadWritePaths= to the unit");
+  }
   return Unwritable(path, std::strerror(error));
 }
 
@@ -40,6 +46,11 @@ absl::Status Failed(const std::string& path, int error) {
 bool MayWrite(const std::string& path, const struct stat& info, std::optional<uid_t> user) {
   if (!user || *user == 0 || *user == geteuid()) return access(path.c_str(), W_OK) == 0;
   return (info.st_mode & (info.st_uid == *user ? 0200 : 0022)) != 0;
+}
+
+bool IsReadOnly(const std::string& path) {
+  struct statvfs info {};
+  return statvfs(path.c_str(), &info) == 0 && (info.f_flag & ST_RDONLY) != 0;
 }
 
 // The folder that holds `path`; those that are missing will be made in the nearest one above.
@@ -55,6 +66,7 @@ absl::Status CheckFolder(const std::string& path, std::optional<uid_t> user) {
   }
   if (!S_ISDIR(info.st_mode)) return Unwritable(path, folder.string() + " is not a directory");
   if (!MayWrite(folder.string(), info, user)) {
+    if (IsReadOnly(folder.string())) return Failed(path, EROFS);
     return Unwritable(path, absl::StrCat("uid ", user.value_or(geteuid()),
                                          " cannot write to the directory ", folder.string()));
   }
@@ -71,6 +83,7 @@ absl::Status CheckLogFile(const std::string& path, std::optional<uid_t> user) {
   if (S_ISDIR(info.st_mode)) return Failed(path, EISDIR);
   if (S_ISSOCK(info.st_mode)) return Failed(path, ENXIO);
   if (!MayWrite(path, info, user)) {
+    if (IsReadOnly(path)) return Failed(path, EROFS);
     return Unwritable(path,
                       absl::StrCat("uid ", user.value_or(geteuid()), " cannot write to this file"));
   }

@@ -29,7 +29,9 @@ namespace sotto {
 namespace {
 
 // To standard error, which may be a pipe that nobody reads: no service waits for that.
-void Say(std::string text, std::chrono::seconds patience = std::chrono::seconds(2)) {
+void Say(std::string text, LogLevel level = LogLevel::kError,
+         std::chrono::seconds patience = std::chrono::seconds(2)) {
+  text = WithJournalPriority(text, level);
   Outbox out(LinesTo(STDERR_FILENO, /*owns=*/false), {.bytes_max = text.size(), .loss_text = {}});
   out.Put(std::move(text));
   out.Flush(patience);
@@ -106,7 +108,8 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
   const std::vector<ConfigFinding> findings = Check(loaded, flags.check);
   const StartExit verdict = ExitOfFindings(findings);
   if (flags.check) {
-    Say(FindingsText(findings), std::chrono::hours(1));  // somebody pages through it
+    Say(FindingsText(findings), verdict == kStartReady ? LogLevel::kInfo : LogLevel::kError,
+        std::chrono::hours(1));  // somebody pages through it
     return verdict;
   }
   if (verdict != kStartReady) {

@@ -127,6 +127,11 @@ DaemonSnapshot NodeBackend::Look() const {
              "the last reload was rejected, so the previous configuration is still in use: ",
              reload_refusal_)});
   }
+  if (!pending_restart_.empty()) {
+    out.lasting_notes.push_back(
+        {"RESTART_NEEDED", NoteLevel::kYellow,
+         absl::StrCat("restart sottod to apply these changed settings: ", pending_restart_)});
+  }
   return out;
 }
 
@@ -292,6 +297,7 @@ absl::StatusOr<std::vector<Tag>> NodeBackend::ChangeTags(const std::vector<Tag>&
 }
 
 absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
+  parts_.before_reload();
   std::lock_guard change(change_mutex_);
   NotifyReloading();
   const absl::StatusOr<ReloadSummary> result = reloader_.Run();
@@ -304,6 +310,7 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
   }
   LogReload(result);
   std::lock_guard lock(mutex_);
+  if (result.ok()) pending_restart_ = absl::StrJoin(result->needs_restart, ", ");
   reload_refusal_ =
       result.ok() ? ""
                   : absl::StrReplaceAll(std::string(result.status().message()), {{"\n", "; "}});

@@ -57,6 +57,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     std::function<std::vector<std::string>()> flapping;  // EventGate::Held
     // Called once the node has left at somebody's request; must not block.
     std::function<void()> on_left;
+    std::function<void()> before_reload;
   };
 
   // `files` are those that the node runs with.
@@ -120,6 +121,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   std::vector<Tag> tags_;
   std::vector<CertificateSummary> certificates_;
   std::string reload_refusal_;    // of the last reload; empty if it went well
+  std::string pending_restart_;   // changed settings that the last reload could not apply
   mutable NodeStats last_stats_;  // for the time when the node does not answer
   mutable std::vector<Refusal> last_refusals_;
 };

@@ -7,9 +7,12 @@
 #include <systemd/sd-daemon.h>
 
 #include <csignal>
+#include <cstdint>
 #include <cstdlib>
 #include <ctime>
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "cmd/sottod/outbox.h"
@@ -56,5 +59,24 @@ void NotifyReloading() {
 void NotifyStopping() { Notify("STOPPING=1"); }
 
 void NotifyStatus(const std::string& text) { Notify("STATUS=" + text); }
+
+void NotifyAlive() { Notify("WATCHDOG=1"); }
+
+std::optional<std::chrono::microseconds> WatchdogTimeout() {
+  uint64_t microseconds = 0;
+  if (sd_watchdog_enabled(0, &microseconds) <= 0) return std::nullopt;
+  return std::chrono::microseconds(microseconds);
+}
+
+std::string LinkServiceSocket(const std::string& socket) {
+  namespace fs = std::filesystem;
+  const char* const link = std::getenv("SOTTOD_SOCKET_LINK");
+  if (link == nullptr || *link == '\0' || socket == link) return "";
+  std::error_code error;
+  if (fs::is_symlink(link, error)) fs::remove(link, error);
+  const fs::path target = fs::absolute(socket, error);
+  if (!error) fs::create_symlink(target, link, error);
+  return error ? "cannot create the link " + std::string(link) + ": " + error.message() : "";
+}
 
 }  // namespace sotto

@@ -2,6 +2,8 @@
 #ifndef SOTTO_CMD_SOTTOD_PROCESS_H_
 #define SOTTO_CMD_SOTTOD_PROCESS_H_
 
+#include <chrono>
+#include <optional>
 #include <string>
 
 namespace sotto {
@@ -17,6 +19,16 @@ void NotifyReady();
 void NotifyReloading();
 void NotifyStopping();
 void NotifyStatus(const std::string& text);
+void NotifyAlive();
+
+// The service manager restarts the process if NotifyAlive is not called for this long. Nothing if
+// no watchdog is set for this process.
+std::optional<std::chrono::microseconds> WatchdogTimeout();
+
+// Makes the path in SOTTOD_SOCKET_LINK a symbolic link to `socket`. The unit's ExecReload= connects
+// there, because a changed or invalid configuration does not say where the running daemon listens.
+// Returns why that failed; empty on success, or if the variable is not set.
+std::string LinkServiceSocket(const std::string& socket);
 
 }  // namespace sotto
 

@@ -11,6 +11,7 @@
 #include <fstream>
 #include <string>
 
+#include "cmd/config/check_places.h"
 #include "crypto/certificate.h"
 #include "store/cluster_key.h"
 #include "store/kek_source.h"
@@ -359,6 +360,45 @@ class CheckServiceTest : public CheckConfigTest {
 
 TEST_F(CheckServiceTest, FindsNothingWhereTheServiceMayReadAll) {
   EXPECT_THAT(CheckService(), IsEmpty());
+}
+
+TEST_F(CheckServiceTest, NeedsTheServicesUserInTheAdminGroup) {
+  EXPECT_THAT(CheckService("admin.group = 'nogroup'\n"), IsEmpty());
+  ASSERT_THAT(CheckService("admin.group = 'daemon'\n"),
+              ElementsAre("error ADMIN_GROUP_SHUT_OUT admin.group"));
+  EXPECT_EQ(findings_[0].fix, "usermod -aG daemon nobody");
+}
+
+TEST_F(CheckConfigTest, FindsPathsThatTheUnitMakesReadOnly) {
+  const std::string units = "etc/systemd/system/";
+  std::filesystem::create_directories(dir_.File(units + "multi-user.target.wants"));
+  std::filesystem::create_directories(dir_.File(units + "sottod.service.d"));
+  std::filesystem::copy_file("cmd/sottod/sottod.service", dir_.File(units + "sottod.service"));
+  Config config;
+  config.node.state_dir = "/var/lib/sotto";
+  config.admin.socket = "/run/sotto/admin.sock";
+  const auto refused = [&](const std::string& log) {
+    config.log.file = log;
+    std::string keys;
+    for (const ConfigFinding& one : CheckServiceRights(config, dir_.path())) keys += one.where;
+    return keys;
+  };
+  EXPECT_EQ(refused("/var/log/sotto-2/log"), "") << "the unit is not enabled";
+  std::filesystem::create_symlink("../sottod.service",
+                                  dir_.File(units + "multi-user.target.wants/sottod.service"));
+  for (const char* log : {"", "/var/log/sotto/a/log", "/var/lib/sotto/log", "/dev/null"}) {
+    EXPECT_EQ(refused(log), "") << log;
+  }
+  EXPECT_EQ(refused("/var/log/sotto-2/log"), "log.file");
+  const std::string drop_in = units + "sottod.service.d/override.conf";
+  Write(drop_in, "[Service]\nReadWritePaths = /srv \\\n -/var/log/sotto-2/\n", 0644);
+  EXPECT_EQ(refused("/var/log/sotto-2/log"), "");
+  Write(drop_in, "[Service]\nLogsDirectory=\n#ReadWritePaths=/var\n", 0644);
+  EXPECT_EQ(refused("/var/log/sotto/log"), "log.file");
+  config.admin.socket = "/srv/admin.sock";
+  EXPECT_EQ(refused(""), "admin.socket");
+  config.node.state_dir = "/srv/another-node";
+  EXPECT_EQ(refused("/var/log/sotto/log"), "");
 }
 
 TEST_F(CheckServiceTest, JudgesSecretsAsTheServicesUser) {

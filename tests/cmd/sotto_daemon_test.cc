@@ -224,6 +224,20 @@ TEST(Answers, FieldsOfAnotherShapeAreShownAsUnknown) {
   }
 }
 
+TEST(Commands, ReloadNamesAppliedAndPendingSettings) {
+  TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("POST /v1/reload",
+                Envelope("reload", R"({"applied":["log.level","node.tags"],"unchanged":[],)"
+                                   R"("needs_restart":["http.bind"]})"));
+  const RunResult result = RunSotto({"--target", dir.File("s"), "reload"});
+  EXPECT_EQ(result.exit, 0);
+  EXPECT_EQ(result.out,
+            "gw-1 reloaded its configuration. Applied: log.level, node.tags. Restart sottod to "
+            "apply: http.bind.\n");
+  EXPECT_EQ(RunSotto({"--target", dir.File("absent"), "reload"}).exit, 4);
+}
+
 TEST(Commands, SayToTheDaemonWhatWasAsked) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));

@@ -1,9 +1,11 @@
 // The daemon as a process: flags, exit codes, signals, and one node alone from start to end.
 #include <fcntl.h>
 #include <gmock/gmock.h>
+#include <grp.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -11,6 +13,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
+#include <map>
 #include <memory>
 #include <string>
 #include <thread>
@@ -35,9 +38,11 @@ constexpr std::chrono::seconds kPatience{30};
 // A running sottod whose output goes to a file; killed at the end if it still runs.
 class Process {
  public:
+  using Variables = std::map<std::string, std::string>;
+
   // Standard error goes to `errors` instead, if given; `manager`: the service manager's socket.
   Process(const std::vector<std::string>& args, std::string log, int errors = -1,
-          const std::string& manager = "")
+          const std::string& manager = "", const Variables& variables = {})
       : log_(std::move(log)) {
     std::vector<std::string> all = {"cmd/sottod/sottod"};
     all.insert(all.end(), args.begin(), args.end());
@@ -50,6 +55,7 @@ class Process {
       dup2(fd, STDOUT_FILENO);
       dup2(errors >= 0 ? errors : fd, STDERR_FILENO);
       if (!manager.empty()) setenv("NOTIFY_SOCKET", manager.c_str(), 1);
+      for (const auto& [name, value] : variables) setenv(name.c_str(), value.c_str(), 1);
       execv(argv[0], argv.data());
       _exit(127);
     }
@@ -356,6 +362,88 @@ TEST_F(SottodTest, HangUpReloadsAllOrNothing) {
   EXPECT_EQ(http.Post("/v1/reload", "").status, 200);
   EXPECT_TRUE(node->WaitForOutput("info reloaded applied=none")) << node->Output();
   EXPECT_THAT(http.Get("/v1/status").body, testing::Not(HasSubstr("RELOAD_FAILED")));
+}
+
+TEST_F(SottodTest, StatusNamesSettingsThatNeedARestart) {
+  WriteAll();
+  const auto node = StartNode();
+  UnixHttp http(socket_);
+  const std::string original = ReadFile(config_);
+  Write("sottod.toml", original + "[http]\nbind = '127.0.0.1:7951'\n");
+  ASSERT_EQ(http.Post("/v1/reload", "").status, 200);
+  EXPECT_THAT(http.Get("/v1/status").body, HasSubstr("changed settings: http.bind"));
+  Write("sottod.toml", "[");
+  ASSERT_EQ(http.Post("/v1/reload", "").status, 409);
+  EXPECT_THAT(http.Get("/v1/status").body, HasSubstr("RESTART_NEEDED"));
+  Write("sottod.toml", original);
+  ASSERT_EQ(http.Post("/v1/reload", "").status, 200);
+  EXPECT_THAT(http.Get("/v1/status").body, testing::Not(HasSubstr("RESTART_NEEDED")));
+}
+
+TEST_F(SottodTest, AReloadThroughTheServiceLinkRestoresTheSocketGroup) {
+  if (geteuid() != 0) GTEST_SKIP() << "only root can give a file to any group";
+  WriteAll();
+  const std::string link = folder_.File("link");
+  Process node({"--config", config_, "--set", "admin.group=daemon"}, folder_.File("log"), -1, "",
+               {{"SOTTOD_SOCKET_LINK", link}});
+  ASSERT_TRUE(node.WaitForOutput(" info ready ")) << node.Output();
+  const std::vector<std::string> paths = {folder_.File("run"), socket_};
+  for (const std::string& path : paths) ASSERT_EQ(chown(path.c_str(), 0, 0), 0);
+  Write("sottod.toml", "[");
+  EXPECT_EQ(UnixHttp(link).Post("/v1/reload", "").status, 409);
+  for (const std::string& path : paths) {
+    struct stat info {};
+    ASSERT_EQ(stat(path.c_str(), &info), 0);
+    EXPECT_EQ(info.st_gid, getgrnam("daemon")->gr_gid) << path;
+  }
+}
+
+TEST_F(SottodTest, FeedsTheWatchdog) {
+  WriteAll();
+  const std::string manager = folder_.File("notify");
+  const int listener = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  manager.copy(address.sun_path, sizeof address.sun_path - 1);
+  ASSERT_EQ(bind(listener, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
+  const timeval patience{kPatience.count(), 0};
+  ASSERT_EQ(setsockopt(listener, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
+  const Process node({"--config", config_}, folder_.File("log"), -1, manager,
+                     {{"WATCHDOG_USEC", "600000"}});
+  for (int pings = 0; pings < 3;) {
+    char message[256] = {};
+    ASSERT_GT(recv(listener, message, sizeof message - 1, 0), 0);
+    pings += std::string(message) == "WATCHDOG=1" ? 1 : 0;
+  }
+  close(listener);
+}
+
+TEST_F(SottodTest, ErrorsReachTheJournalWithTheirPriority) {
+  WriteAll();
+  const std::string journal = folder_.File("journal");
+  Write("journal", "");
+  struct stat info {};
+  ASSERT_EQ(stat(journal.c_str(), &info), 0);
+  const Process::Variables variables = {
+      {"JOURNAL_STREAM", std::to_string(info.st_dev) + ":" + std::to_string(info.st_ino)}};
+  {
+    Process refused({"--config", config_, "--set", "log.levl=info"}, journal, -1, "", variables);
+    EXPECT_EQ(refused.WaitForExit(), 78);
+    EXPECT_THAT(refused.Output(), testing::MatchesRegex("(<3>[^\n]*\n){2,}"));
+  }
+  for (const auto& [setting, start] : Process::Variables{
+           {"log.format=json", "<3>{"}, {"log.file=" + folder_.File("file"), "<3>error reload_"}}) {
+    WriteConfig("a");
+    const Process node({"--config", config_, "--set", setting}, journal, -1, "", variables);
+    const auto deadline = std::chrono::steady_clock::now() + kPatience;
+    while (UnixHttp(socket_).Get("/v1/version").status != 200) {
+      ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+      std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    }
+    Write("sottod.toml", "[");
+    node.Signal(SIGHUP);
+    EXPECT_TRUE(node.WaitForOutput(start)) << node.Output();
+  }
 }
 
 TEST_F(SottodTest, LeaveOverTheApiAnswersAndEndsTheDaemon) {

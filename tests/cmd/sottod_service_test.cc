@@ -21,10 +21,11 @@ const char kUnit[] = "cmd/sottod/sottod.service";
 TEST(SottodService, SystemdHasNothingToSayAgainstIt) {
   // The program is not installed where the tests run.
   std::string unit = ReadFile(kUnit);
-  const std::string program = "/usr/bin/sottod";
-  const size_t at = unit.find(program);
-  ASSERT_NE(at, std::string::npos);
-  unit.replace(at, program.size(), "/bin/true");
+  for (const std::string program : {"/usr/bin/sottod", "/usr/bin/sotto"}) {
+    const size_t at = unit.find(program);
+    ASSERT_NE(at, std::string::npos);
+    unit.replace(at, program.size(), "/bin/true");
+  }
   const TempDir folder;
   std::ofstream(folder.File("sottod.service")) << unit;
   const std::string command = "systemd-analyze verify --man=no " + folder.File("sottod.service") +

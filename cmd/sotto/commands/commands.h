@@ -38,6 +38,7 @@ void AddMkpasswd(Verb& root);
 void AddPing(Verb& root);
 void AddQuery(Verb& root);
 void AddReach(Verb& root);
+void AddReload(Verb& root);
 void AddRtt(Verb& root);
 void AddStatus(Verb& root);
 void AddStore(Verb& root);
