@@ -45,7 +45,7 @@ def wait_for(what: str, condition: Callable[[], object]) -> None:
         time.sleep(0.1)
 
 
-def _mirror() -> str:
+def mirror() -> str:
     """Where this machine's apt finds Debian 12 itself."""
     told = run("apt-get", "indextargets", "--format", "$(ORIGIN) $(CODENAME) $(REPO_URI)",
                "Created-By: Packages")
@@ -55,7 +55,7 @@ def _mirror() -> str:
     return "http://deb.debian.org/debian/"
 
 
-def _proxy() -> dict[str, str]:
+def proxy() -> dict[str, str]:
     told = run("apt-config", "shell", "proxy", "Acquire::http::Proxy")
     return {"http_proxy": shlex.split(told)[0].split("=", 1)[1]} if told else {}
 
@@ -66,10 +66,10 @@ class Debian:
     def __init__(self, *packages: str) -> None:
         self.root = tempfile.mkdtemp(prefix="sotto-debian-", dir="/var/tmp")
         os.chmod(self.root, 0o755)
-        self._proxy = _proxy()
+        self._proxy = proxy()
         try:
             run("debootstrap", "--variant=minbase", f"--include={','.join(packages)}", "bookworm",
-                self.root, _mirror(), env=self._proxy, limit=1200)
+                self.root, mirror(), env=self._proxy, limit=1200)
             self.write("etc/dpkg/dpkg.cfg.d/quick", "force-unsafe-io\n")
             self.write("etc/apt/apt.conf.d/plain", 'APT::Install-Recommends "false";\n')
             self._inside = self._enter()
@@ -123,8 +123,8 @@ class Debian:
         return run(*self.command(script), limit=limit)
 
     def apt(self, words: str) -> str:
-        proxy = "".join(f"{name}={shlex.quote(value)} " for name, value in self._proxy.items())
-        return run(*self.command(f"{proxy}DEBIAN_FRONTEND=noninteractive apt-get -qq -y {words}",
+        prefix = "".join(f"{name}={shlex.quote(value)} " for name, value in self._proxy.items())
+        return run(*self.command(f"{prefix}DEBIAN_FRONTEND=noninteractive apt-get -qq -y {words}",
                                  online=True), limit=900)
 
     def files(self) -> dict[str, str]:
