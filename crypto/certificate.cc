@@ -86,7 +86,7 @@ absl::StatusOr<EvpPkeyPtr> PrivateKeyFromPem(std::string_view pem) {
   }
   if (block->IsSealed()) {
     return unreadable(
-        "the private key is protected by a passphrase, which sottod cannot prompt for. Remove the "
+        "the private key is protected by a passphrase, which sotto cannot prompt for. Remove the "
         "passphrase with: openssl pkey -in FILE -out NEW");
   }
   absl::StatusOr<std::string> der = DecodePemBlock(*block);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/utf16.h"
 #include "gossip/base/coded_error.h"
@@ -167,6 +168,66 @@ SecretBytes CleanPem(std::string_view text) {
   return SecretBytes(space.view().first(size));
 }
 
+// ---- DER ----------------------------------------------------------------------------------------
+
+struct DerValue {
+  uint8_t tag = 0;  // 0: there is no complete value
+  std::string_view content;
+};
+
+// Removes the first value from `bytes`.
+DerValue TakeDerValue(std::string_view* bytes) {
+  if (bytes->size() < 2) return {};
+  size_t size = static_cast<uint8_t>((*bytes)[1]);
+  size_t start = 2;
+  if (size >= 0x80) {
+    start += size - 0x80;
+    if (start == 2 || start > 6 || start > bytes->size()) return {};
+    size = 0;
+    for (size_t i = 2; i < start; ++i) size = size << 8 | static_cast<uint8_t>((*bytes)[i]);
+  }
+  if (size > bytes->size() - start) return {};
+  const DerValue value{static_cast<uint8_t>(bytes->front()), bytes->substr(start, size)};
+  bytes->remove_prefix(start + size);
+  return value;
+}
+
+// The PEM label for a file that is exactly one DER object; empty for any other file.
+std::string_view DerLabel(std::string_view bytes) {
+  constexpr uint8_t kInteger = 0x02, kOid = 0x06, kUtcTime = 0x17, kGeneralizedTime = 0x18;
+  constexpr uint8_t kSequence = 0x30;
+  DerValue whole = TakeDerValue(&bytes);
+  if (whole.tag != kSequence || !bytes.empty()) return "";
+  DerValue first = TakeDerValue(&whole.content);
+  if (first.tag == kInteger) return "PRIVATE KEY";
+  if (first.tag != kSequence) return "";
+  DerValue field = TakeDerValue(&first.content);
+  if (field.tag == kOid) return "ENCRYPTED PRIVATE KEY";
+  // A revocation list has its dates at this level. A certificate has them one level deeper.
+  for (; field.tag != 0; field = TakeDerValue(&first.content)) {
+    if (field.tag == kUtcTime || field.tag == kGeneralizedTime) return "X509 CRL";
+  }
+  return "CERTIFICATE";
+}
+
+// Callers join PEM texts and send them to other nodes, so DER is converted here.
+SecretBytes PemOfDer(std::string_view der, std::string_view label) {
+  constexpr size_t kBytesPerLine = 48;
+  std::string pem, line;
+  pem.reserve(der.size() * 2 + 128);  // no reallocation, which would leave a copy of a key
+  pem.append("-----BEGIN ").append(label).append("-----\n");
+  for (size_t at = 0; at < der.size(); at += kBytesPerLine) {
+    const std::string_view part = der.substr(at, kBytesPerLine);
+    absl::Base64Escape(absl::string_view(part.data(), part.size()), &line);
+    pem.append(line).append("\n");
+    WipeText(&line);
+  }
+  pem.append("-----END ").append(label).append("-----\n");
+  SecretBytes result(std::span(reinterpret_cast<const uint8_t*>(pem.data()), pem.size()));
+  WipeText(&pem);
+  return result;
+}
+
 SecretBytes Clean(std::string_view text, SecretForm form) {
   TakeFront(&text, kUtf8Mark);
   switch (form) {
@@ -198,6 +259,10 @@ bool IsUtf8(std::string_view text) {
 }  // namespace
 
 absl::StatusOr<SecretBytes> MeantSecret(std::span<const uint8_t> typed, SecretForm form) {
+  if (form == SecretForm::kPem) {
+    const std::string_view label = DerLabel(TextOf(typed));
+    if (!label.empty()) return PemOfDer(TextOf(typed), label);
+  }
   const std::optional<Utf16Text> wide = Utf16Of(typed);
   if (!wide.has_value()) return Clean(TextOf(typed), form);
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes text, FromUtf16(*wide));

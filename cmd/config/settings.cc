@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/config/toml_text.h"
-#include "cmd/config/unquoted.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
 #include "store/file_rules.h"
@@ -373,9 +372,7 @@ Settings ReadToml(std::string_view bytes, const std::string& name) {
     return walk.Finish();
   } catch (const toml::parse_error& error) {
     const toml::source_position at = error.source().begin;
-    if (clean.suspect.has_value() && clean.suspect->line <= at.line) return fail(*clean.suspect);
-    if (const auto unquoted = FindUnquoted(clean.text, at.line)) return fail(*unquoted);
-    return fail({at.line, at.column, absl::StrCat("invalid TOML: ", Shown(error.description()))});
+    return fail(ExplainParseError(clean, {at.line, at.column, Shown(error.description())}));
   }
 }
 

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "cmd/config/unquoted.h"
 #include "crypto/utf16.h"
 
 namespace sotto {
@@ -161,6 +162,12 @@ TomlText CleanToml(std::string_view bytes) {
   result.text = Decoded(bytes);
   Scan(result.text).Run(&result);
   return result;
+}
+
+TomlFault ExplainParseError(const TomlText& clean, const TomlFault& reported) {
+  if (clean.suspect.has_value() && clean.suspect->line <= reported.line) return *clean.suspect;
+  if (const auto unquoted = FindUnquoted(clean.text, reported.line)) return *unquoted;
+  return {reported.line, reported.column, absl::StrCat("invalid TOML: ", reported.message)};
 }
 
 }  // namespace sotto

@@ -31,6 +31,9 @@ struct TomlText {
 // UTF-16 with a byte-order mark and lines that end with a carriage return alone are converted.
 TomlText CleanToml(std::string_view bytes);
 
+// The likely cause of an error that the parser reported for `clean.text`.
+TomlFault ExplainParseError(const TomlText& clean, const TomlFault& reported);
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_CONFIG_TOML_TEXT_H_

@@ -11,6 +11,7 @@
 #include "store/file_rules.h"
 #include "store/keys/kek_backup_internal.h"
 #include "store/schema.h"
+#include "store/secret_text.h"
 #include "store/systems_rows.h"
 
 namespace sotto {
@@ -307,7 +308,9 @@ absl::Status Change::ReadBackup() {
   FileRules rules;
   rules.bytes_max = kPlainFileBytesMax;
   rules.also_owner = params_.also_owner;
-  SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadSecretFile(params_.backup, rules));
+  // Like PEM, a backup consists of lines whose indentation and line endings mean nothing.
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes,
+                         ReadSecretText(params_.backup, SecretForm::kPem, rules));
   const std::string text(bytes.view().begin(), bytes.view().end());
   auto entries = internal::ParseKekBackup(text, params_.cluster);
   if (!entries.ok()) return WithContext(entries.status(), params_.backup);

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/strings/escaping.h"
 #include "crypto/certificate.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -114,6 +115,18 @@ TEST(MeantSecret, TakesAKeyOutOfWhatWasSaved) {
   EXPECT_THAT(Meant("\r\n", SecretForm::kBase64), IsOkAndHolds(Eq("")));
   // A guess would be needed: the reader of the key refuses it.
   EXPECT_THAT(Meant("AAEC AwQF", SecretForm::kBase64), IsOkAndHolds(Eq("AAEC AwQF")));
+}
+
+TEST(MeantSecret, ConvertsDerToPem) {
+  const TestPki pki;
+  const PemPair node = pki.Issue("gw-1");
+  for (const std::string& pem :
+       {node.certificate_pem, node.key_pem, pki.Revoke({"0a"}, 1'800'000'000, 60)}) {
+    const size_t body = pem.find('\n');
+    std::string der;
+    ASSERT_TRUE(absl::Base64Unescape(pem.substr(body, pem.find("-----END") - body), &der));
+    EXPECT_THAT(Meant(der, SecretForm::kPem), IsOkAndHolds(Eq(pem)));
+  }
 }
 
 TEST(MeantSecret, TakesPemOutOfWhatWasSaved) {

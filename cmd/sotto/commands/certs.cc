@@ -27,6 +27,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/file_rules.h"
+#include "store/secret_text.h"
 
 namespace sotto::cli {
 namespace {
@@ -92,7 +93,7 @@ absl::StatusOr<std::vector<Found>> Parse(const std::string& path, const std::str
 }
 
 absl::StatusOr<std::vector<Found>> ReadFile(const std::string& path) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPlainFile(path));
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(path));
   return Parse(path, pem);
 }
 

@@ -20,6 +20,7 @@
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
 #include "store/file_rules.h"
+#include "store/secret_text.h"
 
 namespace sotto::cli {
 namespace {
@@ -103,7 +104,7 @@ int RunCreateCa(Context& context, const CertsFlags& flags) {
 
 absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
   const std::string stem = dir + "/ca";
-  const auto certificate = ReadPlainFile(stem + ".crt");
+  const auto certificate = ReadPemFile(stem + ".crt");
   if (!certificate.ok()) {
     return WithLine(
         WithLine(certificate.status(), "do", "give the directory of your CA with --dir PATH"), "do",
@@ -111,7 +112,7 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
   }
   FileRules rules;
   rules.also_owner = FolderOwner(dir);
-  const absl::StatusOr<SecretBytes> key = ReadSecretFile(stem + ".key", rules);
+  const absl::StatusOr<SecretBytes> key = ReadSecretText(stem + ".key", SecretForm::kPem, rules);
   if (!key.ok()) {
     if (ErrorCode(key.status()) != "FILE_MISSING") return key.status();
     return WithLine(

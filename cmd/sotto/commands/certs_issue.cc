@@ -20,6 +20,7 @@
 #include "store/certificates/issuer.h"
 #include "store/certificates/renewal_rules.h"
 #include "store/file_rules.h"
+#include "store/secret_text.h"
 
 namespace sotto::cli {
 namespace {
@@ -70,7 +71,7 @@ absl::Status CheckNames(const CertsFlags& flags) {
 // The certificate that a renewal replaces; null where there is none that can be read.
 CertificateRef FindFormer(const CertsFlags& flags, const std::string& name) {
   if (!flags.renew) return nullptr;
-  const absl::StatusOr<std::string> pem = ReadPlainFile(flags.dir + "/" + name + ".crt");
+  const absl::StatusOr<std::string> pem = ReadPemFile(flags.dir + "/" + name + ".crt");
   if (!pem.ok()) return nullptr;
   const absl::StatusOr<CertificateRef> former = Certificate::FromPem(*pem);
   return former.ok() ? *former : nullptr;
@@ -86,7 +87,7 @@ absl::Status WritePair(const CertsFlags& flags, const std::string& name,
     return AtomicCreate(stem + ".crt", pair.certificate_pem, 0644);
   }
   if (former) {
-    SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPlainFile(stem + ".crt"));
+    SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(stem + ".crt"));
     SOTTO_RETURN_IF_ERROR(MakeFolders(flags.dir + "/former", 0755));
     SOTTO_RETURN_IF_ERROR(
         AtomicWrite(flags.dir + "/former/" + name + "-" + former->SerialHex() + ".crt", pem, 0644));

@@ -85,7 +85,7 @@ std::vector<std::optional<int64_t>> RevokedAt(const std::vector<std::string>& li
   }
   std::vector<std::optional<int64_t>> dates(certificates.size());
   for (const std::string& path : lists) {
-    const auto pem = ReadPlainFile(path);
+    const auto pem = ReadPemFile(path);
     const auto found = pem.ok() ? RevocationDates(*pem, authorities, certificates) : pem.status();
     if (!found.ok()) {
       *unreadable = pem.ok() ? WithContext(found.status(), path) : found.status();

@@ -21,6 +21,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
+#include "store/secret_text.h"
 
 namespace sotto::cli {
 namespace {
@@ -49,7 +50,7 @@ std::string SerialOf(std::string text) {
 
 absl::Status AddFile(const std::string& path, const Authority& authority, const TrustStore& trust,
                      std::vector<Revoked>* revoked) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPlainFile(path));
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(path));
   const auto certificate = Certificate::FromPem(pem);
   if (!certificate.ok()) return WithContext(certificate.status(), path);
   const auto identity = (*certificate)->Identity();
@@ -126,7 +127,7 @@ absl::StatusOr<std::string> WriteList(const CertsFlags& flags, const Authority& 
   const std::string path = flags.dir + "/ca.crl";
   std::string former;
   if (FileExists(path)) {
-    SOTTO_ASSIGN_OR_RETURN(former, ReadPlainFile(path));
+    SOTTO_ASSIGN_OR_RETURN(former, ReadPemFile(path));
     if (former.empty()) former = "\n";  // refused: what it revoked is lost
   }
   const int64_t now = NowUnixMs() / 1000;

@@ -2,10 +2,11 @@
 #include "store/certificates/issuer.h"
 
 #include <boost/json/object.hpp>
+#include <istream>
 #include <memory>
 #include <string>
+#include <string_view>
 
-#include "absl/cleanup/cleanup.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/certs.h"
@@ -33,23 +34,56 @@ struct Flags {
 // The daemon waits for up to five answers of 3 s each.
 constexpr double kTransferTimeoutS = 30;
 
+// The recovery file as PEM. "-" is standard input.
+absl::StatusOr<SecretBytes> ReadRecovery(Context& context, const std::string& path) {
+  if (path != "-") {
+    return ReadSecretText(path, SecretForm::kPem, {.also_owner = FolderOwner(FolderOf(path))});
+  }
+  if (context.streams().in_is_terminal) {
+    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+                               "refusing to read a key from a terminal, where it would be visible"),
+                    "do", "Pass the file with --recovery FILE, or pipe it to --recovery -.");
+  }
+  SecretBytes typed(kSecretFileBytesMax + 1);
+  context.in().read(reinterpret_cast<char*>(typed.mutable_view().data()),
+                    static_cast<std::streamsize>(typed.size()));
+  const auto size = static_cast<size_t>(context.in().gcount());
+  if (size > kSecretFileBytesMax) {
+    return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+                      "standard input is too long for a recovery file");
+  }
+  return MeantSecret(typed.view().first(size), SecretForm::kPem);
+}
+
+// Sorts the PEM blocks into keys and certificates, in any order. Text between blocks is dropped.
+void SplitRecovery(std::string_view text, PemPair* pair) {
+  constexpr std::string_view kBegin = "-----BEGIN ", kEnd = "-----END ", kDashes = "-----";
+  pair->key_pem.reserve(text.size() * 2);  // no reallocation, which would leave a copy of the key
+  for (size_t begin = text.find(kBegin); begin != std::string_view::npos;) {
+    const size_t next = text.find(kBegin, begin + kBegin.size());
+    std::string_view block = text.substr(begin, next - begin);
+    const size_t end = block.find(kEnd);
+    const size_t last =
+        end == std::string_view::npos ? end : block.find(kDashes, end + kEnd.size());
+    if (last != std::string_view::npos) block = block.substr(0, last + kDashes.size());
+    const bool is_key = block.substr(0, block.find(kDashes, kBegin.size())).ends_with("KEY");
+    (is_key ? pair->key_pem : pair->certificate_pem).append(block).append("\n");
+    begin = next;
+  }
+}
+
 // The authority's two files, or the one of `sotto init`, which holds both.
-absl::Status ReadAuthority(const Flags& flags, Authority* authority) {
+absl::Status ReadAuthority(Context& context, const Flags& flags, Authority* authority) {
   if (flags.recovery.empty()) return LoadAuthority(flags.dir, authority);
-  FileRules rules;
-  rules.also_owner = FolderOwner(FolderOf(flags.recovery));
-  SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes,
-                         ReadSecretText(flags.recovery, SecretForm::kPem, rules));
-  std::string text(bytes.view().begin(), bytes.view().end());
-  const absl::Cleanup wipe = [&text] { WipeText(&text); };
-  const size_t key = text.find("-----BEGIN PRIVATE KEY-----");
-  // The certificate may come before or after the key.
-  const size_t after = text.find("-----BEGIN CERTIFICATE-----", key);
-  authority->pem.pair.certificate_pem = text.substr(0, key);
-  if (after != std::string::npos) authority->pem.pair.certificate_pem += text.substr(after);
-  if (key != std::string::npos) authority->pem.pair.key_pem = text.substr(key, after - key);
-  return Credentials::FromPem(authority->pem.pair.certificate_pem, authority->pem.pair.key_pem)
-      .status();
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadRecovery(context, flags.recovery));
+  PemPair& pair = authority->pem.pair;
+  SplitRecovery({reinterpret_cast<const char*>(bytes.view().data()), bytes.size()}, &pair);
+  const absl::Status status = Credentials::FromPem(pair.certificate_pem, pair.key_pem).status();
+  if (status.ok()) return status;
+  return WithLine(WithContext(status, flags.recovery == "-" ? "standard input" : flags.recovery),
+                  "do",
+                  "Use a complete copy of the recovery file. It contains the CA certificate and "
+                  "the CA key.");
 }
 
 // Members must accept what the CA will sign.
@@ -71,9 +105,9 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
       "if this is a new CA, first add it to " + config.tls.ca + " on every host and reload them");
 }
 
-absl::Status Install(const Config& config, const Flags& flags) {
+absl::Status Install(Context& context, const Config& config, const Flags& flags) {
   Authority authority;
-  SOTTO_RETURN_IF_ERROR(ReadAuthority(flags, &authority));
+  SOTTO_RETURN_IF_ERROR(ReadAuthority(context, flags, &authority));
   SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));
   const std::string folder = AuthorityFolderIn(config.node.state_dir);
   if (FileExists(folder + "/ca.key") && !flags.replace) {
@@ -94,7 +128,7 @@ absl::StatusOr<boost::json::value> PostIssuer(Context& context, const std::strin
 int RunAddThisNode(Context& context, const Flags& flags) {
   const absl::StatusOr<Config> config = LoadSettings(context);
   if (!config.ok()) return context.Fail(config.status());
-  const absl::Status status = Install(*config, flags);
+  const absl::Status status = Install(context, *config, flags);
   if (!status.ok()) return context.Fail(status);
   // This only saves a few seconds: the daemon also finds the key without being asked.
   ApiClient(config->admin.socket, 5)
@@ -145,7 +179,7 @@ void AddIssuerVerbs(Verb& root) {
             "Member that gets this issuer's CA key (default: this node, from a file)")
       .Text("--ca-dir", &flags->dir, "DIR", "Directory with ca.crt and ca.key (default: ca)")
       .Text("--recovery", &flags->recovery, "FILE",
-            "Read the CA from the recovery file of `sotto init`")
+            "Read the CA from the recovery file of `sotto init` (- for standard input)")
       .Switch("--replace", &flags->replace, "Overwrite the CA key that this node already has")
       .Example("sotto issuer add gw-2", "On an issuer: make gw-2 a second issuer")
       .Example("sotto issuer add --recovery edge.recovery",

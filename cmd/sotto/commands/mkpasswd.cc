@@ -2,6 +2,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/json/object.hpp>
 #include <istream>
 #include <memory>
@@ -17,10 +18,12 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/file_rules.h"
+#include "store/secret_text.h"
 
 namespace sotto::cli {
 namespace {
 
+constexpr size_t kPipedBytesMax = 4096;
 constexpr size_t kPasswordLetters = 20;
 constexpr size_t kTokenLetters = 43;  // more than 2^240 of them
 
@@ -50,14 +53,30 @@ class HiddenInput {
   bool is_changed_ = false;
 };
 
+// The first line of piped input, in any encoding that a password file may have.
+absl::StatusOr<std::string> ReadPipedPassword(std::istream& in) {
+  SecretBytes typed(kPipedBytesMax);
+  size_t size = 0;
+  bool is_utf16 = false, has_text = false;
+  // In UTF-16, the byte of a newline can be part of another character.
+  for (char c = 0; size < typed.size() && in.get(c);) {
+    const auto byte = static_cast<uint8_t>(c);
+    typed.mutable_view()[size++] = byte;
+    is_utf16 = is_utf16 || (size <= 2 && (byte == 0 || byte == 0xff));
+    has_text = has_text || (byte > ' ' && byte < 0x80);
+    if (c == '\n' && has_text && !is_utf16) break;
+  }
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes meant,
+                         MeantSecret(typed.view().first(size), SecretForm::kPassword));
+  const auto end =
+      std::ranges::find_if(meant.view(), [](uint8_t c) { return c == '\r' || c == '\n'; });
+  return std::string(meant.view().begin(), end);
+}
+
 // Asked twice on a terminal; else the first line of the input.
 absl::StatusOr<std::string> AskPassword(Context& context, const std::string& name) {
+  if (!context.streams().in_is_terminal) return ReadPipedPassword(context.in());
   std::string password;
-  if (!context.streams().in_is_terminal) {
-    std::getline(context.in(), password);
-    if (!password.empty() && password.back() == '\r') password.pop_back();
-    return password;
-  }
   std::string again;
   {
     const HiddenInput hidden;
@@ -87,6 +106,9 @@ int Make(Context& context, const Flags& flags) {
   if (secret->size() < kShort)
     context.Note(
         "Warning: this password is short and easy to guess. Use --generate for a random one.");
+  const std::string doubt =
+      PasswordDoubt({reinterpret_cast<const uint8_t*>(secret->data()), secret->size()});
+  if (!doubt.empty()) context.Note("Warning: check the password, because " + doubt + ".");
   boost::json::object data{{"name", flags.name}, {"hash", *hash}};
   if (is_drawn) data[flags.token ? "token" : "password"] = *secret;
   const int printed =
