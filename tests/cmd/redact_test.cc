@@ -33,6 +33,15 @@ TEST(Redact, LeavesTheRest) {
   }
 }
 
+// Quadratic time would exceed the time limit of this test.
+TEST(Redact, HandlesLargeTexts) {
+  for (const char* const piece : {"word ", "-----BEGIN ", "://a"}) {
+    std::string text;
+    while (text.size() < size_t{2} << 20) text += piece;
+    EXPECT_TRUE(Redact(text + " xsotto1-abc").text == text + " x[redacted]") << piece;
+  }
+}
+
 TEST(Redact, ABlockWithoutAnEndIsGoneToTheLast) {
   EXPECT_EQ(Redact("a -----BEGIN PRIVATE KEY-----\nMIGH").text, "a [redacted]");
   EXPECT_EQ(Redact("a -----BEGIN PRIVATE KEY-----\nMIGH\n-----END").text, "a [redacted]");

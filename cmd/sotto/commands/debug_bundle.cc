@@ -14,10 +14,12 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/payload.h"
 #include "cmd/sotto/commands/redact.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/output/json_text.h"
@@ -78,17 +80,24 @@ class Bundle {
     const size_t whole = text.size();
     if (text.size() > kFileBytesMax) text = text.substr(text.size() - kFileBytesMax);
     const Redacted redacted = Redact(text);
-    std::ofstream(folder_ + "/" + name, std::ios::binary) << redacted.text;
+    Write(name, redacted.text);
     files_.push_back({{"file", name},
                       {"bytes", redacted.text.size()},
                       {"left_out_bytes", whole - text.size()},
                       {"redacted", redacted.count}});
   }
+  void Write(const std::string& name, const std::string& text) {
+    std::ofstream file(folder_ + "/" + name, std::ios::binary);
+    file << text << std::flush;
+    is_complete_ = is_complete_ && file.good();
+  }
   const json::array& files() const { return files_; }
+  bool is_complete() const { return is_complete_; }
 
  private:
   const std::string folder_;
   json::array files_;
+  bool is_complete_ = true;
 };
 
 std::string ConfigText(const ConfigResult& loaded) {
@@ -139,7 +148,11 @@ void DropPayloads(json::value* events) {
       events->is_object() ? events->get_object().if_contains("data") : nullptr;
   if (data == nullptr || !data->is_array()) return;
   for (json::value& event : data->get_array()) {
-    if (event.is_object()) event.get_object().erase("payload_base64");
+    if (!event.is_object() || !event.get_object().contains("payload_base64")) continue;
+    const size_t bytes = PayloadOf(event).size();
+    event.get_object().erase("payload");
+    event.get_object().erase("payload_base64");
+    event.get_object()["payload_bytes"] = bytes;
   }
 }
 
@@ -163,15 +176,38 @@ std::string SummaryText(const json::value& status, const json::array& files) {
   return text;
 }
 
+// The name of the archive's only directory: "sotto-bundle-NODE-DATE".
+std::string BundleName(const json::value& status) {
+  std::string node = TextOf(Member(status, "observer"));
+  std::replace_if(
+      node.begin(), node.end(),
+      [](unsigned char c) { return !absl::ascii_isalnum(c) && c != '.' && c != '-'; }, '_');
+  return "sotto-bundle-" + (node.empty() ? "" : node + "-") + FormatUtc(NowUnixMs()).substr(0, 10);
+}
+
+// Writes the directory "files" in `temporary` to the archive `out`, under the name `name`.
+bool Pack(const std::string& temporary, const std::string& name, const std::string& out) {
+  std::error_code error;
+  std::filesystem::rename(temporary + "/files", temporary + "/" + name, error);
+  if (error) return false;
+  // tar reads "a:b" as HOST:FILE unless a slash comes before the colon.
+  const bool looks_remote = out.find(':') < out.find('/');
+  const mode_t before = umask(077);
+  const int exit =
+      RunProgram({"tar", "-C", temporary, "-czf", looks_remote ? "./" + out : out, name});
+  umask(before);
+  return exit == 0;
+}
+
 int Collect(Context& context, std::string out) {
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   const Folder folder;
-  if (folder.path().empty()) {
+  if (folder.path().empty() || mkdir((folder.path() + "/files").c_str(), 0700) != 0) {
     return context.Fail(CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
                                    "cannot create a temporary directory in /tmp"));
   }
-  Bundle bundle(folder.path());
+  Bundle bundle(folder.path() + "/files");
   json::value status;
   for (const Answer& answer : kAnswers) {
     auto got = client->Get(answer.path);
@@ -184,16 +220,15 @@ int Collect(Context& context, std::string out) {
   bundle.Add("configuration.txt", ConfigText(loaded));
   bundle.Add("log.txt", LogText(loaded.config, folder.path()));
   bundle.Add("SUMMARY.txt", SummaryText(status, bundle.files()));
-  std::ofstream(folder.path() + "/MANIFEST.json") << JsonPretty(bundle.files()) << "\n";
-
-  if (out.empty()) {
-    out = "sotto-bundle-" + TextOf(Member(status, "observer")) + "-" +
-          FormatUtc(NowUnixMs()).substr(0, 10) + ".tar.gz";
+  bundle.Write("MANIFEST.json", JsonPretty(bundle.files()) + "\n");
+  if (!bundle.is_complete()) {
+    return context.Fail(CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
+                                   "cannot write temporary files in /tmp, which may be full"));
   }
-  const mode_t before = umask(077);
-  const int packed = RunProgram({"tar", "-C", folder.path(), "-czf", out, "."});
-  umask(before);
-  if (packed != 0) {
+
+  const std::string name = BundleName(status);
+  if (out.empty()) out = name + ".tar.gz";
+  if (!Pack(folder.path(), name, out)) {
     return context.Fail(
         CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE", "cannot write " + out));
   }
@@ -204,8 +239,9 @@ int Collect(Context& context, std::string out) {
       LocalEnvelope("sotto.bundle/1",
                     {{"file", out}, {"bytes", bytes}, {"contents", bundle.files()}}),
       out + " (" + std::to_string(bytes / 1'024 + 1) +
-          " KB) contains member names, addresses and the log. Anything that looks like a key, "
-          "token or password was removed. Start with SUMMARY.txt. To list the files: tar tzf " +
+          " KB) contains member names, addresses and the log. Event payloads and anything that "
+          "looks like a key, token or password were removed. Start with SUMMARY.txt. To list the "
+          "files: tar tzf " +
           ShellQuote(out));
 }
 
@@ -219,7 +255,8 @@ void AddDebug(Verb& root) {
           .Example("sotto debug bundle", "Write a diagnostic archive to the current directory");
   Verb verb = debug.Sub("bundle", "Write this node's status, configuration and log to an archive")
                   .Details(
-                      "Keys, tokens and passwords are removed. The contents are at most 40 MB "
+                      "Keys, tokens, passwords and event payloads are removed. The contents are at "
+                      "most 40 MB "
                       "before compression.");
   verb.Text("--out", out.get(), "FILE",
             "File to write (default: sotto-bundle-NODE-DATE.tar.gz in the current directory)")

@@ -9,6 +9,7 @@ constexpr std::string_view kGone = "[redacted]";
 constexpr std::string_view kToken = "sotto1-";
 constexpr std::string_view kKeyBegin = "-----BEGIN ";
 constexpr std::string_view kKeyEnd = "-----END ";
+constexpr size_t kTitleBytesMax = 80;
 
 bool IsBase64Letter(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '+' ||
@@ -31,7 +32,8 @@ bool IsKey(std::string_view letters, size_t padding) {
 // The bytes of a private key's block at the text's beginning; 0 if there is none.
 size_t KeyBlock(std::string_view text) {
   if (!text.starts_with(kKeyBegin)) return 0;
-  const std::string_view title = text.substr(0, text.find('\n'));
+  std::string_view title = text.substr(0, kTitleBytesMax);
+  title = title.substr(0, title.find('\n'));
   if (title.find("PRIVATE KEY") == std::string_view::npos) return 0;
   const size_t end = text.find(kKeyEnd);
   if (end == std::string_view::npos) return text.size();
@@ -80,7 +82,8 @@ Redacted Redact(std::string_view text) {
     }
     const auto end = std::find_if_not(text.begin(), text.end(), IsBase64Letter);
     const auto size = static_cast<size_t>(end - text.begin());
-    const size_t token = text.find(kToken);
+    // Only a token that begins inside this word matters here.
+    const size_t token = text.substr(0, size + kToken.size()).find(kToken);
     size_t padding = 0;
     while (padding < 2 && size + padding < text.size() && text[size + padding] == '=') ++padding;
     if (size == 0) {
