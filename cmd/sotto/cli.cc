@@ -127,7 +127,11 @@ class Scan {
       wants_help_ = true;
       return std::nullopt;
     }
-    if (arg == "--version" && verb_->get_parent() == nullptr) {
+    const bool is_root = verb_->get_parent() == nullptr;
+    // Monitoring plugins answer -V and --version.
+    const bool is_plugin =
+        !is_root && verb_->get_parent()->get_parent() == nullptr && verb_->get_name() == "check";
+    if ((arg == "--version" && (is_root || is_plugin)) || (arg == "-V" && is_plugin)) {
       wants_version_ = true;
       return std::nullopt;
     }
@@ -279,7 +283,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   if (complaint.has_value()) return fail(*complaint);
   const CLI::App* verb = scan.verb();
   std::vector<std::string> words = args;
-  if (scan.wants_version() && verb == &root) {
+  if (scan.wants_version() && (verb == &root || verb == root.get_subcommand("check"))) {
     words = {"version"};
     verb = root.get_subcommand("version");
   }

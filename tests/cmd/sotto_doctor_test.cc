@@ -2,9 +2,12 @@
 #include <gtest/gtest.h>
 
 #include <cstdio>
+#include <filesystem>
 #include <string>
 
+#include "cmd/web/accounts.h"
 #include "tests/cmd/fake_daemon.h"
+#include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 
 namespace sotto::testing {
@@ -61,16 +64,75 @@ TEST_F(DoctorTest, NamesWhatIsWrongAndWhatToDo) {
 TEST_F(DoctorTest, ABundleHoldsNoSecret) {
   daemon_.Answer("GET /v1/events?limit=10000",
                  R"({"schema":"sotto.events/1","data":[{"seq":1,"event":"user_event",)"
-                 R"("payload":"join sotto1-abcdefgh","payload_base64":"am9pbg=="}],"next":2})");
+                 R"("payload":"hunter2","payload_base64":"aHVudGVyMg=="},)"
+                 R"({"seq":2,"event":"joined","detail":"join sotto1-abcdefgh"}],"next":3})");
   const std::string file = dir_.File("bundle.tar.gz");
   const RunResult result = Run({"debug", "bundle", "--out", file});
   EXPECT_EQ(result.exit, 0) << result.err;
-  const std::string events = Shell("tar xzOf " + file + " ./events.json");
+  const auto content = [&](const std::string& name) {
+    return Shell("tar xzOf " + file + " --wildcards 'sotto-bundle-gw-1-*/" + name + "'");
+  };
+  const std::string events = content("events.json");
   EXPECT_TRUE(Has(events, "join [redacted]")) << events;
-  EXPECT_FALSE(Has(events, "payload_base64")) << events;
-  EXPECT_TRUE(Has(Shell("tar xzOf " + file + " ./SUMMARY.txt"), "seen from gw-1"));
-  EXPECT_TRUE(Has(Shell("tar xzOf " + file + " ./MANIFEST.json"), "status.json"));
+  EXPECT_TRUE(Has(events, "\"payload_bytes\": 7")) << events;
+  EXPECT_FALSE(Has(events, "hunter2") || Has(events, "aHVudGVyMg")) << events;
+  EXPECT_TRUE(Has(content("SUMMARY.txt"), "seen from gw-1"));
+  EXPECT_TRUE(Has(content("MANIFEST.json"), "status.json"));
+  EXPECT_EQ(Shell("tar tzf " + file + " | grep -v '^sotto-bundle-gw-1-[0-9-]*/'"), "");
   EXPECT_EQ(Shell("stat -c %a " + file), "600\n");
+}
+
+TEST_F(DoctorTest, ABundleNameMayContainAColon) {
+  const std::filesystem::path before = std::filesystem::current_path();
+  std::filesystem::current_path(dir_.File("."));
+  const RunResult result = Run({"debug", "bundle", "--out", "localhost:40.tar.gz"});
+  std::filesystem::current_path(before);
+  EXPECT_EQ(result.exit, 0) << result.err;
+  EXPECT_TRUE(std::filesystem::exists(dir_.File("localhost:40.tar.gz")));
+}
+
+TEST_F(DoctorTest, APipedPasswordMayComeFromWindows) {
+  using std::string_literals::operator""s;
+  for (const std::string& typed :
+       {"pw\nsecond line\n"s, "pw\r\n"s, "\r\npw"s, "\xef\xbb\xbfpw\r\n"s,
+        "\xff\xfep\0w\0\r\0\n\0"s, "\xfe\xff\0p\0w\0\n"s}) {
+    const RunResult result = RunSotto({"mkpasswd", "bob"}, {.in = typed});
+    ASSERT_EQ(result.exit, 0) << result.err;
+    EXPECT_TRUE(CheckPassword("pw", result.out.substr(result.out.find('$'), 60))) << typed;
+  }
+}
+
+TEST_F(DoctorTest, ARecoveryFileMayBeRearranged) {
+  const std::string config = dir_.File("a/sottod.toml"),
+                    key = dir_.File("a/state/authority/ca.key");
+  ASSERT_EQ(RunSotto({"init", "edge", "--dir", dir_.File("a"), "--name", "a", "--bind",
+                      "127.0.0.1:7950", "--recovery", dir_.File("r"), "--no-start"})
+                .exit,
+            0);
+  const std::string original = ReadFile(key);
+  const std::string certificate = ReadFile(dir_.File("a/state/authority/ca.crt"));
+  std::string utf16 = "\xff\xfe";
+  for (const char c : ReadFile(dir_.File("r"))) utf16 += {c, '\0'};
+  for (const std::string& typed : {utf16, "Key:\n" + original + "Certificate:\n" + certificate}) {
+    std::filesystem::remove_all(dir_.File("a/state/authority"));
+    const RunResult result =
+        RunSotto({"--config", config, "issuer", "add", "--recovery", "-"}, {.in = typed});
+    EXPECT_EQ(result.exit, 0) << result.err;
+    EXPECT_EQ(ReadFile(key), original);
+    EXPECT_EQ(ReadFile(dir_.File("a/state/authority/ca.crt")), certificate);
+  }
+}
+
+TEST_F(DoctorTest, CheckHasTheOptionsOfAMonitoringPlugin) {
+  EXPECT_TRUE(Run({"check", "-V"}).out.starts_with("sotto "));
+  EXPECT_EQ(Run({"check", "--version"}).out, Run({"check", "-V"}).out);
+  EXPECT_EQ(Run({"config", "check", "-V"}).exit, 2);
+  FakeDaemon hung(dir_.File("hung"));
+  hung.AnswerStream("GET /v1/status", {}, /*stays_open=*/true);
+  const RunResult result = RunSotto({"--target", dir_.File("hung"), "check", "-t", "300ms"});
+  EXPECT_EQ(result.exit, 3);
+  EXPECT_EQ(result.out,
+            RunSotto({"--target", dir_.File("hung"), "check", "--timeout", "300ms"}).out);
 }
 
 TEST_F(DoctorTest, PasswordsAndTokensAreShownAsHashes) {

@@ -300,7 +300,7 @@ void AddCheck(Verb& root) {
                   .Details(
                       "Prints one line with performance data. The exit status is 0 for OK, 1 for "
                       "WARNING, 2 for CRITICAL and 3 for UNKNOWN. Each threshold option takes "
-                      "WARNING or WARNING,CRITICAL.");
+                      "WARNING or WARNING,CRITICAL. -V or --version prints the version.");
   verb.Text("--members-min", &flags->members_min, "N[,N]",
             "Alert if fewer than N members are alive (default: no minimum)")
       .Text("--key-max-age", &flags->key_max_age, "TIME[,TIME]",
@@ -308,6 +308,7 @@ void AddCheck(Verb& root) {
       .Text("--cert-within", &flags->cert_within, "TIME[,TIME]",
             "Alert if this node's certificate expires within TIME (default: warn at 60d or a third "
             "of its lifetime, whichever is shorter)")
+      .Seconds("-t", &context.flags().timeout_s, "Same as --timeout")
       .Example("sotto check", "Report the health that `sotto status` shows")
       .Example("sotto check --members-min 5,3 --key-max-age 40d --cert-within 14d,3d",
                "Set thresholds: for example, WARNING below 5 live members and CRITICAL below 3")
