@@ -1,5 +1,7 @@
 # Alerts for a sotto cluster that Prometheus scrapes with `job_name: sotto`.
 # alerts_test.yml has a case for each: promtool test rules alerts_test.yml
+# If the targets have their own label `cluster`, Prometheus renames sotto's to `exported_cluster`.
+# The rules therefore group by both labels.
 groups:
   - name: sotto
     rules:
@@ -13,23 +15,23 @@ groups:
 
       - alert: SottoMemberDead
         expr: >-
-          max by (cluster) (sotto_members{state="dead"}
-          * on (job, instance) group_left (cluster) sotto_node_info) > 0
+          max by (cluster, exported_cluster) (sotto_members{state="dead"}
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Cluster {{ $labels.cluster }} has {{ $value }} dead member(s)"
+          summary: "Cluster {{ or $labels.exported_cluster $labels.cluster }} has {{ $value }} dead member(s)"
           description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
 
       - alert: SottoMembersMissing
         expr: >-
-          min by (cluster) (sotto_members{state="alive"}
-          * on (job, instance) group_left (cluster) sotto_node_info)
-          < count by (cluster) (sotto_node_info)
+          min by (cluster, exported_cluster) (sotto_members{state="alive"}
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
+          < count by (cluster, exported_cluster) (sotto_node_info)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "A node in cluster {{ $labels.cluster }} sees only {{ $value }} live member(s)"
+          summary: "A node in cluster {{ or $labels.exported_cluster $labels.cluster }} sees only {{ $value }} live member(s)"
           description: "Prometheus can scrape more nodes than that. The network is partitioned, or a node has not joined. Run `sotto status` on each node."
 
       - alert: SottoViewsDiffer
@@ -83,12 +85,12 @@ groups:
 
       - alert: SottoKeysDiffer
         expr: >-
-          count by (cluster) (count by (cluster, key_id) (sotto_key_seals_total
-          * on (job, instance) group_left (cluster) sotto_node_info)) > 1
+          count by (cluster, exported_cluster) (count by (cluster, exported_cluster, key_id) (sotto_key_seals_total
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)) > 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Nodes in cluster {{ $labels.cluster }} encrypt with {{ $value }} different keys"
+          summary: "Nodes in cluster {{ or $labels.exported_cluster $labels.cluster }} encrypt with {{ $value }} different keys"
           description: "A key rotation normally takes seconds. Run `sotto keys status` to find the nodes that use an old key."
 
       - alert: SottoCertificateEnds

@@ -185,3 +185,24 @@ tests:
             exp_annotations:
               summary: "c blocks a key change or an eviction (KEY_NOT_DESTROYED)"
               description: "Run `sotto status` on a to see the command that helps."
+
+  - name: two clusters whose targets have their own label cluster
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="prod", exported_cluster="edge"}', values: "1x30"}
+      - {series: 'sotto_members{job="sotto", instance="a", cluster="prod", state="alive"}', values: "1x30"}
+      - {series: 'sotto_key_seals_total{job="sotto", instance="a", cluster="prod", key_id="aa"}', values: "0+100x30"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="prod", exported_cluster="core"}', values: "1x30"}
+      - {series: 'sotto_members{job="sotto", instance="b", cluster="prod", state="alive"}', values: "1x30"}
+      - {series: 'sotto_key_seals_total{job="sotto", instance="b", cluster="prod", key_id="bb"}', values: "0+100x30"}
+      - {series: 'sotto_members{job="sotto", instance="b", cluster="prod", state="dead"}', values: "1x30"}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: SottoMembersMissing, exp_alerts: []}
+      - {eval_time: 20m, alertname: SottoKeysDiffer, exp_alerts: []}
+      - eval_time: 20m
+        alertname: SottoMemberDead
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: prod, exported_cluster: core}
+            exp_annotations:
+              summary: "Cluster core has 1 dead member(s)"
+              description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
