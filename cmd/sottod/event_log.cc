@@ -50,6 +50,17 @@ Look LookOf(EventKind kind) {
   return {true, LogLevel::kInfo, ""};
 }
 
+// The description of an admission or eviction event from a sottod; empty for any other event.
+// sottod sends these without coalescing, which NodeBackend::SendEvent denies to API clients.
+std::string DescribeOwnEvent(const UserEvent& event) {
+  if (event.coalesce) return "";
+  if (event.name == "sotto:evicted") return "reports that it evicted " + event.payload;
+  const size_t end = event.payload.find(' ');
+  if (event.name != "sotto:admitted" || end == std::string::npos) return "";
+  return "reports that it admitted " + event.payload.substr(0, end) + " with certificate " +
+         event.payload.substr(end + 1);
+}
+
 }  // namespace
 
 std::vector<Event> EventsBefore(const NodeView& first) {
@@ -86,6 +97,7 @@ RingEvent ToRingEvent(const UserEvent& event, int64_t unix_ms) {
   out.unix_ms = unix_ms;
   out.event = "user_event";
   out.member = event.from;
+  out.detail = DescribeOwnEvent(event);
   out.said = RingSaid{event.name, event.payload, event.lamport, event.replayed};
   return out;
 }

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/invite/join_server.h"
 #include "cmd/sottod/certificate_summary.h"
 #include "cmd/sottod/evictor.h"
 #include "cmd/sottod/health.h"
@@ -361,7 +362,9 @@ void NodeBackend::LogReload(const absl::StatusOr<ReloadSummary>& result) {
 }
 
 absl::Status NodeBackend::SendEvent(const EventParams& params) {
-  return parts_.node->SendEvent(params.name, params.payload, params.coalesce);
+  // Without coalescing, members would take an event of these names for sottod's own.
+  const bool has_own_name = params.name == kAdmittedEvent || params.name == kEvictedEvent;
+  return parts_.node->SendEvent(params.name, params.payload, params.coalesce || has_own_name);
 }
 
 absl::Status NodeBackend::Query(const QueryParams& params, QueryReplyCallback on_reply,

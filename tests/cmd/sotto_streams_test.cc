@@ -144,21 +144,24 @@ TEST(Streams, WatchedMembersAreShownAnewWhenSomethingChanges) {
 }
 
 // An event of a daemon's own.
-std::string ToldByDaemon(int seq, const std::string& name, const std::string& payload) {
-  return R"({"seq":)" + std::to_string(seq) +
-         R"(,"t":"2026-11-21T14:03:00.000Z","event":"user_event","member":"gw-1","by":[],)" +
+std::string ToldByDaemon(int seq, const std::string& name, const std::string& payload,
+                         const std::string& detail = "") {
+  return R"({"seq":)" + std::to_string(seq) + R"(,"detail":")" + detail +
+         R"(","t":"2026-11-21T14:03:00.000Z","event":"user_event","member":"gw-1","by":[],)" +
          R"("name":")" + name + R"(","payload":")" + payload + R"(","lamport":4,"replayed":false})";
 }
 
 TEST(Streams, WhatDaemonsTellEachOtherIsSaidInWords) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));
-  const std::string admitted = ToldByDaemon(1, "sotto:admitted", "gw-4 0a1b");
-  const std::string evicted = ToldByDaemon(2, "sotto:evicted", "gw-4");
+  const std::string admitted = ToldByDaemon(1, "sotto:admitted", "gw-4 0a1b",
+                                            "reports that it admitted gw-4 with certificate 0a1b");
+  const std::string evicted =
+      ToldByDaemon(2, "sotto:evicted", "gw-4", "reports that it evicted gw-4");
   std::string events = kEventsJson;
   const size_t begin = events.find("\"data\":[") + 8;
   events.replace(begin, events.rfind(']') - begin,
-                 admitted + "," + evicted + "," + ToldByDaemon(3, "sotto:other", "x"));
+                 admitted + "," + evicted + "," + ToldByDaemon(3, "sotto:evicted", "x"));
   daemon.Answer("GET /v1/events?limit=50", events);
   const RunResult table = RunSotto({"--target", dir.File("s"), "events", "-o", "wide"});
   EXPECT_TRUE(Has(table.out, "  reports that it admitted gw-4 with certificate 0a1b\n"))
@@ -168,7 +171,7 @@ TEST(Streams, WhatDaemonsTellEachOtherIsSaidInWords) {
   EXPECT_EQ(lines.out,
             "14:03:00.000  gw-1 reports that it admitted gw-4 with certificate 0a1b\n"
             "14:03:00.000  gw-1 reports that it evicted gw-4\n"
-            "14:03:00.000  gw-1 user_event sotto:other \"x\"\n");
+            "14:03:00.000  gw-1 user_event sotto:evicted \"x\"\n");
 }
 
 }  // namespace

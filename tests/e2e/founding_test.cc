@@ -144,6 +144,8 @@ TEST_F(Founding, ThreeHostsTakeThreeCommands) {
   ASSERT_TRUE(events.ok()) << events.status();
   EXPECT_THAT(boost::json::serialize(*events),
               HasSubstr(R"("name":"sotto:admitted","payload":"gw-3 )"));
+  EXPECT_THAT(boost::json::serialize(*events),
+              HasSubstr(R"("detail":"reports that it admitted gw-3 with certificate )"));
 }
 
 TEST_F(Founding, EachRefusalNamesItsCause) {

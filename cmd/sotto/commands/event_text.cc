@@ -63,17 +63,9 @@ std::string ShownPayload(const json::value& said) {
 
 namespace {
 
-// Any program at a member can send an event of these names: it is that member's word, no more.
+// sottod describes its own admission and eviction events. Other user events have no detail.
 std::string DaemonsWords(const json::value& event) {
-  const std::string name = TextOf(Member(event, "name"));
-  const std::string payload = TextOf(Member(event, "payload"));
-  if (name == "sotto:evicted") return "reports that it evicted " + payload;
-  const size_t end = payload.find(' ');
-  if (name == "sotto:admitted" && end != std::string::npos) {
-    return "reports that it admitted " + payload.substr(0, end) + " with certificate " +
-           payload.substr(end + 1);
-  }
-  return "";
+  return TextOf(Member(event, "event")) == "user_event" ? TextOf(Member(event, "detail")) : "";
 }
 
 }  // namespace
@@ -98,7 +90,7 @@ std::string EventLine(const json::value& event) {
   if (!said.empty()) line += " " + said;
   if (TrueOf(Member(event, "replayed"))) line += " (replayed)";
   const std::string detail = TextOf(Member(event, "detail"));
-  if (!detail.empty()) line += ": " + detail;
+  if (!detail.empty() && detail != said) line += ": " + detail;
   return Escape(line);
 }
 
