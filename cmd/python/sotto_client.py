@@ -15,6 +15,7 @@ import base64
 import contextlib
 import http.client
 import json
+import os
 import socket
 import time
 from collections.abc import Iterable, Iterator, Mapping
@@ -82,12 +83,41 @@ class _Connection(http.client.HTTPConnection):
         self.sock.settimeout(self.timeout)
         self.sock.connect(self._path)
 
+    def send_when_accepted(self, method: str, path: str, body: Any) -> http.client.HTTPResponse:
+        """Returns a successful response. Retries until the timeout while sottod is too busy.
+
+        A request is repeated only if sottod has not acted on it.
+        """
+        data = None if body is None else json.dumps(body).encode()
+        deadline = time.monotonic() + cast(float, self.timeout)
+        pause = 0.01
+        while True:
+            try:
+                self.request(method, path, data, {"Content-Type": "application/json"})
+            except (BlockingIOError, BrokenPipeError, ConnectionResetError):
+                # The connection queue is full, or sottod closed a connection that was still idle.
+                error = SottoError("API_BUSY", "sottod did not accept the connection",
+                                   "too many clients are connected", "retry")
+            else:
+                answer = self.getresponse()
+                if answer.status == 200:
+                    return answer
+                problem = json.load(answer)
+                error = SottoError(problem["code"], problem["detail"], problem["title"],
+                                   problem["fix"] or "")
+            if error.code != "API_BUSY" or time.monotonic() + pause > deadline:
+                raise error
+            self.close()
+            time.sleep(pause)
+            pause = min(pause * 2, 0.25)
+
 
 class Client:
     """Connects to the admin socket at `path`. Every method can raise SottoError."""
 
-    def __init__(self, path: str = "/run/sotto/admin.sock", timeout: float = 5.0) -> None:
-        self._path, self._timeout = path, timeout
+    def __init__(self, path: str | os.PathLike[str] = "/run/sotto/admin.sock",
+                 timeout: float = 5.0) -> None:
+        self._path, self._timeout = os.fspath(path), timeout
 
     def members(self, everyone: bool = False) -> list[Member]:
         """Returns the members. `everyone` includes those that died or left long ago."""
@@ -141,10 +171,10 @@ class Client:
         """Broadcasts a user event to all members."""
         self.call("POST", "/v1/event", {"name": name, "payload_base64": _base64(payload)})
 
-    def query(self, name: str, payload: str | bytes = b"", names: Iterable[str] = (),
+    def query(self, name: str, payload: str | bytes = b"", names: str | Iterable[str] = (),
               tags: Mapping[str, str] | None = None, timeout: float = 5.0) -> Answers:
         """Queries the members that match the globs in `names` and `tags`, or all by default."""
-        body = {"name": name, "payload_base64": _base64(payload), "names": list(names),
+        body = {"name": name, "payload_base64": _base64(payload), "names": _names(names),
                 "tags": dict(tags or {}), "timeout_s": timeout}
         answers: dict[str, bytes] = {}
         for piece in self._stream("POST", "/v1/query", body, timeout + self._timeout):
@@ -158,9 +188,10 @@ class Client:
         """Returns this node's tags."""
         return cast(dict[str, str], self.call("GET", "/v1/tags")["data"])
 
-    def set_tags(self, tags: Mapping[str, str], unset: Iterable[str] = ()) -> dict[str, str]:
+    def set_tags(self, tags: Mapping[str, str],
+                 unset: str | Iterable[str] = ()) -> dict[str, str]:
         """Sets `tags` and removes the keys in `unset`. Returns all of this node's tags."""
-        answer = self.call("POST", "/v1/tags", {"set": dict(tags), "unset": list(unset)})
+        answer = self.call("POST", "/v1/tags", {"set": dict(tags), "unset": _names(unset)})
         return cast(dict[str, str], answer["data"])
 
     def call(self, method: str, path: str, body: Any = None) -> Any:
@@ -186,14 +217,7 @@ class Client:
               timeout: float) -> Iterator[http.client.HTTPResponse]:
         connection = _Connection(self._path, timeout)
         try:
-            connection.request(method, path, None if body is None else json.dumps(body),
-                               {"Content-Type": "application/json"})
-            answer = connection.getresponse()
-            if answer.status != 200:
-                problem = json.load(answer)
-                raise SottoError(problem["code"], problem["detail"], problem["title"],
-                                 problem["fix"] or "")
-            yield answer
+            yield connection.send_when_accepted(method, path, body)
         except PermissionError as error:
             raise SottoError("DAEMON_FORBIDDEN", f"permission denied for {self._path}",
                              "only root, sottod's user and members of admin.group have access",
@@ -214,6 +238,10 @@ class Client:
                              "another program is listening on the socket", "ss -xlp") from error
         finally:
             connection.close()
+
+
+def _names(names: str | Iterable[str]) -> list[str]:
+    return [names] if isinstance(names, str) else list(names)
 
 
 def _base64(payload: str | bytes) -> str:

@@ -3,9 +3,11 @@
   cmd/python/sotto_client_test.py      the programs of bazel-bin, or of the folder in SOTTO_PROGRAMS
 """
 
+import concurrent.futures
 import itertools
 import json
 import os
+import pathlib
 import shutil
 import socket
 import subprocess
@@ -130,6 +132,25 @@ class RealDaemons(unittest.TestCase):
         self.assertEqual(self.two.set_tags({"role": "db", "zone": "a"}), self.two.tags())
         self.assertEqual(self.two.set_tags({}, unset=["zone"]), {"role": "db"})
 
+    def test_a_string_is_one_name(self):
+        self.one.set_tags({"r": "1", "role": "db"})
+        left = self.one.set_tags({}, unset="role")
+        self.assertEqual((left.get("r"), left.get("role")), ("1", None))
+        self.assertEqual(list(self.one.query("load", names="gw-1", timeout=LIMIT_S).answers),
+                         ["gw-1"])
+
+    def test_many_threads_share_a_client(self):
+        client = Client(pathlib.Path(self.cluster.path("gw-1")), timeout=LIMIT_S)
+        with concurrent.futures.ThreadPoolExecutor(200) as pool:
+            counts = list(pool.map(lambda _: len(client.members()), range(1000)))
+        self.assertEqual(counts, [2] * 1000)
+
+    def test_only_sottod_reports_evictions(self):
+        told = Told(self.one, since=1)
+        self.two.call("POST", "/v1/event",
+                      {"name": "sotto:evicted", "payload": "gw-9", "coalesce": False})
+        told.expect_event(name="sotto:evicted", payload="gw-9", detail="")
+
     def test_a_query_brings_who_was_silent(self):
         self.assertEqual(self.one.query("load", "now", names=["gw-*"]).silent, [])
         self.assertEqual(self.one.query("load", tags={"role": "none"}).answers, {})
@@ -208,6 +229,19 @@ class NoDaemon(unittest.TestCase):
     def test_another_program_answers(self):
         self.answer(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi")
         self.assert_code("API_BAD_ANSWER", Client(self.path).members)
+
+    def test_a_busy_daemon_is_asked_again(self):
+        problem = json.dumps({"code": "API_BUSY", "detail": "full", "title": "", "fix": "retry"})
+        self.answer(b"HTTP/1.1 503 Busy\r\n\r\n" + problem.encode(),
+                    b'HTTP/1.1 200 OK\r\n\r\n{"data": []}')
+        self.assertEqual(Client(self.path, timeout=LIMIT_S).members(), [])
+
+    def test_a_full_connection_queue_means_busy(self):
+        with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as first:
+            listener.bind(self.path)
+            listener.listen(0)
+            first.connect(self.path)
+            self.assert_code("API_BUSY", Client(self.path, timeout=0.2).members)
 
     def test_it_hangs_up(self):
         self.answer(b"")
