@@ -16,6 +16,11 @@ constexpr CodeInfo kPages[] = {
     {"WEB_CONFIG_INVALID", "The configuration of sotto-web is invalid.",
      "web.toml or a SOTTO_WEB_* environment variable has an unknown setting or an invalid value.",
      "Correct the setting. /usr/share/doc/sotto/docs/web-ui.md describes all settings."},
+    {"WEB_NEEDS_RESTART", "sotto-web refused to turn off TLS or authentication while it runs.",
+     "The configuration no longer has a certificate, or has no users and tokens. The file may be "
+     "incomplete.",
+     "Restore the settings in web.toml. If the change is intended, run `systemctl restart "
+     "sotto-web`."},
     {"WEB_OPEN_TO_ALL", "sotto-web refuses to listen on a network address without authentication.",
      "The bind address is reachable from other hosts, but no user or token is configured.",
      "Run `sotto mkpasswd NAME` and add its output to the [users] section of "

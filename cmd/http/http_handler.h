@@ -21,6 +21,7 @@ struct HttpRequest {
   std::string last_event_id;
   std::string cookie, authorization;  // the headers as they came
   std::string forwarded_for;          // the last of X-Forwarded-For
+  std::string origin, fetch_site;     // Origin and Sec-Fetch-Site
   std::string body;
 };
 

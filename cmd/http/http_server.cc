@@ -2,6 +2,7 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <atomic>
 #include <boost/asio/basic_socket_acceptor.hpp>
 #include <boost/asio/executor_work_guard.hpp>
@@ -24,6 +25,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/http/http_wire_internal.h"
 #include "gossip/base/thread_name.h"
@@ -49,9 +51,10 @@ constexpr std::chrono::seconds kSlowAfter{1};
 constexpr std::chrono::seconds kPartingTime{1};
 // Beyond that many who are turned away, others wait a little to be heard.
 constexpr size_t kTurnedAwayMax = 256;
+// X-Accel-Buffering makes nginx pass each event on at once.
 constexpr std::string_view kStreamHead =
     "HTTP/1.1 200 OK\r\nServer: sotto\r\nContent-Type: text/event-stream\r\n"
-    "Cache-Control: no-store\r\nConnection: close\r\n\r\n";
+    "Cache-Control: no-store\r\nX-Accel-Buffering: no\r\nConnection: close\r\n\r\n";
 
 class Loop final : public HttpLoop {
  public:
@@ -228,6 +231,21 @@ void Session::Refuse(int http_status, std::string_view code, std::string_view me
   Answer(door_->handler->Refusal(http_status, code, message));
 }
 
+// A target such as "http://host/path" names the host and overrides the Host header.
+void UseAbsoluteTarget(HttpRequest* request) {
+  std::string& target = request->target;
+  if (!absl::StartsWithIgnoreCase(target, "http://") &&
+      !absl::StartsWithIgnoreCase(target, "https://")) {
+    return;
+  }
+  const size_t host = target.find("//") + 2;
+  const size_t path = std::min(target.find_first_of("/?", host), target.size());
+  if (path == host) return;
+  request->host = target.substr(host, path - host);
+  target.erase(0, path);
+  if (!target.starts_with('/')) target.insert(0, "/");
+}
+
 void Session::OnRead(error_code error) {
   waits_since_.reset();
   unfinished_since_.reset();
@@ -258,6 +276,9 @@ void Session::OnRead(error_code error) {
   request.is_head = is_head_;
   request.target = std::string(message.target());
   request.host = std::string(message[http::field::host]);
+  UseAbsoluteTarget(&request);
+  request.origin = std::string(message[http::field::origin]);
+  request.fetch_site = std::string(message["Sec-Fetch-Site"]);
   request.last_event_id = std::string(message["Last-Event-ID"]);
   request.cookie = std::string(message[http::field::cookie]);
   request.authorization = std::string(message[http::field::authorization]);

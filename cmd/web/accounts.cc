@@ -8,6 +8,7 @@
 #include <memory>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/secure_random.h"
@@ -19,6 +20,9 @@ namespace sotto {
 namespace {
 
 constexpr unsigned long kBcryptCost = 12;
+constexpr int kBcryptCostMin = 4;
+constexpr int kBcryptCostMax = 17;
+constexpr size_t kSaltOffset = 7;  // after "$2b$12$"
 constexpr size_t kPasswordHashBytes = 60;
 constexpr std::string_view kTokenPrefix = "sha256:";
 constexpr size_t kTokenHashDigits = 64;
@@ -30,8 +34,17 @@ bool IsSame(std::string_view a, std::string_view b) { return Sha256(a) == Sha256
 
 bool IsPasswordHash(std::string_view text) {
   if (text.size() != kPasswordHashBytes || !text.starts_with("$2") || text[3] != '$') return false;
-  return text[2] == 'a' || text[2] == 'b' || text[2] == 'y';
+  if (text[2] != 'a' && text[2] != 'b' && text[2] != 'y') return false;
+  if (!absl::ascii_isdigit(static_cast<unsigned char>(text[4])) ||
+      !absl::ascii_isdigit(static_cast<unsigned char>(text[5])) || text[6] != '$')
+    return false;
+  return BcryptCost(text) >= kBcryptCostMin && BcryptCost(text) <= kBcryptCostMax &&
+         std::all_of(text.begin() + kSaltOffset, text.end(), [](unsigned char c) {
+           return absl::ascii_isalnum(c) || c == '.' || c == '/';
+         });
 }
+
+int BcryptCost(std::string_view hash) { return (hash[4] - '0') * 10 + (hash[5] - '0'); }
 
 bool IsTokenHash(std::string_view text) {
   return text.starts_with(kTokenPrefix) && text.size() == kTokenPrefix.size() + kTokenHashDigits &&
@@ -61,10 +74,25 @@ absl::StatusOr<std::string> HashPassword(const std::string& password) {
 }
 
 bool CheckPassword(const std::string& password, const std::string& hash) {
-  if (password.size() > kPasswordBytesMax || password.find('\0') != std::string::npos) return false;
   const auto data = std::make_unique<crypt_data>();
-  const char* const found = crypt_r(password.c_str(), hash.c_str(), data.get());
-  return found != nullptr && IsSame(found, hash);
+  const char* const found =
+      crypt_r(password.substr(0, kPasswordBytesMax).c_str(), hash.c_str(), data.get());
+  return found != nullptr && IsSame(found, hash) && password.find('\0') == std::string::npos;
+}
+
+bool CheckLogin(const std::string& password, const std::string& hash, int highest_cost) {
+  const auto spend = [&password](int cost) {
+    CheckPassword(password, absl::StrCat("$2b$", absl::Dec(cost, absl::kZeroPad2), "$",
+                                         std::string(kPasswordHashBytes - kSaltOffset, '.')));
+  };
+  if (hash.empty()) {
+    spend(highest_cost);
+    return false;
+  }
+  if (CheckPassword(password, hash)) return true;
+  // Each step of the cost doubles the time, so these add up to the missing time.
+  for (int cost = BcryptCost(hash); cost < highest_cost; ++cost) spend(cost);
+  return false;
 }
 
 std::string HashToken(std::string_view token) {

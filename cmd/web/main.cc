@@ -8,12 +8,16 @@
 #include <iostream>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/start_exit.h"
 #include "cmd/version.h"
 #include "cmd/web/web_advice.h"
 #include "cmd/web/web_server.h"
 #include "cmd/web/web_settings.h"
+#include "gossip/base/coded_error.h"
 
 extern char** environ;
 
@@ -32,9 +36,15 @@ sotto-web serves a read-only web UI for a sotto cluster. It gets its data from t
 sottod and has no access to the cluster key.
 
 Signals:
-  SIGHUP            Reload users, tokens and the TLS certificate
+  SIGHUP            Reload the configuration, except bind and nodes
   SIGTERM, SIGINT   Stop
 
+Exit status:
+  0    Stopped by a signal
+  1    Could not start; another attempt may succeed
+  78   The configuration, or a file that it names, must be corrected
+
+Sample configuration: /usr/share/doc/sotto-web/examples/web.toml
 Documentation: /usr/share/doc/sotto/docs/web-ui.md)";
 
 std::map<std::string, std::string> Environment() {
@@ -48,6 +58,46 @@ std::map<std::string, std::string> Environment() {
 }
 
 void Complain(const absl::Status& status) { std::cerr << WebErrorText(status); }
+
+// Reloads the configuration. A reload without a signal logs only what is new.
+class Reloader {
+ public:
+  Reloader(std::string path, WebServer* server) : path_(std::move(path)), server_(server) {
+    last_ = Reloaded();
+  }
+
+  void Reload(bool is_requested) {
+    const std::string text = Apply();
+    if (is_requested || text != last_) std::cerr << text;
+    last_ = text;
+  }
+
+ private:
+  std::string Reloaded() const {
+    return "reloaded the configuration; listening on " + server_->address() + "\n";
+  }
+
+  std::string Apply() {
+    const auto settings = LoadWebSettings(path_, Environment());
+    if (!settings.ok()) return WebErrorText(settings.status());
+    const auto needs_restart = server_->Reload(*settings);
+    if (!needs_restart.ok()) return WebErrorText(needs_restart.status());
+    if (needs_restart->empty()) return Reloaded();
+    return absl::StrCat(Reloaded(), "warning: restart sotto-web to apply the change to ",
+                        absl::StrJoin(*needs_restart, " and "), "\n");
+  }
+
+  const std::string path_;
+  WebServer* const server_;
+  std::string last_;
+};
+
+// systemd restarts the service after exit code 1, but not after 78.
+int ExitCodeOf(const absl::Status& status) {
+  const bool may_pass =
+      TimeMends(ErrorCode(status)) || absl::IsUnavailable(status) || absl::IsInternal(status);
+  return may_pass ? 1 : kExitBadConfig;
+}
 
 int Run(const std::string& path) {
   sigset_t signals;
@@ -65,22 +115,16 @@ int Run(const std::string& path) {
   const auto server = WebServer::Start(*settings);
   if (!server.ok()) {
     Complain(server.status());
-    return 1;
+    return ExitCodeOf(server.status());
   }
   std::cerr << "sotto-web is listening on " << (*server)->address()
             << (settings->is_open() ? " without authentication (open to all local users)" : "")
             << std::endl;
-  std::string last_trouble;
+  Reloader reloader(path, server->get());
   while (true) {
     const int signal = sigtimedwait(&signals, nullptr, &kLookAgain);
     if (signal == SIGTERM || signal == SIGINT) return 0;
-    const auto again = LoadWebSettings(path, Environment());
-    const absl::Status status = again.ok() ? (*server)->Reload(*again) : again.status();
-    const std::string trouble(status.message());
-    if (!status.ok() && (signal == SIGHUP || trouble != last_trouble)) Complain(status);
-    last_trouble = trouble;
-    if (status.ok() && signal == SIGHUP)
-      std::cerr << "reloaded users, tokens and the TLS certificate" << std::endl;
+    reloader.Reload(signal == SIGHUP);
   }
 }
 

@@ -16,12 +16,12 @@
 #include "gossip/base/status_macros.h"
 #include "store/file_rules.h"
 #include "store/secret_source.h"
+#include "store/secret_text.h"
 
 namespace sotto {
 namespace {
 
 constexpr size_t kSecretBytes = 32;
-constexpr size_t kEndedMax = 10'000;
 
 std::span<const uint8_t> BytesOf(std::string_view text) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
@@ -71,7 +71,8 @@ std::optional<Sessions::Session> Sessions::Read(std::string_view cookie) {
 
 bool Sessions::Check(std::string_view cookie, std::string_view proof, int64_t now_unix_s) const {
   const std::optional<Session> session = Read(cookie);
-  if (!session || session->ends_unix_s <= now_unix_s || ended_.contains(cookie)) return false;
+  if (!session || session->ends_unix_s <= now_unix_s || ended_.Contains(ClaimOf(cookie)))
+    return false;
   const size_t dot = cookie.rfind('.');
   const std::string seal = SealOf(cookie.substr(0, dot), proof);
   // By their hashes: how long this takes says nothing about the seal.
@@ -79,9 +80,7 @@ bool Sessions::Check(std::string_view cookie, std::string_view proof, int64_t no
 }
 
 void Sessions::End(std::string_view cookie, int64_t now_unix_s) {
-  std::erase_if(ended_, [now_unix_s](const auto& one) { return one.second <= now_unix_s; });
-  const std::optional<Session> session = Read(cookie);
-  if (session && ended_.size() < kEndedMax) ended_.emplace(cookie, session->ends_unix_s);
+  ended_.Add(ClaimOf(cookie), now_unix_s);
 }
 
 absl::StatusOr<SecretBytes> LoadCookieSecret(const std::string& source) {
@@ -98,12 +97,13 @@ absl::StatusOr<SecretBytes> LoadCookieSecret(const std::string& source) {
     return bytes;
   }
   if (!text.ok()) return text.status();
-  const std::span<const uint8_t> view = text->view();
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes meant, MeantSecret(text->view(), SecretForm::kBase64));
+  const std::span<const uint8_t> view = meant.view();
   absl::StatusOr<SecretBytes> secret =
       DecodeBase64({reinterpret_cast<const char*>(view.data()), view.size()});
   if (secret.ok() && secret->view().size() == kSecretBytes) return secret;
   return CodedError(absl::StatusCode::kInvalidArgument, "WEB_SECRET_INVALID",
-                    "cookie_secret must contain 32 bytes in base64");
+                    "cookie_secret: " + source + " must contain 32 bytes in base64");
 }
 
 }  // namespace sotto

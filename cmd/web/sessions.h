@@ -7,12 +7,12 @@
 
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "cmd/web/logouts.h"
 #include "crypto/secret_bytes.h"
 
 namespace sotto {
@@ -20,8 +20,8 @@ namespace sotto {
 class Sessions {
  public:
   // `secret`: 32 bytes.
-  Sessions(SecretBytes secret, std::chrono::seconds lifetime)
-      : secret_(std::move(secret)), lifetime_(lifetime) {}
+  Sessions(SecretBytes secret, std::chrono::seconds lifetime, Logouts ended = {})
+      : secret_(std::move(secret)), lifetime_(lifetime), ended_(std::move(ended)) {}
 
   // `proof`: what ends the session once it changes, such as the hash of the user's password.
   absl::StatusOr<std::string> Begin(std::string_view user, std::string_view proof,
@@ -34,15 +34,25 @@ class Sessions {
   static std::optional<Session> Read(std::string_view cookie);
   bool Check(std::string_view cookie, std::string_view proof, int64_t now_unix_s) const;
   void End(std::string_view cookie, int64_t now_unix_s);
+  // The cookie without its signature, as Logouts stores it.
+  static std::string_view ClaimOf(std::string_view cookie) {
+    return cookie.substr(0, cookie.rfind('.'));
+  }
+
+  // For a reload. Another secret invalidates all sessions.
+  void Configure(SecretBytes secret, std::chrono::seconds lifetime) {
+    secret_ = std::move(secret);
+    lifetime_ = lifetime;
+  }
 
   std::chrono::seconds lifetime() const { return lifetime_; }
 
  private:
   std::string SealOf(std::string_view claim, std::string_view proof) const;
 
-  const SecretBytes secret_;
-  const std::chrono::seconds lifetime_;
-  std::map<std::string, int64_t, std::less<>> ended_;  // by cookie, until it would end by itself
+  SecretBytes secret_;
+  std::chrono::seconds lifetime_;
+  Logouts ended_;
 };
 
 // The cookie secret where `source` names it; a file that is missing is made, mode 0600.

@@ -5,9 +5,12 @@
 #include <boost/asio/post.hpp>
 #include <chrono>
 #include <functional>
+#include <iostream>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/web/accounts.h"
@@ -19,13 +22,8 @@
 namespace sotto {
 namespace {
 
-// Five at once, then one in ten seconds.
-constexpr RateLimit kTries{Duration::Seconds(10), 5};
-constexpr size_t kAddressesMax = 4'096;
-constexpr size_t kCheckingMax = 8;  // passwords that wait for their turn
+constexpr size_t kLoginsMax = 32;  // that wait for their password check
 constexpr char kLinkUser[] = "the link";
-// Of no password: whoever tries an unknown name waits as long as for a known one.
-constexpr char kNobodysHash[] = "$2b$12$KIXIDsPrPpG2D2TtQw4c5uUo5YlFkS0rGkR1m1gq0Yl3y5u0o8e7K";
 
 // What every answer says to a browser: nothing from elsewhere, in nobody's frame.
 void AddRules(HttpResponse* reply) {
@@ -34,7 +32,11 @@ void AddRules(HttpResponse* reply) {
                               "img-src 'self' data:; connect-src 'self'; form-action 'self'; "
                               "frame-ancestors 'none'; base-uri 'none'");
   reply->headers.emplace_back("X-Content-Type-Options", "nosniff");
-  reply->headers.emplace_back("Referrer-Policy", "no-referrer");
+  // With "no-referrer", browsers would send "Origin: null" for the login form.
+  reply->headers.emplace_back("Referrer-Policy", "same-origin");
+  if (reply->http_status == 401) {
+    reply->headers.emplace_back("WWW-Authenticate", "Bearer realm=\"sotto\"");
+  }
 }
 
 HttpResponse Page(const PageFile& file, int http_status = 200) {
@@ -52,10 +54,47 @@ HttpResponse Say(int http_status, std::string_view text) {
   return reply;
 }
 
+// `path` is relative, like all links of the page, so that a proxy can serve it under any prefix.
 HttpResponse GoTo(const std::string& path) {
   HttpResponse reply = Say(303, "Redirecting to " + path);
   reply.headers.emplace_back("Location", path);
   return reply;
+}
+
+HttpResponse TooManyLogins() {
+  HttpResponse reply = Say(429, "Too many login attempts. Retry in 10 seconds.");
+  reply.headers.emplace_back("Retry-After", "10");
+  return reply;
+}
+
+// Whether a browser sent the request for a page of another site. Programs send neither header.
+bool IsCrossOrigin(const HttpRequest& request) {
+  if (!request.fetch_site.empty()) {
+    return request.fetch_site != "same-origin" && request.fetch_site != "none";
+  }
+  if (request.origin.empty()) return false;
+  const size_t scheme = request.origin.find("://");
+  if (scheme == std::string::npos) return true;
+  const std::string origin = request.origin.substr(scheme + 3);
+  // A proxy may have removed the port from Host.
+  return !absl::EqualsIgnoreCase(origin, request.host) &&
+         !absl::StartsWithIgnoreCase(origin, request.host + ":");
+}
+
+Instant Now() { return Instant::FromNanos(SteadyNanos()); }
+
+void Warn(const std::string& consequence, const absl::Status& status) {
+  std::cerr << absl::StrCat("warning: ", consequence, ": ", status.message(),
+                            ". Set logout_file in web.toml to a path that sotto-web can write.\n");
+}
+
+Logouts LoadLogouts(const WebSettings& settings) {
+  Logouts logouts;
+  if (settings.logout_file.empty()) return logouts;
+  const absl::Status status = logouts.Load(settings.logout_file, UnixSeconds());
+  if (!status.ok() && !settings.is_open())
+    Warn("sessions that were logged out before this start are valid again", status);
+  return logouts;
 }
 
 // One value of a form's body.
@@ -91,28 +130,26 @@ class FeedStream final : public HttpStream {
 }  // namespace
 
 WebHandler::WebHandler(WebSettings settings, SecretBytes cookie_secret, std::string once,
-                       bool is_secure, const NodeFeed* feed, std::shared_ptr<HttpLoop> loop)
+                       const NodeFeed* feed, std::shared_ptr<HttpLoop> loop)
     : settings_(std::move(settings)),
       once_(std::move(once)),
       has_link_(!once_.empty()),
-      is_secure_(is_secure || settings_.behind_proxy),
       // Cookies don't know of ports: two programs on one machine must not log each other out.
       cookie_name_(absl::StrCat("sotto_", settings_.bind.port)),
       feed_(feed),
       loop_(std::move(loop)),
       hosts_({}),
-      sessions_(std::move(cookie_secret), settings_.session) {}
+      sessions_(std::move(cookie_secret), settings_.session, LoadLogouts(settings_)) {}
 
-WebHandler::~WebHandler() { checks_.join(); }
+WebHandler::~WebHandler() { worker_.join(); }
 
 HttpResponse WebHandler::Refusal(int http_status, std::string_view code, std::string_view message) {
   return Say(http_status, absl::StrCat(std::string(code), ": ", std::string(message)));
 }
 
-void WebHandler::UseAccounts(std::map<std::string, std::string> users,
-                             std::map<std::string, std::string> tokens) {
-  settings_.users = std::move(users);
-  settings_.tokens = std::move(tokens);
+void WebHandler::Configure(WebSettings settings, SecretBytes cookie_secret) {
+  settings_ = std::move(settings);
+  sessions_.Configure(std::move(cookie_secret), settings_.session);
 }
 
 void WebHandler::Handle(HttpRequest request, Call call) {
@@ -122,13 +159,18 @@ void WebHandler::Handle(HttpRequest request, Call call) {
     return call->Answer(Say(
         403, "Without authentication, the web UI must be opened as localhost or by IP address."));
   }
-  if (request.method == "POST") {
-    if (path == "/login") return LogIn(request, call);
-    if (path == "/logout") return LogOut(request, call);
+  const bool is_form = path == "/login" || path == "/logout";
+  if (request.method == "POST" && is_form) {
+    if (IsCrossOrigin(request)) {
+      return call->Answer(Say(403,
+                              "The form was sent from another site. Use the web UI's own page. A "
+                              "reverse proxy must pass on the Host header."));
+    }
+    return path == "/login" ? LogIn(request, call) : LogOut(request, call);
   }
-  if (request.method != "GET") {
+  if (request.method != "GET" || path == "/logout") {
     HttpResponse reply = Say(405, "Method not allowed. The web UI is read-only.");
-    reply.allow = "GET";
+    reply.allow = path == "/logout" ? "POST" : is_form ? "GET, HEAD, POST" : "GET, HEAD";
     return call->Answer(reply);
   }
   if (path == "/livez") return call->Answer(Say(200, "ok"));
@@ -139,7 +181,7 @@ void WebHandler::Handle(HttpRequest request, Call call) {
   const bool is_public = path == "/login" || path == "/style.css";
   const std::optional<std::string> user = UserOf(request);
   if (!user && !is_public) {
-    if (path == "/") return call->Answer(GoTo("/login"));
+    if (path == "/") return call->Answer(GoTo("login"));
     return call->Answer(Say(401, "Authentication required. Log in, or send a bearer token."));
   }
   if (path == "/api/state") {
@@ -147,7 +189,8 @@ void WebHandler::Handle(HttpRequest request, Call call) {
     AddRules(&reply);
     return call->Answer(reply);
   }
-  if (path == "/api/stream" && !request.is_head) {
+  if (path == "/api/stream") {
+    if (request.is_head) return call->Answer({200, "text/event-stream", "", {}, false, {}});
     if (!call->ReserveStream())
       return call->Answer(Say(503, "Too many browser tabs are connected. Close one and retry."));
     return call->Stream(std::make_shared<FeedStream>(
@@ -178,9 +221,9 @@ std::string WebHandler::CookieOf(const HttpRequest& request) const {
 
 std::optional<std::string> WebHandler::UserOf(const HttpRequest& request) const {
   if (IsOpen()) return "anybody";
-  constexpr std::string_view kBearer = "Bearer ";
-  if (request.authorization.starts_with(kBearer)) {
-    const std::string_view token = std::string_view(request.authorization).substr(kBearer.size());
+  if (absl::StartsWithIgnoreCase(request.authorization, "Bearer ")) {
+    std::string token = request.authorization.substr(request.authorization.find(' '));
+    absl::StripAsciiWhitespace(&token);
     for (const auto& [name, hash] : settings_.tokens) {
       if (CheckToken(token, hash)) return name;
     }
@@ -195,10 +238,8 @@ std::optional<std::string> WebHandler::UserOf(const HttpRequest& request) const 
 }
 
 std::string WebHandler::AddressOf(const HttpRequest& request, const Call& call) const {
-  if (settings_.behind_proxy && !request.forwarded_for.empty()) {
-    // The last one is the proxy's own word.
-    const size_t comma = request.forwarded_for.rfind(',');
-    return request.forwarded_for.substr(comma == std::string::npos ? 0 : comma + 1);
+  if (settings_.behind_proxy) {
+    if (auto client = LoginLimit::ClientOf(request.forwarded_for)) return *std::move(client);
   }
   sockaddr_storage address{};
   socklen_t size = sizeof address;
@@ -206,24 +247,10 @@ std::string WebHandler::AddressOf(const HttpRequest& request, const Call& call) 
   char text[INET6_ADDRSTRLEN] = "";
   if (address.ss_family == AF_INET) {
     inet_ntop(AF_INET, &reinterpret_cast<sockaddr_in*>(&address)->sin_addr, text, sizeof text);
-    return text;
+  } else {
+    inet_ntop(AF_INET6, &reinterpret_cast<sockaddr_in6*>(&address)->sin6_addr, text, sizeof text);
   }
-  // One host has as many addresses as it likes in its /64.
-  in6_addr ip = reinterpret_cast<sockaddr_in6*>(&address)->sin6_addr;
-  if (!IN6_IS_ADDR_V4MAPPED(&ip)) std::fill(ip.s6_addr + 8, ip.s6_addr + 16, uint8_t{0});
-  inet_ntop(AF_INET6, &ip, text, sizeof text);
-  return text;
-}
-
-bool WebHandler::MayTry(const std::string& address) {
-  const Instant now = Instant::FromNanos(SteadyNanos());
-  if (tries_.size() >= kAddressesMax) {
-    std::erase_if(tries_, [&](const auto& one) {
-      return one.second.Wait(now, {kTries.token, 1}) == Duration();
-    });
-  }
-  if (tries_.size() >= kAddressesMax && !tries_.contains(address)) return false;
-  return tries_[address].Take(now, kTries);
+  return LoginLimit::ClientOf(text).value_or("");
 }
 
 // ---- in and out ---------------------------------------------------------------------------------
@@ -232,11 +259,13 @@ void WebHandler::Welcome(const std::string& user, const Call& call) {
   const std::optional<std::string> proof = ProofOf(user);
   const auto cookie = sessions_.Begin(user, proof.value_or(""), UnixSeconds());
   if (!proof || !cookie.ok()) return call->Answer(Say(500, "Could not create a session."));
-  HttpResponse reply = GoTo("/");
+  HttpResponse reply = GoTo("./");
+  const bool is_secure = settings_.behind_proxy || !settings_.certificate.empty();
+  // Without Path, the cookie applies to the prefix under which the browser sees the page.
   reply.headers.emplace_back(
       "Set-Cookie",
-      absl::StrCat(cookie_name_, "=", *cookie, "; Path=/; HttpOnly; SameSite=Strict",
-                   is_secure_ ? "; Secure" : "", "; Max-Age=", sessions_.lifetime().count()));
+      absl::StrCat(cookie_name_, "=", *cookie, "; HttpOnly; SameSite=Strict",
+                   is_secure ? "; Secure" : "", "; Max-Age=", sessions_.lifetime().count()));
   call->Answer(reply);
 }
 
@@ -251,29 +280,57 @@ void WebHandler::OpenOnce(std::string_view word, const Call& call) {
 }
 
 void WebHandler::LogIn(const HttpRequest& request, const Call& call) {
-  const std::string user = FormValue(request.body, "user");
-  if (checking_ >= kCheckingMax || !MayTry(AddressOf(request, call))) {
-    return call->Answer(Say(429, "Too many login attempts. Retry in 10 seconds."));
+  std::string client = AddressOf(request, call);
+  if (logins_.size() >= kLoginsMax || !limit_.MayTry(client, Now())) {
+    return call->Answer(TooManyLogins());
   }
-  const auto found = settings_.users.find(user);
-  const std::string hash = found == settings_.users.end() ? kNobodysHash : found->second;
-  ++checking_;
-  boost::asio::post(checks_, [this, user, hash, password = FormValue(request.body, "password"),
-                              call = Call(call)]() mutable {
-    const bool is_right = CheckPassword(password, hash) && hash != kNobodysHash;
-    loop_->Post([this, user, is_right, call = std::move(call)] {
-      --checking_;
-      if (is_right) return Welcome(user, call);
-      call->Answer(Page(*FindPageFile("/wrong.html"), 401));
+  logins_.push_back({FormValue(request.body, "user"), FormValue(request.body, "password"),
+                     std::move(client), call});
+  if (logins_.size() == 1) CheckNextLogin();
+}
+
+void WebHandler::CheckNextLogin() {
+  while (!logins_.empty() && !limit_.MayTry(logins_.front().client, Now())) {
+    logins_.front().call->Answer(TooManyLogins());
+    logins_.pop_front();
+  }
+  if (logins_.empty()) return;
+  const auto found = settings_.users.find(logins_.front().user);
+  const std::string hash = found == settings_.users.end() ? "" : found->second;
+  int cost = 0;
+  for (const auto& [name, one] : settings_.users) cost = std::max(cost, BcryptCost(one));
+  boost::asio::post(worker_, [this, hash, cost, password = std::move(logins_.front().password)] {
+    const bool is_right = CheckLogin(password, hash, cost);
+    loop_->Post([this, hash, is_right] {
+      const Login login = std::move(logins_.front());
+      logins_.pop_front();
+      // A reload may have changed the password meanwhile.
+      if (is_right && ProofOf(login.user) == hash) {
+        Welcome(login.user, login.call);
+      } else {
+        limit_.CountFailure(login.client, Now());
+        login.call->Answer(Page(*FindPageFile("/wrong.html"), 401));
+      }
+      CheckNextLogin();
     });
   });
 }
 
 void WebHandler::LogOut(const HttpRequest& request, const Call& call) {
-  if (UserOf(request)) sessions_.End(CookieOf(request), UnixSeconds());
-  HttpResponse reply = GoTo("/login");
-  reply.headers.emplace_back("Set-Cookie", cookie_name_ + "=; Path=/; HttpOnly; Max-Age=0");
-  call->Answer(reply);
+  HttpResponse reply = GoTo("login");
+  reply.headers.emplace_back("Set-Cookie", cookie_name_ + "=; HttpOnly; Max-Age=0");
+  const std::string cookie = CookieOf(request);
+  HttpRequest by_cookie;
+  by_cookie.cookie = request.cookie;
+  if (IsOpen() || !UserOf(by_cookie)) return call->Answer(reply);
+  sessions_.End(cookie, UnixSeconds());
+  if (settings_.logout_file.empty()) return call->Answer(reply);
+  boost::asio::post(
+      worker_, [this, cookie, reply, path = settings_.logout_file, call = Call(call)]() mutable {
+        const absl::Status status = Logouts::Append(path, Sessions::ClaimOf(cookie), UnixSeconds());
+        if (!status.ok()) Warn("a logout lasts only until sotto-web restarts", status);
+        loop_->Post([reply, call = std::move(call)] { call->Answer(reply); });
+      });
 }
 
 }  // namespace sotto

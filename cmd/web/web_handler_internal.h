@@ -8,7 +8,7 @@
 #include <boost/asio/thread_pool.hpp>
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,10 +17,10 @@
 #include "cmd/http/host_names.h"
 #include "cmd/http/http_handler.h"
 #include "cmd/http/http_server.h"
+#include "cmd/web/login_limit.h"
 #include "cmd/web/node_feed.h"
 #include "cmd/web/sessions.h"
 #include "cmd/web/web_settings.h"
-#include "gossip/base/rate_limit.h"
 
 namespace sotto {
 
@@ -28,7 +28,7 @@ class WebHandler final : public HttpHandler {
  public:
   // `once`: a word that logs in by the address /open?once=WORD, a single time; empty: none.
   // `feed` and `loop` outlive the handler's last call.
-  WebHandler(WebSettings settings, SecretBytes cookie_secret, std::string once, bool is_secure,
+  WebHandler(WebSettings settings, SecretBytes cookie_secret, std::string once,
              const NodeFeed* feed, std::shared_ptr<HttpLoop> loop);
   ~WebHandler() override;
 
@@ -36,11 +36,14 @@ class WebHandler final : public HttpHandler {
   HttpResponse Refusal(int http_status, std::string_view code, std::string_view message) override;
 
   // A reload's; on the server's thread.
-  void UseAccounts(std::map<std::string, std::string> users,
-                   std::map<std::string, std::string> tokens);
+  void Configure(WebSettings settings, SecretBytes cookie_secret);
 
  private:
   using Call = std::shared_ptr<HttpCall>;
+  struct Login {
+    std::string user, password, client;
+    Call call;
+  };
 
   bool IsOpen() const { return settings_.is_open() && !has_link_; }
   // Who asks, by cookie or token; nothing if nobody that may.
@@ -48,26 +51,26 @@ class WebHandler final : public HttpHandler {
   // What a session of this user depends on; nothing if there is no such user.
   std::optional<std::string> ProofOf(std::string_view user) const;
   void LogIn(const HttpRequest& request, const Call& call);
+  // One at a time, so that each attempt sees the failures before it.
+  void CheckNextLogin();
   void LogOut(const HttpRequest& request, const Call& call);
   void OpenOnce(std::string_view word, const Call& call);
   void Welcome(const std::string& user, const Call& call);
   std::string CookieOf(const HttpRequest& request) const;
   // Of the client, or as the proxy before it says.
   std::string AddressOf(const HttpRequest& request, const Call& call) const;
-  bool MayTry(const std::string& address);
 
   WebSettings settings_;
   std::string once_;
   const bool has_link_;
-  const bool is_secure_;
   const std::string cookie_name_;
   const NodeFeed* const feed_;
   const std::shared_ptr<HttpLoop> loop_;
   const HostNames hosts_;
   Sessions sessions_;
-  std::map<std::string, TokenBucket> tries_;  // by address
-  size_t checking_ = 0;
-  boost::asio::thread_pool checks_{1};
+  LoginLimit limit_;
+  std::deque<Login> logins_;            // the first one is being checked
+  boost::asio::thread_pool worker_{1};  // checks passwords and stores logouts
 };
 
 }  // namespace sotto

@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include <future>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -15,6 +16,7 @@
 #include "cmd/web/web_handler_internal.h"
 #include "cmd/web/web_tls.h"
 #include "crypto/secure_random.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 
@@ -38,6 +40,19 @@ absl::StatusOr<Tls> TlsOf(const WebSettings& settings) {
   return MakeWebTls(settings.certificate, settings.key);
 }
 
+// Without users and tokens, no session has to outlive the process.
+absl::StatusOr<SecretBytes> CookieSecretOf(const WebSettings& settings) {
+  if (!settings.is_open()) return LoadCookieSecret(settings.cookie_secret);
+  SecretBytes secret(32);
+  SOTTO_RETURN_IF_ERROR(FillRandom(secret.mutable_view()));
+  return secret;
+}
+
+absl::Status NeedsRestart(const std::string& change) {
+  return CodedError(absl::StatusCode::kFailedPrecondition, "WEB_NEEDS_RESTART",
+                    "the new configuration " + change + "; the previous one stays in use");
+}
+
 }  // namespace
 
 class WebServer::Impl {
@@ -46,34 +61,32 @@ class WebServer::Impl {
       : runs_with(settings),
         link_word(once),
         tls_(std::move(tls)),
-        is_secure(tls_ != nullptr),
         feed_(settings.nodes, [this] { http_.WakeStreams(); }),
-        handler_(std::move(settings), std::move(secret), std::move(once), is_secure, &feed_,
-                 http_.loop()) {
+        handler_(std::move(settings), std::move(secret), std::move(once), &feed_, http_.loop()) {
     // The source is asked on the server's thread, where Use() changes it.
-    http_.Listen(listener, kLimits, &handler_,
-                 is_secure ? [this] { return tls_; } : TlsContextSource());
+    http_.Listen(listener, kLimits, &handler_, [this] { return tls_; });
   }
   ~Impl() { http_.Stop(std::chrono::milliseconds(500)); }
 
-  void Use(const WebSettings& settings, Tls tls) {
-    http_.loop()->Post(
-        [this, users = settings.users, tokens = settings.tokens, tls = std::move(tls)]() mutable {
-          handler_.UseAccounts(std::move(users), std::move(tokens));
-          if (tls != nullptr) tls_ = std::move(tls);
-        });
+  // Returns once the server's thread uses the settings.
+  void Use(const WebSettings& settings, SecretBytes secret, Tls tls) {
+    runs_with = settings;
+    const auto done = std::make_shared<std::promise<void>>();
+    const std::future<void> applied = done->get_future();
+    http_.loop()->Post([&, done] {
+      handler_.Configure(settings, std::move(secret));
+      tls_ = std::move(tls);
+      done->set_value();
+    });
+    applied.wait();
+    http_.WakeStreams();  // ends those whose user was removed
   }
 
-  const WebSettings runs_with;
+  WebSettings runs_with;
   const std::string link_word;
 
  private:
   Tls tls_;
-
- public:
-  const bool is_secure;
-
- private:
   HttpServer http_;
   NodeFeed feed_;
   WebHandler handler_;
@@ -85,12 +98,7 @@ WebServer::~WebServer() = default;
 absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Open(const WebSettings& settings,
                                                            const std::string& once) {
   SOTTO_ASSIGN_OR_RETURN(Tls tls, TlsOf(settings));
-  SecretBytes secret(32);
-  if (once.empty() && !settings.is_open()) {
-    SOTTO_ASSIGN_OR_RETURN(secret, LoadCookieSecret(settings.cookie_secret));
-  } else {
-    SOTTO_RETURN_IF_ERROR(FillRandom(secret.mutable_view()));
-  }
+  SOTTO_ASSIGN_OR_RETURN(SecretBytes secret, CookieSecretOf(settings));
   SOTTO_ASSIGN_OR_RETURN(const int listener, OpenHttpListener(settings.bind));
   WebSettings bound = settings;
   bound.bind.port = PortOf(listener);
@@ -113,22 +121,35 @@ absl::StatusOr<std::unique_ptr<WebServer>> WebServer::StartWithLink(
 }
 
 std::string WebServer::address() const {
-  return absl::StrCat(impl_->is_secure ? "https://" : "http://", ToString(impl_->runs_with.bind));
+  return absl::StrCat(impl_->runs_with.certificate.empty() ? "http://" : "https://",
+                      ToString(impl_->runs_with.bind));
 }
 
 std::string WebServer::link() const {
   return impl_->link_word.empty() ? "" : absl::StrCat(address(), "/open?once=", impl_->link_word);
 }
 
-absl::Status WebServer::Reload(const WebSettings& settings) {
-  // Address and proxy stay as they are until a restart, whatever the settings say now.
-  WebSettings next = impl_->runs_with;
-  next.users = settings.users;
-  next.tokens = settings.tokens;
-  SOTTO_RETURN_IF_ERROR(CheckOpen(next));
-  SOTTO_ASSIGN_OR_RETURN(Tls tls, TlsOf(settings));
-  impl_->Use(settings, std::move(tls));
-  return absl::OkStatus();
+absl::StatusOr<std::vector<std::string>> WebServer::Reload(const WebSettings& settings) {
+  const WebSettings& now = impl_->runs_with;
+  WebSettings next = settings;
+  next.bind = now.bind;
+  next.nodes = now.nodes;
+  // A file that is half written, or missing for a moment, must not remove a protection.
+  WebSettings exposed = next;
+  exposed.behind_proxy = now.behind_proxy || next.behind_proxy;
+  SOTTO_RETURN_IF_ERROR(CheckOpen(exposed));
+  if (next.is_open() && !now.is_open()) return NeedsRestart("has no users or tokens");
+  if (next.certificate.empty() && !now.certificate.empty()) return NeedsRestart("turns TLS off");
+  SOTTO_ASSIGN_OR_RETURN(Tls tls, TlsOf(next));
+  SOTTO_ASSIGN_OR_RETURN(SecretBytes secret, CookieSecretOf(next));
+
+  std::vector<std::string> needs_restart;
+  Endpoint wanted = settings.bind;
+  if (wanted.port == 0) wanted.port = now.bind.port;
+  if (wanted != now.bind) needs_restart.emplace_back("bind");
+  if (settings.nodes != now.nodes) needs_restart.emplace_back("nodes");
+  impl_->Use(next, std::move(secret), std::move(tls));
+  return needs_restart;
 }
 
 }  // namespace sotto

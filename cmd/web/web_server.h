@@ -6,6 +6,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -29,9 +30,9 @@ class WebServer {
   // address() with the word that logs in once; empty after Start().
   std::string link() const;
 
-  // Takes over users, tokens and the certificate, all or nothing; the rest needs a restart.
-  // WEB_OPEN_TO_ALL, and the codes of Start().
-  absl::Status Reload(const WebSettings& settings);
+  // Applies the settings, all or nothing. Returns the changed settings that need a restart.
+  // WEB_NEEDS_RESTART: they would turn off TLS or authentication. Also the codes of Start().
+  absl::StatusOr<std::vector<std::string>> Reload(const WebSettings& settings);
 
  private:
   class Impl;

@@ -2,6 +2,7 @@
 
 #include <toml++/toml.h>
 
+#include <filesystem>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/config/http_bind.h"
+#include "cmd/config/toml_text.h"
 #include "cmd/text/duration.h"
 #include "cmd/web/accounts.h"
 #include "gossip/base/coded_error.h"
@@ -22,6 +24,7 @@ namespace {
 constexpr char kDefaultBind[] = "127.0.0.1:7980";
 constexpr char kDefaultNode[] = "/run/sotto-view/view.sock";
 constexpr char kDefaultSecret[] = "/var/lib/sotto-web/cookie.secret";
+constexpr char kDefaultLogouts[] = "/var/lib/sotto-web/logouts";
 constexpr Duration kSessionMax = Duration::Hours(24 * 365);
 
 absl::Status Invalid(const std::string& where, std::string_view what) {
@@ -29,19 +32,53 @@ absl::Status Invalid(const std::string& where, std::string_view what) {
                     absl::StrCat(where, ": ", std::string(what)));
 }
 
+// `base` is the directory that a relative path starts at.
+std::string AbsolutePath(const std::string& path, const std::string& base) {
+  if (path.empty() || path.starts_with('/')) return path;
+  std::error_code error;
+  const std::filesystem::path in_base = std::filesystem::path(base) / path;
+  // Earlier releases started at the working directory.
+  const bool is_in_working_directory =
+      !std::filesystem::exists(in_base, error) && std::filesystem::exists(path, error);
+  return std::filesystem::absolute(is_in_working_directory ? path : in_base.string(), error);
+}
+
+// A path becomes absolute. Anything else is left for ReadSecretSource, which also refuses a secret
+// that was pasted in place of its location.
+std::string SecretSource(const std::string& value, const std::string& base) {
+  if (value.starts_with("file:")) return "file:" + AbsolutePath(value.substr(5), base);
+  const bool has_prefix = value.find(':') < value.find('/');
+  const bool is_pasted = value.ends_with('=') || value.find("-----") != std::string::npos;
+  return has_prefix || is_pasted ? value : AbsolutePath(value, base);
+}
+
+std::string DefaultLogoutFile(const std::string& cookie_secret,
+                              const std::map<std::string, std::string>& env) {
+  // systemd sets it, and allows writing only there.
+  const auto state = env.find("STATE_DIRECTORY");
+  if (state != env.end() && !state->second.empty()) {
+    return state->second.substr(0, state->second.find(':')) + "/logouts";
+  }
+  if (cookie_secret == kDefaultSecret) return kDefaultLogouts;
+  const std::string path = cookie_secret.substr(cookie_secret.starts_with("file:") ? 5 : 0);
+  return path.starts_with('/') ? path + ".logouts" : kDefaultLogouts;
+}
+
 // One setting, from the file or a variable.
 absl::Status Set(WebSettings* out, std::string_view key, const std::string& value,
-                 const std::string& where) {
+                 const std::string& where, const std::string& base) {
   if (key == "bind") {
     const absl::StatusOr<Endpoint> endpoint = ParseHttpBind(value);
     if (!endpoint.ok()) return Invalid(where, std::string(endpoint.status().message()));
     out->bind = *endpoint;
   } else if (key == "certificate") {
-    out->certificate = value;
+    out->certificate = SecretSource(value, base);
   } else if (key == "key") {
-    out->key = value;
+    out->key = SecretSource(value, base);
   } else if (key == "cookie_secret") {
-    out->cookie_secret = value;
+    out->cookie_secret = SecretSource(value, base);
+  } else if (key == "logout_file") {
+    out->logout_file = AbsolutePath(value, base);
   } else if (key == "session") {
     const absl::StatusOr<Duration> session = ParseDuration(value);
     if (!session.ok()) return Invalid(where, std::string(session.status().message()));
@@ -55,6 +92,7 @@ absl::Status Set(WebSettings* out, std::string_view key, const std::string& valu
     out->behind_proxy = value == "true";
   } else if (key == "nodes") {
     out->nodes = absl::StrSplit(value, ',', absl::SkipEmpty());
+    for (std::string& node : out->nodes) node = AbsolutePath(node, base);
   } else {
     return Invalid(where, "unknown setting \"" + std::string(key) + "\"");
   }
@@ -86,7 +124,8 @@ absl::Status ReadAccounts(const toml::table& table, const std::string& path, boo
     if (!hash || !(are_users ? IsPasswordHash(*hash) : IsTokenHash(*hash))) {
       return Invalid(where,
                      are_users
-                         ? "expected a bcrypt hash; create one with `sotto mkpasswd NAME`"
+                         ? "expected a bcrypt hash with a cost of 4 to 17; create one with `sotto "
+                           "mkpasswd NAME`"
                          : "expected a token hash; create one with `sotto mkpasswd --token NAME`");
     }
     out->emplace(std::string(name.str()), *hash);
@@ -94,14 +133,24 @@ absl::Status ReadAccounts(const toml::table& table, const std::string& path, boo
   return absl::OkStatus();
 }
 
-absl::Status ReadFile(const std::string& path, WebSettings* out) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadPlainFile(path));
-  toml::table table;
+absl::StatusOr<toml::table> ParseFile(const std::string& path) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string bytes, ReadPlainFile(path));
+  const auto invalid = [&path](const TomlFault& fault) {
+    return Invalid(absl::StrCat(path, ":", fault.line, ":", fault.column), fault.message);
+  };
+  const TomlText clean = CleanToml(bytes);
+  if (clean.fault.has_value()) return invalid(*clean.fault);
   try {
-    table = toml::parse(text, path);
+    return toml::parse(clean.text, std::string_view(path));
   } catch (const toml::parse_error& error) {
-    return Invalid(absl::StrCat(path, ":", error.source().begin.line), error.description());
+    const toml::source_position at = error.source().begin;
+    return invalid(
+        ExplainParseError(clean, {at.line, at.column, std::string(error.description())}));
   }
+}
+
+absl::Status ReadFile(const std::string& path, WebSettings* out) {
+  SOTTO_ASSIGN_OR_RETURN(const toml::table table, ParseFile(path));
   for (const auto& [section, content] : table) {
     const std::string name(section.str());
     const std::string where = absl::StrCat(path, ":", content.source().begin.line);
@@ -118,7 +167,7 @@ absl::Status ReadFile(const std::string& path, WebSettings* out) {
       const std::string line = absl::StrCat(path, ":", value.source().begin.line);
       const std::optional<std::string> setting = TextOf(value);
       if (!setting) return Invalid(line, std::string(key.str()) + " has a value of the wrong type");
-      SOTTO_RETURN_IF_ERROR(Set(out, key.str(), *setting, line));
+      SOTTO_RETURN_IF_ERROR(Set(out, key.str(), *setting, line, FolderOf(path)));
     }
   }
   return absl::OkStatus();
@@ -131,25 +180,28 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
   WebSettings settings;
   settings.nodes = {kDefaultNode};
   settings.cookie_secret = kDefaultSecret;
-  SOTTO_RETURN_IF_ERROR(Set(&settings, "bind", kDefaultBind, "bind"));
+  SOTTO_RETURN_IF_ERROR(Set(&settings, "bind", kDefaultBind, "bind", "."));
   const absl::Status read = ReadFile(path, &settings);
   // One that is there and can't be read may name users.
   const bool may_lack = path == kDefaultWebConfig && ErrorCode(read) == "FILE_MISSING";
   if (ErrorCode(read) == "FILE_MISSING" && !may_lack)
     return Invalid(path, "the file does not exist");
   if (!read.ok() && !may_lack) return read;
-  for (const char* const key :
-       {"bind", "nodes", "certificate", "key", "cookie_secret", "session", "behind_proxy"}) {
+  for (const char* const key : {"bind", "nodes", "certificate", "key", "cookie_secret",
+                                "logout_file", "session", "behind_proxy"}) {
     std::string name = absl::StrCat("SOTTO_WEB_", key);
     for (char& c : name) {
       if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
     }
     const auto found = env.find(name);
     if (found == env.end()) continue;
-    SOTTO_RETURN_IF_ERROR(Set(&settings, key, found->second, name));
+    SOTTO_RETURN_IF_ERROR(Set(&settings, key, found->second, name, "."));
   }
   if (settings.certificate.empty() != settings.key.empty()) {
     return Invalid(path, "set both certificate and key, or neither");
+  }
+  if (settings.logout_file.empty()) {
+    settings.logout_file = DefaultLogoutFile(settings.cookie_secret, env);
   }
   SOTTO_RETURN_IF_ERROR(CheckOpen(settings));
   return settings;

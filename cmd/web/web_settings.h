@@ -20,6 +20,7 @@ struct WebSettings {
   // "/path", "file:/path", "credential:NAME" or "env:NAME"; both or neither.
   std::string certificate, key;
   std::string cookie_secret;  // 32 bytes, Base64; a file is made where it is missing
+  std::string logout_file;    // empty: logouts are kept in memory only
   std::chrono::seconds session = std::chrono::hours(12);
   bool behind_proxy = false;  // which ends TLS, and names the client in X-Forwarded-For
   std::map<std::string, std::string> users;   // name to bcrypt hash
@@ -33,7 +34,8 @@ inline constexpr char kDefaultWebConfig[] = "/etc/sotto-web/web.toml";
 
 // Reads the file (the default one may be missing: then all is as by default), then `env`, which
 // wins:
-// SOTTO_WEB_BIND, _NODES, _CERTIFICATE, _KEY, _COOKIE_SECRET, _SESSION, _BEHIND_PROXY.
+// SOTTO_WEB_BIND, _NODES, _CERTIFICATE, _KEY, _COOKIE_SECRET, _LOGOUT_FILE, _SESSION,
+// _BEHIND_PROXY. Relative paths in the file start at its directory.
 // WEB_CONFIG_INVALID with file and line; WEB_OPEN_TO_ALL: beyond loopback, and nobody has to log
 // in.
 absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,

@@ -1,16 +1,20 @@
 #include "cmd/web/web_tls.h"
 
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 
-#include <boost/asio/buffer.hpp>
+#include <algorithm>
 #include <boost/asio/ssl/context.hpp>
-#include <span>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/certificate_internal.h"
+#include "crypto/pem_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/file_rules.h"
 #include "store/secret_source.h"
+#include "store/secret_text.h"
 
 namespace sotto {
 namespace {
@@ -23,44 +27,86 @@ constexpr char kCiphers[] =
     "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305";
 
 absl::Status Invalid(const std::string& source, std::string_view what) {
+  ERR_clear_error();
   return CodedError(absl::StatusCode::kInvalidArgument, "WEB_TLS_INVALID",
-                    absl::StrCat(source.starts_with("env:") ? source : "the file " + source, " ",
-                                 std::string(what)));
+                    absl::StrCat(source, ": ", std::string(what)));
 }
 
-std::string SourceOf(const std::string& setting) {
-  return setting.starts_with('/') ? "file:" + setting : setting;
+// Empty if the source is a variable or a credential.
+std::string PathOf(const std::string& source) {
+  if (source.starts_with("file:")) return source.substr(5);
+  return source.starts_with('/') ? source : "";
+}
+
+absl::StatusOr<SecretBytes> ReadSecretPem(const std::string& source) {
+  if (!PathOf(source).empty()) return ReadSecretText(PathOf(source), SecretForm::kPem);
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes text, ReadSecretSource(source, kSecretFileBytesMax));
+  return MeantSecret(text.view(), SecretForm::kPem);
+}
+
+// Everybody may read a certificate file.
+absl::StatusOr<std::string> ReadPublicPem(const std::string& source) {
+  if (!PathOf(source).empty()) return ReadPemFile(PathOf(source));
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes text, ReadSecretPem(source));
+  return std::string(text.view().begin(), text.view().end());
+}
+
+// Not Certificate::AllFromPem: a web certificate with many names can exceed its size limit.
+absl::StatusOr<std::vector<internal::X509Ptr>> ReadCertificates(const std::string& source) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPublicPem(source));
+  const internal::PemText text(pem);
+  if (!text.status().ok()) return Invalid(source, internal::MessageOf(text.status()));
+  std::vector<internal::X509Ptr> all;
+  for (const internal::PemBlock& block : text.blocks()) {
+    if (!block.IsCertificate()) continue;
+    const absl::StatusOr<std::string> der = internal::DecodePemBlock(block);
+    if (!der.ok()) return Invalid(source, internal::MessageOf(der.status()));
+    const auto* at = reinterpret_cast<const uint8_t*>(der->data());
+    all.emplace_back(d2i_X509(nullptr, &at, static_cast<long>(der->size())));
+    if (all.back() == nullptr) {
+      return Invalid(source, absl::StrCat("the certificate in line ", block.line, " is damaged"));
+    }
+  }
+  if (all.empty()) return Invalid(source, "expected a certificate, but found " + text.Contents());
+  return all;
+}
+
+absl::StatusOr<internal::EvpPkeyPtr> ReadKey(const std::string& source) {
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes pem, ReadSecretPem(source));
+  absl::StatusOr<internal::EvpPkeyPtr> key =
+      internal::PrivateKeyFromPem({reinterpret_cast<const char*>(pem.view().data()), pem.size()});
+  if (!key.ok()) return Invalid(source, internal::MessageOf(key.status()));
+  return key;
+}
+
+std::string LastOpenSslReason() {
+  const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
+  return reason == nullptr ? "unknown reason" : reason;
 }
 
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<ssl::context>> MakeWebTls(const std::string& certificate,
                                                          const std::string& key) {
-  std::string chain;
-  if (certificate.starts_with('/')) {
-    SOTTO_ASSIGN_OR_RETURN(chain, ReadPlainFile(certificate));  // everybody may read it
-  } else {
-    SOTTO_ASSIGN_OR_RETURN(const SecretBytes text,
-                           ReadSecretSource(SourceOf(certificate), kSecretFileBytesMax));
-    chain.assign(text.view().begin(), text.view().end());
-  }
-  SOTTO_ASSIGN_OR_RETURN(const SecretBytes secret,
-                         ReadSecretSource(SourceOf(key), kSecretFileBytesMax));
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<internal::X509Ptr> chain, ReadCertificates(certificate));
+  SOTTO_ASSIGN_OR_RETURN(const internal::EvpPkeyPtr secret, ReadKey(key));
+  // The chain may be in any order.
+  const auto leaf = std::ranges::find_if(chain, [&secret](const internal::X509Ptr& one) {
+    return X509_check_private_key(one.get(), secret.get()) == 1;
+  });
+  if (leaf == chain.end()) return Invalid(key, "the private key does not match " + certificate);
+  ERR_clear_error();
   auto context = std::make_shared<ssl::context>(ssl::context::tls_server);
   SSL_CTX* const raw = context->native_handle();
   SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
   SSL_CTX_set_cipher_list(raw, kCiphers);
   SSL_CTX_set_options(raw, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
-  boost::system::error_code error;
-  context->use_certificate_chain(boost::asio::buffer(chain), error);
-  if (error) return Invalid(certificate, "does not contain a certificate: " + error.message());
-  const std::span<const uint8_t> view = secret.view();
-  context->use_private_key(boost::asio::buffer(view.data(), view.size()), ssl::context::pem, error);
-  if (error)
-    return Invalid(key, "does not contain the certificate's private key: " + error.message());
-  if (SSL_CTX_check_private_key(raw) != 1) {
-    return Invalid(key, "does not contain the certificate's private key");
+  bool is_accepted = SSL_CTX_use_certificate(raw, leaf->get()) == 1 &&
+                     SSL_CTX_use_PrivateKey(raw, secret.get()) == 1;
+  for (const internal::X509Ptr& one : chain) {
+    if (is_accepted && one != *leaf) is_accepted = SSL_CTX_add1_chain_cert(raw, one.get()) == 1;
   }
+  if (!is_accepted) return Invalid(certificate, "OpenSSL rejected it: " + LastOpenSslReason());
   return context;
 }
 

@@ -4,9 +4,13 @@
   tests/web/page_test.py       needs bazel-bin/cmd/sotto/sotto and its neighbours
 """
 
+import concurrent.futures
+import contextlib
+import hashlib
 import http.client
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -14,6 +18,7 @@ import socket
 import ssl
 import subprocess
 import tempfile
+import textwrap
 import time
 import unittest
 import urllib.parse
@@ -198,13 +203,12 @@ class PageTest(unittest.TestCase):
         self.assertEqual(self.driver.find_elements(By.CSS_SELECTOR, "main img"), [])
 
     def test_3_an_event_of_a_daemon_is_told_in_words(self):
-        def shown(name):
-            return self.driver.execute_script(
-                "return changeText({member: 'gw-1', event: 'user_event', name: arguments[0], "
-                "payload: 'gw-4 0a1b'})", name)
-        self.assertEqual(shown("sotto:admitted"),
-                         "gw-1 reports that it admitted gw-4 with certificate 0a1b")
-        self.assertEqual(shown("constructor"), "gw-1 user event constructor gw-4 0a1b")
+        wait_for("the admission is shown", lambda: "gw-1 reports that it admitted gw-2 with "
+                 "certificate " in self.text("events"))
+        self.cluster.sotto("event", "--no-coalesce", "sotto:evicted", "gw-2")
+        wait_for("a user's event is shown as one",
+                 lambda: "gw-1 user event sotto:evicted gw-2" in self.text("events"))
+        self.assertNotIn("reports that it evicted", self.text("events"))
 
     def test_4_a_killed_member_turns_as_soon_as_its_node_knows(self):
         self.cluster.child("gw-3").send_signal(signal.SIGKILL)
@@ -215,6 +219,7 @@ class PageTest(unittest.TestCase):
                                                 for row in told["data"]}.items()
         wait_for("gw-1 knows", node_knows, 30)
         wait_for("the page knows", lambda: self.state_of("gw-3") == "dead", 2)
+        wait_for("the tab shows it", lambda: self.driver.title.endswith(", 1 dead"))
 
     def test_5_a_restart_of_the_node_tells_nothing_twice(self):
         def told():
@@ -292,6 +297,11 @@ class PageTest(unittest.TestCase):
                          ("/etc/ssl/page.key", f"{self.folder}/tls.key")):
             self.assertIn(old, server)
             server = server.replace(old, new)
+        location = re.search(r"  location / \{.*?\}\n", server, re.S)[0]
+        under_path = location.replace("location /", "location /sotto/").replace(
+            f":{self.cluster.port};", f":{self.cluster.port}/;")
+        server += server.replace(location, under_path).replace(
+            "server {", "server { server_name 127.0.0.1;")
         with open(f"{self.folder}/nginx.conf", "w", encoding="utf-8") as file:
             file.write(f"daemon off; pid {self.folder}/nginx.pid; error_log stderr;\nevents {{}}\n"
                        f"http {{ access_log off; {server} }}\n")
@@ -299,6 +309,14 @@ class PageTest(unittest.TestCase):
         wait_for("nginx listens", lambda: listens(port))
         self.log_in(f"https://localhost:{port}")
         wait_for("events come through", lambda: self.state_of("gw-1") == "alive")
+        self.driver.execute_cdp_cmd("Network.clearBrowserCookies", {})
+        url = f"https://127.0.0.1:{port}/sotto"
+        self.log_in(url)
+        wait_for("it works under a path", lambda: self.state_of("gw-1") == "alive")
+        self.assertEqual([cookie["path"] for cookie in self.driver.get_cookies()], ["/sotto"])
+        self.driver.find_element(By.CSS_SELECTOR, "form button").click()
+        wait_for("the logout stays under the path",
+                 lambda: self.driver.current_url == url + "/login")
 
     def make_certificate(self, name):
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
@@ -330,6 +348,153 @@ key = "{self.folder}/own.key"
         wait_for("the new one is shown", lambda: shown() == second)
         self.driver.get(f"https://127.0.0.1:{port}/")  # nobody has to log in
         wait_for("the page works", lambda: self.state_of("gw-1") == "alive")
+
+
+class ServerTest(unittest.TestCase):
+    """sotto-web alone, without a browser or a node."""
+
+    USERS = ('[users]\nalice = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW"\n'
+             f'[tokens]\nbot = "sha256:{hashlib.sha256(b"token").hexdigest()}"\n')
+    RIGHT, WRONG = "user=alice&password=U*U", "user=alice&password=no"
+    TLS = 'certificate = "web.crt"\nkey = "web.key"\n'
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.port, self.log = free_port(), self.folder / "log"
+        self.command = [WEB, "--config", self.folder / "web.toml"]
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                        "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost", "-keyout",
+                        "web.key", "-out", "web.crt"],
+                       cwd=self.folder, check=True, stderr=subprocess.DEVNULL)
+
+    def configure(self, more="", users=USERS, encoding="utf-8"):
+        (self.folder / "web.toml").write_text(
+            f'[web]\nbind = "127.0.0.1:{self.port}"\nnodes = ["none.sock"]\n'
+            f'cookie_secret = "secret"\n{more}{users}', encoding=encoding)
+
+    def start(self):
+        with open(self.log, "wb") as log:
+            self.web = subprocess.Popen(self.command, stderr=log, env={})
+        self.addCleanup(self.web.wait)
+        self.addCleanup(self.web.kill)
+        self.expect_log("is listening")
+
+    def expect_log(self, text, start=0):
+        wait_for(f"the log has {text}", lambda: text in self.log.read_text()[start:], 60)
+
+    def reload(self, expected):
+        start = len(self.log.read_text())
+        self.web.send_signal(signal.SIGHUP)
+        self.expect_log(expected, start)
+
+    def ask(self, method, path, body=None, headers=None, tls=False):
+        context = ssl.create_default_context()
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        web = (http.client.HTTPSConnection("127.0.0.1", self.port, timeout=60, context=context)
+               if tls else http.client.HTTPConnection("127.0.0.1", self.port, timeout=60))
+        with contextlib.closing(web):
+            web.request(method, path, body, headers or {})
+            with web.getresponse() as answer:
+                return answer
+
+    def log_in(self):
+        answer = self.ask("POST", "/login", self.RIGHT)
+        return {"Cookie": answer.headers["Set-Cookie"].split(";")[0]}
+
+    def test_files_from_windows_and_yaml(self):
+        self.configure(self.TLS, encoding="utf-16")
+        for name, encoding in (("web.crt", "utf-16"), ("web.key", "utf-8-sig")):
+            text = textwrap.indent((self.folder / name).read_text(), "    ")
+            (self.folder / name).write_text(text, encoding=encoding, newline="\r\n")
+        (self.folder / "secret").touch(0o600)
+        (self.folder / "secret").write_text("q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA= \n")
+        self.start()
+        self.assertEqual(self.ask("POST", "/login", self.RIGHT, tls=True).status, 303)
+
+    def test_a_fault_of_the_configuration_exits_78(self):
+        subprocess.run(["openssl", "pkey", "-in", "web.key", "-aes128", "-passout", "pass:abcd",
+                        "-out", "locked.key"], cwd=self.folder, check=True)
+        for more, cause in ((self.TLS.replace("web.crt", "none.crt"), "FILE_MISSING"),
+                            (self.TLS.replace("web.key", "locked.key"), "passphrase"),
+                            (self.TLS.replace("web.crt", "web.key"), "expected a certificate"),
+                            (self.TLS.replace("web.key", "-----BEGIN"), "SECRET_SOURCE_INVALID"),
+                            ("a." * 60000 + "a = 1\n", "dot-separated parts")):
+            self.configure(more)
+            done = subprocess.run(self.command, capture_output=True, text=True, timeout=60,
+                                  check=False)
+            self.assertEqual(done.returncode, 78, done.stderr)
+            self.assertIn(cause, done.stderr)
+
+    def test_a_port_in_use_may_be_retried(self):
+        self.configure()
+        self.start()
+        self.assertEqual(subprocess.run(self.command, capture_output=True, timeout=60,
+                                        check=False).returncode, 1)
+
+    def test_a_reload_adds_protection_and_never_removes_it(self):
+        self.configure(users="")
+        self.start()
+        self.configure("behind_proxy = true\n")
+        self.reload("reloaded")
+        self.assertIn("; Secure", self.ask("POST", "/login", self.RIGHT).headers["Set-Cookie"])
+        self.configure(self.TLS)
+        self.reload("https://")
+        for more, users in (("", self.USERS), (self.TLS, "")):
+            self.configure(more, users)
+            self.reload("WEB_NEEDS_RESTART")
+            self.assertEqual(self.ask("GET", "/api/state", tls=True).status, 401)
+        self.port = free_port()
+        self.configure(self.TLS)
+        self.reload("restart sotto-web to apply the change to bind")
+
+    def test_only_wrong_passwords_count(self):
+        self.configure("behind_proxy = true\n")
+        self.start()
+
+        def statuses(form):
+            def ask(number):
+                return self.ask("POST", "/login", form,
+                                {"X-Forwarded-For": f"[2001:db8::{number}]:{number}"}).status
+            with concurrent.futures.ThreadPoolExecutor(12) as pool:
+                return sorted(pool.map(ask, range(1, 13)))
+        self.assertEqual(statuses(self.RIGHT), [303] * 12)
+        begin = time.monotonic()
+        checked = statuses(self.WRONG).count(401)
+        self.assertIn(checked, range(5, 6 + int((time.monotonic() - begin) / 10)))
+        self.assertEqual(self.ask("POST", "/login", self.RIGHT).status, 303, "another address")
+
+    def test_a_logout_survives_a_restart(self):
+        self.configure()
+        self.start()
+        ended, kept = self.log_in(), self.log_in()
+        self.assertEqual(self.ask("POST", "/logout", headers=ended).status, 303)
+        self.web.kill()
+        self.web.wait()
+        self.start()
+        self.assertEqual(self.ask("GET", "/api/state", headers=ended).status, 401)
+        self.assertEqual(self.ask("GET", "/api/state", headers=kept).status, 200)
+
+    def test_a_logout_that_cannot_be_stored_is_logged(self):
+        self.configure('logout_file = "none/logouts"\n')
+        self.start()
+        cookie = self.log_in()
+        self.ask("POST", "/logout", headers=cookie)
+        self.expect_log("a logout lasts only until sotto-web restarts")
+        self.assertEqual(self.ask("GET", "/api/state", headers=cookie).status, 401)
+
+    def test_http_conventions(self):
+        self.configure()
+        self.start()
+        token = {"Authorization": "bearer  token"}
+        self.assertIn("Bearer", self.ask("GET", "/api/state").headers["WWW-Authenticate"])
+        self.assertEqual(self.ask("HEAD", "/api/stream", headers=token).status, 200)
+        self.assertEqual(self.ask("GET", "/api/stream", headers=token)
+                         .headers["X-Accel-Buffering"], "no")
+        own = f"http://127.0.0.1:{self.port}"
+        self.assertEqual(self.ask("GET", own + "/api/state", headers=token).status, 200)
+        for headers, status in (({"Origin": own}, 303), ({"Origin": "http://other.test"}, 403),
+                                ({"Origin": "null"}, 403), ({"Sec-Fetch-Site": "cross-site"}, 403)):
+            self.assertEqual(self.ask("POST", "/login", self.RIGHT, headers).status, status)
 
 
 class PartitionTest(unittest.TestCase):

@@ -2,7 +2,9 @@
 #include <string>
 
 #include "cmd/web/accounts.h"
+#include "cmd/web/login_limit.h"
 #include "cmd/web/sessions.h"
+#include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 
@@ -29,6 +31,65 @@ TEST(Accounts, HashesOfOtherToolsAreTaken) {
   EXPECT_TRUE(IsPasswordHash("$2y$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW"));
   EXPECT_FALSE(IsPasswordHash("{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ="));
   EXPECT_FALSE(IsPasswordHash("correct horse"));
+}
+
+TEST(Accounts, AHashThatCannotWorkIsRefused) {
+  const std::string rest = "CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW";
+  for (const std::string& hash : {"$2b$99$" + rest, "$2b$03$" + rest, "$2b$0x$" + rest,
+                                  "$2b$05C" + rest, "$2b$05$!" + rest.substr(1)}) {
+    EXPECT_FALSE(IsPasswordHash(hash)) << hash;
+  }
+}
+
+TEST(Accounts, ALoginUsesTheFirst72Bytes) {
+  const auto hash = HashPassword(std::string(72, 'a'));
+  SOTTO_ASSERT_OK(hash);
+  EXPECT_TRUE(CheckLogin(std::string(600, 'a'), *hash, 12));
+  EXPECT_FALSE(CheckLogin(std::string(71, 'a'), *hash, 12));
+  EXPECT_FALSE(CheckLogin("", "", 4)) << "an unknown user";
+}
+
+TEST(LoginLimit, OneClientHasOneName) {
+  const auto client = LoginLimit::ClientOf;
+  ASSERT_TRUE(client("10.0.0.1") && client("2001:db8::1"));
+  for (const char* same : {"10.0.0.1:5000", "1.2.3.4, 10.0.0.1", "::ffff:10.0.0.1"}) {
+    EXPECT_EQ(client(same), client("10.0.0.1")) << same;
+  }
+  EXPECT_EQ(client("[2001:DB8::2]:443"), client("2001:db8::1"));
+  EXPECT_NE(client("2001:db8:0:1::1"), client("2001:db8::1"));
+  EXPECT_NE(client("10.0.0.2"), client("10.0.0.1"));
+  for (const char* junk : {"", "unknown", "[", "10.0.0.1,"}) EXPECT_FALSE(client(junk)) << junk;
+}
+
+TEST(LoginLimit, AllowsFiveFailuresAndThenOneInTenSeconds) {
+  LoginLimit limit;
+  const Instant now = Instant::FromNanos(1'000'000'000);
+  for (int i = 0; i < 5; ++i) {
+    EXPECT_TRUE(limit.MayTry("a", now));
+    limit.CountFailure("a", now);
+  }
+  EXPECT_FALSE(limit.MayTry("a", now + Duration::Seconds(9)));
+  EXPECT_TRUE(limit.MayTry("a", now + Duration::Seconds(10)));
+  EXPECT_TRUE(limit.MayTry("b", now));
+}
+
+TEST(Logouts, NoneIsLostWhenAUserHasTooMany) {
+  Logouts logouts;
+  const auto claim = [](size_t i) {
+    return "61." + std::to_string(kNow + 1 + static_cast<int64_t>(i)) + ".00";
+  };
+  for (size_t i = 0; i < Logouts::kPerUserMax + 10; ++i) logouts.Add(claim(i), kNow);
+  for (size_t i = 0; i < Logouts::kPerUserMax + 10; ++i) EXPECT_TRUE(logouts.Contains(claim(i)));
+  EXPECT_FALSE(logouts.Contains(claim(Logouts::kPerUserMax + 10)));
+  EXPECT_FALSE(logouts.Contains("62" + claim(0).substr(2))) << "another user";
+}
+
+TEST(Logouts, TheFileKeepsThemUntilTheyExpire) {
+  const TempDir folder;
+  SOTTO_ASSERT_OK(Logouts::Append(folder.File("l"), "61.100.00", 50));
+  SOTTO_ASSERT_OK(Logouts::Append(folder.File("l"), "61.300.00", 50));
+  SOTTO_ASSERT_OK(Logouts::Append(folder.File("l"), "62.300.00", 200));
+  EXPECT_EQ(ReadFile(folder.File("l")), "61.300.00\n62.300.00\n");
 }
 
 TEST(Accounts, WhatBcryptWouldCutIsRefused) {

@@ -99,6 +99,8 @@ def _stage_web(place: str, built: str) -> None:
     _write(f"{place}/usr/bin/sotto-web", build.read(f"{built}/{WEB[1]}"), 0o755)
     _write(f"{place}/usr/share/doc/sotto-web/examples/web.toml",
            build.read(f"{build.ROOT}/cmd/web/web.toml"))
+    _write(f"{place}/usr/share/man/man8/sotto-web.8",
+           build.read(f"{build.ROOT}/cmd/web/sotto-web.8"))
     # The node's unit opens the door for looking.
     _write(f"{place}/usr/lib/systemd/system/sottod.service.d/sotto-web.conf",
            build.read(f"{build.ROOT}/cmd/web/sottod-view.conf"))

@@ -266,9 +266,9 @@ function showHealth() {
   }
   const data = node.status.data;
   byId("cluster").textContent = data.cluster;
-  document.title = data.cluster + ": " + data.health;
   const stale = isSilent(node);
   const lost = membersOf(node).filter((member) => member.state === "dead").map((member) => member.name);
+  document.title = data.cluster + ": " + data.health + (lost.length ? ", " + lost.length + " dead" : "");
   document.body.classList.toggle("stale", stale);
   health.className = stale ? "gone" : lost.length && data.health === "healthy" ? "warning" : data.health;
   health.textContent = stale ? "No updates from sottod since " + clock(node.status.as_of) :
@@ -278,16 +278,9 @@ function showHealth() {
     element("li", note.code + ": " + note.text, note.level === "red" ? "dead" : "suspect")));
 }
 
-// What a daemon has told the others in an event of its own.
-const DAEMONS_WORDS = new Map([
-  ["sotto:admitted", (payload) =>
-    " reports that it admitted " + payload.replace(" ", " with certificate ")],
-  ["sotto:evicted", (payload) => " reports that it evicted " + payload],
-]);
-
 function changeText(change) {
-  const words = DAEMONS_WORDS.get(change.name);
-  if (words) return change.member + words(change.payload || "");
+  // sottod describes its own admission and eviction events. Other user events have no detail.
+  if (change.event === "user_event" && change.detail) return change.member + " " + change.detail;
   let text = change.member + " " + change.event.replaceAll("_", " ");
   const by = ["suspected", "died"].includes(change.event) ? " (reported by " : " (by ";
   if (change.by && change.by.length) text += by + change.by.join(", ") + ")";
@@ -329,7 +322,7 @@ function start() {
 }
 
 function connect() {
-  const stream = new EventSource("/api/stream");
+  const stream = new EventSource("api/stream");
   stream.addEventListener("part", (message) => {
     const {node, part, value} = JSON.parse(message.data);
     nodes[node] = nodes[node] || {};
@@ -348,7 +341,7 @@ function connect() {
   // Where the server was away, or had no room, the browser itself does not try again.
   stream.addEventListener("error", async () => {
     if (stream.readyState !== EventSource.CLOSED) return;
-    const answer = await fetch("/api/state", {method: "HEAD"}).catch(() => null);
+    const answer = await fetch("api/state", {method: "HEAD"}).catch(() => null);
     if (answer && answer.status === 401) location.reload();  // the session has ended
     else setTimeout(connect, 5000);
   });
