@@ -35,7 +35,8 @@ constexpr CodeInfo kPages[] = {
     {"HOST_SET_UP", "This host already has a sotto configuration, so nothing was changed.",
      "The host has already joined a cluster or was configured manually.",
      "Check `sotto status`. To rejoin, use a new token from `sotto invite NAME` on an issuer. To "
-     "run a second node on this host, add --dir DIR."},
+     "run a second node on this host, add --dir DIR. To remove the node and start over, run `sotto "
+     "reset`."},
     {"INVITATIONS_CORRUPT", "The file that records issued join tokens is corrupt.",
      "A disk fault or an incomplete copy damaged the file.",
      "Delete the file on the inviting host, then create a new token with `sotto invite`. Earlier "

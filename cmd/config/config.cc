@@ -1,10 +1,12 @@
 #include "cmd/config/config.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdlib>
 #include <memory>
 #include <set>
@@ -45,20 +47,31 @@ std::string HostName() {
   return name.data();
 }
 
+// "/" and "a/" give "/b" and "a/b": a path that starts with two slashes is no valid SQLite URL.
+std::string JoinPath(std::string directory, const std::string& name) {
+  while (directory.ends_with('/')) directory.pop_back();
+  while (directory.starts_with("//")) directory.erase(0, 1);
+  return absl::StrCat(directory, "/", name);
+}
+
 std::string DefaultStateDir() {
   if (geteuid() == 0) return "/var/lib/sotto";
   if (const char* state = std::getenv("XDG_STATE_HOME"); state != nullptr && state[0] == '/') {
-    return absl::StrCat(state, "/sotto");
+    return JoinPath(state, "sotto");
   }
   if (const char* home = std::getenv("HOME"); home != nullptr && home[0] == '/') {
-    return absl::StrCat(home, "/.local/state/sotto");
+    return JoinPath(home, ".local/state/sotto");
   }
   return "/var/lib/sotto";
 }
 
 std::string Absolute(const std::string& path, const std::string& folder) {
   if (path.empty() || path.front() == '/' || folder.empty() || folder == ".") return path;
-  return absl::StrCat(folder, "/", path);
+  return JoinPath(folder, path);
+}
+
+bool IsDenied(const std::string& path) {
+  return faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES;
 }
 
 // Keeps the first findings, and of long messages the beginning.
@@ -104,6 +117,13 @@ class Loader {
   }
 
   void ApplyFile(const std::string& path) {
+    if (IsDenied(path)) {
+      is_unread_ = true;
+      result_.findings.push_back({FindingLevel::kError, "FILE_UNREADABLE", path,
+                                  "permission denied for the configuration file",
+                                  "Run the command with sudo, or as the user that runs sottod."});
+      return;
+    }
     const absl::StatusOr<std::string> text = ReadPlainFile(path, kConfigBytesMax);
     if (!text.ok()) {
       is_unread_ = true;
@@ -192,7 +212,7 @@ class Loader {
     if (config().admin.socket.empty()) config().admin.socket = DefaultSocketPath();
     WorkOutKekPath();
     std::string& url = config().store.url;
-    if (url.empty()) url = absl::StrCat("sqlite:", config().node.state_dir, "/sotto.db");
+    if (url.empty()) url = "sqlite:" + JoinPath(config().node.state_dir, "sotto.db");
     // An SQLite file serves one host: nobody elsewhere could read addresses in it.
     if (!IsSet("discovery.enabled")) config().discovery.enabled = !url.starts_with("sqlite:");
     const auto found = chosen_.find(FindKey("store.url"));
@@ -535,13 +555,23 @@ Environment SottoEnvironment() {
 ConfigResult LoadConfig(const ConfigSources& sources) {
   Loader loader;
   const std::string path = sources.path.empty() ? std::string(kDefaultConfigPath) : sources.path;
-  if (!sources.path.empty() || access(path.c_str(), F_OK) == 0) loader.ApplyFile(path);
-  DropIns drop_ins = FindDropIns(path);
+  const bool is_denied = IsDenied(path);
+  const bool has_file = !sources.path.empty() || is_denied || access(path.c_str(), F_OK) == 0;
+  if (has_file) loader.ApplyFile(path);
+  DropIns drop_ins = is_denied ? DropIns() : FindDropIns(path);
   for (const std::string& file : drop_ins.files) loader.ApplyFile(file);
   loader.Apply({{}, {}, std::move(drop_ins.findings)});
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));
-  return loader.Finish();
+  ConfigResult result = loader.Finish();
+  const auto missing = std::find_if(result.findings.begin(), result.findings.end(),
+                                    [](const auto& one) { return one.code == "CONFIG_MISSING"; });
+  if (!has_file && missing != result.findings.end()) {
+    missing->fix =
+        absl::StrCat(path, " does not exist. Name another file with --config or ",
+                     "SOTTO_CONFIG, or set up this host with `sotto init` or `sotto join`.");
+  }
+  return result;
 }
 
 ConfigResult LoadConfigText(std::string_view text, std::string_view name,

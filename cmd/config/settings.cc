@@ -352,6 +352,18 @@ void AddText(const KeySpec& spec, std::string_view text, const std::string& wher
   }
 }
 
+// A token is longer than any name, and must not appear in a finding or in the log.
+bool HasJoinToken(const std::string& text) {
+  constexpr std::string_view kPrefix = "sotto1-";
+  constexpr size_t kTokenBytesMin = 64;
+  const std::string lower = absl::AsciiStrToLower(text);
+  const size_t at = lower.find(kPrefix);
+  if (at == std::string::npos) return false;
+  const size_t end =
+      lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789", at + kPrefix.size());
+  return std::min(end, lower.size()) - at > kTokenBytesMin;
+}
+
 }  // namespace
 
 Settings ReadToml(std::string_view bytes, const std::string& name) {
@@ -397,7 +409,14 @@ Settings ReadEnvironment(const Environment& env) {
     const std::string tail = name.substr(kPrefix.size());
     const std::string key = absl::AsciiStrToLower(absl::StrReplaceAll(tail, {{"__", "."}}));
     if (const KeySpec* spec = FindKey(key)) {
-      AddText(*spec, text, name, &result);
+      if (HasJoinToken(text)) {
+        result.findings.push_back(
+            {FindingLevel::kError, "CONFIG_INVALID", name,
+             key + ": the value contains a join token, which is not a setting",
+             "Unset the variable, and pass the token to `sotto join`."});
+      } else {
+        AddText(*spec, text, name, &result);
+      }
       continue;
     }
     const bool is_setting = tail.find("__") != std::string::npos;

@@ -7,6 +7,12 @@
 #include "cmd/config/config.h"
 
 namespace sotto::cli {
+namespace {
+
+// sottod writes this file when it leaves. While it exists, sottod.service does not start at boot.
+constexpr char kLeftMarker[] = "/var/lib/sotto/left";
+
+}  // namespace
 
 HostFacts FactsOfThisHost() {
   const std::string config(kDefaultConfigPath);
@@ -29,6 +35,10 @@ std::string StartAdvice(DaemonSetup setup) {
       return "This host is not set up. Create a cluster with `sotto init NAME`, or join one with "
              "`sotto join TOKEN`. For a node in another directory, pass --config FILE.";
     case DaemonSetup::kService:
+      if (access(kLeftMarker, F_OK) == 0) {
+        return "This node left its cluster with `sotto leave`. To rejoin, run `systemctl start "
+               "sottod`.";
+      }
       return "Run `systemctl status sottod` to see why sottod is not running.";
     case DaemonSetup::kManual:
       break;
@@ -43,9 +53,14 @@ std::string TimeoutAdvice(DaemonSetup setup) {
 }
 
 std::string LeaveAdvice(DaemonSetup setup) {
-  const std::string advice = "The node can rejoin the cluster when sottod starts again.";
-  if (setup != DaemonSetup::kService) return advice;
-  return advice + " To prevent that at the next boot, run: systemctl disable sottod";
+  const std::string reset = " To remove it for good, use `sotto reset`.";
+  if (setup != DaemonSetup::kService) {
+    return "The node can rejoin the cluster when sottod starts again." + reset;
+  }
+  if (access(kLeftMarker, F_OK) != 0 && errno == ENOENT) {
+    return "The node rejoins at the next boot unless you run `systemctl disable sottod`." + reset;
+  }
+  return "The node stays out after a reboot. To rejoin, run `systemctl start sottod`." + reset;
 }
 
 }  // namespace sotto::cli

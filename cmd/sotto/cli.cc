@@ -10,6 +10,7 @@
 #include "cmd/sotto/commands/check.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/help.h"
+#include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 
@@ -46,6 +47,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddLeave(root);
   AddForget(root);
   AddEvict(root);
+  AddReset(root);
   group("Monitor the cluster");
   AddStatus(root);
   AddMembers(root);
@@ -66,6 +68,9 @@ void AddVerbs(Verb& root, Context& context) {
   AddCerts(root);
   AddCa(root);
   AddIssuerVerbs(root);
+  group("Back up and restore");
+  AddBackup(root);
+  AddRestore(root);
   group("Troubleshoot");
   AddDoctor(root);
   AddExplain(root);
@@ -269,6 +274,26 @@ int Fail(const CLI::App& root, Context& context, const std::vector<std::string>&
   return context.Fail(complaint);
 }
 
+// CLI11 reads the variables of all commands. Only those of `verb` and its parents may count.
+void LimitVariables(CLI::App* app, const CLI::App* verb) {
+  constexpr size_t kSwitchWordBytesMax = 7;  // "disable"
+  bool is_running = false;
+  for (const CLI::App* at = verb; at != nullptr; at = at->get_parent()) {
+    is_running = is_running || at == app;
+  }
+  for (CLI::Option* option : app->get_options()) {
+    // A join token in SOTTO_TOKEN is not meant for the switch `sotto mkpasswd --token`.
+    const char* value = std::getenv(option->get_envname().c_str());
+    const bool is_token_for_switch = option->get_items_expected_max() == 0 && value != nullptr &&
+                                     option->get_envname() == "SOTTO_TOKEN" &&
+                                     std::string_view(value).size() > kSwitchWordBytesMax;
+    if (!is_running || is_token_for_switch) option->envname("");
+  }
+  for (CLI::App* sub : app->get_subcommands([](CLI::App*) { return true; })) {
+    LimitVariables(sub, verb);
+  }
+}
+
 int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& args) {
   Scan scan(&root);
   const auto complaint = scan.Run(args);
@@ -287,6 +312,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
     words = {"version"};
     verb = root.get_subcommand("version");
   }
+  LimitVariables(&root, verb);
   try {
     std::reverse(words.begin(), words.end());  // CLI11 takes them from the back
     root.parse(std::move(words));

@@ -10,6 +10,8 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/complaint.h"
@@ -49,21 +51,57 @@ absl::Status MayNotRead(const std::string& path, std::string_view code) {
       "do", "Run the command with sudo, or pass the socket with --target unix:PATH.");
 }
 
-// The socket that the configuration names, or empty. The default file may be absent, unreadable or
-// wrong: talking to a running daemon must not depend on it.
+// Whether an error leaves admin.socket in doubt. sottod may have got a missing setting from its own
+// environment or from --set, and a bad variable for another setting does not matter here.
+bool AffectsSocket(const ConfigFinding& finding, bool is_socket_set) {
+  if (finding.level != FindingLevel::kError) return false;
+  if (finding.where.starts_with("SOTTO_")) return finding.where == "SOTTO_ADMIN__SOCKET";
+  return finding.code != "CONFIG_MISSING" || !is_socket_set;
+}
+
+// The socket that the configuration names, or empty. It is read in the same layers as sottod reads
+// it. The default file may be absent, unreadable or wrong: talking to a running daemon must not
+// depend on it.
 absl::StatusOr<std::string> SocketOfConfig(const std::string& given) {
   const std::string path = given.empty() ? std::string(kDefaultConfigPath) : given;
-  if (given.empty() && access(path.c_str(), R_OK) != 0) return std::string();
-  if (IsClosed(path)) return MayNotRead(path, "CONFIG_INVALID");
-  ConfigSources sources;
-  sources.path = path;
-  const ConfigResult result = LoadConfig(sources);
-  if (!result.ok()) {
-    if (!given.empty()) return result.status();
-    return std::string();
+  if (!given.empty() && IsClosed(path)) return MayNotRead(path, "CONFIG_INVALID");
+  const ConfigResult result = LoadConfig({given, SottoEnvironment(), {}});
+  const bool is_set = result.OriginOf("admin.socket") != "default";
+  const bool is_in_doubt =
+      std::any_of(result.findings.begin(), result.findings.end(),
+                  [&](const ConfigFinding& finding) { return AffectsSocket(finding, is_set); });
+  if (is_in_doubt && !given.empty()) return result.status();
+  return is_set ? result.config.admin.socket : std::string();
+}
+
+// Replaces join tokens and the content of SOTTO_TOKEN, which an error may quote as a bad value.
+std::string WithoutTokens(std::string text) {
+  constexpr size_t kSecretBytesMin = 16;
+  const char* variable = std::getenv("SOTTO_TOKEN");
+  if (variable != nullptr && std::string_view(variable).size() >= kSecretBytesMin) {
+    text = absl::StrReplaceAll(text, {{variable, "[token]"}});
   }
-  const bool is_default = result.OriginOf("admin.socket") == "default";
-  return is_default ? std::string() : result.config.admin.socket;
+  constexpr std::string_view kPrefix = "sotto1-";
+  const std::string lower = absl::AsciiStrToLower(text);
+  std::string shown;
+  size_t done = 0;
+  for (size_t at = lower.find(kPrefix); at != std::string::npos;) {
+    const size_t start = at + kPrefix.size();
+    const size_t end = std::min(
+        lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789", start), text.size());
+    if (end - start >= kSecretBytesMin) {
+      shown.append(text, done, at - done).append("[token]");
+      done = end;
+    }
+    at = lower.find(kPrefix, end);
+  }
+  return shown.append(text, done);
+}
+
+Complaint WithoutTokens(Complaint complaint) {
+  complaint.message = WithoutTokens(complaint.message);
+  for (auto& line : complaint.lines) line.second = WithoutTokens(line.second);
+  return complaint;
 }
 
 // What programs read where they would have found the answer.
@@ -131,12 +169,13 @@ bool Context::color_out() const { return Color(streams_.out_is_terminal); }
 bool Context::color_err() const { return Color(streams_.err_is_terminal); }
 
 int Context::Fail(const Complaint& complaint) {
+  const Complaint shown = WithoutTokens(complaint);
   const char* word = complaint.exit == kExitRefused ? "refused" : "error";
-  std::vector<std::string> message = SplitLines(complaint.message);
+  std::vector<std::string> message = SplitLines(shown.message);
   if (message.empty()) message.emplace_back("the command failed without an error message");
   std::vector<std::pair<std::string, std::string>> lines;
   for (size_t i = 1; i < message.size(); ++i) lines.emplace_back("what", message[i]);
-  for (const auto& [label, text] : complaint.lines) {
+  for (const auto& [label, text] : shown.lines) {
     for (const std::string& line : SplitLines(text)) lines.emplace_back(label, line);
   }
   // The `do` matters most: what is too much goes from before it.
@@ -155,7 +194,7 @@ int Context::Fail(const Complaint& complaint) {
   }
   err().flush();
   if (format() == Format::kJson && !answer_.begun()) {
-    out() << JsonPretty(JsonOf(complaint)) << std::endl;
+    out() << JsonPretty(JsonOf(shown)) << std::endl;
   }
   return complaint.exit;
 }

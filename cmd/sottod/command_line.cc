@@ -34,7 +34,8 @@ void DeclareCommandLine(CLI::App* app, DaemonFlags* flags) {
   app->add_option("--config", flags->config,
                   absl::StrCat("Read the configuration from this file (default: ",
                                std::string(kDefaultConfigPath), ")"))
-      ->type_name("PATH");
+      ->type_name("PATH")
+      ->envname("SOTTO_CONFIG");
   app->add_option("--set", flags->set,
                   "Override one setting from the file or the environment (can be repeated)")
       ->type_name("SECTION.KEY=VALUE")

@@ -221,6 +221,15 @@ absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
     parts_.peers->MarkLeft(false);
     return status;
   }
+  // While this file exists, sottod.service does not start at boot. The next start deletes it.
+  const absl::Status marked = config_.gossip.rejoin_after_leave
+                                  ? absl::OkStatus()
+                                  : AtomicWrite(config_.node.state_dir + "/left", "", 0600);
+  if (!marked.ok()) {
+    parts_.log->Write({LogLevel::kWarn,
+                       "leave_not_recorded",
+                       {{"code", ErrorCode(marked)}, {"message", std::string(marked.message())}}});
+  }
   // Nobody waits for a key of who is gone for good. The answer does not wait for a database.
   const absl::Status forgotten = parts_.keeper->reconciler().GiveUpRow();
   if (!forgotten.ok()) {

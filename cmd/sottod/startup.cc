@@ -364,6 +364,7 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
   RunningParts parts;
   SOTTO_ASSIGN_OR_RETURN(parts.tls_files, ReadTlsFiles(config));
   SOTTO_ASSIGN_OR_RETURN(parts.state, OpenState(config, log));
+  unlink((config.node.state_dir + "/left").c_str());  // a start undoes `sotto leave`
   parts.peers = OpenPeers(config, log);
 
   SOTTO_RETURN_IF_ERROR(OpenKeys(config, accept_rollback, log, &parts));

@@ -309,6 +309,12 @@ TEST(SottoEnvironment, HoldsSettingsAndNoOtherVariable) {
   ASSERT_EQ(unsetenv("SOTTO_KEK"), 0);
 }
 
+TEST(LoadConfig, AStateDirectoryAtTheRootGivesAValidStoreUrl) {
+  const ConfigResult result = LoadConfigText("node.state_dir = '/'\n", "f");
+  EXPECT_THAT(result.config.store.url, testing::StartsWith("sqlite:/"));
+  EXPECT_THAT(result.config.store.url, Not(HasSubstr("//")));
+}
+
 TEST(LoadConfig, NeedsTheFileThatIsNamed) {
   const TempDir dir;
   EXPECT_THAT(Codes(LoadConfig({.path = dir.File("none.toml")})),

@@ -183,6 +183,47 @@ TEST_F(TokenRejoin, AnEvictedIssuerStandsDownAndRejoinsWhileItRuns) {
   EXPECT_EQ(ReadFile(runs), "member_left n2\n");
 }
 
+TEST_F(TokenRejoin, ABackupOfARunningNodeHasTheNewestKeyAndSurvivesAReset) {
+  Add(2);
+  ASSERT_EQ(On(1, {"keys", "rotate", "--yes"}).exit, 0);
+  const std::string key = Get(1, "/v1/keys/status", "data.active.id"),
+                    file = folder_.File("backup");
+  ASSERT_NE(key, "");
+  ASSERT_EQ(On(1, {"backup", file}).exit, 0);
+  const Result reset = Sotto({"reset", "--dir", Dir(1), "--yes"});
+  ASSERT_EQ(reset.exit, 0) << reset.output;
+  EXPECT_THAT(reset.output, HasSubstr("This host is the last issuer"));
+  EXPECT_TRUE(Sees(2, 1, "left"));
+  // This fails if sottod has a state file that reset and backup do not know.
+  EXPECT_FALSE(fs::exists(Dir(1) + "/state"));
+  Kill(2);  // so that the key can only come from the backup
+  const Result restored = Sotto({"restore", file, "--dir", Dir(1)});
+  ASSERT_EQ(restored.exit, 0) << restored.output;
+  EXPECT_EQ(Get(1, "/v1/keys/status", "data.active.id"), key);
+  Start(2);
+  EXPECT_TRUE(Sees(2, 1));
+  const Result member = Sotto({"reset", "--dir", Dir(2), "--yes"});
+  EXPECT_THAT(member.output, Not(HasSubstr("issuer")));
+  EXPECT_TRUE(fs::is_empty(Dir(2))) << member.output;
+  const Result back = Join(2, Invite(1, {"n2"}));
+  EXPECT_EQ(back.exit, 0) << back.output;
+}
+
+// sottod.service tests for this marker at boot.
+TEST_F(TokenRejoin, LeaveWritesAMarkerThatTheNextStartDeletes) {
+  Add(2);
+  const std::string pid = Get(2, "/v1/status", "data.pid"), marker = Dir(2) + "/state/left";
+  ASSERT_EQ(On(2, {"leave", "--yes"}).exit, 0);
+  ASSERT_TRUE(Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }));
+  EXPECT_TRUE(fs::exists(marker));
+  ChildProcess::Options options;
+  options.argv = {"/usr/bin/env", "SOTTO_CONFIG=" + Dir(2) + "/sottod.toml", "cmd/sottod/sottod"};
+  options.output = Dir(2) + "/state/sottod.log";
+  daemons_.push_back(*ChildProcess::Start(options));
+  EXPECT_TRUE(Sees(1, 2));
+  EXPECT_FALSE(fs::exists(marker));
+}
+
 TEST_F(TokenRejoin, ALostStateDirectoryWithOtherPathsAndAFailedFirstAttempt) {
   Add(2);
   Kill(2);

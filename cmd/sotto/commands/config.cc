@@ -99,6 +99,11 @@ std::string Shown(const ConfigValue& value) {
 }
 
 int ShowSettings(Context& context, const Flags& flags) {
+  // Without the file, every value shown would be a default.
+  if (const absl::Status readable = LoadSettings(context).status();
+      absl::IsPermissionDenied(readable)) {
+    return context.Fail(readable);
+  }
   const ConfigResult loaded = LoadConfigured(context);
   std::vector<std::string> known;
   for (const ConfigValue& value : loaded.values) known.push_back(value.key);

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <cerrno>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -94,8 +95,11 @@ class Doctor {
   Finding LookAtConfig() {
     const std::string path = context_.ConfigPath();
     if (access(path.c_str(), R_OK) != 0) {
-      return {Level::kSkipped, path + " is missing or not readable by this user",
-              "Pass the configuration file with --config FILE, or run the command with sudo."};
+      if (errno == EACCES) {
+        return {Level::kSkipped, "permission denied for " + path, "Run the command with sudo."};
+      }
+      return {Level::kSkipped, path + " does not exist",
+              "Set up this host with `sotto init` or `sotto join`, or pass --config FILE."};
     }
     const std::vector<ConfigFinding> worst = FindingsOf(context_, /*shallow=*/false);
     if (worst.empty() || worst[0].level == FindingLevel::kNote)
@@ -270,6 +274,17 @@ class Doctor {
   const ApiClient client_;
 };
 
+// A daemon that cannot be asked is one failure. The remaining checks that need it are skipped.
+Finding RunCheck(const Check& check, bool* is_daemon_lost) {
+  const bool needs_daemon = check.name != std::string_view("clock");
+  if (*is_daemon_lost && needs_daemon) return {Level::kSkipped, "needs an answer from sottod", {}};
+  Finding finding = check.look();
+  for (const char* code : {"DAEMON_FORBIDDEN:", "DAEMON_UNREACHABLE:"}) {
+    *is_daemon_lost = *is_daemon_lost || finding.text.starts_with(code);
+  }
+  return finding;
+}
+
 int Examine(Context& context, const std::string& only) {
   const auto client = context.Client();
   // Without a configuration nobody knows whom to ask.
@@ -278,6 +293,7 @@ int Examine(Context& context, const std::string& only) {
   if (!client.ok()) {
     checks = {{"config", [&] {
                  Finding finding = FailureOf(client.status());
+                 if (absl::IsPermissionDenied(client.status())) return finding;
                  finding.fix =
                      "sotto --config " + ShellQuote(context.ConfigPath()) + " config check";
                  return finding;
@@ -286,13 +302,14 @@ int Examine(Context& context, const std::string& only) {
   json::array rows;
   size_t failures = 0;
   size_t warnings = 0;
+  bool is_daemon_lost = false;
   const auto begin = std::chrono::steady_clock::now();
   for (const Check& check : checks) {
-    if (!only.empty() &&
+    if (client.ok() && !only.empty() &&
         ("," + only + ",").find("," + std::string(check.name) + ",") == std::string::npos) {
       continue;
     }
-    const Finding finding = check.look();
+    const Finding finding = RunCheck(check, &is_daemon_lost);
     failures += finding.level == Level::kFailure;
     warnings += finding.level == Level::kWarning;
     rows.push_back(

@@ -41,9 +41,9 @@ namespace {
 
 // The state files that belong to the former certificate and the former keys. The tokens in
 // `invitations` must not become valid again when an evicted issuer rejoins.
-constexpr const char* kReplacedStateFiles[] = {"renewed.pem", "known-keys",  "key-history",
-                                               "key.cache",   "invitations", "revoked",
-                                               "roster",      "ca-renew",    "ca-rejoin"};
+constexpr const char* kReplacedStateFiles[] = {
+    "renewed.pem", "known-keys", "key-history", "key.cache", "invitations",
+    "revoked",     "roster",     "ca-renew",    "ca-rejoin", "left"};
 
 absl::Status FileError(const std::string& action, const std::string& path) {
   return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",

@@ -154,7 +154,9 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
                                    place.config + " already exists, and nothing was changed"),
                         "do", "Check the node: " + ToolFor(place) + " status"),
                "do", "If it is not running: " + start),
-      "do", "To run another node on this host, add --dir DIR.");
+      "do",
+      "To run another node on this host, add --dir DIR. To start over: sotto reset" +
+          (dir.empty() ? "" : " --dir " + ShellQuote(dir)));
 }
 
 absl::StatusOr<std::string> OwnName() {

@@ -43,8 +43,9 @@ void AddLeave(Verb& root) {
   Context& context = root.context();
   Verb verb = root.Sub("leave", "Leave the cluster gracefully and stop sottod")
                   .Details(
-                      "The node can rejoin when sottod starts again. The exit status is 3 if no "
-                      "member confirmed the leave.");
+                      "The node keeps its files. The systemd service no longer starts at boot, "
+                      "until you start it to rejoin. To delete the node's files as well, use "
+                      "`sotto reset`. The exit status is 3 if no member confirmed the leave.");
   verb.Example("sotto leave --yes", "Leave without a confirmation prompt").Run([&context] {
     return RunLeave(context);
   });

@@ -49,11 +49,15 @@ absl::StatusOr<Config> LoadSettings(const Context& context) {
                                "permission denied for the configuration file " + sources.path),
                     "do", kUnreadableFix);
   }
-  if (!FileExists(sources.path)) {
-    return WithLine(CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
-                               "no configuration file exists at " + sources.path),
-                    "do",
-                    "Pass the file with --config FILE, or create one with `sotto config init`.");
+  // Like sottod, this accepts a node whose settings are all in the environment.
+  const bool needs_file = !context.flags().config.empty() || sources.env.empty();
+  if (!needs_file) sources.path.clear();
+  if (needs_file && !FileExists(sources.path)) {
+    return WithLine(
+        CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+                   "no configuration file exists at " + sources.path),
+        "do",
+        "Pass the file with --config FILE, or set up this host with `sotto init` or `sotto join`.");
   }
   ConfigResult result = LoadConfig(sources);
   if (!result.ok()) return WithLine(result.status(), "do", "sotto config check");
@@ -73,10 +77,12 @@ std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow) {
              "permission denied for the configuration file", kUnreadableFix}};
   }
   const ConfigResult loaded = LoadConfigured(context);
-  if (!loaded.ok() && loaded.files.empty() && !FileExists(context.ConfigPath())) {
+  const bool needs_file = !context.flags().config.empty() || SottoEnvironment().empty();
+  if (!loaded.ok() && needs_file && loaded.files.empty() && !FileExists(context.ConfigPath())) {
     return {{FindingLevel::kError, "CONFIG_MISSING", context.ConfigPath(),
              "the configuration file does not exist",
-             "sotto config init --cluster NAME --bind ADDRESS"}};
+             "Run `sotto init NAME` or `sotto join TOKEN`. For a manual setup: sotto config init "
+             "--cluster NAME --bind ADDRESS"}};
   }
   if (shallow || !loaded.ok()) return WorstFirst(loaded.findings);
   CheckOptions options;

@@ -12,6 +12,7 @@
 #include "cmd/sotto/commands/host_daemon.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
@@ -60,6 +61,8 @@ absl::Status AlreadySetUp(const Host& host, const std::string& why) {
   status = WithLine(std::move(status), "do", "Check the node: " + ToolFor(host.place) + " status");
   status = WithLine(std::move(status), "do",
                     "To rejoin, use a new token from `sotto invite " + name + "` on an issuer.");
+  status = WithLine(std::move(status), "do",
+                    "To start over: sotto reset --config " + ShellQuote(host.place.config));
   return WithLine(std::move(status), "do", "To run another node on this host, add --dir DIR.");
 }
 

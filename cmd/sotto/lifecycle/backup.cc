@@ -1,0 +1,228 @@
+// sotto backup: writes the configuration, certificates, state and database of a node to one file.
+#include <sys/stat.h>
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <cerrno>
+#include <chrono>
+#include <fstream>
+#include <memory>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/config/check_config.h"
+#include "cmd/config/service_user.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/lifecycle/archive.h"
+#include "cmd/sotto/lifecycle/commands.h"
+#include "cmd/sotto/lifecycle/node_layout.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/file_rules.h"
+#include "store/sqlite_snapshot.h"
+#include "store/store_url.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr std::chrono::milliseconds kRetryPause{20};
+
+struct Flags {
+  std::string file, dir;
+};
+
+absl::Status AddFile(const std::string& path, const std::string& name, Archive* archive) {
+  SOTTO_ASSIGN_OR_RETURN(std::string content, ReadPlainFile(path, kArchiveBytesMax));
+  (*archive)[name] = std::move(content);
+  return absl::OkStatus();
+}
+
+// Adds a file, or a directory with the files up to `depth` levels below it.
+absl::Status AddTree(const std::string& path, const std::string& name, int depth,
+                     Archive* archive) {
+  struct stat info {};
+  // A file that sottod has deleted since the listing is no longer part of the state.
+  if (stat(path.c_str(), &info) != 0 && errno == ENOENT) return absl::OkStatus();
+  if (!S_ISDIR(info.st_mode) || depth == 0) {
+    const absl::Status added = AddFile(path, name, archive);
+    return ErrorCode(added) == "FILE_MISSING" ? absl::OkStatus() : added;
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<std::string> children, ListDirectory(path));
+  for (const std::string& child : children) {
+    if (child.front() == '.') continue;  // an unfinished write
+    SOTTO_RETURN_IF_ERROR(AddTree(absl::StrCat(path, "/", child), absl::StrCat(name, "/", child),
+                                  depth - 1, archive));
+  }
+  return absl::OkStatus();
+}
+
+// The node's identity, and the settings that the saved configuration files do not contain.
+std::string ExtraSettings(const ConfigResult& loaded, const HostPlace& place) {
+  const std::string restore_file = place.folder + "/conf.d/" + kRestoreDropIn;
+  std::string text;
+  for (const ConfigValue& value : loaded.values) {
+    const bool is_extra = value.origin.starts_with("SOTTO_") || value.origin.starts_with("--set") ||
+                          value.origin.starts_with(restore_file);
+    const bool is_identity = value.key == "node.cluster" || value.key == "node.name";
+    if (is_identity || (is_extra && value.key != "handler")) {
+      absl::StrAppend(&text, value.key, " = ", value.value, "\n");
+    }
+  }
+  return text;
+}
+
+absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& place) {
+  const Config& config = loaded.config;
+  Archive archive{{"settings", ExtraSettings(loaded, place)}, {"sottod.toml", ""}};
+  for (const std::string& path : loaded.files) {
+    const std::string file = path.substr(path.rfind('/') + 1);
+    if (file == kRestoreDropIn) continue;
+    SOTTO_RETURN_IF_ERROR(
+        AddFile(path, path == place.config ? "sottod.toml" : "conf.d/" + file, &archive));
+  }
+  SOTTO_RETURN_IF_ERROR(AddFile(config.tls.ca, "pki/ca.crt", &archive));
+  SOTTO_RETURN_IF_ERROR(AddFile(config.tls.cert, "pki/node.crt", &archive));
+  SOTTO_RETURN_IF_ERROR(AddFile(config.tls.key, "pki/node.key", &archive));
+  if (!config.tls.crl.empty()) {
+    SOTTO_RETURN_IF_ERROR(AddFile(config.tls.crl, "pki/ca.crl", &archive));
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<StateEntry> entries, ListState(config.node.state_dir));
+  for (const StateEntry& entry : entries) {
+    if (entry.name == "rejoin-unfinished") {
+      return CodedError(absl::StatusCode::kFailedPrecondition, "REJOIN_UNFINISHED",
+                        "the last `sotto join` on this host did not finish");
+    }
+    if (entry.kind != StateKind::kData) continue;
+    SOTTO_RETURN_IF_ERROR(
+        AddTree(config.node.state_dir + "/" + entry.name, "state/" + entry.name, 2, &archive));
+  }
+  return archive;
+}
+
+// If no file changes while the database is copied, the result is what a power loss at that moment
+// would have left on the disk. sottod recovers from that.
+absl::StatusOr<Archive> Snapshot(const ConfigResult& loaded, const HostPlace& place,
+                                 double timeout_s) {
+  // The service's user can edit the configuration, so it must not make root read other files.
+  const ServiceUser as_service(loaded.config.node.state_dir);
+  const absl::StatusOr<std::string> database = SqlitePath(loaded.config.store.url);
+  const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(timeout_s);
+  do {
+    SOTTO_ASSIGN_OR_RETURN(Archive before, ReadFiles(loaded, place));
+    std::string image;
+    if (database.ok()) {
+      SOTTO_ASSIGN_OR_RETURN(image, SnapshotSqlite(*database, kArchiveBytesMax));
+    }
+    SOTTO_ASSIGN_OR_RETURN(const Archive after, ReadFiles(loaded, place));
+    if (before == after) {
+      if (database.ok()) before["state/sotto.db"] = std::move(image);
+      return before;
+    }
+    std::this_thread::sleep_for(kRetryPause);
+  } while (std::chrono::steady_clock::now() < end);
+  return CodedError(absl::StatusCode::kUnavailable, "BACKUP_BUSY",
+                    "the node's files kept changing, so no backup was written");
+}
+
+// Only an earlier backup is replaced.
+absl::Status WriteBackup(const std::string& path, const std::string& bytes) {
+  if (!FileExists(path)) return AtomicCreate(path, bytes, 0600);
+  struct stat info {};
+  std::string start(kArchiveMagic.size(), '\0');
+  const bool is_file = lstat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode);
+  if (is_file) std::ifstream(path).read(start.data(), static_cast<std::streamsize>(start.size()));
+  if (is_file && (info.st_size == 0 || start == kArchiveMagic)) {
+    return AtomicWrite(path, bytes, 0600);
+  }
+  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+                             path + " exists and is not a sotto backup, so it was not replaced"),
+                  "do", "Choose another file name.");
+}
+
+std::vector<std::string> NotIncluded(const Config& config) {
+  std::vector<std::string> items;
+  if (IsServerStore(config)) items.push_back("the database " + RedactStoreUrl(config.store.url));
+  if (!config.store.password.empty() || !config.store.password_file.empty()) {
+    items.emplace_back("the database password");
+  }
+  if (!config.encryption.kek.empty()) {
+    items.push_back("the key-encryption key " + config.encryption.kek);
+  }
+  if (!config.handlers.empty()) items.emplace_back("the programs that handlers run");
+  return items;
+}
+
+void Report(Context& context, const Flags& flags, const Config& config, const Archive& archive) {
+  const bool has_ca_key = archive.contains("state/authority/ca.key");
+  const std::vector<std::string> missing = NotIncluded(config);
+  if (flags.file != "-") {
+    const boost::json::object data{
+        {"file", flags.file},
+        {"cluster", config.node.cluster},
+        {"node", config.node.name},
+        {"ca_key", has_ca_key},
+        {"not_included", boost::json::array(missing.begin(), missing.end())}};
+    PrintDone(context, LocalEnvelope("sotto.backup/1", data),
+              "Wrote a backup of " + config.node.name + " to " + flags.file + ".");
+  }
+  context.Note(has_ca_key ? "It contains this node's keys and the CA private key. Keep it secret."
+                          : "It contains this node's keys. Keep it secret.");
+  if (!missing.empty()) context.Note("Back up separately: " + JoinWords(missing) + ".");
+}
+
+absl::Status Backup(Context& context, const Flags& flags) {
+  if (flags.file.empty() || (flags.file == "-" && context.streams().out_is_terminal)) {
+    return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+                      "\"sotto backup\" needs a file name, or - with standard output redirected");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const HostPlace place, DefaultPlace(context, flags.dir));
+  if (!FileExists(place.config) && (!place.is_service || SottoEnvironment().empty())) {
+    return WithLine(CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+                               "there is no node to back up: " + place.config + " does not exist"),
+                    "do", "Select the node with --dir DIR or --config FILE.");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const LocalNode node, LoadNode(place));
+  SOTTO_RETURN_IF_ERROR(CheckTarget(context, flags.dir, node.loaded.config.admin.socket));
+  SOTTO_ASSIGN_OR_RETURN(const Archive archive,
+                         Snapshot(node.loaded, place, context.TimeoutOr(30)));
+  const std::string bytes = EncodeArchive(archive);
+  if (bytes.size() > kArchiveBytesMax) return InvalidBackup("it would be larger than 256 MiB");
+  SOTTO_RETURN_IF_ERROR(DecodeArchive(bytes).status());
+  if (flags.file == "-") {
+    context.out() << bytes;
+  } else {
+    SOTTO_RETURN_IF_ERROR(WriteBackup(flags.file, bytes));
+  }
+  Report(context, flags, node.loaded.config, archive);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+void AddBackup(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  root.Sub("backup", "Write a consistent backup of this node to one file")
+      .Details(
+          "sottod can keep running. The file has mode 0600 and is not encrypted. It contains the "
+          "configuration, the certificates and private key, the state directory and the SQLite "
+          "database. It does not contain a key-encryption key or the data of a database server.")
+      .Word("FILE", &flags->file, true,
+            "File to write, or - for standard output; an earlier backup is replaced")
+      .Text("--dir", &flags->dir, "DIR", "Back up the node that was set up with --dir DIR")
+      .Example("sotto backup /root/gw-1.backup", "Back up this node, as root")
+      .Run([&context, flags] {
+        const absl::Status status = Backup(context, *flags);
+        return status.ok() ? kExitOk : context.Fail(status);
+      });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,188 @@
+#include "cmd/sotto/lifecycle/node_layout.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/descriptor.h"
+#include "store/file_rules.h"
+#include "store/node_state.h"
+#include "store/state_folder.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr std::string_view kDataFiles[] = {"apart",           "authority",      "ca-history",
+                                           "ca-rejoin",       "ca-renew",       "evicted",
+                                           "invitations",     "issuer-contact", "issuer-withdrawal",
+                                           "key-history",     "key.cache",      "known-keys",
+                                           "node.state",      "peers",          "renewed.pem",
+                                           "replaced-ca.pem", "revoked",        "roster"};
+constexpr std::string_view kDatabaseFiles[] = {"sotto.db", "sotto.db-journal", "sotto.db-shm",
+                                               "sotto.db-wal"};
+constexpr std::string_view kTransientFiles[] = {
+    "left", "lock", "node.state.corrupt", "peers.corrupt", "rejoin-unfinished", "sottod.log"};
+
+bool IsOneOf(std::string_view name, const auto& names) {
+  return std::find(std::begin(names), std::end(names), name) != std::end(names);
+}
+
+// The first line of a file from store/checked_file.h, such as "sotto-roster 1".
+bool HasStateHeader(std::string_view content) {
+  const std::string_view line = content.substr(0, content.find('\n'));
+  const size_t space = line.find_first_not_of("abcdefghijklmnopqrstuvwxyz-");
+  return line.starts_with("sotto-") && space < line.size() - 1 && line[space] == ' ' &&
+         line.find_first_not_of("0123456789", space + 1) == std::string_view::npos;
+}
+
+std::string StartOf(const std::string& path) {
+  std::array<char, 80> start{};
+  const Descriptor fd(open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  const ssize_t size = fd.ok() ? read(fd.get(), start.data(), start.size()) : 0;
+  return {start.data(), static_cast<size_t>(std::max<ssize_t>(size, 0))};
+}
+
+std::string Absolute(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::absolute(path, ignored).lexically_normal().string();
+}
+
+absl::StatusOr<ConfigResult> Load(const HostPlace& place, const std::vector<std::string>& sets) {
+  // Like sottod, this accepts a node whose settings are all in the environment.
+  const bool has_file = !place.is_service || FileExists(place.config);
+  ConfigSources sources{has_file ? place.config : "", SottoEnvironment(), {}};
+  for (const std::string& text : sets) SOTTO_RETURN_IF_ERROR(ParseOverride(text, &sources));
+  ConfigResult loaded = LoadConfig(sources);
+  if (loaded.ok()) return loaded;
+  return WithLine(loaded.status(), "do",
+                  "sotto --config " + ShellQuote(place.config) + " config check");
+}
+
+}  // namespace
+
+absl::StatusOr<HostPlace> DefaultPlace(const Context& context, const std::string& dir) {
+  HostPlace place;
+  place.config = Absolute(dir.empty() ? context.ConfigPath() : dir + "/sottod.toml");
+  place.folder = FolderOf(place.config);
+  place.is_service = place.config == kDefaultConfigPath;
+  place.state_dir = place.is_service ? "/var/lib/sotto" : place.folder + "/state";
+  place.socket = place.is_service ? "/run/sotto/admin.sock" : place.folder + "/admin.sock";
+  if (place.is_service && HasSystemd()) place.unit = "sottod";
+  const Environment env = SottoEnvironment();
+  const auto state_dir = env.find("SOTTO_NODE__STATE_DIR");
+  if (state_dir != env.end() && !state_dir->second.empty()) {
+    place.state_dir = Absolute(state_dir->second);
+  }
+  place.state_dir = StateFolderIn(place.state_dir);
+  if (access(place.config.c_str(), R_OK) != 0 && errno == EACCES) {
+    return SystemError("FILE_UNREADABLE", "read " + place.config);
+  }
+  return place;
+}
+
+std::string ResetCommand(const HostPlace& place) {
+  if (place.is_service) return "sotto reset";
+  return place.config == place.folder + "/sottod.toml"
+             ? "sotto reset --dir " + ShellQuote(place.folder)
+             : "sotto reset --config " + ShellQuote(place.config);
+}
+
+absl::StatusOr<LocalNode> LoadNode(const HostPlace& place) {
+  LocalNode node;
+  SOTTO_ASSIGN_OR_RETURN(node.loaded, Load(place, {}));
+  node.daemon = FindDaemon(node.loaded.config);
+  SOTTO_ASSIGN_OR_RETURN(node.loaded, Load(place, node.daemon.sets));
+  const Config::Node& own = node.loaded.config.node;
+  if (access(own.state_dir.c_str(), R_OK | X_OK) != 0 && errno == EACCES) {
+    return SystemError("FILE_UNREADABLE", "read " + own.state_dir);
+  }
+  const absl::Status state = NodeState::Read(own.state_dir, own.cluster, own.name).status();
+  if (ErrorCode(state) == "STATE_OTHER_NODE") return state;
+  return node;
+}
+
+absl::Status CheckTarget(const Context& context, const std::string& dir,
+                         const std::string& socket) {
+  if (context.flags().target.empty() || !dir.empty()) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::string target, context.SocketPath());
+  if (Absolute(target) == Absolute(socket)) return absl::OkStatus();
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+                             "this command works on the files of " + context.ConfigPath() +
+                                 ", but --target names the socket of another node"),
+                  "do", "Select the node with --dir DIR or --config FILE instead of --target.");
+}
+
+StateKind KindOfState(std::string_view name, std::string_view content) {
+  if (IsOneOf(name, kDataFiles)) return StateKind::kData;
+  if (IsOneOf(name, kDatabaseFiles)) return StateKind::kDatabase;
+  const bool is_unfinished_write = name.starts_with('.') && name.ends_with(".new");
+  if (IsOneOf(name, kTransientFiles) || name.starts_with("authority.replaced-") ||
+      is_unfinished_write) {
+    return StateKind::kTransient;
+  }
+  // A name with a dot, such as "evicted.old", is an operator's copy.
+  const bool is_state = name.find('.') == std::string_view::npos && HasStateHeader(content);
+  return is_state ? StateKind::kData : StateKind::kForeign;
+}
+
+absl::StatusOr<std::vector<std::string>> ListDirectory(const std::string& path) {
+  std::vector<std::string> names;
+  const std::unique_ptr<DIR, int (*)(DIR*)> directory(opendir(path.c_str()), &closedir);
+  if (directory == nullptr && errno == ENOENT) return names;
+  if (directory == nullptr) return SystemError("FILE_UNREADABLE", "read " + path);
+  while (const dirent* entry = readdir(directory.get())) {
+    std::string name = entry->d_name;
+    if (name != "." && name != "..") names.push_back(std::move(name));
+  }
+  std::sort(names.begin(), names.end());
+  return names;
+}
+
+absl::StatusOr<std::vector<StateEntry>> ListState(const std::string& state_dir) {
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<std::string> names, ListDirectory(state_dir));
+  const std::string prefix = state_dir + "/";
+  std::vector<StateEntry> entries;
+  for (const std::string& name : names) {
+    StateKind kind = KindOfState(name, "");
+    if (kind == StateKind::kForeign) kind = KindOfState(name, StartOf(prefix + name));
+    entries.push_back({name, kind});
+  }
+  return entries;
+}
+
+std::vector<std::string> DropInsOf(const HostPlace& place) {
+  const std::string prefix = place.folder + "/conf.d/";
+  std::vector<std::string> paths;
+  for (const std::string& name : ListDirectory(prefix).value_or(std::vector<std::string>())) {
+    if (name.front() != '.' && absl::EndsWithIgnoreCase(name, ".toml")) {
+      paths.push_back(prefix + name);
+    }
+  }
+  return paths;
+}
+
+absl::Status SystemError(std::string_view code, const std::string& action) {
+  const int error = errno;
+  const bool is_denied = error == EACCES || error == EPERM;
+  const absl::Status status =
+      CodedError(is_denied ? absl::StatusCode::kPermissionDenied : absl::StatusCode::kUnknown, code,
+                 "cannot " + action + ": " + std::strerror(error));
+  return is_denied && geteuid() != 0 ? WithLine(status, "do", "Run the command with sudo.")
+                                     : status;
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,213 @@
+// sotto reset: leaves the cluster and returns the host to its state before `init` or `join`.
+#include <unistd.h>
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <memory>
+#include <ostream>
+#include <string>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/run_program.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/lifecycle/commands.h"
+#include "cmd/sotto/lifecycle/node_layout.h"
+#include "cmd/sotto/lifecycle/reset_plan.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/certificates/issuer.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+constexpr double kLeaveWithinS = 5;
+
+struct Host {
+  HostPlace place;
+  Config config;
+  HostDaemon daemon;
+  bool has_node = true;
+};
+
+absl::StatusOr<Host> FindHost(const Context& context, const std::string& dir) {
+  Host host;
+  SOTTO_ASSIGN_OR_RETURN(host.place, DefaultPlace(context, dir));
+  if (FileExists(host.place.config)) {
+    const absl::StatusOr<LocalNode> node = LoadNode(host.place);
+    if (absl::IsFailedPrecondition(node.status())) {
+      return WithLine(node.status(), "do",
+                      "Or move " + host.place.config +
+                          " away. Without it, `sotto reset` clears the default locations.");
+    }
+    SOTTO_RETURN_IF_ERROR(node.status());
+    host.config = node->loaded.config;
+    host.daemon = node->daemon;
+  } else {
+    SOTTO_RETURN_IF_ERROR(ListDirectory(host.place.state_dir).status());
+    host.has_node = HasLeftovers(host.place);
+    host.config = AssumedConfig(host.place);
+    host.daemon = FindDaemon(host.config);
+  }
+  SOTTO_RETURN_IF_ERROR(CheckTarget(context, dir, host.config.admin.socket));
+  for (const std::string& path : {host.place.folder, host.config.node.state_dir}) {
+    if (host.has_node && access(path.c_str(), W_OK) != 0 && errno != ENOENT) {
+      return SystemError("FOLDER_UNWRITABLE", "write to " + path);
+    }
+  }
+  return host;
+}
+
+// Empty unless this host has the CA key and no other live member is known to have it.
+std::string IssuerWarning(const Host& host) {
+  if (!FileExists(AuthorityFolderIn(host.config.node.state_dir) + "/ca.key")) return "";
+  const absl::StatusOr<json::value> certificates =
+      host.daemon.pid == 0 ? absl::StatusOr<json::value>(absl::UnavailableError(""))
+                           : ApiClient(host.config.admin.socket, 5).Get("/v1/certs/members");
+  const json::value envelope = certificates.value_or(nullptr);
+  for (const json::value& row : ArrayOf(Member(envelope, "data"))) {
+    if (TextOf(Member(row, "member")) != host.config.node.name &&
+        TextOf(Member(row, "ca_key")) == "yes" && TextOf(Member(row, "state")) == "alive") {
+      return "";
+    }
+  }
+  return std::string(certificates.ok() ? "This host is" : "This host may be") +
+         " the last issuer, and the reset deletes its CA key. Without an issuer, no host can join "
+         "and no certificate is renewed. To keep the cluster, first run `sotto issuer add NAME`, "
+         "or make sure that you have the recovery file.";
+}
+
+// Returns whether the other members know that the node has left.
+absl::StatusOr<bool> StopNode(const Host& host) {
+  const std::string& unit = host.place.unit;
+  if (!unit.empty() && RunProgram({"systemctl", "disable", "--quiet", unit}) != 0 &&
+      RunProgram({"systemctl", "is-enabled", "--quiet", unit}) == 0) {
+    return WithLine(CodedError(absl::StatusCode::kPermissionDenied, "STATE_IN_USE",
+                               "cannot disable the service " + unit + ", and nothing was changed"),
+                    "do", "Run the command with sudo.");
+  }
+  const Config::Node& node = host.config.node;
+  bool is_known = FileExists(node.state_dir + "/left") || !FileExists(node.state_dir + "/peers");
+  HostDaemon daemon = host.daemon;
+  if (daemon.pid != 0) {
+    const absl::StatusOr<json::value> left =
+        ApiClient(host.config.admin.socket, 2 * kLeaveWithinS)
+            .Post("/v1/leave", json::object{{"timeout_s", kLeaveWithinS}});
+    is_known = left.ok() && TrueOf(Member(Member(*left, "data"), "heard"));
+  }
+  if (daemon.unit.empty()) daemon.unit = unit;
+  if (!StopDaemon(host.config, daemon).ok()) {
+    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+                               "cannot stop the sottod that uses " + node.state_dir +
+                                   ", so no file was deleted"),
+                    "do", "Stop sottod, then run the same command again.");
+  }
+  if (!unit.empty()) RunProgram({"systemctl", "reset-failed", unit}, "/dev/null");
+  return is_known;
+}
+
+absl::Status Apply(const ResetPlan& plan, const HostPlace& place) {
+  const auto rename_files = [&](bool config) -> absl::Status {
+    for (const ResetPlan::Kept& kept : plan.kept) {
+      if (kept.renamed_from.empty() || (kept.renamed_from == place.config) != config) continue;
+      if (std::rename(kept.renamed_from.c_str(), kept.path.c_str()) != 0) {
+        return SystemError("FILE_UNWRITABLE", "rename " + kept.renamed_from);
+      }
+    }
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(rename_files(/*config=*/false));
+  for (const std::string& path : plan.deleted) {
+    std::error_code error;
+    std::filesystem::remove_all(path, error);
+    errno = error.value();
+    if (error) return SystemError("FILE_UNWRITABLE", "delete " + path);
+  }
+  // The configuration goes last, so that an interrupted reset can be repeated.
+  SOTTO_RETURN_IF_ERROR(rename_files(/*config=*/true));
+  for (const char* name : {"/pki", "/state", "/conf.d"}) rmdir((place.folder + name).c_str());
+  return absl::OkStatus();
+}
+
+int Print(Context& context, const Host& host, const ResetPlan& plan) {
+  json::array kept;
+  for (const ResetPlan::Kept& one : plan.kept) {
+    kept.push_back({{"path", one.path}, {"reason", one.reason}});
+  }
+  const std::string& name = host.config.node.name;
+  const json::object data{{"node", name.empty() ? json::value(nullptr) : json::value(name)},
+                          {"deleted", json::array(plan.deleted.begin(), plan.deleted.end())},
+                          {"kept", kept}};
+  return PrintOne(context, LocalEnvelope("sotto.reset/1", data), [&](std::ostream& out) {
+    if (!host.has_node) {
+      out << Escape("Nothing to reset: " + host.place.folder + " has no node.") << '\n';
+      return;
+    }
+    out << Escape("Removed the node" + (name.empty() ? "" : " " + name))
+        << ". This host is ready for `sotto init`, `sotto join` or `sotto restore`.\n";
+    for (const ResetPlan::Kept& one : plan.kept) {
+      out << Escape("Kept " + one.path + ": " + one.reason + ".") << '\n';
+    }
+  });
+}
+
+int RunReset(Context& context, const std::string& dir) {
+  const absl::StatusOr<Host> host = FindHost(context, dir);
+  if (!host.ok()) return context.Fail(host.status());
+  if (!host->has_node) return Print(context, *host, {});
+  const Config::Node& node = host->config.node;
+  const std::string warning = IssuerWarning(*host);
+  if (!warning.empty()) context.err() << "warning: " << warning << '\n';
+  const std::string who =
+      node.name.empty() ? "The node" : node.name + " of cluster " + node.cluster;
+  if (!context.Confirm(who + " will leave, and its keys, state and configuration in " +
+                       host->place.folder + " and " + node.state_dir +
+                       " will be deleted. Continue?")) {
+    return context.Fail(context.NotConfirmed());
+  }
+  const AuthorityLock one_command_at_a_time(host->place.folder);
+  const absl::StatusOr<bool> is_leave_known = StopNode(*host);
+  if (!is_leave_known.ok()) return context.Fail(is_leave_known.status());
+  const absl::StatusOr<ResetPlan> plan = PlanReset(host->place, host->config);
+  const absl::Status applied = plan.ok() ? Apply(*plan, host->place) : plan.status();
+  if (!applied.ok()) {
+    Complaint complaint = ComplaintOf(applied);
+    complaint.exit = kExitPartial;
+    return context.Fail(complaint.Add("state", "sottod is stopped, and the reset is incomplete.")
+                            .Add("do", "Fix the cause, then run the same command again."));
+  }
+  const int exit = Print(context, *host, *plan);
+  if (!*is_leave_known && !node.name.empty()) {
+    context.Note(
+        "No member confirmed that the node left. If they list it as dead, run `sotto "
+        "forget " +
+        node.name + "` on one of them.");
+  }
+  return exit;
+}
+
+}  // namespace
+
+void AddReset(Verb& root) {
+  Context& context = root.context();
+  const auto dir = std::make_shared<std::string>();
+  root.Sub("reset", "Leave the cluster and delete this node's keys, state and configuration")
+      .Details(
+          "The host returns to its state before `sotto init` or `sotto join`, and the service is "
+          "disabled. Your handlers and settings, the recovery file, a key-encryption key and a "
+          "shared database are kept. The command warns if this host is the last issuer.")
+      .Text("--dir", dir.get(), "DIR", "Reset the node that was set up with --dir DIR")
+      .Example("sotto reset", "Decommission this host, as root")
+      .Example("sotto reset --dir a --yes", "Remove a test node without a confirmation prompt")
+      .Run([&context, dir] { return RunReset(context, *dir); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,192 @@
+// sotto restore: sets up a node from a file that `sotto backup` wrote.
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <boost/json/object.hpp>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/run_program.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/lifecycle/commands.h"
+#include "cmd/sotto/lifecycle/node_layout.h"
+#include "cmd/sotto/lifecycle/restore_plan.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/start_exit.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/certificates/issuer.h"
+#include "store/file_rules.h"
+
+namespace sotto::cli {
+namespace {
+
+struct Flags {
+  std::string file, dir;
+  bool no_start = false;
+};
+
+absl::StatusOr<Archive> ReadArchive(Context& context, const std::string& file) {
+  if (file != "-") {
+    SOTTO_ASSIGN_OR_RETURN(const std::string bytes, ReadPlainFile(file, kArchiveBytesMax));
+    return DecodeArchive(bytes);
+  }
+  std::string bytes;
+  std::array<char, 4096> chunk{};
+  while (context.in() && bytes.size() <= kArchiveBytesMax) {
+    context.in().read(chunk.data(), chunk.size());
+    bytes.append(chunk.data(), static_cast<size_t>(context.in().gcount()));
+  }
+  if (bytes.size() > kArchiveBytesMax) return InvalidBackup("it is larger than 256 MiB");
+  return DecodeArchive(bytes);
+}
+
+// A restore never overwrites a file, and never mixes the backup with the state of another time.
+absl::Status CheckVacant(const HostPlace& place) {
+  std::vector<std::string> paths = {place.config, place.folder + "/conf.d/" + kRestoreDropIn};
+  for (const char* file : {"node.key", "node.crt"}) paths.push_back(place.Pki(file));
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<StateEntry> entries, ListState(place.state_dir));
+  for (const StateEntry& entry : entries) {
+    const bool is_harmless = entry.kind == StateKind::kForeign || entry.name == "sottod.log";
+    if (!is_harmless) paths.push_back(place.state_dir + "/" + entry.name);
+  }
+  const auto found = std::find_if(paths.begin(), paths.end(), FileExists);
+  if (found == paths.end()) return absl::OkStatus();
+  const absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
+                                         *found + " already exists, and nothing was changed");
+  return WithLine(WithLine(status, "why", "A restore does not overwrite the files of a node."),
+                  "do",
+                  "Remove that node with `" + ResetCommand(place) +
+                      "`, or restore to another directory with --dir DIR.");
+}
+
+absl::StatusOr<RestorePlan> Prepare(Context& context, const Flags& flags, const HostPlace& place) {
+  SOTTO_RETURN_IF_ERROR(CheckTarget(context, flags.dir, place.socket));
+  SOTTO_RETURN_IF_ERROR(CheckSocketPath(place.socket));
+  SOTTO_ASSIGN_OR_RETURN(const Archive archive, ReadArchive(context, flags.file));
+  SOTTO_RETURN_IF_ERROR(CheckVacant(place));
+  if (place.is_service) SOTTO_RETURN_IF_ERROR(PlaceFor("").status());
+  return PlanRestore(archive, place);
+}
+
+// The checksum does not prove who wrote a backup, and these settings reach beyond the node's files.
+bool ConfirmStart(Context& context, const Config& config) {
+  if (config.handlers.empty() && config.log.file.empty()) return true;
+  for (const HandlerConfig& handler : config.handlers) {
+    std::string command;
+    for (const std::string& word : handler.run) command += " " + ShellQuote(word);
+    context.Note("The backup has a handler that runs:" + command);
+  }
+  if (!config.log.file.empty()) context.Note("The backup sets log.file to " + config.log.file);
+  return context.Confirm("Restore the node and start it with these settings?");
+}
+
+// Writes all files or none.
+absl::Status WriteFiles(const RestorePlan& plan, const HostPlace& place) {
+  SOTTO_RETURN_IF_ERROR(MakeFolders(place.folder, 0700));
+  const AuthorityLock one_command_at_a_time(place.folder);
+  SOTTO_RETURN_IF_ERROR(CheckVacant(place));
+  // With this file, `sotto reset` recognizes what an interrupted restore has left.
+  std::vector<std::pair<std::string, std::string>> files = {{place.state_dir + "/lock", ""}};
+  files.insert(files.end(), plan.files.begin(), plan.files.end());
+  std::vector<std::string> written;
+  for (const auto& [path, content] : files) {
+    if (FileExists(path) && ReadPlainFile(path).value_or("") == content) continue;
+    absl::Status status = MakeFolders(FolderOf(path), 0700);
+    if (status.ok()) status = AtomicCreate(path, content, path == place.config ? 0644 : 0600);
+    if (status.ok()) {
+      written.push_back(path);
+      continue;
+    }
+    for (const std::string& undone : written) unlink(undone.c_str());
+    const std::string authority = AuthorityFolderIn(place.state_dir);
+    for (const std::string& name : ListDirectory(authority).value_or(std::vector<std::string>())) {
+      rmdir((authority + "/").append(name).c_str());
+    }
+    rmdir(authority.c_str());
+    return WithLine(status, "state", "Nothing was restored.");
+  }
+  return absl::OkStatus();
+}
+
+// The backup may depend on things that this host lacks: a KEK, a password or an address.
+absl::Status Start(Context& context, const Flags& flags, HostPlace place) {
+  context.flags().config = place.config;
+  for (const ConfigFinding& finding : FindingsOf(context, /*shallow=*/false)) {
+    if (finding.level != FindingLevel::kError) continue;
+    if (flags.no_start && TimeMends(finding.code)) {
+      context.Note("sottod cannot start yet: " + finding.message);
+      continue;
+    }
+    const absl::Status status =
+        CodedError(absl::StatusCode::kFailedPrecondition, finding.code, finding.message);
+    return finding.fix.empty() ? status : WithLine(status, "do", finding.fix);
+  }
+  if (flags.no_start) return absl::OkStatus();
+  if (!place.unit.empty() && RunProgram({"systemctl", "enable", "--quiet", place.unit}) != 0) {
+    return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+                      "systemd could not enable " + place.unit);
+  }
+  place.keeps_config = true;
+  SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+  place.socket = config.admin.socket;
+  return StartHost(context, place);
+}
+
+int RunRestore(Context& context, const Flags& flags) {
+  const absl::StatusOr<HostPlace> place = DefaultPlace(context, flags.dir);
+  if (!place.ok()) return context.Fail(place.status());
+  const absl::StatusOr<RestorePlan> plan = Prepare(context, flags, *place);
+  if (!plan.ok()) return context.Fail(plan.status());
+  if (!flags.no_start && !ConfirmStart(context, plan->config)) {
+    return context.Fail(context.NotConfirmed());
+  }
+  const absl::Status written = WriteFiles(*plan, *place);
+  if (!written.ok()) return context.Fail(written);
+  for (const std::string& note : plan->notes) context.Note(note);
+  const absl::Status started = Start(context, flags, *place);
+  if (!started.ok()) {
+    Complaint complaint = ComplaintOf(started);
+    complaint.exit = kExitPartial;
+    std::erase_if(complaint.lines, [](const auto& line) {
+      return line.second.find("same command") != std::string::npos;
+    });
+    return context.Fail(complaint.Add("state", "The files are restored, but sottod is not running.")
+                            .Add("do", "After fixing the cause, run: " + StartCommand(*place)));
+  }
+  const Config::Node& node = plan->config.node;
+  const boost::json::object data{{"cluster", node.cluster},
+                                 {"node", node.name},
+                                 {"config", place->config},
+                                 {"started", !flags.no_start}};
+  return PrintDone(
+      context, LocalEnvelope("sotto.restore/1", data),
+      "Restored " + node.name + " of cluster " + node.cluster +
+          (flags.no_start ? ". Start it with: " + StartCommand(*place)
+                          : " and started sottod. Check it with: " + ToolFor(*place) + " status"));
+}
+
+}  // namespace
+
+void AddRestore(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  root.Sub("restore", "Restore a node from a backup and start it")
+      .Details(
+          "The original node must not be running. The backup is checked before anything is "
+          "written. A host that already has a node is refused; run `sotto reset` first. The exit "
+          "status is 3 if the files were restored but sottod cannot start.")
+      .Word("FILE", &flags->file, true, "File from `sotto backup`, or - for standard input")
+      .Text("--dir", &flags->dir, "DIR", "Keep all files in DIR and run without systemd")
+      .Switch("--no-start", &flags->no_start, "Write the files, but do not start sottod")
+      .Example("sotto restore /root/gw-1.backup", "Restore gw-1 on this host, as root")
+      .Run([&context, flags] { return RunRestore(context, *flags); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,167 @@
+#include "cmd/sotto/lifecycle/restore_plan.h"
+
+#include <cstdlib>
+#include <filesystem>
+#include <map>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "cmd/config/check_config.h"
+#include "cmd/config/schema.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/lifecycle/node_layout.h"
+#include "crypto/certificate.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/file_rules.h"
+#include "store/node_state.h"
+#include "store/sqlite_snapshot.h"
+
+namespace sotto::cli {
+namespace {
+
+// Values as TOML, by key.
+using SettingValues = std::map<std::string, std::string>;
+
+absl::Status Judge(const std::string& entry, const absl::Status& status) {
+  return status.ok() ? status : InvalidBackup(absl::StrCat(entry, ": ", status.message()));
+}
+
+// Copies the configuration to `stage`, together with the drop-ins that the target already has.
+absl::Status Stage(const Archive& archive, const HostPlace& place, const std::string& stage) {
+  SOTTO_RETURN_IF_ERROR(MakeFolders(stage + "/conf.d", 0700));
+  SOTTO_RETURN_IF_ERROR(MakeFolders(stage + "/state", 0700));
+  for (const auto& [name, content] : archive) {
+    if (name == "sottod.toml" || name == "state/node.state" || name.starts_with("conf.d/")) {
+      SOTTO_RETURN_IF_ERROR(AtomicWrite(absl::StrCat(stage, "/", name), content, 0600));
+    }
+  }
+  for (const std::string& path : DropInsOf(place)) {
+    SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadPlainFile(path));
+    SOTTO_RETURN_IF_ERROR(
+        AtomicWrite(stage + "/conf.d" + path.substr(path.rfind('/')), text, 0600));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<SettingValues> WantedSettings(const Archive& archive, const HostPlace& place) {
+  SettingValues wanted;
+  const std::vector<std::string> lines =
+      absl::StrSplit(archive.at("settings"), '\n', absl::SkipEmpty());
+  for (const std::string& line : lines) {
+    const std::pair<std::string, std::string> setting =
+        absl::StrSplit(line, absl::MaxSplits(" = ", 1));
+    if (FindKey(setting.first) == nullptr) return InvalidBackup("it has an unknown setting");
+    wanted.insert(setting);
+  }
+  wanted["node.state_dir"] = QuoteToml(place.state_dir);
+  wanted["admin.socket"] = QuoteToml(place.socket);
+  wanted["sync.tls.ca"] = QuoteToml(place.Pki("ca.crt"));
+  wanted["sync.tls.cert"] = QuoteToml(place.Pki("node.crt"));
+  wanted["sync.tls.key"] = QuoteToml(place.Pki("node.key"));
+  wanted["sync.tls.crl"] = QuoteToml(archive.contains("pki/ca.crl") ? place.Pki("ca.crl") : "");
+  if (archive.contains("state/sotto.db")) {
+    wanted["store.url"] = QuoteToml("sqlite:" + place.state_dir + "/sotto.db");
+  }
+  return wanted;
+}
+
+// The lines that give the wanted values to the settings that have other values in `loaded`.
+std::string Overrides(const ConfigResult& loaded, const SettingValues& wanted,
+                      const HostPlace& place, const std::string& stage) {
+  std::string text;
+  for (const ConfigValue& value : loaded.values) {
+    const auto found = wanted.find(value.key);
+    if (found == wanted.end()) continue;
+    const bool is_default = value.origin == "default";
+    const bool fits_service = value.key == "admin.socket" && place.is_service &&
+                              (is_default || value.value.starts_with("\"/run/"));
+    // The default depends on the user who runs sottod.
+    const bool is_uncertain = value.key == "node.state_dir" && is_default;
+    const bool differs = absl::StrReplaceAll(value.value, {{stage, place.folder}}) != found->second;
+    if (!fits_service && (differs || is_uncertain)) {
+      absl::StrAppend(&text, value.key, " = ", found->second, "\n");
+    }
+  }
+  return text;
+}
+
+absl::Status CheckContent(const Archive& archive, const Config& config, const std::string& stage) {
+  const absl::StatusOr<CredentialsRef> own =
+      Credentials::FromPem(archive.at("pki/node.crt"), archive.at("pki/node.key"));
+  SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", own.status()));
+  const absl::StatusOr<CertificateIdentity> identity = (*own)->certificate()->Identity();
+  SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", identity.status()));
+  if (identity->cluster != config.node.cluster || identity->name != config.node.name) {
+    return InvalidBackup("its certificate and its configuration are for different nodes");
+  }
+  SOTTO_RETURN_IF_ERROR(
+      Judge("pki/ca.crt", Certificate::AllFromPem(archive.at("pki/ca.crt")).status()));
+  const absl::Status state =
+      NodeState::Read(stage + "/state", config.node.cluster, config.node.name).status();
+  // sottod recovers from a damaged node.state.
+  if (ErrorCode(state) == "STATE_OTHER_NODE") {
+    return InvalidBackup("its state and its configuration are for different nodes");
+  }
+  const auto database = archive.find("state/sotto.db");
+  if (database != archive.end()) return Judge(database->first, CheckSqliteImage(database->second));
+  return IsServerStore(config) ? absl::OkStatus() : InvalidBackup("its database is missing");
+}
+
+void AddFiles(const Archive& archive, const HostPlace& place, RestorePlan* plan) {
+  constexpr std::string_view kState = "state/";
+  for (const auto& [name, content] : archive) {
+    if (name == "settings" || name == "sottod.toml") continue;
+    const std::string path = name.starts_with(kState)
+                                 ? place.state_dir + "/" + name.substr(kState.size())
+                                 : place.folder + "/" + name;
+    if (!name.starts_with("conf.d/") || !FileExists(path)) {
+      plan->files.emplace_back(path, content);
+    } else if (ReadPlainFile(path).value_or("") != content) {
+      plan->notes.push_back("Kept this host's " + path + ", which differs from the backup.");
+    }
+  }
+  plan->files.emplace_back(place.config, archive.at("sottod.toml"));
+}
+
+}  // namespace
+
+absl::StatusOr<RestorePlan> PlanRestore(const Archive& archive, const HostPlace& place) {
+  std::error_code ignored;
+  std::string stage = std::filesystem::temp_directory_path(ignored) / "sotto-restore-XXXXXX";
+  if (mkdtemp(stage.data()) == nullptr) return SystemError("FOLDER_UNWRITABLE", "create " + stage);
+  const absl::Cleanup remove = [&] { std::filesystem::remove_all(stage, ignored); };
+  SOTTO_RETURN_IF_ERROR(Stage(archive, place, stage));
+  SOTTO_ASSIGN_OR_RETURN(const SettingValues wanted, WantedSettings(archive, place));
+  const ConfigSources sources{stage + "/sottod.toml", {}, {}};
+  const std::string overrides = Overrides(LoadConfig(sources), wanted, place, stage);
+  RestorePlan plan;
+  if (!overrides.empty()) {
+    const std::string name = std::string("/conf.d/") + kRestoreDropIn;
+    const std::string text =
+        "# Written by `sotto restore`. These settings override the other files.\n" + overrides;
+    SOTTO_RETURN_IF_ERROR(AtomicWrite(stage + name, text, 0600));
+    plan.files.emplace_back(place.folder + name, text);
+    plan.notes.push_back("Settings that differ from the saved configuration are in " +
+                         place.folder + name + ".");
+  }
+  ConfigResult loaded = LoadConfig(sources);
+  if (!loaded.ok()) {
+    return InvalidBackup(absl::StrReplaceAll(loaded.status().message(), {{stage + "/", ""}}));
+  }
+  for (const ConfigValue& value : loaded.values) {
+    const bool is_last_word = value.origin.find(kRestoreDropIn) != std::string::npos;
+    if (!is_last_word && ("\n" + overrides).find("\n" + value.key + " = ") != std::string::npos) {
+      return InvalidBackup(
+          absl::StrCat("a file in conf.d that sorts after ", kRestoreDropIn, " sets ", value.key));
+    }
+  }
+  SOTTO_RETURN_IF_ERROR(CheckContent(archive, loaded.config, stage));
+  plan.config = std::move(loaded.config);
+  AddFiles(archive, place, &plan);
+  return plan;
+}
+
+}  // namespace sotto::cli

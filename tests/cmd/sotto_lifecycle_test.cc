@@ -1,0 +1,267 @@
+// sotto backup, restore and reset on a node that is not running, and the environment's effect on
+// commands. tests/e2e/token_rejoin_test.cc has the cases with running daemons.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "cmd/sotto/lifecycle/archive.h"
+#include "tests/cmd/fake_daemon.h"
+#include "tests/support/read_file.h"
+#include "tests/support/temp_dir.h"
+
+namespace sotto::testing {
+namespace {
+
+namespace fs = std::filesystem;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::Key;
+using ::testing::Not;
+
+class Variable {
+ public:
+  Variable(const char* name, const std::string& value) : name_(name) {
+    setenv(name, value.c_str(), 1);
+  }
+  ~Variable() { unsetenv(name_); }
+  Variable(const Variable&) = delete;
+  Variable& operator=(const Variable&) = delete;
+
+ private:
+  const char* name_;
+};
+
+class Lifecycle : public ::testing::Test {
+ protected:
+  void SetUp() override { ASSERT_EQ(Init("a").exit, 0); }
+
+  std::string Path(const std::string& name) const { return dir_.File(name); }
+  RunResult Init(const std::string& node) const {
+    return RunSotto({"init", "edge", "--dir", Path(node), "--name", node, "--bind",
+                     "127.0.0.1:7950", "--no-start"});
+  }
+  RunResult Reset(const std::string& node) const {
+    return RunSotto({"reset", "--dir", Path(node), "--yes"});
+  }
+  RunResult Restore(const std::string& node) const {
+    return RunSotto({"restore", Path("backup"), "--dir", Path(node), "--no-start"});
+  }
+  std::string Backup(const std::string& node) const {
+    const RunResult result = RunSotto({"backup", "-", "--dir", Path(node)});
+    EXPECT_EQ(result.exit, 0) << result.err;
+    return result.out;
+  }
+  void Write(const std::string& name, const std::string& text) const {
+    fs::create_directories(fs::path(Path(name)).parent_path());
+    std::ofstream(Path(name)) << text;
+  }
+  std::map<std::string, std::string> Files(const std::string& node) const {
+    std::map<std::string, std::string> files;
+    for (const auto& file : fs::recursive_directory_iterator(Path(node))) {
+      if (!file.is_directory()) files[fs::relative(file, Path(node))] = ReadFile(file.path());
+    }
+    return files;
+  }
+
+  TempDir dir_;
+};
+
+TEST_F(Lifecycle, ResetAsksWarnsAndLetsInitRunAgain) {
+  const auto before = Files("a");
+  const RunResult unasked = RunSotto({"reset", "--dir", Path("a")});
+  EXPECT_EQ(unasked.exit, 5);
+  EXPECT_THAT(unasked.err, HasSubstr("last issuer"));
+  EXPECT_EQ(Files("a"), before);
+  EXPECT_EQ(Reset("a").exit, 0);
+  EXPECT_THAT(Files("a"), ElementsAre(Key("edge.recovery.before-reset")));
+  EXPECT_THAT(Reset("a").out, HasSubstr("Nothing to reset"));
+  EXPECT_EQ(Init("a").exit, 0);
+  EXPECT_EQ(Reset("a").exit, 0);
+  EXPECT_EQ(Files("a").at("edge.recovery.before-reset"), before.at("edge.recovery"));
+}
+
+TEST_F(Lifecycle, ResetKeepsWhatTheOperatorAdded) {
+  const std::string config =
+      ReadFile(Path("a/sottod.toml")) + "[[handler]]\non = ['member_died']\nrun = ['/bin/true']\n";
+  Write("a/sottod.toml", config);
+  fs::rename(Path("a/state/sotto.db"), Path("a/state/shared.db"));
+  Write("a/conf.d/10-store.toml", "store.url = 'sqlite:" + Path("a/state/shared.db") + "'\n");
+  Write("a/state/handler.sh", "#!/bin/sh\n");
+  Write("a/state/roster.old", "sotto-roster 1\n");
+  Write("a/state/added-later", "sotto-added-later 1\n");
+  Write("elsewhere/file", "");
+  fs::create_symlink(Path("elsewhere"), Path("a/state/authority/link"));
+  EXPECT_EQ(Reset("a").exit, 0);
+  EXPECT_THAT(Files("a"),
+              ElementsAre(Key("conf.d/10-store.toml"), Key("edge.recovery.before-reset"),
+                          Key("sottod.toml.before-reset"), Key("state/handler.sh"),
+                          Key("state/roster.old"), Key("state/shared.db")));
+  EXPECT_EQ(ReadFile(Path("a/sottod.toml.before-reset")), config);
+  EXPECT_TRUE(fs::exists(Path("elsewhere/file")));
+}
+
+TEST_F(Lifecycle, ResetTouchesNothingThatItIsUnsureOf) {
+  Write("other/pki/node.key", "of another program");
+  Write("other/state/peers", "of another program");
+  EXPECT_THAT(Reset("other").out, HasSubstr("Nothing to reset"));
+  EXPECT_EQ(Files("other").size(), 2u);
+  const std::string config = Path("a/sottod.toml");
+  EXPECT_EQ(RunSotto({"reset", "--config", config, "--target", Path("b.sock"), "--yes"}).exit, 2);
+  Write("a/sottod.toml", "[node");
+  EXPECT_EQ(Reset("a").exit, 78);
+  EXPECT_TRUE(fs::exists(Path("a/pki/node.key")));
+  fs::remove(config);
+  EXPECT_EQ(Reset("a").exit, 0);
+  EXPECT_THAT(Files("a"), ElementsAre(Key("edge.recovery.before-reset")));
+}
+
+TEST_F(Lifecycle, ABackupIsPrivateAndReplacesOnlyABackup) {
+  const std::vector<std::string> backup = {"backup", Path("backup"), "--dir", Path("a")};
+  EXPECT_EQ(RunSotto(backup).exit, 0);
+  EXPECT_EQ(RunSotto(backup).exit, 0);
+  EXPECT_EQ(fs::status(Path("backup")).permissions(),
+            fs::perms::owner_read | fs::perms::owner_write);
+  const auto before = Files("a");
+  EXPECT_EQ(RunSotto({"backup", Path("a/state/sotto.db"), "--dir", Path("a")}).exit, 5);
+  const RunResult occupied = Restore("a");
+  EXPECT_EQ(occupied.exit, 5);
+  EXPECT_THAT(occupied.err, HasSubstr("sotto reset --dir"));
+  EXPECT_EQ(Files("a"), before);
+}
+
+TEST_F(Lifecycle, ARestoreElsewhereUsesOnlyTheNewDirectoryAndKeepsSettingsFromVariables) {
+  {
+    const Variable level("SOTTO_LOG__LEVEL", "debug");
+    Write("backup", Backup("a"));
+  }
+  const auto before = Files("a");
+  const RunResult restored = Restore("b");
+  EXPECT_EQ(restored.exit, 0) << restored.err;
+  Write("backup", Backup("b"));
+  EXPECT_EQ(Restore("c").exit, 0);
+  const std::string shown = RunSotto({"--config", Path("c/sottod.toml"), "config", "show"}).out;
+  EXPECT_THAT(shown, HasSubstr("\"debug\""));
+  EXPECT_THAT(shown, Not(HasSubstr(Path("a/"))));
+  EXPECT_THAT(shown, Not(HasSubstr(Path("b/"))));
+  EXPECT_EQ(Files("c").at("state/authority/ca.key"), before.at("state/authority/ca.key"));
+  EXPECT_EQ(Reset("c").exit, 0);
+  EXPECT_TRUE(fs::is_empty(Path("c")));
+  EXPECT_EQ(Files("a"), before);
+}
+
+TEST_F(Lifecycle, BadBackupsAreRefusedBeforeAnythingIsWritten) {
+  const std::string good = Backup("a");
+  ASSERT_EQ(Init("z").exit, 0);
+  std::vector<std::string> bad = {"", "text", good + "\n", good, good};
+  bad[3][good.size() / 2] ^= 1;
+  bad[4][cli::kArchiveMagic.size()] = '2';
+  for (size_t size = 1; size < good.size(); size += 997) bad.push_back(good.substr(0, size));
+  const auto add = [&](const std::function<void(cli::Archive&)>& change) {
+    cli::Archive archive = *cli::DecodeArchive(good);
+    change(archive);
+    bad.push_back(cli::EncodeArchive(archive));
+  };
+  for (const std::string& name : std::vector<std::string>{
+           "../x", Path("x"), "state/../../x", "state/authority/../x", "state/handler.sh",
+           "state/authority/ca.key/x", "conf.d/x.sh", "pki/x", "state//peers", "x\n0 y"}) {
+    add([&](cli::Archive& archive) { archive[name] = "x"; });
+  }
+  for (const auto& entry : cli::DecodeArchive(good).value_or(cli::Archive())) {
+    if (entry.first.starts_with("state/authority/")) continue;
+    add([&](cli::Archive& archive) { archive.erase(entry.first); });
+    add([&](cli::Archive& archive) { archive[entry.first] = "garbage"; });
+  }
+  add([&](cli::Archive& archive) { archive["state/sotto.db"].resize(5000); });
+  add([&](cli::Archive& archive) { archive["pki/node.key"] = ReadFile(Path("z/pki/node.key")); });
+  add([&](cli::Archive& archive) { archive["settings"] = "node.name = 'z'\n"; });
+  add([&](cli::Archive& archive) { archive["conf.d/zzz.toml"] = "node.state_dir = '/x'\n"; });
+  for (size_t i = 0; i < bad.size(); ++i) {
+    Write("backup", bad[i]);
+    EXPECT_THAT(Restore("b").err, HasSubstr("BACKUP_INVALID")) << i;
+    ASSERT_FALSE(fs::exists(Path("b")) || fs::exists(Path("x"))) << i;
+  }
+}
+
+TEST_F(Lifecycle, ARestoreAsksBeforeItStartsHandlersAndNamesAMissingKek) {
+  Write("a/conf.d/10.toml", "encryption.kek = 'file:" + Path("kek") +
+                                "'\n[[handler]]\non = ['member_died']\nrun = ['/bin/true']\n");
+  Write("backup", Backup("a"));
+  const RunResult unasked = RunSotto({"restore", Path("backup"), "--dir", Path("b")});
+  EXPECT_EQ(unasked.exit, 5);
+  EXPECT_THAT(unasked.err, HasSubstr("/bin/true"));
+  EXPECT_FALSE(fs::exists(Path("b")));
+  const RunResult restored = Restore("b");
+  EXPECT_EQ(restored.exit, 3);
+  EXPECT_THAT(restored.err, HasSubstr(Path("kek")));
+}
+
+TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {
+  const std::string secret(100, 'q');
+  const Variable token("SOTTO_TOKEN", "sotto1-" + secret);
+  const Variable follow("SOTTO_NO_START", "perhaps");
+  EXPECT_EQ(RunSotto({"version"}).exit, 0);
+  EXPECT_THAT(RunSotto({"mkpasswd", "--generate", "alice"}).out, HasSubstr("$2b$"));
+  for (const char* name : {"SOTTO_YES", "SOTTO_TARGET", "SOTTO_GOSSIP__PROFILE"}) {
+    const Variable wrong(name, "sotto1-r" + secret);
+    for (const RunResult& result :
+         {RunSotto({"--config", Path("a/sottod.toml"), "status", "-o", "json"}),
+          RunSotto({"--config", Path("a/sottod.toml"), "config", "check"})}) {
+      EXPECT_THAT(result.out + result.err, Not(HasSubstr(secret.substr(0, 20)))) << name;
+    }
+  }
+}
+
+TEST_F(Lifecycle, TheToolFindsTheSocketInTheSameLayersAsTheDaemon) {
+  FakeDaemon daemon(Path("s"));
+  daemon.Answer("GET /v1/members", kMembersJson);
+  Write("partial.toml", "node.cluster = 'edge'\n");
+  EXPECT_EQ(RunSotto({"--config", Path("partial.toml"), "members"}).exit, 78);
+  const Variable socket("SOTTO_ADMIN__SOCKET", Path("s"));
+  const Variable unrelated("SOTTO_TAG_A__B", "1");
+  EXPECT_EQ(RunSotto({"members"}).exit, 0);
+  EXPECT_EQ(RunSotto({"--config", Path("partial.toml"), "members"}).exit, 0);
+  EXPECT_EQ(RunSotto({"--config", Path("a/sottod.toml"), "members"}).exit, 0);
+}
+
+TEST_F(Lifecycle, DoctorReportsAStoppedDaemonOnce) {
+  const RunResult result = RunSotto({"--config", Path("a/sottod.toml"), "doctor"});
+  EXPECT_EQ(result.exit, 1);
+  EXPECT_THAT(result.out, HasSubstr("DAEMON_UNREACHABLE"));
+  EXPECT_EQ(result.out.find("DAEMON_UNREACHABLE"), result.out.rfind("DAEMON_UNREACHABLE"));
+}
+
+TEST_F(Lifecycle, WithoutPermissionEveryCommandSaysSo) {
+  fs::permissions(Path("a"), fs::perms::none);
+  const auto says_sudo = [&] {
+    if (geteuid() == 0 && setuid(65534) != 0) return false;
+    bool all = true;
+    for (std::vector<std::string> words : std::vector<std::vector<std::string>>{{"status"},
+                                                                                {"doctor"},
+                                                                                {"config", "check"},
+                                                                                {"config", "show"},
+                                                                                {"reset", "--yes"},
+                                                                                {"backup", "-"},
+                                                                                {"restore", "-"}}) {
+      words.insert(words.end(), {"--config", Path("a/sottod.toml")});
+      const RunResult result = RunSotto(words);
+      const std::string text = result.out + result.err;
+      std::cerr << text;
+      all = all && result.exit != 0 && text.find("ermission denied") != std::string::npos &&
+            text.find("sudo") != std::string::npos;
+    }
+    return all;
+  };
+  EXPECT_EXIT(_exit(says_sudo() ? 0 : 1), ::testing::ExitedWithCode(0), "");
+  fs::permissions(Path("a"), fs::perms::owner_all);
+}
+
+}  // namespace
+}  // namespace sotto::testing
