@@ -16,7 +16,7 @@ namespace sotto {
 class LoginLimit {
  public:
   // The client that an address stands for: an IPv4 address, or the /64 of an IPv6 address.
-  // `address` may have a port. Of a list, as in X-Forwarded-For, only the last entry counts, because
+  // `address` may have a port. Of a list, as in X-Forwarded-For, only the last entry counts:
   // the client wrote the others. Nothing if that is not an IP address.
   static std::optional<std::string> ClientOf(std::string_view address);
 
