@@ -9,7 +9,9 @@
 #include <span>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "crypto/certificate_internal.h"
 #include "crypto/certificate_request_internal.h"
 #include "crypto/openssl_internal.h"
@@ -93,6 +95,19 @@ absl::Status AddNameEntry(X509_NAME* name, const char* field, std::string_view v
     return Failed("cannot set the certificate subject");
   }
   return absl::OkStatus();
+}
+
+// Each field of a GroupMark is one organizational unit of the subject.
+constexpr char kGroupUnit[] = "sotto-group:";
+constexpr char kTokenUnit[] = "sotto-token:";
+constexpr char kEphemeralUnit[] = "sotto-ephemeral:";
+
+absl::Status AddGroupMark(X509_NAME* subject, const GroupMark& mark) {
+  if (mark.group.empty()) return absl::OkStatus();
+  SOTTO_RETURN_IF_ERROR(AddNameEntry(subject, "OU", kGroupUnit + mark.group));
+  SOTTO_RETURN_IF_ERROR(AddNameEntry(subject, "OU", kTokenUnit + mark.token));
+  if (mark.ephemeral_s == 0) return absl::OkStatus();
+  return AddNameEntry(subject, "OU", absl::StrCat(kEphemeralUnit, mark.ephemeral_s));
 }
 
 absl::Status AddExtension(X509* x509, int nid, bool critical, void* value) {
@@ -255,6 +270,7 @@ absl::Status FillLeaf(X509* x509, const IssueRequest& request, X509* issuer) {
   SOTTO_RETURN_IF_ERROR(SetDates(x509, request.not_before_unix_s, request.not_after_unix_s));
   // The name is not put into the subject: OpenSSL refuses common names of more than 64 characters.
   SOTTO_RETURN_IF_ERROR(AddNameEntry(X509_get_subject_name(x509), "O", request.identity.cluster));
+  SOTTO_RETURN_IF_ERROR(AddGroupMark(X509_get_subject_name(x509), request.mark));
   if (request.common_name_only) {
     SOTTO_RETURN_IF_ERROR(AddNameEntry(X509_get_subject_name(x509), "CN", request.identity.name));
   }
@@ -393,6 +409,26 @@ absl::StatusOr<PemPair> IssueCertificate(const PemPair& authority, const IssueRe
   SOTTO_ASSIGN_OR_RETURN(const EvpPkeyPtr key, MakeLeafKey(request));
   SOTTO_ASSIGN_OR_RETURN(const X509Ptr x509, SignLeaf(issuer, request, key.get()));
   return ToPem(x509.get(), key.get());
+}
+
+GroupMark GroupMarkOf(const Certificate& certificate) {
+  const X509_NAME* subject = X509_get_subject_name(certificate.native().x509.get());
+  GroupMark mark;
+  int at = -1;
+  while ((at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0) {
+    const ASN1_STRING* value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+    absl::string_view unit(reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
+                           static_cast<size_t>(ASN1_STRING_length(value)));
+    uint32_t seconds = 0;
+    if (absl::ConsumePrefix(&unit, kGroupUnit)) {
+      mark.group = std::string(unit);
+    } else if (absl::ConsumePrefix(&unit, kTokenUnit)) {
+      mark.token = std::string(unit);
+    } else if (absl::ConsumePrefix(&unit, kEphemeralUnit) && absl::SimpleAtoi(unit, &seconds)) {
+      mark.ephemeral_s = seconds;
+    }
+  }
+  return IsValidClusterName(mark.group) ? mark : GroupMark();
 }
 
 absl::StatusOr<std::string> SignCertificateRequest(const PemPair& authority, std::string_view der,

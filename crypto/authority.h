@@ -32,6 +32,16 @@ inline constexpr int64_t kAuthorityValidS = 20 * 365 * 86'400LL;
 absl::StatusOr<PemPair> CreateAuthority(std::string_view cluster, SigningKeyKind kind,
                                         int64_t now_unix_s, int64_t valid_s = kAuthorityValidS);
 
+// What a certificate says about the group token that admitted its host (decision 0031). It is
+// stored in the subject, so only the CA can set it.
+struct GroupMark {
+  std::string group;        // empty: the host joined in another way
+  std::string token;        // the token's id
+  int64_t ephemeral_s = 0;  // how long members list the host after it stops; 0: not ephemeral
+  friend bool operator==(const GroupMark&, const GroupMark&) = default;
+};
+GroupMark GroupMarkOf(const Certificate& certificate);
+
 struct IssueRequest {
   CertificateIdentity identity;
   SigningKeyKind kind = SigningKeyKind::kP256;
@@ -40,6 +50,7 @@ struct IssueRequest {
   // When the host was let in, which an eviction goes by (eviction.h); a renewal keeps it. 0: it is
   // not told.
   int64_t admitted_unix_ms = 0;
+  GroupMark mark = {};
 
   // Deviations that only tests ask for: each makes one of the certificates a node must refuse.
   bool omit_usage = false;         // no extended key usage

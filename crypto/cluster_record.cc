@@ -20,6 +20,14 @@ namespace {
 // "+kind subject version :base64(value) base64(signature)". An eviction has three words.
 constexpr size_t kEntryWords = 5;
 
+// Every member verifies the whole record at each change, which limits the number of reused names.
+constexpr size_t kSupersededMax = 1'024;
+
+size_t EntriesMax(std::string_view kind) {
+  if (kind == ClusterRecord::kRemovalKind) return Evictions::kMax;
+  return kind == "superseded" ? kSupersededMax : ClusterRecord::kEntriesPerKindMax;
+}
+
 bool IsValid(const RecordEntry& entry) {
   const auto is_kind = [](char c) { return (c >= 'a' && c <= 'z') || c == '-'; };
   const auto is_subject = [](char c) { return c > ' ' && c <= '~'; };
@@ -168,7 +176,7 @@ bool ClusterRecord::Insert(Signed added) {
   if (kinds_.size() >= kKindsMax && !kinds_.contains(kind)) return false;
   Subjects& subjects = kinds_[kind];
   subjects[subject] = std::move(added);
-  if (subjects.size() > (kind == kRemovalKind ? Evictions::kMax : kEntriesPerKindMax)) {
+  if (subjects.size() > EntriesMax(kind)) {
     subjects.erase(std::min_element(subjects.begin(), subjects.end(), [](auto& a, auto& b) {
       return std::tie(a.second.entry.version, a.first) < std::tie(b.second.entry.version, b.first);
     }));

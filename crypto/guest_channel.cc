@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <openssl/ssl.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -71,6 +72,11 @@ absl::Status GuestChannel::Drive(const Call& call) {
     const int result = call();
     if (result > 0) return absl::OkStatus();
     const int error = SSL_get_error(tls_->ssl.get(), result);
+    if (ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_TLSV1_ALERT_INTERNAL_ERROR) {
+      ERR_clear_error();
+      return CodedError(absl::StatusCode::kUnavailable, "JOIN_BUSY",
+                        "too many hosts are joining at the same time");
+    }
     if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE) {
       return Cut("the connection failed: " + internal::DrainOpenSslErrors());
     }
@@ -123,9 +129,13 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Accept(int fd, const
 }
 
 absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Connect(
-    int fd, const std::array<uint8_t, 16>& host_key, Clock::time_point deadline) {
+    int fd, const std::array<uint8_t, 16>& host_key, Clock::time_point deadline,
+    std::string_view selector) {
   auto tls = std::make_unique<Tls>(fd);
-  if (write(fd, &kGuestPreface, 1) != 1) return Cut("the connection failed");
+  const std::string first = static_cast<char>(kGuestPreface) + std::string(selector);
+  if (write(fd, first.data(), first.size()) != std::ssize(first)) {
+    return Cut("the connection failed");
+  }
   tls->context.reset(SSL_CTX_new(TLS_client_method()));
   SSL_CTX* context = tls->context.get();
   if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) {
@@ -144,6 +154,16 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Connect(
                       "the host at this address is not the one that issued the join token");
   }
   return channel;
+}
+
+void GuestChannel::TurnAway(int fd) {
+  // The fatal TLS alert internal_error, which costs no cryptography.
+  constexpr std::array<uint8_t, 7> kAlert = {0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x50};
+  // Closing with unread data would send a reset, which can overtake the alert.
+  std::array<char, 4'096> unread{};
+  recv(fd, unread.data(), unread.size(), MSG_DONTWAIT);
+  send(fd, kAlert.data(), kAlert.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  close(fd);
 }
 
 absl::Status GuestChannel::Write(std::string_view message) {

@@ -5,7 +5,7 @@
 // Each channel has a context of its own: no certificate, session or key of it means anything to the
 // streams between members. Threads: one at a time; it blocks, up to the deadline at most. The
 // process has to ignore SIGPIPE: the other end may go at any time.
-// Errors: GUEST_TIMEOUT, GUEST_CUT (the connection broke), GUEST_WRONG_HOST.
+// Errors: GUEST_TIMEOUT, GUEST_CUT (the connection broke), GUEST_WRONG_HOST, JOIN_BUSY.
 #ifndef SOTTO_CRYPTO_GUEST_CHANNEL_H_
 #define SOTTO_CRYPTO_GUEST_CHANNEL_H_
 
@@ -31,8 +31,12 @@ class GuestChannel {
   static absl::StatusOr<std::unique_ptr<GuestChannel>> Accept(int fd, const PemPair& host_key,
                                                               Clock::time_point deadline);
   // The guest's: sends the preface, and nothing more before the other end has shown `host_key`.
+  // `selector` follows the preface in clear text, and tells the host which key to show.
   static absl::StatusOr<std::unique_ptr<GuestChannel>> Connect(
-      int fd, const std::array<uint8_t, 16>& host_key, Clock::time_point deadline);
+      int fd, const std::array<uint8_t, 16>& host_key, Clock::time_point deadline,
+      std::string_view selector = {});
+  // Closes `fd` so that the guest's Connect fails with JOIN_BUSY. Never blocks.
+  static void TurnAway(int fd);
   ~GuestChannel();
   GuestChannel(const GuestChannel&) = delete;
   GuestChannel& operator=(const GuestChannel&) = delete;

@@ -156,12 +156,16 @@ Refusal CheckIdentity(const TrustStore& trust, CertificateRole role,
 
 Refusal CheckEviction(const TrustStore& trust, const X509* leaf,
                       const CertificateIdentity& identity) {
+  if (identity.role != CertificateRole::kNode) return {};
+  const int64_t admitted_ms = AdmittedMsOf(leaf);
   const int64_t until_ms = trust.evictions().UntilMs(identity.name);
-  const bool is_out =
-      identity.role == CertificateRole::kNode && until_ms != 0 && AdmittedMsOf(leaf) <= until_ms;
-  if (!is_out) return {};
+  const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
+  // cmd/invite/name_reuse.h describes this entry.
+  const RecordEntry* superseded = trust.record().Find("superseded", identity.name);
+  if (!is_evicted && (superseded == nullptr || admitted_ms > superseded->version)) return {};
   return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",
-                     absl::StrCat(identity.name, " was evicted from the cluster")),
+                     absl::StrCat(identity.name, is_evicted ? " was evicted from the cluster"
+                                                            : " is now the name of another host")),
           X509_V_ERR_CERT_REVOKED};
 }
 

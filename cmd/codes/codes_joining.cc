@@ -48,6 +48,10 @@ constexpr CodeInfo kPages[] = {
      "The host count, validity period or node name is invalid, or this node has no address that "
      "other hosts can reach.",
      "See `sotto invite --help` for the allowed values, and check gossip.advertise."},
+    {"ISSUER_NOT_SYNCED", "The issuer cannot tell whether the join token is still valid.",
+     "It has reached no member since it started, and another issuer may have revoked the token.",
+     "Start or reconnect another member, or create a new token on this issuer. If the other issuer "
+     "will not return, run `sotto forget NAME` for it."},
     {"ISSUER_NOT_TRUSTED",
      "The members do not trust the CA that this node uses to issue certificates.",
      "The cluster's CA was replaced, or this CA belongs to another cluster.",
@@ -55,7 +59,7 @@ constexpr CodeInfo kPages[] = {
      "FILE` here with the newest recovery file."},
     {"JOIN_BUSY", "Too many hosts are joining at the same time.",
      "Every join is broadcast to all members, and broadcasts are rate-limited.",
-     "Wait a few seconds, then run the same `sotto join` command again."},
+     "`sotto join` retries for 10 minutes. After that, run the same command again."},
     {"JOIN_UNANSWERED", "This host is configured but has not reached any other member yet.",
      "Usually a firewall blocks UDP. Redeeming the token needs only TCP, but gossip needs UDP and "
      "TCP.",
@@ -111,7 +115,8 @@ constexpr CodeInfo kPages[] = {
      "A token created with `sotto invite NAME` works only for that name.",
      "Join with --name NAME, or create a new token with `sotto invite` on an issuer."},
     {"TOKEN_UNKNOWN", "The inviting host does not recognize the join token.",
-     "The token expired weeks ago, or the host's state directory was recreated.",
+     "The token expired weeks ago, another issuer created it, or the host's state directory was "
+     "recreated.",
      "Create a new token with `sotto invite` on the inviting host."},
     {"TOKEN_USED_UP", "The join token has already been used by the maximum number of hosts.",
      "Other hosts used the token, or this host used it and then lost its private key.",

@@ -1,8 +1,12 @@
 #include "cmd/invite/join_client.h"
 
+#include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <optional>
+#include <random>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -28,6 +32,14 @@ using boost::system::error_code;
 constexpr uint32_t kVersion = 1;
 // As long as files of authorities and of revoked certificates may be.
 constexpr size_t kAnswerBytesMax = size_t{4} << 20;
+constexpr size_t kAddressesPerNameMax = 16;
+// The pause between two rounds doubles between these bounds, and is drawn from its upper half.
+constexpr std::chrono::milliseconds kPauseMin{200}, kPauseMax{3'000};
+// Rounds in which a host accepted the connection and gave no answer. Release de741cc does that when
+// it is busy, and so does a member that is not an issuer.
+constexpr int kUnansweredRoundsMax = 6;
+// How many times the caller's time limit a host waits for an issuer that says that it is busy.
+constexpr int kBusyFactor = 30;
 
 // A connected socket, by a deadline; -1 and the reason where there is none.
 int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endpoint* own,
@@ -55,8 +67,9 @@ int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endp
 absl::StatusOr<invite::JoinAnswer> Ask(int fd, const InviteToken& token, const std::string& name,
                                        const std::string& key_pem, const JoinOptions& options,
                                        GuestChannel::Clock::time_point deadline) {
+  const std::string selector = token.is_for_group ? kGroupSelector + TokenIdOf(token) : "";
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<GuestChannel> channel,
-                         GuestChannel::Connect(fd, token.host_key, deadline));
+                         GuestChannel::Connect(fd, token.host_key, deadline, selector));
   invite::JoinRequest request;
   request.set_version(kVersion);
   request.set_secret(std::string(token.secret.begin(), token.secret.end()));
@@ -114,6 +127,92 @@ absl::Status CheckClock(const invite::JoinAnswer& answer) {
                                  off > 0 ? "ahead of" : "behind", " the cluster's"));
 }
 
+// The token's addresses, then those of its DNS names in random order. `failures` gets the names
+// that do not resolve.
+std::vector<Endpoint> AddressesOf(const InviteToken& token, std::mt19937& random,
+                                  std::string* failures) {
+  std::vector<Endpoint> all = token.addresses;
+  for (const std::string& name : token.dns_names) {
+    const HostPort parts = SplitHostPort(name).value_or(HostPort());
+    boost::asio::io_context io;
+    error_code error;
+    std::vector<Endpoint> found;
+    for (const auto& entry : tcp::resolver(io).resolve(parts.host, absl::StrCat(parts.port),
+                                                       tcp::resolver::numeric_service, error)) {
+      const Endpoint address = FromAsio(entry.endpoint().address(), parts.port);
+      if (std::ranges::find(found, address) == found.end()) found.push_back(address);
+    }
+    if (error)
+      absl::StrAppend(failures, failures->empty() ? "" : "; ", name, ": ", error.message());
+    std::ranges::shuffle(found, random);
+    found.resize(std::min(found.size(), kAddressesPerNameMax));
+    all.insert(all.end(), found.begin(), found.end());
+  }
+  return all;
+}
+
+// Whether another address of the token would give the same refusal.
+bool IsFinal(const InviteToken& token, const absl::Status& status) {
+  if (status.code() != absl::StatusCode::kPermissionDenied) return false;
+  const std::string code = ErrorCode(status);
+  if (token.is_for_group) {
+    return code == "TOKEN_ENDED" || code == "NAME_TAKEN" || code == "CERT_REVOKED" ||
+           code == "MEMBER_NAME_INVALID";
+  }
+  // One address of several may lead elsewhere from here: private ones do.
+  return code != "GUEST_WRONG_HOST" && code != "JOIN_BUSY" && code != "ISSUER_NOT_SYNCED";
+}
+
+// The result of trying each address once.
+struct Round {
+  std::optional<absl::StatusOr<Joined>> outcome;  // set: there is nothing more to try
+  std::optional<Endpoint> busy_at;
+  bool is_unanswered = false;
+  absl::Status refusal;  // by one host, which another host might not repeat
+  std::string failures;
+};
+
+Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& token,
+                   const std::string& name, const std::string& key_pem, const JoinOptions& options,
+                   GuestChannel::Clock::time_point end) {
+  Round round;
+  for (size_t i = 0; i < addresses.size() && !round.outcome && !round.busy_at; ++i) {
+    const auto now = GuestChannel::Clock::now();
+    // Each address gets its part of the time that is left. One that accepts gets at least a third.
+    const size_t left = addresses.size() - i;
+    Joined joined;
+    joined.found_at = addresses[i];
+    std::string why;
+    const int fd =
+        Dial(addresses[i], now + (end - now) / static_cast<int>(left), &joined.own, &why);
+    if (fd >= 0) {
+      const auto deadline =
+          now + (end - now) / static_cast<int>(std::min(left, kTokenAddressesMax));
+      absl::StatusOr<invite::JoinAnswer> answer = Ask(fd, token, name, key_pem, options, deadline);
+      const absl::Status status = answer.ok() ? CheckClock(*answer) : answer.status();
+      const bool is_refusal = status.code() == absl::StatusCode::kPermissionDenied;
+      if (status.ok()) {
+        Take(*std::move(answer), &joined);
+        round.outcome = std::move(joined);
+      } else if (answer.ok() || IsFinal(token, status)) {
+        round.outcome = status;
+      } else if (ErrorCode(status) == "JOIN_BUSY") {
+        round.busy_at = addresses[i];
+      } else {
+        if (is_refusal) round.refusal = status;
+        round.is_unanswered |= !is_refusal || ErrorCode(status) == "ISSUER_NOT_SYNCED";
+      }
+      why = std::string(status.message());
+      if (ErrorCode(status) == "GUEST_CUT") {
+        why += " (that host is not an issuer, does not know the token, or is busy)";
+      }
+    }
+    absl::StrAppend(&round.failures, round.failures.empty() ? "" : "; ", ToString(addresses[i]),
+                    ": ", why);
+  }
+  return round;
+}
+
 }  // namespace
 
 void WipeGift(Joined* joined) {
@@ -124,37 +223,38 @@ void WipeGift(Joined* joined) {
 absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& name,
                                  const std::string& key_pem, std::chrono::milliseconds within,
                                  const JoinOptions& options) {
-  const auto end = GuestChannel::Clock::now() + within;
-  std::string tried;
-  absl::Status wrong_host;
-  for (size_t i = 0; i < token.addresses.size(); ++i) {
-    const auto now = GuestChannel::Clock::now();
-    // Each address its part of the time that is left.
-    const auto deadline = now + (end - now) / static_cast<int>(token.addresses.size() - i);
-    Joined joined;
-    joined.found_at = token.addresses[i];
-    std::string why;
-    const int fd = Dial(joined.found_at, deadline, &joined.own, &why);
-    if (fd >= 0) {
-      absl::StatusOr<invite::JoinAnswer> answer = Ask(fd, token, name, key_pem, options, deadline);
-      if (answer.ok()) {
-        SOTTO_RETURN_IF_ERROR(CheckClock(*answer));
-        Take(*std::move(answer), &joined);
-        return joined;
-      }
-      // One address of several may lead elsewhere from here: private ones do.
-      if (ErrorCode(answer.status()) == "GUEST_WRONG_HOST") {
-        wrong_host = answer.status();
-      } else if (answer.status().code() == absl::StatusCode::kPermissionDenied) {
-        return answer.status();
-      }
-      why = std::string(answer.status().message());
+  std::mt19937 random(std::random_device{}());
+  std::string unresolved;
+  std::vector<Endpoint> addresses = AddressesOf(token, random, &unresolved);
+  auto end = GuestChannel::Clock::now() + within;
+  const auto latest_start = GuestChannel::Clock::now() + within * kBusyFactor;
+  Round round;
+  int unanswered = 0;
+  for (auto pause = kPauseMin;; pause = std::min(pause * 2, kPauseMax)) {
+    round = TryAddresses(addresses, token, name, key_pem, options, end);
+    if (round.outcome) return *std::move(round.outcome);
+    const std::chrono::milliseconds drawn(
+        std::uniform_int_distribution<int64_t>(pause.count() / 2, pause.count())(random));
+    const auto next = GuestChannel::Clock::now() + drawn;
+    if (round.busy_at && next < latest_start) {
+      // That issuer may already have reserved the name for this host.
+      std::iter_swap(addresses.begin(), std::ranges::find(addresses, *round.busy_at));
+      end = next + within;
+      unanswered = 0;
+    } else if (!round.is_unanswered || ++unanswered >= kUnansweredRoundsMax || next >= end) {
+      break;
     }
-    absl::StrAppend(&tried, tried.empty() ? "" : "; ", ToString(joined.found_at), ": ", why);
+    std::this_thread::sleep_for(drawn);
   }
-  if (!wrong_host.ok()) return wrong_host;
+  if (round.busy_at) {
+    return CodedError(absl::StatusCode::kUnavailable, "JOIN_BUSY",
+                      absl::StrCat("too many hosts are joining at ", ToString(*round.busy_at)));
+  }
+  if (!round.refusal.ok()) return round.refusal;
+  const bool has_both = !unresolved.empty() && !round.failures.empty();
   return CodedError(absl::StatusCode::kUnavailable, "JOIN_UNREACHABLE",
-                    absl::StrCat("cannot reach the inviting host at ", tried));
+                    absl::StrCat("cannot reach the inviting host at ", unresolved,
+                                 has_both ? "; " : "", round.failures));
 }
 
 }  // namespace sotto

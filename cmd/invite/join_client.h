@@ -41,7 +41,8 @@ struct JoinOptions {
 };
 
 // Tries the token's addresses in turn. `key_pem` lies on this host's disk already, so that a lost
-// answer can be asked for again. Blocks, `within` at most.
+// answer can be asked for again. Blocks for DNS and then for `within` at most. While an issuer says
+// that it is busy, it retries for up to 30 times as long, and then fails with JOIN_BUSY.
 //   UNAVAILABLE JOIN_UNREACHABLE: nobody answered there, with the reason of each; GUEST_WRONG_HOST;
 //   what the host refuses with: TOKEN_ENDED, NAME_TAKEN, …; FAILED_PRECONDITION CLOCK_WRONG: this
 //   host's clock lies outside of the certificate's time.

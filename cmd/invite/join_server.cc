@@ -21,17 +21,20 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/invite/admission_entries.h"
 #include "cmd/invite/invite.pb.h"
+#include "cmd/invite/name_reuse.h"
 #include "cmd/invite/replacement.h"
+#include "cmd/invite/token_desk.h"
 #include "crypto/certificate.h"
 #include "crypto/certificate_request.h"
 #include "crypto/guest_channel.h"
-#include "crypto/sha256.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
+#include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer.h"
+#include "store/certificates/issuer_list.h"
 #include "store/file_rules.h"
 
 namespace sotto {
@@ -66,17 +69,49 @@ std::string AddressOf(int fd) {
   return inet_ntop(address.ss_family, ip, text, sizeof(text)) != nullptr ? text : "";
 }
 
-// This node first, which the guest reaches already.
-void AddContacts(const NodeView& view, invite::JoinAnswer* answer) {
+// This node first, which the guest reaches already. Ephemeral members would soon be useless.
+void AddContacts(const Node& node, invite::JoinAnswer* answer) {
+  const std::shared_ptr<const NodeView> view = node.View();
+  std::map<std::string, int64_t> ephemeral_s = EphemeralDelays(node);
   for (const bool want_self : {true, false}) {
-    for (const MemberInfo& member : view.members) {
+    for (const MemberInfo& member : view->members) {
       const bool is_wanted = member.is_self == want_self && member.state == MemberState::kAlive;
       if (!is_wanted || member.claims->addresses.empty()) continue;
+      if (!member.is_self && ephemeral_s[member.name] > 0) continue;
       if (answer->contacts_size() >= kContactsMax) return;
       answer->add_contacts(ToString(member.claims->addresses.front()));
       answer->add_contact_names(member.name);
     }
   }
+}
+
+// Waits for the guest's first bytes. Returns the id of its group token; empty for another token.
+absl::StatusOr<std::string> ReadSelector(int fd) {
+  pollfd ready{fd, POLLIN, 0};
+  std::string first(1 + kTokenIdDigits, '\0');
+  // The guest sends the selector in one write.
+  const ssize_t size = poll(&ready, 1, kFirstByteWithinMs) <= 0
+                           ? 0
+                           : recv(fd, first.data(), first.size(), MSG_PEEK | MSG_DONTWAIT);
+  if (size > 0 && first.front() != kGroupSelector) return "";
+  if (size == std::ssize(first) && recv(fd, first.data(), first.size(), MSG_DONTWAIT) == size) {
+    return first.substr(1);
+  }
+  return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
+                    "the joining host sent nothing");
+}
+
+bool IsIssuerName(const ClusterRecord& record, const std::string& name) {
+  const auto has_name = [&](const IssuerEntry& issuer) { return issuer.name == name; };
+  return std::ranges::any_of(Issuers(record), has_name) ||
+         std::ranges::any_of(PendingIssuers(record), has_name);
+}
+
+bool HasEarlierRelease(const NodeView& view) {
+  return std::ranges::any_of(view.members, [](const MemberInfo& member) {
+    return !member.is_self && member.state != MemberState::kForgotten &&
+           !member.claims->addresses.empty() && member.claims->software.empty();
+  });
 }
 
 // The certificate, followed by the intermediate CAs above it.
@@ -98,7 +133,9 @@ bool HasKey(const CertificateRef& certificate, const std::string& key) {
 struct Applicant {
   Invitations::Guest guest;
   std::string key, previous_key;  // public keys; the second is empty unless it was proved
-  bool is_invited_by_name = false;
+  Invitations::Grant grant;
+  NameReuse reuse;
+  int64_t superseded_ms = 0;   // of the name, before the request was checked
   CertificateRef last_issued;  // for the name, by this issuer; may be null
   CertificateRef in_use;       // by the member with the name; may be null
 };
@@ -114,6 +151,14 @@ class JoinServer::Impl {
   absl::StatusOr<InviteToken> Invite(const InviteParams& params);
   void Receive(int fd);
   absl::StatusOr<size_t> EndInvitations();
+  absl::StatusOr<std::vector<TokenInfo>> ListTokens() {
+    SOTTO_ASSIGN_OR_RETURN(Node* const running, RunningNode());
+    return desk_.List(*running);
+  }
+  absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) {
+    SOTTO_ASSIGN_OR_RETURN(Node* const running, RunningNode());
+    return desk_.Revoke(*running, id);
+  }
   absl::Status Reconcile();
   absl::StatusOr<RevokedTokens> RevokeTokensOf(const std::string& name) {
     SOTTO_RETURN_IF_ERROR(Reconcile());
@@ -123,16 +168,21 @@ class JoinServer::Impl {
  private:
   void Serve(int fd);
   void Leave(const std::string& address);
-  absl::StatusOr<std::unique_ptr<GuestChannel>> Hear(int fd, const PemPair& host_key,
-                                                     invite::JoinRequest* request);
+  absl::StatusOr<std::unique_ptr<GuestChannel>> Hear(int fd, invite::JoinRequest* request);
+  absl::StatusOr<PemPair> HostKeyFor(int fd);
   absl::StatusOr<invite::JoinAnswer> Answer(const invite::JoinRequest& request,
                                             const std::string& session);
   absl::StatusOr<Applicant> CheckRequest(const invite::JoinRequest& request,
                                          const std::string& session);
-  absl::Status CheckName(const Applicant& applicant, const Issuer& issuer) const;
+  absl::Status CheckSynced(const Invitations::Grant& grant) const;
+  absl::StatusOr<NameReuse> CheckName(const Applicant& applicant, const Issuer& issuer) const;
+  std::optional<MemberState> DownState(const std::string& name) const {
+    return options_.down_state ? options_.down_state(name) : std::nullopt;
+  }
+  absl::Status Supersede(const Issuer& issuer, const Applicant& applicant);
   absl::StatusOr<std::string> Admit(const invite::JoinRequest& request, const std::string& session,
                                     Applicant applicant);
-  absl::Status ReconcileWith(Node& node);
+  absl::StatusOr<Node*> RunningNode();
   Node* node() {
     const std::lock_guard lock(mutex_);
     return node_;
@@ -141,8 +191,10 @@ class JoinServer::Impl {
   absl::Status TellMembers(const std::string& name, const Certificate& certificate) const;
 
   const Options options_;
-  Invitations invitations_;
-  std::mutex replace_mutex_;  // one admission by name at a time
+  const int64_t started_unix_ms_ = UnixMillis();
+  TokenDesk desk_;
+  Invitations& invitations_ = desk_.invitations();
+  std::mutex replace_mutex_;  // one admission that revokes a certificate at a time
   std::mutex mutex_;  // guards what follows; a guest that is served may read node_ without it
   bool is_open_ = false;
   Node* node_ = nullptr;
@@ -153,8 +205,7 @@ class JoinServer::Impl {
   WorkerPool threads_{"sotto-guests", kThreads};
 };
 
-JoinServer::Impl::Impl(Options options)
-    : options_(std::move(options)), invitations_(options_.state_dir) {}
+JoinServer::Impl::Impl(Options options) : options_(std::move(options)), desk_(options_.state_dir) {}
 
 JoinServer::Impl::~Impl() {
   Stop();
@@ -176,44 +227,26 @@ void JoinServer::Impl::Stop() {
   node_ = nullptr;
 }
 
+absl::StatusOr<Node*> JoinServer::Impl::RunningNode() {
+  if (Node* const running = node()) return running;
+  return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
+                    "sottod is starting or stopping");
+}
+
 absl::StatusOr<InviteToken> JoinServer::Impl::Invite(const InviteParams& params) {
-  std::vector<Endpoint> addresses;
-  int64_t created_ms = UnixMillis();
-  if (Node* const running = node()) {
-    if (options_.may_admit) SOTTO_RETURN_IF_ERROR(options_.may_admit(*running));
-    SOTTO_RETURN_IF_ERROR(Issuer::Require(options_.state_dir, running->Tls().ca_pem).status());
-    addresses = running->View()->advertised;
-    created_ms = std::max(created_ms, EarliestAdmissionMs(running->Trust()->record(), params.name));
-  }
-  return invitations_.Add(params, std::move(addresses), UnixSeconds(), created_ms);
+  SOTTO_ASSIGN_OR_RETURN(Node* const running, RunningNode());
+  if (options_.may_admit) SOTTO_RETURN_IF_ERROR(options_.may_admit(*running));
+  return desk_.Create(*running, params);
 }
 
 absl::StatusOr<size_t> JoinServer::Impl::EndInvitations() {
-  SOTTO_ASSIGN_OR_RETURN(const size_t ended, invitations_.EndAll(UnixSeconds()));
-  SOTTO_RETURN_IF_ERROR(Reconcile());
-  return ended;
+  Node* const running = node();
+  return running == nullptr ? invitations_.EndAll(UnixSeconds()) : desk_.RevokeAll(*running);
 }
 
 absl::Status JoinServer::Impl::Reconcile() {
   Node* const running = node();
-  return running == nullptr ? absl::OkStatus() : ReconcileWith(*running);
-}
-
-absl::Status JoinServer::Impl::ReconcileWith(Node& node) {
-  const TrustStoreRef trust = node.Trust();
-  SOTTO_ASSIGN_OR_RETURN(const std::vector<RecordEntry> missing,
-                         invitations_.Reconcile(trust->record(), UnixSeconds()));
-  if (missing.empty()) return absl::OkStatus();
-  // The tokens are revoked on disk. The entries only protect against a restore of that file, and
-  // the next call tries again.
-  const absl::StatusOr<Issuer> issuer = Issuer::OpenTrusted(options_.state_dir, node.Tls().ca_pem);
-  if (!issuer.ok()) return absl::OkStatus();
-  std::string lines;
-  for (const RecordEntry& entry : missing) {
-    lines += issuer->SignEntry(options_.cluster, entry).value_or("");
-  }
-  if (node.MergeRecord(lines).ok()) node.SeekKeys();  // the connection carries the record
-  return absl::OkStatus();
+  return running == nullptr ? absl::OkStatus() : desk_.Reconcile(*running);
 }
 
 absl::StatusOr<Issuer> JoinServer::Impl::OpenIssuer() const {
@@ -224,8 +257,12 @@ void JoinServer::Impl::Receive(int fd) {
   const std::string address = AddressOf(fd);
   {
     const std::lock_guard lock(mutex_);
-    if (!is_open_ || guests_ >= kGuestsMax || by_address_[address] >= kGuestsPerAddressMax) {
+    if (!is_open_) {
       close(fd);
+      return;
+    }
+    if (guests_ >= kGuestsMax || by_address_[address] >= kGuestsPerAddressMax) {
+      GuestChannel::TurnAway(fd);
       return;
     }
     ++guests_;
@@ -255,9 +292,16 @@ void JoinServer::Impl::Leave(const std::string& address) {
   gone_.notify_all();
 }
 
+absl::StatusOr<PemPair> JoinServer::Impl::HostKeyFor(int fd) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string id, ReadSelector(fd));
+  SOTTO_ASSIGN_OR_RETURN(PemPair key,
+                         id.empty() ? invitations_.HostKey() : desk_.GroupHostKey(*node_, id));
+  if (!key.key_pem.empty()) return key;
+  return Refused("TOKEN_UNKNOWN", "this node has no such token");
+}
+
 // TLS, and what the guest asks for.
 absl::StatusOr<std::unique_ptr<GuestChannel>> JoinServer::Impl::Hear(int fd,
-                                                                     const PemPair& host_key,
                                                                      invite::JoinRequest* request) {
   // Its own descriptor, so that Stop() meets no other connection under that number.
   const int held = fcntl(fd, F_DUPFD_CLOEXEC, 0);
@@ -271,15 +315,14 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> JoinServer::Impl::Hear(int fd,
     if (held >= 0) silent_.insert(held);
     if (!is_open_) shutdown(held, SHUT_RDWR);
   }
-  pollfd first{fd, POLLIN, 0};
-  if (poll(&first, 1, kFirstByteWithinMs) <= 0) {
+  const absl::StatusOr<PemPair> host_key = HostKeyFor(fd);
+  if (!host_key.ok()) {
     close(fd);
-    return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
-                      "the joining host sent nothing");
+    return host_key.status();
   }
   SOTTO_ASSIGN_OR_RETURN(
       std::unique_ptr<GuestChannel> channel,
-      GuestChannel::Accept(fd, host_key, GuestChannel::Clock::now() + kGuestWithin));
+      GuestChannel::Accept(fd, *host_key, GuestChannel::Clock::now() + kGuestWithin));
   SOTTO_ASSIGN_OR_RETURN(const std::string bytes, channel->Read());
   if (!request->ParseFromString(bytes)) {
     return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the request is malformed");
@@ -288,13 +331,8 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> JoinServer::Impl::Hear(int fd,
 }
 
 void JoinServer::Impl::Serve(int fd) {
-  const absl::StatusOr<PemPair> host_key = invitations_.HostKey();
-  if (!host_key.ok() || host_key->key_pem.empty()) {
-    close(fd);
-    return;
-  }
   invite::JoinRequest request;
-  const auto channel = Hear(fd, *host_key, &request);
+  const auto channel = Hear(fd, &request);
   // Whoever it was has no token, or no patience: nothing to say, and nothing to log for ever.
   if (!channel.ok()) return;
   absl::StatusOr<invite::JoinAnswer> answer = Answer(request, (*channel)->session());
@@ -322,7 +360,23 @@ void JoinServer::Impl::Serve(int fd) {
   options_.log(record);
 }
 
-absl::Status JoinServer::Impl::CheckName(const Applicant& applicant, const Issuer& issuer) const {
+// Another issuer may have revoked the token while this one was down.
+absl::Status JoinServer::Impl::CheckSynced(const Invitations::Grant& grant) const {
+  if (!grant.is_revocable_elsewhere || grant.created_unix_ms >= started_unix_ms_ ||
+      node_->View()->members.size() > 1) {
+    return absl::OkStatus();
+  }
+  for (const IssuerEntry& other : Issuers(node_->Trust()->record())) {
+    if (!DownState(other.name)) continue;
+    return Refused("ISSUER_NOT_SYNCED",
+                   absl::StrCat("the issuer has reached no member since it started, and ",
+                                other.name, " may have revoked this token in the meantime"));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<NameReuse> JoinServer::Impl::CheckName(const Applicant& applicant,
+                                                      const Issuer& issuer) const {
   const std::string& name = applicant.guest.name;
   SOTTO_RETURN_IF_ERROR(CheckIssuedName(name));
   const std::shared_ptr<const NodeView> view = node_->View();
@@ -333,7 +387,7 @@ absl::Status JoinServer::Impl::CheckName(const Applicant& applicant, const Issue
     return Refused("NAME_TAKEN", absl::StrCat(name, " is the name of the inviting host"));
   }
   const bool is_same_host =
-      applicant.is_invited_by_name && HasKey(applicant.in_use, applicant.previous_key);
+      applicant.grant.is_for_name && HasKey(applicant.in_use, applicant.previous_key);
   if (is_known && member->state <= MemberState::kSuspect && !is_same_host) {
     return Refused("NAME_TAKEN", absl::StrCat("a member named ", name,
                                               " is alive. If its host is gone, try again when "
@@ -344,13 +398,30 @@ absl::Status JoinServer::Impl::CheckName(const Applicant& applicant, const Issue
   if (is_revoked && HasKey(last, applicant.key)) {
     return Refused("CERT_REVOKED", "the certificate for this host's private key was revoked");
   }
-  if (applicant.is_invited_by_name) return absl::OkStatus();
+  if (applicant.grant.is_for_name) return NameReuse();
+  const TrustStoreRef trust = node_->Trust();
+  const bool is_issuer = IsIssuerName(trust->record(), name);
+  // A member that asks with its present key is no new host. It needs a token for its name.
+  const bool is_rejoin =
+      HasKey(last, applicant.previous_key) || HasKey(applicant.in_use, applicant.previous_key);
+  if (!is_issuer && !is_rejoin) {
+    NameFacts facts{applicant.guest,  applicant.grant, last,
+                    applicant.in_use, std::nullopt,    DownState(name) == MemberState::kDead,
+                    UnixMillis()};
+    if (member != view->members.end()) facts.state = member->state;
+    SOTTO_ASSIGN_OR_RETURN(const NameReuse reuse, PlanNameReuse(facts, trust->record()));
+    if (reuse.is_own) return reuse;
+  }
   // An evicted member stays in the table until it is forgotten, but without a certificate.
-  const bool is_evicted =
-      applicant.in_use == nullptr && EvictedUntilMs(node_->Trust()->record(), name) != 0;
+  const bool is_evicted = applicant.in_use == nullptr && EvictedUntilMs(trust->record(), name) != 0;
   const bool has_other_certificate = last != nullptr && !HasKey(last, applicant.key) &&
                                      last->not_after_unix_s() > UnixSeconds() && !is_revoked;
-  if ((!is_known || is_evicted) && !has_other_certificate) return absl::OkStatus();
+  // A group token works at every issuer, so it also respects names that other issuers have given.
+  const bool is_foreign = !applicant.grant.mark.group.empty() &&
+                          (applicant.in_use != nullptr || DownState(name).has_value());
+  if ((!is_known || is_evicted) && !has_other_certificate && !is_foreign && !is_issuer) {
+    return NameReuse();
+  }
   return Refused("NAME_TAKEN", absl::StrCat("the name ", name,
                                             " belongs to an existing member. "
                                             "Only a token from `sotto invite ",
@@ -385,24 +456,45 @@ absl::StatusOr<Applicant> JoinServer::Impl::CheckRequest(const invite::JoinReque
   }
   Applicant applicant;
   SOTTO_ASSIGN_OR_RETURN(applicant.key, PublicKeyOf(request.certificate_request(), session));
-  const Hash256 hash = Sha256(applicant.key);
-  applicant.guest = {request.name(), std::string(hash.bytes.begin(), hash.bytes.end())};
+  applicant.guest = {request.name(), KeyHashOf(applicant.key)};
   // Only a guest with a known token causes work, or learns anything about this host.
   const absl::Status known =
       invitations_.Check(request.secret(), applicant.guest, UnixSeconds()).status();
   if (ErrorCode(known) == "TOKEN_UNKNOWN") return known;
   if (options_.may_admit) SOTTO_RETURN_IF_ERROR(options_.may_admit(*node_));
-  SOTTO_RETURN_IF_ERROR(ReconcileWith(*node_));
-  SOTTO_ASSIGN_OR_RETURN(applicant.is_invited_by_name,
-                         invitations_.Check(request.secret(), applicant.guest, UnixSeconds()));
+  SOTTO_RETURN_IF_ERROR(desk_.Reconcile(*node_));
+  applicant.superseded_ms = SupersededUntilMs(node_->Trust()->record(), request.name());
+  SOTTO_ASSIGN_OR_RETURN(applicant.grant,
+                         invitations_.Inspect(request.secret(), applicant.guest, UnixSeconds()));
+  SOTTO_RETURN_IF_ERROR(CheckSynced(applicant.grant));
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
   if (!request.previous_key_proof().empty()) {
     applicant.previous_key = PublicKeyOf(request.previous_key_proof(), session).value_or("");
   }
   applicant.last_issued = issuer.LastIssued(request.name());
   applicant.in_use = node_->MemberCertificates()[request.name()];
-  SOTTO_RETURN_IF_ERROR(CheckName(applicant, issuer));
+  SOTTO_ASSIGN_OR_RETURN(applicant.reuse, CheckName(applicant, issuer));
+  applicant.guest.reuses_name = applicant.reuse.is_own;
+  SOTTO_RETURN_IF_ERROR(
+      invitations_.Check(request.secret(), applicant.guest, UnixSeconds()).status());
   return applicant;
+}
+
+// Revokes the certificates of the name's former host. Call it with replace_mutex_ held.
+absl::Status JoinServer::Impl::Supersede(const Issuer& issuer, const Applicant& applicant) {
+  const CertificateIdentity member{options_.cluster, CertificateRole::kNode, applicant.guest.name};
+  const int64_t until_ms = applicant.reuse.revoke_until_ms;
+  if (SupersededUntilMs(node_->Trust()->record(), member.name) != applicant.superseded_ms) {
+    return Refused("NAME_TAKEN", absl::StrCat("another host has just joined as ", member.name));
+  }
+  // Release de741cc ignores the entry, and would mistake the new host for the former one.
+  if (HasEarlierRelease(*node_->View())) {
+    SOTTO_RETURN_IF_ERROR(RevokeReplaced(*node_, issuer, member, until_ms));
+  }
+  SOTTO_ASSIGN_OR_RETURN(
+      const std::string line,
+      issuer.SignEntry(member.cluster, SupersededEntry(applicant.guest, until_ms)));
+  return PublishLines(*node_, line);
 }
 
 // Uses the token and returns the new certificate with its chain.
@@ -410,10 +502,13 @@ absl::StatusOr<std::string> JoinServer::Impl::Admit(const invite::JoinRequest& r
                                                     const std::string& session,
                                                     Applicant applicant) {
   const CertificateIdentity member{options_.cluster, CertificateRole::kNode, request.name()};
-  const bool may_replace = applicant.is_invited_by_name || !applicant.previous_key.empty();
+  const bool supersedes = applicant.reuse.revoke_until_ms != 0;
+  const bool may_replace =
+      applicant.grant.is_for_name || (!applicant.previous_key.empty() && !applicant.reuse.is_own);
   std::unique_lock one_at_a_time(replace_mutex_, std::defer_lock);
-  if (may_replace) one_at_a_time.lock();
+  if (may_replace || supersedes) one_at_a_time.lock();
   SOTTO_ASSIGN_OR_RETURN(const Issuer before, OpenIssuer());
+  if (supersedes) SOTTO_RETURN_IF_ERROR(Supersede(before, applicant));
   const CertificateRef last = before.LastIssued(member.name);
   const TrustStoreRef trust = node_->Trust();
   const bool is_repeat = HasKey(last, applicant.key);
@@ -421,9 +516,10 @@ absl::StatusOr<std::string> JoinServer::Impl::Admit(const invite::JoinRequest& r
                                ? 0
                                : ReplacementUntilMs(trust->record(), member.name,
                                                     {last, applicant.in_use}, UnixMillis());
+  const int64_t revoked_ms = std::max(until_ms, SupersededUntilMs(trust->record(), member.name));
   applicant.guest.admitted_ms = is_repeat
                                     ? AdmittedMs(*last)
-                                    : std::max({UnixMillis(), until_ms + kAdmissionMarginMs,
+                                    : std::max({UnixMillis(), revoked_ms + kAdmissionMarginMs,
                                                 EarliestAdmissionMs(trust->record(), member.name)});
   // From here on the guest may repeat its request if the answer is lost.
   SOTTO_RETURN_IF_ERROR(invitations_.Use(request.secret(), applicant.guest, UnixSeconds()));
@@ -431,8 +527,11 @@ absl::StatusOr<std::string> JoinServer::Impl::Admit(const invite::JoinRequest& r
   // The issuer dates the admission after the evictions that it reads from the disk.
   if (!is_repeat) SOTTO_RETURN_IF_ERROR(AwaitStoredEviction(*node_, options_.state_dir, member));
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
+  const Admission admission{applicant.guest.admitted_ms, applicant.grant.mark,
+                            applicant.reuse.is_own && !is_repeat};
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
-                         issuer.Sign(member, request.certificate_request(), session));
+                         issuer.Sign(member, request.certificate_request(), session, admission));
+  if (one_at_a_time.owns_lock()) one_at_a_time.unlock();
   SOTTO_RETURN_IF_ERROR(TellMembers(member.name, *certificate));
   return ChainOf(*certificate, issuer);
 }
@@ -449,7 +548,7 @@ absl::StatusOr<invite::JoinAnswer> JoinServer::Impl::Answer(const invite::JoinRe
   answer.set_is_check(request.check_only());
   if (!request.check_only()) {
     SOTTO_ASSIGN_OR_RETURN(*answer.mutable_certificate(), Admit(request, session, applicant));
-    AddContacts(*node_->View(), &answer);
+    AddContacts(*node_, &answer);
     answer.set_key(gift.key);
     answer.set_kek(gift.kek);
   }
@@ -474,6 +573,10 @@ void JoinServer::Begin(Node* node) { impl_->Begin(node); }
 void JoinServer::Stop() { impl_->Stop(); }
 absl::StatusOr<InviteToken> JoinServer::Invite(const InviteParams& params) {
   return impl_->Invite(params);
+}
+absl::StatusOr<std::vector<TokenInfo>> JoinServer::ListTokens() { return impl_->ListTokens(); }
+absl::StatusOr<UnconfirmedIssuers> JoinServer::RevokeToken(const std::string& id) {
+  return impl_->RevokeToken(id);
 }
 void JoinServer::Receive(int fd) { impl_->Receive(fd); }
 absl::Status JoinServer::Reconcile() { return impl_->Reconcile(); }

@@ -2,15 +2,17 @@
 // new member needs, including the cluster key. A host that is admitted under an existing name
 // revokes the former host's certificate.
 //
-// Threads: safe. A few threads of its own serve one guest each, and excess guests are disconnected.
+// Threads: safe. A few threads of its own serve one guest each, and excess guests must retry.
 // Ownership: the node is borrowed from Begin() to Stop().
 #ifndef SOTTO_CMD_INVITE_JOIN_SERVER_H_
 #define SOTTO_CMD_INVITE_JOIN_SERVER_H_
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -35,6 +37,8 @@ class JoinServer {
     LogSink log;
     // Asked before each token and each admission. An error refuses it. May block; may be null.
     std::function<absl::Status(Node&)> may_admit = nullptr;
+    // kDead or kLeft for a permanent host that the roster counts as down. May be null.
+    std::function<std::optional<MemberState>(const std::string& name)> down_state = nullptr;
   };
   explicit JoinServer(Options options);
   ~JoinServer();
@@ -45,9 +49,10 @@ class JoinServer {
   void Begin(Node* node);
   void Stop();
 
-  // A token that leads here. FAILED_PRECONDITION NO_ISSUER: this node cannot sign certificates;
-  // codes of Invitations::Add.
+  // The next three are those of TokenDesk. Before Begin() they fail with NODE_NOT_READY.
   absl::StatusOr<InviteToken> Invite(const InviteParams& params);
+  absl::StatusOr<std::vector<TokenInfo>> ListTokens();
+  absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id);
   // Revokes all unexpired tokens and returns their number. Codes of Invitations::Add.
   absl::StatusOr<size_t> EndInvitations();
   // Applies the node's record to the tokens, as Invitations::Reconcile, and adds the revoked tokens

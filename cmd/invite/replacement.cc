@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <chrono>
 #include <thread>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/invite/admission_entries.h"
+#include "cmd/invite/name_reuse.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
+#include "gossip/protocol/said.h"
 #include "store/certificates/evicted_file.h"
 
 namespace sotto {
@@ -18,6 +21,8 @@ namespace {
 constexpr std::chrono::milliseconds kSpreadWithin{500};
 constexpr std::chrono::milliseconds kStoreWithin{1'500};
 constexpr std::chrono::milliseconds kStorePoll{10};
+// Longer lines do not fit into a query. Members then fetch the record.
+constexpr size_t kLinesBytesMax = 700;
 
 }  // namespace
 
@@ -52,14 +57,31 @@ absl::Status RevokeReplaced(Node& node, const Issuer& issuer, const CertificateI
   return SpreadRecord(node, eviction + entry, kSpreadWithin).status();
 }
 
+absl::Status PublishLines(Node& node, const std::string& lines) {
+  SOTTO_RETURN_IF_ERROR(node.MergeRecord(lines));
+  QueryParams query;
+  query.name = std::string(kEvictedQueryName);
+  query.payload = absl::StrCat(lines.size() <= kLinesBytesMax ? lines : "",
+                               std::string(kRecordDigestPrefix), node.Trust()->record().Digest());
+  query.timeout = kSpreadWithin;
+  query.acks = false;
+  // If the rate limit refuses the query, a TLS connection carries the record.
+  if (!node.Query(std::move(query), nullptr, nullptr).ok()) node.SeekKeys();
+  return absl::OkStatus();
+}
+
 absl::Status AwaitStoredEviction(Node& node, const std::string& state_dir,
                                  const CertificateIdentity& member) {
   const auto end = std::chrono::steady_clock::now() + kStoreWithin;
   while (true) {
-    const std::string line = node.Trust()->evictions().LineOf(member.name);
-    if (line.empty()) return absl::OkStatus();
-    const std::string stored = "\n" + ReadEvicted(state_dir);
-    if (stored.find("\n" + line) != std::string::npos) return absl::OkStatus();
+    const TrustStoreRef trust = node.Trust();
+    const auto is_stored = [&](const std::string& line) {
+      return line.empty() || ("\n" + ReadEvicted(state_dir)).find("\n" + line) != std::string::npos;
+    };
+    if (is_stored(trust->evictions().LineOf(member.name)) &&
+        is_stored(trust->record().LineOf(kSupersededKind, member.name))) {
+      return absl::OkStatus();
+    }
     if (std::chrono::steady_clock::now() >= end) break;
     std::this_thread::sleep_for(kStorePoll);
   }

@@ -26,7 +26,11 @@ int64_t ReplacementUntilMs(const ClusterRecord& record, const std::string& name,
 absl::Status RevokeReplaced(Node& node, const Issuer& issuer, const CertificateIdentity& member,
                             int64_t until_ms);
 
-// Waits until the node's eviction of this name, if it has one, is in the state directory.
+// Merges `lines` into the record and sends them to the members, without waiting for them. Codes of
+// Node::MergeRecord.
+absl::Status PublishLines(Node& node, const std::string& lines);
+
+// Waits until the lines that revoke certificates of this name, if any, are in the state directory.
 // UNAVAILABLE STATE_UNWRITABLE.
 absl::Status AwaitStoredEviction(Node& node, const std::string& state_dir,
                                  const CertificateIdentity& member);

@@ -22,9 +22,24 @@ inline constexpr size_t kTokenAddressesMax = 3;
 struct InviteToken {
   std::array<uint8_t, 16> secret{};
   std::array<uint8_t, 16> host_key{};  // the first half of the SHA-256 of its public key
-  std::vector<Endpoint> addresses;     // 1 to kTokenAddressesMax
+  // 1 to kTokenAddressesMax in both lists together.
+  std::vector<Endpoint> addresses;
+  std::vector<std::string> dns_names = {};  // "host:port"
+  bool is_for_group = false;                // every issuer accepts it
   friend bool operator==(const InviteToken&, const InviteToken&) = default;
 };
+
+inline constexpr size_t kTokenIdDigits = 16;
+// The first byte of a selector (GuestChannel::Connect), which no TLS record starts with. The id of
+// a group token follows.
+inline constexpr char kGroupSelector = 'G';
+
+// The public name of a token: the first hex digits of the SHA-256 of its secret.
+std::string TokenIdOf(const InviteToken& token);
+std::string TokenIdOfHash(std::string_view secret_hash);
+
+// Whether a token can hold this "host:port".
+bool IsTokenDnsName(std::string_view text);
 
 std::string ToString(const InviteToken& token);
 // INVALID_ARGUMENT TOKEN_INCOMPLETE: a part is missing or mistyped; TOKEN_INVALID: no token at all,

@@ -183,6 +183,9 @@ class AdminBackend {
   virtual absl::StatusOr<std::string> Invite(const InviteParams& params) = 0;
   // Ends all invitations that are open here; how many there were.
   virtual absl::StatusOr<size_t> EndInvitations() = 0;
+  // The codes of TokenDesk::List and TokenDesk::Revoke.
+  virtual absl::StatusOr<std::vector<TokenInfo>> ListTokens() = 0;
+  virtual absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) = 0;
   virtual KeyAdmin& keys() = 0;
   // Null: this backend does not manage a CA.
   virtual CaAdmin* ca() { return nullptr; }

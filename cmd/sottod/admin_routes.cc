@@ -15,6 +15,7 @@
 #include "cmd/sottod/api_keys_json.h"
 #include "cmd/sottod/api_request.h"
 #include "cmd/sottod/api_talk_json.h"
+#include "cmd/sottod/api_tokens.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
@@ -222,6 +223,20 @@ Answer PostInvite(const Call& call) {
   return InviteJson(ObserverOf(call.backend), params, token);
 }
 
+Answer GetTokens(const Call& call) {
+  SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
+  SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({}));
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, call.backend.ListTokens());
+  return TokensJson(ObserverOf(call.backend), tokens);
+}
+
+Answer PostTokenRevoke(const Call& call) {
+  SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
+  SOTTO_ASSIGN_OR_RETURN(const std::string id, ParseTokenIdBody(call.request.body));
+  SOTTO_ASSIGN_OR_RETURN(const UnconfirmedIssuers unconfirmed, call.backend.RevokeToken(id));
+  return TokenRevokedJson(ObserverOf(call.backend), id, unconfirmed);
+}
+
 Answer PostInviteEnd(const Call& call) {
   SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
   SOTTO_ASSIGN_OR_RETURN(const size_t ended, call.backend.EndInvitations());
@@ -313,6 +328,8 @@ constexpr Route kRoutes[] = {
     {"POST", "/v1/join", PostJoin},
     {"POST", "/v1/invite", PostInvite},
     {"POST", "/v1/invite/end", PostInviteEnd},
+    {"GET", "/v1/invite/tokens", GetTokens},
+    {"POST", "/v1/invite/revoke", PostTokenRevoke},
     {"POST", "/v1/leave", PostLeave},
     {"POST", "/v1/forget", PostForget},
     {"POST", "/v1/evict", PostEvict},
@@ -425,6 +442,7 @@ Pace PaceOf(const ApiRequest& request) {
   const std::string_view target = request.target;
   const std::string_view path = target.substr(0, target.find('?'));
   if (path == kReachPath || path.starts_with(kPingPath)) return Pace::kCommand;
+  if (path == "/v1/invite/tokens") return Pace::kCommand;
   // These ask the database, too.
   if (path.starts_with("/v1/keys") || path == "/v1/ca") return Pace::kCommand;
   const bool asks_node = path == "/v1/status" || path == "/v1/rtt" || path == "/v1/certs/members" ||

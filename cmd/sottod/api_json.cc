@@ -303,15 +303,6 @@ std::string JoinJson(const Observer& observer, int answered) {
   return Serialize(Envelope("sotto.join/1", observer, json::object{{"answered", answered}}));
 }
 
-std::string InviteJson(const Observer& observer, const InviteParams& params,
-                       std::string_view token) {
-  return Serialize(Envelope("sotto.invite/1", observer,
-                            json::object{{"token", Text(token)},
-                                         {"uses", params.uses},
-                                         {"valid_s", params.valid_s},
-                                         {"name", Text(params.name)}}));
-}
-
 std::string InvitationsEndedJson(const Observer& observer, size_t ended) {
   return Serialize(Envelope("sotto.invitations_ended/1", observer, json::object{{"ended", ended}}));
 }

@@ -29,8 +29,6 @@ std::string EventsJson(const Observer& observer, const EventRing::Page& page);
 // One event without an envelope, as the stream sends it.
 std::string EventJson(const RingEvent& event);
 std::string JoinJson(const Observer& observer, int answered);
-std::string InviteJson(const Observer& observer, const InviteParams& params,
-                       std::string_view token);
 std::string InvitationsEndedJson(const Observer& observer, size_t ended);
 std::string LeaveJson(const Observer& observer, bool heard);
 std::string EvictJson(const Observer& observer, std::string_view name, const EvictOutcome& outcome);

@@ -24,7 +24,6 @@ constexpr size_t kPayloadBytesMax = 16 * 1024;
 constexpr size_t kGlobsMax = 64;
 constexpr int64_t kRelaysMax = 5;
 constexpr size_t kEvictionLineBytesMax = 2'048;
-constexpr int64_t kInviteNumberMax = 366 * 86'400;
 
 std::string Quoted(std::string_view text) {
   return absl::StrCat("\"", std::string(text.substr(0, 64)), "\"");
@@ -232,28 +231,6 @@ absl::StatusOr<JoinBody> ParseJoinBody(std::string_view text) {
 absl::StatusOr<std::chrono::milliseconds> ParseTimeoutBody(std::string_view text) {
   SOTTO_ASSIGN_OR_RETURN(const json::object body, ParseObject(text, {"timeout_s"}));
   return TimeoutOf(body);
-}
-
-absl::StatusOr<InviteParams> ParseInviteBody(std::string_view text) {
-  SOTTO_ASSIGN_OR_RETURN(const json::object body, ParseObject(text, {"uses", "valid_s", "name"}));
-  InviteParams params;
-  const auto number = [&](const char* key, auto* to) {
-    const json::value* value = body.if_contains(key);
-    if (value == nullptr) return absl::OkStatus();
-    const int64_t* given = value->if_int64();
-    if (given == nullptr || *given < 1 || *given > kInviteNumberMax) {
-      return BadRequest(
-          absl::StrCat("\"", key, "\" must be an integer from 1 to ", kInviteNumberMax));
-    }
-    *to = static_cast<std::remove_pointer_t<decltype(to)>>(*given);
-    return absl::OkStatus();
-  };
-  SOTTO_RETURN_IF_ERROR(number("uses", &params.uses));
-  SOTTO_RETURN_IF_ERROR(number("valid_s", &params.valid_s));
-  if (const json::value* name = body.if_contains("name")) {
-    SOTTO_ASSIGN_OR_RETURN(params.name, TextOf(*name, "name", kMemberNameBytesMax));
-  }
-  return params;
 }
 
 absl::StatusOr<std::string> ParseNameBody(std::string_view text) {

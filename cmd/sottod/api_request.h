@@ -55,8 +55,6 @@ absl::StatusOr<JoinBody> ParseJoinBody(std::string_view text);
 // {"timeout_s":5}; an empty text is all defaults.
 absl::StatusOr<std::chrono::milliseconds> ParseTimeoutBody(std::string_view text);
 
-// {"uses":8,"valid_s":3600,"name":"gw-4"}; each may be left out.
-absl::StatusOr<InviteParams> ParseInviteBody(std::string_view text);
 absl::StatusOr<EvictOrder> ParseEvictBody(std::string_view text);
 
 // {"name":"gw-6"}

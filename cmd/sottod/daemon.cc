@@ -28,6 +28,7 @@
 #include "cmd/sottod/certificate_summary.h"
 #include "cmd/sottod/discovery_keeper.h"
 #include "cmd/sottod/end_guard.h"
+#include "cmd/sottod/ephemeral_reaper.h"
 #include "cmd/sottod/event_gate.h"
 #include "cmd/sottod/event_log.h"
 #include "cmd/sottod/event_ring.h"
@@ -186,6 +187,7 @@ class Daemon {
       if (queries != nullptr) queries->Clear();
     }
   } agent_queries_stop_;
+  std::unique_ptr<EphemeralReaper> reaper_;
   std::unique_ptr<EventGate> gate_;
   std::unique_ptr<Node::Subscription> subscription_;
   std::unique_ptr<AdminServer> server_;
@@ -345,6 +347,9 @@ void Daemon::ServeMembers() {
   renewal_stop_.keeper = parts_.certificate_keeper.get();
   parts_.certificate_keeper->ApplyBy([this] { return backend_->UseRenewed(); });
   issuers_->Begin();
+  reaper_ = std::make_unique<EphemeralReaper>(
+      parts_.node.get(), [this](const std::string& name) { return backend_->Forget(name); },
+      [log = log_](const LogRecord& record) { log->Write(record); });
 }
 
 // What is odd about this start; told in the log, too.
@@ -523,6 +528,7 @@ void Daemon::Tick() {
   parts_.eviction_guard->Tick();
   if (!parts_.eviction_guard->is_evicted()) issuers_->Tick();
   ca_keeper_->Tick();
+  reaper_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));

@@ -14,6 +14,8 @@
 #include "crypto/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "store/certificates/ephemeral_members.h"
+#include "store/certificates/issuer.h"
 
 namespace sotto {
 namespace {
@@ -101,9 +103,15 @@ void EvictionGuard::Update(Node& node) {
 // Changes whenever reconciling could give another result.
 std::string EvictionGuard::TokenInputs() const {
   struct stat file {};
-  if (stat((state_dir_ + "/invitations").c_str(), &file) != 0) return "no tokens";
-  return absl::StrCat(node_->Trust()->record().Digest(), " ", file.st_ino, " ", file.st_size, " ",
-                      file.st_ctim.tv_sec, " ", file.st_ctim.tv_nsec);
+  struct stat ca_key {};
+  const TrustStoreRef trust = node_->Trust();
+  // An issuer copies the group tokens, and notes the members that joined with them.
+  const bool copies = !trust->record().Entries(kGroupTokenKind).empty() &&
+                      stat((AuthorityFolderIn(state_dir_) + "/ca.key").c_str(), &ca_key) == 0;
+  if (stat((state_dir_ + "/invitations").c_str(), &file) != 0 && !copies) return "no tokens";
+  return absl::StrCat(trust->record().Digest(), " ", copies ? node_->View()->set_hash.low : 0, " ",
+                      ca_key.st_ino, " ", file.st_ino, " ", file.st_size, " ", file.st_ctim.tv_sec,
+                      " ", file.st_ctim.tv_nsec);
 }
 
 void EvictionGuard::Tick() {

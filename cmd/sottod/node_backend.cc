@@ -259,6 +259,8 @@ absl::Status NodeBackend::Forget(std::string_view name) {
 }
 
 absl::StatusOr<EvictOutcome> NodeBackend::Evict(const EvictOrder& order) {
+  // Notes the host's group token while its certificate is still known. A failure is reported below.
+  parts_.join_server->Reconcile().IgnoreError();
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
                          sotto::Evict(*parts_.node, *parts_.keeper, config_.node.state_dir, order));
   if (!config_.encryption.kek.empty()) outcome.still_knows.emplace_back("encryption.kek");
@@ -335,6 +337,14 @@ absl::StatusOr<std::string> NodeBackend::Invite(const InviteParams& params) {
 
 absl::StatusOr<size_t> NodeBackend::EndInvitations() {
   return parts_.join_server->EndInvitations();
+}
+
+absl::StatusOr<std::vector<TokenInfo>> NodeBackend::ListTokens() {
+  return parts_.join_server->ListTokens();
+}
+
+absl::StatusOr<UnconfirmedIssuers> NodeBackend::RevokeToken(const std::string& id) {
+  return parts_.join_server->RevokeToken(id);
 }
 
 absl::Status NodeBackend::ReloadTlsFiles() {

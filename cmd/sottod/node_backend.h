@@ -88,6 +88,8 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override;
   absl::StatusOr<std::string> Invite(const InviteParams& params) override;
   absl::StatusOr<size_t> EndInvitations() override;
+  absl::StatusOr<std::vector<TokenInfo>> ListTokens() override;
+  absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) override;
   KeyAdmin& keys() override { return *parts_.key_operations; }
   CaAdmin* ca() override { return parts_.ca; }
   void Audit(std::string_view call, int64_t uid, int64_t pid, const absl::Status& outcome) override;

@@ -283,7 +283,14 @@ void MakeJoinServer(const Config& config, const LogSink& log, RunningParts* part
   parts->join_server = std::make_shared<JoinServer>(JoinServer::Options{
       config.node.cluster, config.node.state_dir,
       [config, agent = parts->agent] { return GiftOf(config, *agent); }, log,
-      [guard = parts->eviction_guard](Node& node) { return guard->CheckMayAdmit(node); }});
+      [guard = parts->eviction_guard](Node& node) { return guard->CheckMayAdmit(node); },
+      [keys = std::weak_ptr(parts->keeper)](const std::string& name) -> std::optional<MemberState> {
+        const std::shared_ptr<KeyKeeper> keeper = keys.lock();
+        if (keeper == nullptr) return std::nullopt;
+        const Roster::Census census = keeper->reconciler().context().roster.Get();
+        if (census.dead.contains(name)) return MemberState::kDead;
+        return census.left.contains(name) ? std::optional(MemberState::kLeft) : std::nullopt;
+      }});
 }
 
 // An issuer that has lost `renewed.pem` after a CA rotation has only a certificate of the retired

@@ -104,21 +104,21 @@ absl::StatusOr<Issuer> Issuer::Require(const std::string& state_dir, std::string
 }
 
 absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
-                                            std::string_view request,
-                                            std::string_view challenge) const {
+                                            std::string_view request, std::string_view challenge,
+                                            Admission admission) const {
   SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,
                          Certificate::AllFromPem(authority_.certificate_pem));
   Evictions out;
   out.Add(evicted_, member.cluster, authorities);
-  return SignFor(
-      member, request, challenge, nullptr,
-      PlanAdmissionMs(out.UntilMs(member.name), LastAdmittedMs(member.name), UnixMillis()));
+  admission.earliest_ms = PlanAdmissionMs(out.UntilMs(member.name), LastAdmittedMs(member.name),
+                                          std::max(UnixMillis(), admission.earliest_ms));
+  return SignFor(member, request, challenge, nullptr, admission);
 }
 
 absl::StatusOr<CertificateRef> Issuer::Renew(const CertificateIdentity& member,
                                              const Certificate& present,
                                              std::string_view request) const {
-  return SignFor(member, request, {}, &present, AdmittedMs(present));
+  return SignFor(member, request, {}, &present, {AdmittedMs(present), GroupMarkOf(present)});
 }
 
 absl::StatusOr<std::string> Issuer::Evict(const CertificateIdentity& member,
@@ -143,7 +143,7 @@ absl::StatusOr<std::string> Issuer::SignEntry(const std::string& cluster,
 absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member,
                                                std::string_view request, std::string_view challenge,
                                                const Certificate* present,
-                                               int64_t admitted_ms) const {
+                                               const Admission& admission) const {
   SOTTO_RETURN_IF_ERROR(CheckIssuedName(member.name));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef above,
                          Certificate::FromPem(authority_.certificate_pem));
@@ -163,13 +163,14 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
   }
   IssueRequest issue;
   issue.identity = member;
-  issue.admitted_unix_ms = admitted_ms;
+  issue.admitted_unix_ms = admission.earliest_ms;
+  issue.mark = admission.mark;
   const ValidityPeriod period = PlanValidity(*above, present, now);
   issue.not_before_unix_s = period.not_before_unix_s;
   issue.not_after_unix_s = period.not_after_unix_s;
   SOTTO_ASSIGN_OR_RETURN(const std::string pem,
                          SignCertificateRequest(authority_, request, issue, challenge));
-  SOTTO_RETURN_IF_ERROR(SetFormerAside(folder_, member.name));
+  if (!admission.is_former_revoked) SOTTO_RETURN_IF_ERROR(SetFormerAside(folder_, member.name));
   SOTTO_RETURN_IF_ERROR(AtomicWrite(absl::StrCat(folder_, "/", member.name, ".crt"), pem, 0644));
   return Certificate::FromPem(pem);
 }

@@ -49,6 +49,13 @@ class AuthorityLock {
 // signs.
 absl::Status CheckTrustedAuthority(std::string_view authority_pem, std::string_view ca_pem);
 
+// What a join token adds to a new certificate.
+struct Admission {
+  int64_t earliest_ms = 0;  // lower bound for the admission time
+  GroupMark mark = {};
+  bool is_former_revoked = false;  // the name's last certificate need not be kept in former/
+};
+
 class Issuer {
  public:
   // NOT_FOUND FILE_MISSING: this node is none. Codes of ReadSecretFile.
@@ -70,8 +77,9 @@ class Issuer {
   // CheckIssuedName, SignCertificateRequest and AtomicWrite; FAILED_PRECONDITION CERT_EXPIRED: the
   // authority has ended; PERMISSION_DENIED CERT_REVOKED: what this key had was revoked.
   absl::StatusOr<CertificateRef> Sign(const CertificateIdentity& member, std::string_view request,
-                                      std::string_view challenge = {}) const;
-  // The same for a member that has `present`: it was let in when that says so.
+                                      std::string_view challenge = {},
+                                      Admission admission = {}) const;
+  // The same for a member that has `present`: it keeps its admission time and its GroupMark.
   absl::StatusOr<CertificateRef> Renew(const CertificateIdentity& member,
                                        const Certificate& present, std::string_view request) const;
 
@@ -96,7 +104,8 @@ class Issuer {
   Issuer(std::string folder, std::string evicted, PemPair authority);
   absl::StatusOr<CertificateRef> SignFor(const CertificateIdentity& member,
                                          std::string_view request, std::string_view challenge,
-                                         const Certificate* present, int64_t admitted_ms) const;
+                                         const Certificate* present,
+                                         const Admission& admission) const;
   int64_t LastAdmittedMs(const std::string& name) const;
   absl::Status Judge(const Certificate& certificate, const std::string& cluster) const;
 

@@ -1,5 +1,6 @@
 #include "store/keys/key_context.h"
 
+#include <tuple>
 #include <utility>
 
 #include "gossip/base/coded_error.h"
@@ -38,7 +39,9 @@ KeyContext::KeyContext(KeyOptions key_options, KeyHost* key_host,
 }
 
 void KeyContext::UpdateRoster(const NodeView& view) {
-  roster.Update(view, [this](const std::string& name) { return host.AdmittedMsOf(name); });
+  roster.Update(
+      view, [this](const std::string& name) { return host.AdmittedMsOf(name); },
+      host.EphemeralDelays());
 }
 
 absl::Status KeyContext::ObserveMembers(const KeyRows& rows) {
@@ -60,8 +63,7 @@ absl::Status KeyContext::ObserveMembers(const KeyRows& rows) {
 StoreSharing KeyContext::Sharing(bool for_operator) const {
   StoreSharing out = for_operator ? sharing.GetForOrder() : sharing.Get();
   const Roster::Census census = roster.Get();
-  out.living = census.live.size() + 1;
-  out.known = out.living + census.dead.size();
+  std::tie(out.living, out.known) = census.Voters();
   for (const std::string& name : census.legacy) {
     // A host that was gone before this node met it is not in `apart`, whatever store it has.
     const bool is_unmet = census.left.contains(name) || census.take_none.contains(name);

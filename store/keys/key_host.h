@@ -8,6 +8,7 @@
 #define SOTTO_STORE_KEYS_KEY_HOST_H_
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -51,6 +52,8 @@ class KeyHost {
   virtual Counters Count() const = 0;
   // The admission time in the member's certificate; 0 if it is unknown.
   virtual int64_t AdmittedMsOf(const std::string& member) const = 0;
+  // As in store/certificates/ephemeral_members.h.
+  virtual std::map<std::string, int64_t> EphemeralDelays() const { return {}; }
   // As in Node. `member` empty: any member.
   virtual absl::Status RefreshKeys() = 0;
   virtual void SeekKeys(std::string_view member) = 0;

@@ -8,6 +8,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
 #include "gossip/protocol/said.h"
+#include "store/certificates/ephemeral_members.h"
 #include "store/schema.h"
 
 namespace sotto {
@@ -158,6 +159,10 @@ int64_t KeyKeeper::AdmittedMsOf(const std::string& member) const {
   const std::map<std::string, CertificateRef> certificates = node_->MemberCertificates();
   const auto found = certificates.find(member);
   return found == certificates.end() ? 0 : AdmittedMs(*found->second);
+}
+
+std::map<std::string, int64_t> KeyKeeper::EphemeralDelays() const {
+  return sotto::EphemeralDelays(*node_);
 }
 
 absl::Status KeyKeeper::Ask(uint64_t number, std::string payload, std::vector<std::string> names) {

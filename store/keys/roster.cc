@@ -41,7 +41,7 @@ Roster::Roster(Options options) : options_(std::move(options)) {
   for (const auto& [name, absent_ms] : options_.peers) hosts_[name].absent_ms = absent_ms;
 }
 
-// Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT".
+// Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT", and " ephemeral" for such a host.
 void Roster::Parse(const std::string& body) {
   on_disk_ = body;
   for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
@@ -56,6 +56,7 @@ void Roster::Parse(const std::string& body) {
     }
     host.state = static_cast<State>(state);
     host.keys = static_cast<Keys>(keys);
+    host.is_ephemeral = words.size() > 6 && words[6] == "ephemeral";
     hosts_[words[0]] = host;
   }
 }
@@ -78,7 +79,8 @@ bool Roster::IsEvictedLocked(const std::string& name) const {
   return host == hosts_.end() || host->second.readmitted_ms < until->second;
 }
 
-void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at) {
+void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
+                    const std::map<std::string, int64_t>& ephemeral_s) {
   // Asked without the lock, because the node calls OnEvictions while it holds its own.
   std::map<std::string, int64_t> admitted;
   for (const MemberInfo& member : view.members) {
@@ -93,6 +95,9 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at) {
   gone_.clear();
   std::set<std::string> shown;
   for (const MemberInfo& member : view.members) {
+    const auto delay = ephemeral_s.find(member.name);
+    const bool is_told = delay != ephemeral_s.end();
+    if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
     if (member.is_self) continue;
     if (const auto at = admitted.find(member.name);
         at != admitted.end() && at->second > evicted_until_[member.name]) {
@@ -104,6 +109,7 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at) {
     } else if (hosts_.size() < kHostsMax || hosts_.contains(member.name)) {
       shown.insert(member.name);
       See(member);
+      if (is_told) hosts_[member.name].is_ephemeral = delay->second > 0;
     }
   }
   for (auto& [name, host] : hosts_) {
@@ -162,12 +168,15 @@ Roster::Census Roster::Get() const {
   Census census;
   census.gone = gone_;
   census.has_met_member = has_met_member_;
+  census.is_self_ephemeral = is_self_ephemeral_;
   for (const auto& [name, host] : hosts_) {
-    if (host.state == State::kForgotten || IsEvictedLocked(name)) {
+    const bool is_live = host.state == State::kLive;
+    if (host.state == State::kForgotten || IsEvictedLocked(name) ||
+        (host.is_ephemeral && !is_live)) {
       census.gone.insert(name);
       continue;
     }
-    const bool is_live = host.state == State::kLive;
+    if (host.is_ephemeral) census.ephemeral.insert(name);
     (is_live ? census.live : host.state == State::kLeft ? census.left : census.dead).insert(name);
     if (host.keys != Keys::kTakes) census.legacy.insert(name);
     if (host.keys == Keys::kTakesNone) census.take_none.insert(name);
@@ -176,11 +185,18 @@ Roster::Census Roster::Get() const {
   return census;
 }
 
+std::pair<size_t, size_t> Roster::Census::Voters() const {
+  size_t living = live.size() - ephemeral.size() + (is_self_ephemeral ? 0 : 1);
+  if (living + dead.size() == 0) living = live.size() + 1;
+  return {living, living + dead.size()};
+}
+
 std::vector<std::string> Roster::Down() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, host] : hosts_) {
-    if (host.state <= State::kLeft && !IsEvictedLocked(name)) names.push_back(name);
+    if (host.state <= State::kLeft && !host.is_ephemeral && !IsEvictedLocked(name))
+      names.push_back(name);
   }
   return names;
 }
@@ -216,7 +232,8 @@ absl::Status Roster::Save() {
       const State state = host.state == State::kLive ? State::kDead : host.state;
       absl::StrAppend(&text, name, " ", static_cast<int>(state), " ", static_cast<int>(host.keys),
                       " ", host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
-                      host.readmitted_ms, " ", host.asked_boot, "\n");
+                      host.readmitted_ms, " ", host.asked_boot,
+                      host.is_ephemeral ? " ephemeral\n" : "\n");
     }
   }
   if (text == on_disk_) return absl::OkStatus();

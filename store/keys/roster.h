@@ -4,6 +4,7 @@
 // decides who counts toward the schedule's majority, and who `keys rotate --now` would lock out.
 // A host drops out when it is forgotten or evicted, or after the member table's retention time. A
 // member of an earlier release that cannot receive keys stays until it is upgraded or forgotten.
+// An ephemeral host counts only while it is live.
 //
 // It is stored in the file `roster` of the state directory. Absence is measured by the steady
 // clock while this node runs and has met a member, so a wrong clock makes it forget nobody.
@@ -19,6 +20,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -50,8 +52,13 @@ class Roster {
     std::set<std::string> take_none;  // of `legacy`: have another store, and said that they cannot
     // Live members of an earlier release that were not asked since their start.
     std::set<std::string> unasked;
+    std::set<std::string> ephemeral;  // of `live`
+    bool is_self_ephemeral = false;
     bool has_met_member = false;  // since this node's start
 
+    // The members that count toward the schedule's majority, this node included: the live ones, and
+    // all of them. Ephemeral members count only if no other member does.
+    std::pair<size_t, size_t> Voters() const;
     bool Knows(const std::string& name) const {
       return live.contains(name) || dead.contains(name) || left.contains(name);
     }
@@ -66,7 +73,9 @@ class Roster {
   const Options& options() const { return options_; }
 
   void OnEvictions(const Evictions& evictions);
-  void Update(const NodeView& view, const AdmittedAt& admitted_at);
+  // `ephemeral_s` is above 0 for ephemeral members. A host that it omits stays what it was.
+  void Update(const NodeView& view, const AdmittedAt& admitted_at,
+              const std::map<std::string, int64_t>& ephemeral_s = {});
   // A member with another store answered whether it receives keys from members.
   void NoteAnswer(const std::string& name, bool takes_keys);
   // Returns whether the host was counted.
@@ -92,6 +101,7 @@ class Roster {
   struct Host {
     State state = State::kDead;
     Keys keys = Keys::kUnknown;
+    bool is_ephemeral = false;
     int64_t absent_ms = 0;
     int64_t readmitted_ms = 0;  // the eviction of this name that the host is known to be newer than
     uint32_t asked_boot = 0;    // the boot number at which `keys` was determined
@@ -110,6 +120,7 @@ class Roster {
   std::map<std::string, int64_t> evicted_until_;
   std::set<std::string> gone_;
   bool has_met_member_ = false;
+  bool is_self_ephemeral_ = false;
   Instant updated_;
   bool is_new_ = true;     // it knew no host at its start, and has not received a key history
   std::mutex save_mutex_;  // held during Save; guards on_disk_

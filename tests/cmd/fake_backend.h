@@ -322,6 +322,14 @@ class FakeBackend final : public AdminBackend {
   }
 
   absl::StatusOr<size_t> EndInvitations() override { return 2; }
+  absl::StatusOr<std::vector<TokenInfo>> ListTokens() override {
+    return std::vector<TokenInfo>{
+        {"0123456789abcdef", "web", "", "gw-1", "seeds.example:7950", "valid", 1, 2, 600, 0, 7},
+        {"fedcba9876543210", "", "gw-2", "", "", "used_up", 1, 2, 0, 1, 1}};
+  }
+  absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string&) override {
+    return UnconfirmedIssuers{"gw-3"};
+  }
 
   absl::StatusOr<bool> Leave(std::chrono::milliseconds) override { return false; }
 

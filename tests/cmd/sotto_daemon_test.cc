@@ -253,6 +253,8 @@ TEST(Commands, SayToTheDaemonWhatWasAsked) {
             "gw-1 left the cluster. sottod is stopping.\n");
   EXPECT_TRUE(Has(RunSotto({"--target", target, "--yes", "forget", "gw-4"}).out,
                   "gw-4 was removed from the member list"));
+  EXPECT_TRUE(Has(RunSotto({"--target", target, "--yes", "forget", "gw-4", "gw-3", "gw-4"}).out,
+                  "gw-4 and gw-3 were removed from the member list"));
   EXPECT_EQ(RunSotto({"--target", target, "tags", "set", "role=gateway", "zone=a=b"}).exit, 0);
   EXPECT_EQ(RunSotto({"--target", target, "tags", "unset", "zone"}).exit, 0);
   std::vector<std::string> bodies;

@@ -59,7 +59,10 @@ TEST(Usage, NamesTheWrongWordAndTheNearestRightOne) {
       {{"wait", "--members", "-1"}, "whole number from 0"},
       {{"wait", "--members", "99999999999999999999"}, "whole number from 0"},
       {{"forget"}, "\"sotto forget\" needs MEMBER"},
-      {{"forget", "a", "b"}, "at most 1 argument; unexpected argument \"b\""},
+      {{"invite", "--ephemeral", "1m"}, "--ephemeral needs --group"},
+      {{"invite", "--group", "web"}, "--group needs --valid"},
+      {{"invite", "--valid", "8d"}, "at most 7d"},
+      {{"evict", "a", "b"}, "at most 1 argument; unexpected argument \"b\""},
       {{"join"}, "\"sotto join\" needs TOKEN|ADDR"},
       {{"keys"},
        "\"sotto keys\" needs a command: ls, status, rotate, prepare, activate, remove, verify, "

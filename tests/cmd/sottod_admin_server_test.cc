@@ -149,6 +149,20 @@ TEST_F(AdminServerTest, EveryCallAnswersByItsSchema) {
   EXPECT_TRUE(backend_.events_sent()[0].coalesce);
 }
 
+TEST_F(AdminServerTest, TokensAreCreatedListedAndRevoked) {
+  Serve();
+  UnixHttp http(path_);
+  for (const HttpReply& reply :
+       {http.Post("/v1/invite", R"({"group":"web","valid_s":315360000,"ephemeral_s":600})"),
+        http.Get("/v1/invite/tokens"),
+        http.Post("/v1/invite/revoke", R"({"id":"0123456789abcdef"})")}) {
+    EXPECT_EQ(reply.status, 200) << reply.body;
+    EXPECT_EQ(CheckAnswer(reply.body), "");
+  }
+  EXPECT_EQ(http.Post("/v1/invite/revoke", R"({"id":"web"})").status, 400);
+  EXPECT_EQ(http.Post("/v1/invite", R"({"group":"web","uses":2})").status, 400);
+}
+
 TEST_F(AdminServerTest, AtTheDoorForLookingNothingCanBeChanged) {
   const std::string path = folder_.File("view/view.sock");
   AdminServer::Options options;

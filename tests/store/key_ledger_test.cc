@@ -282,13 +282,15 @@ class RosterTest : public testing::Test {
       member.state = state;
       member.claims = claims;
     }
-    roster_->Update(view, [&](const std::string&) { return admitted_ms; });
+    roster_->Update(
+        view, [&](const std::string&) { return admitted_ms; }, ephemeral_s_);
     SOTTO_EXPECT_OK(roster_->Save());
     return roster_->Get();
   }
 
   TempDir folder_;
   std::unique_ptr<Roster> roster_;
+  std::map<std::string, int64_t> ephemeral_s_;
 };
 
 constexpr MemberState kAlive = MemberState::kAlive;
@@ -303,6 +305,29 @@ TEST_F(RosterTest, RemembersAbsentHostsAcrossARestartUntilTheirTimeIsUp) {
   Start();
   EXPECT_THAT(See({{"a", kAlive}}).dead, ElementsAre("b"));
   EXPECT_THAT(See({{"a", kAlive}}, kNow + 5 * kDay).dead, IsEmpty());
+}
+
+TEST_F(RosterTest, AnEphemeralHostCountsOnlyWhileItIsLive) {
+  using Voters = std::pair<size_t, size_t>;
+  ephemeral_s_ = {{"a", 0}, {"e", 60}, {"f", 60}};
+  const Roster::Census census =
+      See({{"a", MemberState::kDead}, {"e", kAlive}, {"f", MemberState::kDead}});
+  EXPECT_THAT(census.live, ElementsAre("e"));
+  EXPECT_THAT(census.gone, ElementsAre("f"));
+  EXPECT_EQ(census.Voters(), Voters(1, 2));
+  Start();
+  ephemeral_s_.clear();
+  EXPECT_THAT(See({}).dead, ElementsAre("a"));
+  EXPECT_THAT(roster_->Down(), ElementsAre("a"));
+  ephemeral_s_ = {{"f", 0}};
+  EXPECT_THAT(See({{"f", MemberState::kDead}}).dead, ElementsAre("a", "f")) << "another host";
+
+  Roster::Census only_ephemeral;
+  only_ephemeral.live = only_ephemeral.ephemeral = {"e"};
+  only_ephemeral.is_self_ephemeral = true;
+  EXPECT_EQ(only_ephemeral.Voters(), Voters(2, 2));
+  only_ephemeral.dead = {"a"};
+  EXPECT_EQ(only_ephemeral.Voters(), Voters(0, 1));
 }
 
 TEST_F(RosterTest, KeepsAnEarlierReleaseUntilItIsForgotten) {

@@ -1,4 +1,5 @@
 // sotto forget: strike a member that is gone for good.
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <memory>
@@ -17,45 +18,83 @@
 namespace sotto::cli {
 namespace {
 
-int RunForget(Context& context, const std::string& name) {
-  const absl::Status named = CheckMemberWord(name);
-  if (!named.ok()) return context.Fail(named);
+Complaint FailureOf(const absl::Status& status, const std::string& name,
+                    const std::vector<std::string>& known) {
+  Complaint complaint = ComplaintOf(status);
+  const std::string near = complaint.code == "MEMBER_UNKNOWN" ? Nearest(name, known) : "";
+  if (!near.empty()) complaint.Add("what", "did you mean \"" + near + "\"?");
+  return complaint;
+}
+
+// One unknown name does not stop the others.
+int ForgetEach(Context& context, const ApiClient& client, const std::vector<std::string>& names,
+               const std::vector<std::string>& known) {
+  std::vector<std::string> done;
+  boost::json::value result;
+  int exit = kExitOk;
+  for (const std::string& name : names) {
+    const auto envelope = client.Post("/v1/forget", boost::json::object{{"name", name}});
+    if (envelope.ok()) {
+      if (done.empty()) result = *envelope;
+      done.push_back(name);
+      continue;
+    }
+    exit = context.Fail(FailureOf(envelope.status(), name, known));
+    if (exit == kExitUnreachable) break;
+  }
+  if (done.empty()) return exit;
+  if (boost::json::object* envelope = result.if_object(); envelope && names.size() > 1) {
+    (*envelope)["complete"] = exit == kExitOk;
+    (*envelope)["data"] = {{"name", done.front()},
+                           {"names", boost::json::array(done.begin(), done.end())}};
+  }
+  const int printed = PrintDone(
+      context, result,
+      JoinWords(done) +
+          (done.size() == 1
+               ? " was removed from the member list. It can return while its certificate is valid."
+               : " were removed from the member list. They can return while their certificates are "
+                 "valid."));
+  return exit == kExitOk ? printed : kExitPartial;
+}
+
+int RunForget(Context& context, const std::vector<std::string>& words) {
+  std::vector<std::string> names;
+  for (const std::string& word : words) {
+    const absl::Status named = CheckMemberWord(word);
+    if (!named.ok()) return context.Fail(named);
+    if (std::ranges::find(names, word) == names.end()) names.push_back(word);
+  }
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   const auto members = client->Get("/v1/members?all=1");
   if (!members.ok()) return context.Fail(members.status());
-  std::vector<std::string> names;
-  bool alive = false;
+  std::vector<std::string> known, alive;
   for (const boost::json::value& row : ArrayOf(Member(*members, "data"))) {
-    names.push_back(TextOf(Member(row, "name")));
-    if (names.back() == name) alive = TextOf(Member(row, "state")) == "alive";
+    known.push_back(TextOf(Member(row, "name")));
+    const bool is_named = std::ranges::find(names, known.back()) != names.end();
+    if (is_named && TextOf(Member(row, "state")) == "alive") alive.push_back(known.back());
   }
-  if (alive && !context.Confirm(
-                   name + " is alive, so it will reappear in the member list. Forget it anyway?")) {
-    return context.Fail(context.NotConfirmed());
-  }
-  const auto envelope = client->Post("/v1/forget", boost::json::object{{"name", name}});
-  if (!envelope.ok()) {
-    Complaint complaint = ComplaintOf(envelope.status());
-    const std::string near = complaint.code == "MEMBER_UNKNOWN" ? Nearest(name, names) : "";
-    if (!near.empty()) complaint.Add("what", "did you mean \"" + near + "\"?");
-    return context.Fail(complaint);
-  }
-  return PrintDone(
-      context, *envelope,
-      name + " was removed from the member list. It can return while its certificate is valid.");
+  const std::string question =
+      JoinWords(alive) +
+      (alive.size() == 1
+           ? " is alive, so it will reappear in the member list. Forget it anyway?"
+           : " are alive, so they will reappear in the member list. Forget them anyway?");
+  if (!alive.empty() && !context.Confirm(question)) return context.Fail(context.NotConfirmed());
+  return ForgetEach(context, *client, names, known);
 }
 
 }  // namespace
 
 void AddForget(Verb& root) {
   Context& context = root.context();
-  const auto name = std::make_shared<std::string>();
+  const auto names = std::make_shared<std::vector<std::string>>();
   Verb verb = root.Sub("forget", "Remove a permanently stopped member from the member list")
                   .Details("The member can still rejoin. To prevent that, use `sotto evict`.");
-  verb.Word("MEMBER", name.get(), true, "Name of the member")
+  verb.Words("MEMBER", names.get(), 1, 0, "Names of the members")
       .Example("sotto forget gw-6", "Remove gw-6 from the member list on every node")
-      .Run([&context, name] { return RunForget(context, *name); });
+      .Example("sotto forget web-1 web-2 web-3", "Remove several members")
+      .Run([&context, names] { return RunForget(context, *names); });
 }
 
 }  // namespace sotto::cli

@@ -1,0 +1,80 @@
+#include "cmd/sottod/ephemeral_reaper.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "store/certificates/ephemeral_members.h"
+
+namespace sotto {
+namespace {
+
+constexpr int64_t kOthersWaitS = 30;
+constexpr std::chrono::milliseconds kNodePatience{200};
+
+bool HasStopped(const MemberInfo& member) {
+  return member.state == MemberState::kDead || member.state == MemberState::kLeft;
+}
+
+}  // namespace
+
+std::vector<std::string> DueToForget(const NodeView& view,
+                                     const std::map<std::string, int64_t>& delays_s, Instant now) {
+  const auto delay_of = [&](const MemberInfo& member) {
+    const auto found = delays_s.find(member.name);
+    return found == delays_s.end() ? 0 : found->second;
+  };
+  const auto self = std::ranges::find_if(view.members, &MemberInfo::is_self);
+  if (self == view.members.end() || HasStopped(*self) || delay_of(*self) > 0) return {};
+  const bool is_first = std::none_of(view.members.begin(), self, [&](const MemberInfo& member) {
+    return member.state <= MemberState::kSuspect && delay_of(member) == 0;
+  });
+  std::vector<std::string> names;
+  for (const MemberInfo& member : view.members) {
+    const int64_t delay_s = delay_of(member);
+    if (delay_s == 0 || !HasStopped(member)) continue;
+    if (now - member.since < Duration::Seconds(delay_s + (is_first ? 0 : kOthersWaitS))) continue;
+    names.push_back(member.name);
+  }
+  return names;
+}
+
+EphemeralReaper::EphemeralReaper(Node* node, Forget forget, LogSink log)
+    : node_(node), forget_(std::move(forget)), log_(std::move(log)) {}
+
+std::vector<std::string> EphemeralReaper::Due() const {
+  const std::shared_ptr<const NodeView> view = node_->View();
+  if (std::ranges::none_of(view->members, HasStopped) || !node_->IsResponsive(kNodePatience)) {
+    return {};
+  }
+  return DueToForget(*view, EphemeralDelays(*node_), Instant::FromNanos(SteadyNanos()));
+}
+
+void EphemeralReaper::Tick() {
+  if (is_working_ || Due().empty()) return;
+  is_working_ = true;
+  if (!worker_.Post([this] { Work(); })) is_working_ = false;
+}
+
+void EphemeralReaper::Work() {
+  for (const std::string& name : Due()) {
+    // Forgetting writes to the database, and the member may have returned in the meantime.
+    const std::shared_ptr<const NodeView> view = node_->View();
+    const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
+    if (is_stopping_ || member == view->members.end() || !HasStopped(*member)) continue;
+    const absl::Status status = forget_(name);
+    LogRecord record{
+        status.ok() ? LogLevel::kInfo : LogLevel::kWarn, "ephemeral_forgotten", {{"member", name}}};
+    if (!status.ok()) {
+      record.fields.emplace_back("code", ErrorCode(status));
+      record.fields.emplace_back("message", std::string(status.message()));
+    }
+    log_(record);
+  }
+  is_working_ = false;
+}
+
+}  // namespace sotto

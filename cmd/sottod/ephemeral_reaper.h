@@ -1,0 +1,54 @@
+// Forgets ephemeral members that have been dead or gone for their delay (decision 0031).
+//
+// Threads: Tick from one thread; `forget` runs on a worker. Ownership: the node, and whatever
+// `forget` uses, outlive it.
+#ifndef SOTTO_CMD_SOTTOD_EPHEMERAL_REAPER_H_
+#define SOTTO_CMD_SOTTOD_EPHEMERAL_REAPER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "gossip/base/log.h"
+#include "gossip/base/worker_pool.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+// The members that this node should forget now. `delays_s` is the result of EphemeralDelays.
+//
+// Only permanent members forget. Members never stop dialing a permanent member, so the two sides of
+// a partition find each other again. The live permanent member with the lowest name goes first, and
+// the others wait a little longer, so that one statement usually suffices.
+std::vector<std::string> DueToForget(const NodeView& view,
+                                     const std::map<std::string, int64_t>& delays_s, Instant now);
+
+class EphemeralReaper {
+ public:
+  using Forget = std::function<absl::Status(const std::string& name)>;
+
+  EphemeralReaper(Node* node, Forget forget, LogSink log);
+  ~EphemeralReaper() { is_stopping_ = true; }
+
+  // Call it every few seconds.
+  void Tick();
+
+ private:
+  std::vector<std::string> Due() const;
+  void Work();
+
+  Node* const node_;
+  const Forget forget_;
+  const LogSink log_;
+  std::atomic<bool> is_working_{false};
+  std::atomic<bool> is_stopping_{false};
+  WorkerPool worker_{"sotto-reaper", 1};  // last, so that it stops first
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_EPHEMERAL_REAPER_H_

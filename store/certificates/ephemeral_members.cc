@@ -1,0 +1,21 @@
+#include "store/certificates/ephemeral_members.h"
+
+#include "crypto/authority.h"
+#include "store/certificates/issuer_list.h"
+
+namespace sotto {
+
+std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
+  const TrustStoreRef trust = node.Trust();
+  std::map<std::string, int64_t> delays;
+  if (trust->record().Entries(kGroupTokenKind).empty()) return delays;
+  for (const auto& [name, certificate] : node.MemberCertificates()) {
+    delays[name] = GroupMarkOf(*certificate).ephemeral_s;
+  }
+  for (const IssuerEntry& issuer : Issuers(trust->record())) {
+    if (const auto known = delays.find(issuer.name); known != delays.end()) known->second = 0;
+  }
+  return delays;
+}
+
+}  // namespace sotto
