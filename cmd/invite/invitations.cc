@@ -264,7 +264,7 @@ void NoteGroupHosts(invite::InvitationBook* book,
   for (const auto& [id, guest] : members) {
     const auto copy = copies.find(id);
     if (copy == copies.end() || admitted_ms[guest.name] >= guest.admitted_ms) continue;
-    ReleaseName(book, *copy->second, guest.name);
+    if (admitted_ms[guest.name] > 0) ReleaseName(book, *copy->second, guest.name);
     SetGuest(guest, copy->second->add_guests());
   }
 }
