@@ -7,8 +7,8 @@ namespace {
 constexpr CodeInfo kPages[] = {
     {"ADDRESS_CHOSEN",
      "sottod resolved a name in gossip.bind or gossip.advertise to an IP address.",
-     "The setting is an interface name, a host name or \"auto\". The address is chosen at "
-     "startup.",
+     "The setting is an interface name, a host name or \"auto\". With an interface name or "
+     "\"auto\", the node follows address changes.",
      "No action is needed if the address is correct. Otherwise, put the IP address in the "
      "setting."},
     {"ADDRESS_FAMILY", "A seed node uses an IP version that this node does not listen on.",
@@ -27,7 +27,8 @@ constexpr CodeInfo kPages[] = {
     {"ADDRESS_NOT_LOCAL", "The configured address does not exist on this host.",
      "DHCP or a VPN has not assigned it yet, the interface is down, the address has changed, or "
      "the configuration is for another host.",
-     "List this host's addresses with `ip -brief address`, and correct gossip.bind."},
+     "List this host's addresses with `ip -brief address`, and correct gossip.bind. With bind = "
+     "\"auto:7950\", the node follows address changes."},
     {"ADDRESS_NOT_PERMITTED", "This user does not have permission to listen on the port.",
      "Ports below 1024 require root or the CAP_NET_BIND_SERVICE capability.",
      "Configure a port of 1024 or higher."},

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/config/address.h"
+#include "cmd/config/automatic_bind.h"
 #include "cmd/config/http_bind.h"
 #include "cmd/config/service_user.h"
 #include "cmd/http/http_listener.h"
@@ -68,7 +69,8 @@ class AddressChecker {
       const std::string code = ErrorCode(status);
       if (status.ok() || (code == "ADDRESS_IN_USE" && IsOurs(text))) continue;
       Add(FindingLevel::kError, "gossip.bind", code, std::string(status.message()),
-          BindFix(code, *endpoint));
+          code == "ADDRESS_NOT_LOCAL" ? LostAddressFix(LookAtThisHost(), *endpoint)
+                                      : BindFix(code, *endpoint));
     }
   }
 

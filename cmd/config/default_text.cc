@@ -1,6 +1,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/config/config.h"
+#include "cmd/config/first_config.h"
 #include "cmd/config/schema.h"
 
 namespace sotto {
@@ -20,9 +21,35 @@ std::string EncryptionText(const DefaultConfigParams& params) {
          "# kek = \"file:/etc/sotto/kek\"      # or folder:PATH, credential:NAME, env:NAME\n";
 }
 
+std::string OneOrList(const std::vector<std::string>& texts) {
+  return texts.size() == 1 ? QuoteToml(texts.front()) : List(texts);
+}
+
+std::string TagsText(const std::vector<Tag>& tags) {
+  if (tags.empty()) return "# tags    = { role = \"gateway\", zone = \"fra1-a\" }\n";
+  std::vector<std::string> pairs;
+  for (const Tag& tag : tags) pairs.push_back(QuoteToml(tag.key) + " = " + QuoteToml(tag.value));
+  return absl::StrCat("tags      = { ", absl::StrJoin(pairs, ", "), " }\n");
+}
+
+std::string AddressText(const FirstConfig& first) {
+  return absl::StrCat(
+      "# Address to listen on, for UDP and TCP. This setting is required.\n"
+      "bind    = ",
+      first.bind.empty() ? QuoteToml(first.params.bind) : OneOrList(first.bind), "\n",
+      first.advertise.empty()
+          ? "# advertise = \"203.0.113.7:7950\"   # address that other nodes use, if not `bind`\n"
+          : absl::StrCat("advertise = ", OneOrList(first.advertise), "\n"));
+}
+
 }  // namespace
 
 std::string DefaultConfigText(const DefaultConfigParams& params) {
+  return FirstConfigText({params});
+}
+
+std::string FirstConfigText(const FirstConfig& first) {
+  const DefaultConfigParams& params = first.params;
   const std::string url = params.store_url.empty()
                               ? absl::StrCat("sqlite:", params.state_dir, "/sotto.db")
                               : params.store_url;
@@ -45,16 +72,8 @@ std::string DefaultConfigText(const DefaultConfigParams& params) {
       "[node]\n"
       "cluster   = ",
       QuoteToml(params.cluster), "          # must match the certificate\n", name_line,
-      "# tags    = { role = \"gateway\", zone = \"fra1-a\" }\n"
-      "state_dir = ",
-      QuoteToml(params.state_dir),
-      "\n\n"
-      "[gossip]\n"
-      "# Address to listen on, for UDP and TCP. This setting is required.\n"
-      "bind    = ",
-      QuoteToml(params.bind),
-      "\n"
-      "# advertise = \"203.0.113.7:7950\"   # address that other nodes use, if not `bind`\n"
+      TagsText(first.tags), "state_dir = ", QuoteToml(params.state_dir), "\n\n[gossip]\n",
+      AddressText(first),
       "# Seed nodes to join. One reachable node is enough. sottod retries indefinitely.\n"
       "join    = ",
       List(params.join), "\nprofile = ", QuoteToml(params.profile),

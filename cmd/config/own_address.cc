@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/config/address_flags.h"
 #include "cmd/config/schema.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
@@ -40,14 +41,28 @@ std::optional<Endpoint> FromSockaddr(const sockaddr* address) {
   return out;
 }
 
+bool IsLinkLocalV4(const Endpoint& ip) { return IsV4(ip) && ip.ip[12] == 169 && ip.ip[13] == 254; }
+
+bool IsLinkLocal(const Endpoint& ip) {
+  return !IsV4(ip) && ip.ip[0] == 0xfe && (ip.ip[1] & 0xc0) == 0x80;
+}
+
+bool Contains(const std::vector<Endpoint>& ips, const Endpoint& ip) {
+  return std::find(ips.begin(), ips.end(), ip) != ips.end();
+}
+
 std::vector<HostView::Address> InterfaceAddresses() {
+  const FlaggedAddresses flagged = ReadFlaggedAddresses();
   std::vector<HostView::Address> out;
   ifaddrs* list = nullptr;
   if (getifaddrs(&list) != 0) return out;
   const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owner(list, &freeifaddrs);
   for (const ifaddrs* at = list; at != nullptr; at = at->ifa_next) {
     const std::optional<Endpoint> ip = FromSockaddr(at->ifa_addr);
-    if (ip.has_value() && (at->ifa_flags & IFF_UP) != 0) out.push_back({at->ifa_name, *ip});
+    if (!ip.has_value() || (at->ifa_flags & IFF_UP) == 0) continue;
+    if (Contains(flagged.tentative, *ip)) continue;
+    out.push_back({at->ifa_name, *ip,
+                   IsLinkLocal(*ip) || IsLinkLocalV4(*ip) || Contains(flagged.short_lived, *ip)});
   }
   return out;
 }
@@ -98,10 +113,6 @@ std::string HostText(const Endpoint& ip) {
   return text.substr(0, text.rfind(':'));
 }
 
-bool IsLinkLocal(const Endpoint& ip) {
-  return !IsV4(ip) && ip.ip[0] == 0xfe && (ip.ip[1] & 0xc0) == 0x80;
-}
-
 // The addresses that one name may mean, the best one first; or why there is none.
 struct Candidates {
   std::vector<Endpoint> ips;
@@ -120,6 +131,7 @@ class Chooser {
     });
     std::stable_partition(out.ips.begin(), out.ips.end(),
                           [](const Endpoint& ip) { return IsV4(ip); });
+    std::stable_partition(out.ips.begin(), out.ips.end(), std::not_fn(IsLinkLocalV4));
     if (had_any && out.ips.empty()) {
       out.why_none = own.wants_ipv6 ? "the interface has no IPv6 address that other hosts can reach"
                                     : "the interface has no address that other hosts can reach";
@@ -136,6 +148,7 @@ class Chooser {
       interfaces.insert(address.interface);
       if (address.interface == name) out.ips.push_back(address.ip);
     }
+    PutLastingFirst(out.ips.begin(), out.ips.end());
     if (!out.ips.empty()) return out;
     out.ips = host_.look_up(name);
     if (out.ips.empty()) {
@@ -157,15 +170,23 @@ class Chooser {
     for (const bool is_v6 : {false, true}) {
       if (is_ipv6 && !is_v6) continue;
       const std::optional<Endpoint> ip = host_.outward(is_v6);
-      if (ip.has_value()) out.ips.push_back(*ip);
+      if (ip.has_value()) out.ips.push_back(LastingAddressFor(host_, *ip));
     }
+    const auto routed = static_cast<std::ptrdiff_t>(out.ips.size());
     // Without a route to elsewhere, an address of a network that ends here will do.
     for (const HostView::Address& address : host_.addresses) {
       const bool is_known = std::find(out.ips.begin(), out.ips.end(), address.ip) != out.ips.end();
       if (!is_known && !IsLoopback(address.ip)) out.ips.push_back(address.ip);
     }
+    PutLastingFirst(out.ips.begin() + routed, out.ips.end());
     if (out.ips.empty()) out.why_none = "only the loopback interface has an address";
     return out;
+  }
+
+  void PutLastingFirst(std::vector<Endpoint>::iterator begin,
+                       std::vector<Endpoint>::iterator end) const {
+    std::stable_partition(
+        begin, end, [this](const Endpoint& ip) { return !FindLocal(host_, ip)->is_short_lived; });
   }
 
   bool IsHere(const Endpoint& ip) const {
@@ -177,16 +198,30 @@ class Chooser {
   const bool must_be_local_;
 };
 
+// Whether `own` is the IPv6 half of a dual-stack pair and adds no address on this host.
+bool IsRedundant(const OwnAddress& own, const std::vector<std::string>& entries,
+                 const Chooser& chooser) {
+  if (!own.wants_ipv6 || !IsDualStackEntry(own, entries)) return false;
+  const std::vector<Endpoint> ipv6 = chooser.Find(own).ips;
+  const std::vector<Endpoint> any = chooser.Find({own.address, false}).ips;
+  return ipv6.empty() || (!any.empty() && ipv6.front() == any.front());
+}
+
 // Replaces the names in one setting's list.
 void ChooseIn(std::string_view key, bool must_be_local, const HostView& host,
               std::vector<std::string>* texts, ConfigResult* loaded) {
   const std::string where = loaded->OriginOf(key);
+  const Chooser chooser(host, must_be_local);
+  std::erase_if(*texts, [&chooser, entries = *texts](const std::string& text) {
+    const absl::StatusOr<OwnAddress> own = ParseOwnAddress(text, kDefaultPort);
+    return own.ok() && IsRedundant(*own, entries, chooser);
+  });
   bool is_changed = false;
   for (std::string& text : *texts) {
     const absl::StatusOr<OwnAddress> own = ParseOwnAddress(text, kDefaultPort);
     if (!own.ok() || own->address.is_ip) continue;
     const std::string& name = own->address.host;
-    const Candidates found = Chooser(host, must_be_local).Find(*own);
+    const Candidates found = chooser.Find(*own);
     if (found.ips.empty()) {
       loaded->findings.push_back({FindingLevel::kError, "ADDRESS_NOT_LOCAL", where,
                                   absl::StrCat(std::string(key), ": ", name, ": ", found.why_none),
@@ -238,6 +273,43 @@ std::string ToString(const OwnAddress& own) {
 }
 
 HostView LookAtThisHost() { return {InterfaceAddresses(), &LookUp, &Outward}; }
+
+const HostView::Address* FindLocal(const HostView& host, const Endpoint& ip) {
+  const auto found = std::find_if(host.addresses.begin(), host.addresses.end(),
+                                  [&ip](const auto& address) { return address.ip.ip == ip.ip; });
+  return found == host.addresses.end() ? nullptr : &*found;
+}
+
+std::optional<Endpoint> ChooseLocal(const OwnAddress& own, const HostView& host) {
+  HostView without_dns = host;
+  without_dns.look_up = [](const std::string&) { return std::vector<Endpoint>(); };
+  const std::vector<Endpoint> ips = Chooser(without_dns, /*must_be_local=*/true).Find(own).ips;
+  if (ips.empty()) return std::nullopt;
+  return ips.front();
+}
+
+Endpoint LastingAddressFor(const HostView& host, const Endpoint& ip) {
+  const HostView::Address* const found = FindLocal(host, ip);
+  if (found == nullptr || !found->is_short_lived) return ip;
+  Endpoint best = ip;
+  std::ptrdiff_t longest_prefix = -1;
+  for (const HostView::Address& other : host.addresses) {
+    if (other.is_short_lived || other.interface != found->interface) continue;
+    const std::ptrdiff_t prefix =
+        std::mismatch(ip.ip.begin(), ip.ip.end(), other.ip.ip.begin()).first - ip.ip.begin();
+    // The second half of an IPv6 address does not identify the network.
+    const std::ptrdiff_t network = IsV4(ip) ? prefix : std::min<std::ptrdiff_t>(prefix, 8);
+    if (IsV4(other.ip) != IsV4(ip) || network <= longest_prefix) continue;
+    longest_prefix = network;
+    best = other.ip;
+  }
+  return best;
+}
+
+bool IsDualStackEntry(const OwnAddress& own, const std::vector<std::string>& entries) {
+  const std::string other = ToString(OwnAddress{own.address, !own.wants_ipv6});
+  return !own.address.is_ip && std::find(entries.begin(), entries.end(), other) != entries.end();
+}
 
 void ChooseAddresses(ConfigResult* loaded, const HostView& host) {
   Config::Gossip& gossip = loaded->config.gossip;

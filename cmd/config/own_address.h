@@ -6,8 +6,8 @@
 //   "auto:7950"            the one that this machine's way to others begins at
 //   "[eth0]:7950"          brackets: its IPv6 address; without, IPv4 where there is one
 //
-// Chosen when a node starts; a later change counts from the next start. Nothing is sent to find
-// out, but the questions that looking up a host's name takes.
+// A name that is listed with and without brackets means each IP version that the host has.
+// The choice is made when a node starts. It sends nothing except the lookup of a host name.
 #ifndef SOTTO_CMD_CONFIG_OWN_ADDRESS_H_
 #define SOTTO_CMD_CONFIG_OWN_ADDRESS_H_
 
@@ -41,12 +41,25 @@ struct HostView {
   struct Address {
     std::string interface;
     Endpoint ip;
+    bool is_short_lived = false;  // temporary, deprecated or link-local
   };
   std::vector<Address> addresses;  // of the interfaces that are up, in the kernel's order
   std::function<std::vector<Endpoint>(const std::string& host)> look_up;
   std::function<std::optional<Endpoint>(bool is_ipv6)> outward;
 };
 HostView LookAtThisHost();
+
+// Null if the host does not have `ip`. The port is ignored.
+const HostView::Address* FindLocal(const HostView& host, const Endpoint& ip);
+
+// The address that "auto" or an interface name selects, without a port. Nothing for a host name.
+std::optional<Endpoint> ChooseLocal(const OwnAddress& own, const HostView& host);
+
+// `ip`, unless it is short-lived and its interface has a lasting address of the same IP version.
+Endpoint LastingAddressFor(const HostView& host, const Endpoint& ip);
+
+// Whether `entries` has the name of `own` both with and without brackets.
+bool IsDualStackEntry(const OwnAddress& own, const std::vector<std::string>& entries);
 
 // Replaces names in `loaded`'s settings by addresses, and tells each choice in a finding: a note
 // ADDRESS_CHOSEN with the other candidates, or an error ADDRESS_NOT_LOCAL. May block on the lookup

@@ -104,7 +104,7 @@ class Daemon {
 
   // The signals are taken first: one that comes during the start is not lost.
   absl::Status Start(bool secrets_locked, bool accept_rollback);
-  DaemonExit Run();
+  DaemonExit Run(SelfRestart* restart);
 
  private:
   void WaitForSignal();
@@ -117,6 +117,7 @@ class Daemon {
   void RestoreSocketGroups() const;
   void WaitForTick();
   void Tick();
+  void FollowAddress();
   void BeginDiscovery();
   IssuerService* MakeIssuerService();
   void MakeCaKeeper();
@@ -135,6 +136,7 @@ class Daemon {
   const ConfigResult loaded_;
   DaemonLog* const log_;
   EndGuard* const guard_;
+  SelfRestart* restart_ = nullptr;
   EventRing events_;
   asio::io_context io_{1};
   asio::signal_set signals_;
@@ -392,15 +394,17 @@ void Daemon::LogReady() {
   NotifyReady();
 }
 
-DaemonExit Daemon::Run() {
+DaemonExit Daemon::Run(SelfRestart* restart) {
+  restart_ = restart;
   WaitForSignal();
   WaitForTick();
   if (const auto timeout = WatchdogTimeout()) FeedWatchdog(*timeout / 6);
   Tick();
   io_.run();
 
-  NotifyStopping();
-  guard_->Arm(kEndLimit, kExitOk);
+  const DaemonExit exit = restart->is_prepared() ? kExitTryAgain : kExitOk;
+  if (!restart->is_prepared()) NotifyStopping();
+  guard_->Arm(kEndLimit, exit);
   // From here on a second SIGTERM ends the process by itself, and the others mean nothing.
   error_code ignored;
   signals_.clear(ignored);
@@ -416,8 +420,9 @@ DaemonExit Daemon::Run() {
   log_->Finish();
   // A command that still waits for its timeout holds a pool thread; the process does not wait for
   // it.
-  if (!all_done) std::_Exit(kExitOk);
-  return kExitOk;
+  if (!all_done && restart->is_prepared()) restart->Exec();
+  if (!all_done) std::_Exit(exit);
+  return exit;
 }
 
 void Daemon::WaitForSignal() {
@@ -514,9 +519,18 @@ void Daemon::WaitForTick() {
   tick_.expires_after(kTickInterval);
   tick_.async_wait([this](error_code error) {
     if (error) return;
+    FollowAddress();
     Tick();
     WaitForTick();
   });
+}
+
+void Daemon::FollowAddress() {
+  const Standing standing = parts_.node->View()->standing;
+  if (leaving_ || standing.leaving || standing.left) return;
+  if (!restart_->IsDue([this](const LogRecord& record) { log_->Write(record); })) return;
+  restart_->Prepare(backend_->Tags());
+  EndForRestart();
 }
 
 // Every few seconds: counts held back by the log, the service manager's status line, and a word
@@ -617,12 +631,13 @@ void Daemon::OnQuery(const ReceivedQuery& query) {
 }  // namespace
 
 DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log,
-                     bool secrets_locked, bool accept_rollback) {
-  EndGuard guard([log] {
+                     bool secrets_locked, bool accept_rollback, SelfRestart* restart) {
+  EndGuard guard([log, restart] {
     log->Write({LogLevel::kWarn,
                 "end_hung",
                 {{"message", "the shutdown did not finish in time; sottod exits anyway"}}});
     log->Flush();
+    if (restart->is_prepared()) restart->Exec();
   });
   Daemon daemon(sources, loaded, log, &guard);
   if (const absl::Status status = daemon.Start(secrets_locked, accept_rollback); !status.ok()) {
@@ -633,7 +648,7 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, D
     log->Finish();
     return code;
   }
-  return daemon.Run();
+  return daemon.Run(restart);
 }
 
 }  // namespace sotto

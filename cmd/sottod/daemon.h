@@ -9,13 +9,15 @@
 
 #include "cmd/config/config.h"
 #include "cmd/sottod/log.h"
+#include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
 
 namespace sotto {
 
-// `loaded` is OK and checked. `secrets_locked`: what HardenProcess said.
+// `loaded` is OK and checked. `secrets_locked`: what HardenProcess said. If `restart` is prepared
+// on return, the node has stopped for an address change, and the caller must execute it.
 DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log,
-                     bool secrets_locked, bool accept_rollback);
+                     bool secrets_locked, bool accept_rollback, SelfRestart* restart);
 
 }  // namespace sotto
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -14,19 +15,21 @@
 #include "cmd/config/check_config.h"
 #include "cmd/config/config.h"
 #include "cmd/config/finding_text.h"
-#include "cmd/config/own_address.h"
 #include "cmd/sottod/advice.h"
 #include "cmd/sottod/command_line.h"
 #include "cmd/sottod/daemon.h"
 #include "cmd/sottod/log.h"
 #include "cmd/sottod/outbox.h"
 #include "cmd/sottod/process.h"
+#include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
 #include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {
 namespace {
+
+constexpr std::chrono::seconds kRetryPause{2};
 
 // To standard error, which may be a pipe that nobody reads: no service waits for that.
 void Say(std::string text, LogLevel level = LogLevel::kError,
@@ -92,8 +95,9 @@ std::vector<ConfigFinding> Check(const ConfigResult& loaded, bool check_only) {
   return CheckConfig(loaded, options);
 }
 
-int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_locked) {
-  const ConfigResult loaded = LoadNodeConfig(sources);
+int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_locked,
+          SelfRestart* restart) {
+  const ConfigResult loaded = restart->Load(sources);
   if (IsUnconfigured(sources, loaded)) {
     Say(UnconfiguredText());
     return kStartBadConfig;
@@ -133,7 +137,7 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
          "config_note",
          {{"code", finding.code}, {"where", finding.where}, {"message", finding.message}}});
   }
-  return RunDaemon(sources, loaded, log->get(), secrets_locked, flags.accept_rollback);
+  return RunDaemon(sources, loaded, log->get(), secrets_locked, flags.accept_rollback, restart);
 }
 
 int Main(int argc, char** argv) {
@@ -158,7 +162,14 @@ int Main(int argc, char** argv) {
       return kExitUsage;
     }
   }
-  return Start(sources, flags, secrets_locked);
+  SelfRestart restart(argv);
+  const int exit = Start(sources, flags, secrets_locked, &restart);
+  // After an address change, there may be no service manager to repeat a start that failed.
+  if (exit != kExitTryAgain || !(restart.is_prepared() || restart.was_restarted())) return exit;
+  if (!restart.is_prepared()) std::this_thread::sleep_for(kRetryPause);
+  restart.Exec();
+  Say(ErrorText("START_FAILED", "sottod cannot execute its own program to use the new address"));
+  return exit;
 }
 
 }  // namespace

@@ -69,12 +69,33 @@ bool KnowsOtherMachines(const Config& config, const PeerBook& peers) {
   return false;
 }
 
+// A dual-stack peer is contacted at an address of an IP version that this node listens on.
+void UseReachableAddress(const Config& config, const std::vector<KnownPeer>& peers,
+                         std::string* contact) {
+  const auto is_reachable = [&config](const Endpoint& address) {
+    return std::any_of(
+        config.gossip.bind.begin(), config.gossip.bind.end(),
+        [&address](const std::string& bound) { return bound.starts_with('[') != IsV4(address); });
+  };
+  for (const KnownPeer& peer : peers) {
+    if (ToString(peer.addresses.front()) != *contact) continue;
+    const auto found = std::find_if(peer.addresses.begin(), peer.addresses.end(), is_reachable);
+    if (found != peer.addresses.end()) *contact = ToString(*found);
+    return;
+  }
+}
+
 // The configured contacts, then peers known before.
 std::vector<std::string> ContactsOf(const Config& config, const PeerBook& peers, uint32_t boot,
                                     const LogSink& log) {
-  const std::vector<std::string> contacts =
+  std::vector<std::string> contacts =
       AddKnownContacts(config.gossip.join, peers, config.gossip.rejoin_after_leave,
                        std::hash<std::string>()(config.node.name) + boot);
+  const std::vector<KnownPeer> book = peers.Peers();
+  for (auto at = contacts.begin() + std::ssize(config.gossip.join); at != contacts.end();) {
+    UseReachableAddress(config, book, &*at);
+    at = std::find(contacts.begin(), at, *at) == at ? at + 1 : contacts.erase(at);
+  }
   const std::vector<std::string> known(
       contacts.begin() + static_cast<std::ptrdiff_t>(config.gossip.join.size()), contacts.end());
   if (!known.empty()) {

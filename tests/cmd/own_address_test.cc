@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/config/automatic_bind.h"
+#include "cmd/sottod/address_watch.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/support/status_matchers.h"
 
@@ -18,7 +20,12 @@ using testing::ElementsAre;
 HostView MakeHost(const std::vector<std::pair<std::string, std::string>>& addresses,
                   const std::string& outward = "", const std::string& outward_v6 = "") {
   HostView host;
-  for (const auto& [interface, ip] : addresses) host.addresses.push_back({interface, *ParseIp(ip)});
+  // A leading "~" marks a short-lived address.
+  for (const auto& [interface, ip] : addresses) {
+    const bool is_short_lived = ip.starts_with('~');
+    host.addresses.push_back(
+        {interface, *ParseIp(ip.substr(is_short_lived ? 1 : 0)), is_short_lived});
+  }
   host.look_up = [](const std::string& name) {
     const std::map<std::string, std::vector<std::string>> names = {
         {"gw-1", {"127.0.1.1"}},
@@ -139,6 +146,79 @@ TEST(ChooseAddresses, ANewAddressNeedsARestart) {
   EXPECT_THAT(ConfigDiff(before, Load("bind='eth0'\n")), ElementsAre());
   ASSERT_EQ(ConfigDiff(before, after).size(), 1u);
   EXPECT_EQ(ConfigDiff(before, after)[0].key, "gossip.bind");
+}
+
+TEST(ChooseAddresses, PrefersAnAddressThatLasts) {
+  const HostView host = MakeHost(
+      {{"eth0", "~169.254.1.1"}, {"eth0", "~fd00::77"}, {"eth0", "fd01::5"}, {"eth0", "fd00::5"}},
+      "", "fd00::77");
+  EXPECT_THAT(Load("bind='auto'\n", host).config.gossip.bind, ElementsAre("[fd00::5]:7950"));
+  EXPECT_THAT(Load("bind='eth0'\n", host).config.gossip.bind, ElementsAre("[fd01::5]:7950"));
+}
+
+TEST(ChooseAddresses, ADualStackPairUsesTheVersionsThatExist) {
+  const auto bound = [](const HostView& host) {
+    const ConfigResult result = Load("bind=['auto','[auto]']\n", host);
+    EXPECT_TRUE(result.ok()) << result.status();
+    return result.config.gossip.bind;
+  };
+  EXPECT_THAT(bound(Host()), ElementsAre("192.168.7.2:7950", "[fd00::5]:7950"));
+  EXPECT_THAT(bound(MakeHost({{"eth0", "10.0.0.2"}})), ElementsAre("10.0.0.2:7950"));
+  EXPECT_THAT(bound(MakeHost({{"eth0", "fd00::2"}})), ElementsAre("[fd00::2]:7950"));
+  EXPECT_FALSE(Load("bind=['auto','[auto]']\n", MakeHost({{"lo", "127.0.0.1"}})).ok());
+}
+
+TEST(AutomaticBind, NamesTheAddressThatReachedTheCluster) {
+  EXPECT_THAT(AutomaticBind(Host(), std::nullopt), ElementsAre("auto:7950"));
+  EXPECT_THAT(AutomaticBind(Host(), ParseIp("10.0.3.11")), ElementsAre("eth0:7950", "[eth0]:7950"));
+  EXPECT_THAT(AutomaticBind(Host(), ParseIp("10.0.3.99")), ElementsAre("10.0.3.99:7950"));
+  EXPECT_THAT(AutomaticBind(Host(), ParseIp("127.0.0.1")), ElementsAre("127.0.0.1:7950"));
+  const HostView ipv6 = MakeHost(
+      {{"docker0", "172.17.0.1"}, {"eth0", "~fd00::77"}, {"eth0", "fd00::5"}}, "", "fd00::77");
+  EXPECT_THAT(AutomaticBind(ipv6, std::nullopt), ElementsAre("[auto]:7950"));
+  EXPECT_THAT(AutomaticBind(ipv6, ParseIp("fd00::77")), ElementsAre("[auto]:7950"));
+}
+
+TEST(LostAddressFix, NamesTheSettingAndItsNewValue) {
+  EXPECT_THAT(
+      LostAddressFix(Host(), *ParseEndpoint("10.0.3.7:8000")),
+      testing::HasSubstr(R"(replace "10.0.3.7:8000" with "eth0:8000" (now 10.0.3.11:8000))"));
+}
+
+std::string Change(const std::vector<std::string>& bind, const HostView& before,
+                   const HostView& after) {
+  Config::Gossip gossip;
+  gossip.bind = bind;
+  return AddressWatch(gossip, before).FindChange(after);
+}
+
+TEST(AddressWatch, MovesWhenTheAddressIsGoneOrABetterOneAppears) {
+  const HostView first = MakeHost({{"eth0", "10.0.0.2"}}, "10.0.0.2");
+  const HostView second = MakeHost({{"eth0", "10.0.0.3"}}, "10.0.0.3");
+  const HostView dual = MakeHost({{"eth0", "10.0.0.2"}, {"eth0", "fd00::2"}}, "10.0.0.2");
+  EXPECT_EQ(Change({"auto:7950"}, first, second),
+            "auto:7950 changed from 10.0.0.2:7950 to 10.0.0.3:7950");
+  EXPECT_NE(Change({"eth0:7950"}, first, second), "");
+  EXPECT_NE(Change({"auto:7950"}, MakeHost({{"docker0", "172.17.0.1"}}),
+                   MakeHost({{"docker0", "172.17.0.1"}, {"eth0", "10.0.0.2"}}, "10.0.0.2")),
+            "");
+  EXPECT_NE(Change({"[eth0]:7950"}, dual, MakeHost({{"eth0", "~fd00::2"}, {"eth0", "fd01::2"}})),
+            "");
+  EXPECT_NE(Change({"auto:7950", "[auto]:7950"}, first, dual), "");
+  EXPECT_NE(Change({"auto:7950", "[auto]:7950"}, dual, first), "");
+}
+
+TEST(AddressWatch, StaysOtherwise) {
+  const HostView first = MakeHost({{"eth0", "10.0.0.2"}, {"docker0", "172.17.0.1"}}, "10.0.0.2");
+  const HostView virtual_ip =
+      MakeHost({{"eth0", "10.0.0.100"}, {"eth0", "10.0.0.2"}}, "10.0.0.100");
+  const HostView no_lease = MakeHost({{"docker0", "172.17.0.1"}});
+  for (const HostView& after : {first, virtual_ip, no_lease, MakeHost({})}) {
+    for (const char* bind : {"auto:7950", "eth0:7950", "10.0.0.2:7950", "gw-1.internal:7950"}) {
+      EXPECT_EQ(Change({bind}, first, after), "") << bind;
+    }
+    EXPECT_EQ(Change({"auto:7950", "[auto]:7950"}, first, after), "");
+  }
 }
 
 TEST(LookAtThisHost, KnowsItsLoopback) {

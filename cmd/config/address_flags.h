@@ -1,0 +1,22 @@
+// What the kernel knows about the lifetime of this host's addresses.
+//
+// Threads: safe. If the kernel cannot be asked, the lists are empty.
+#ifndef SOTTO_CMD_CONFIG_ADDRESS_FLAGS_H_
+#define SOTTO_CMD_CONFIG_ADDRESS_FLAGS_H_
+
+#include <vector>
+
+#include "gossip/base/member.h"
+
+namespace sotto {
+
+struct FlaggedAddresses {
+  std::vector<Endpoint> short_lived;  // temporary (RFC 8981) or deprecated
+  std::vector<Endpoint> tentative;    // duplicate address detection is running or has failed
+};
+
+FlaggedAddresses ReadFlaggedAddresses();
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_CONFIG_ADDRESS_FLAGS_H_
