@@ -75,10 +75,12 @@ constexpr CodeInfo kPages[] = {
      "Two hosts have the same name, or this host was reinstalled.",
      "Choose another name with --name NAME. To replace a lost member, create a token for its name "
      "with `sotto invite NAME` on an issuer."},
+    {"NEEDS_ROOT", "This user does not have permission to set up the system service.",
+     "The command was not run as root.",
+     "Run the same command with sudo. To run a node as this user, add --dir DIR."},
     {"NOT_INSTALLED", "sotto cannot set up the system service on this host.",
-     "The command was not run as root, or the sotto package is not installed.",
-     "Run the command with sudo on a host that has the package. To run without root or the "
-     "package, add --dir DIR."},
+     "The sotto package is not installed.",
+     "Install the package. To run without it, add --dir DIR."},
     {"NO_ISSUER", "This node cannot issue certificates.",
      "It is not an issuer: it does not have the CA private key.",
      "Run the command on an issuer, usually the host where `sotto init` ran. To make this node an "

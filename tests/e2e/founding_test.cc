@@ -9,6 +9,8 @@
 #include <boost/json/serialize.hpp>
 #include <chrono>
 #include <filesystem>
+#include <fstream>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -119,6 +121,32 @@ class Founding : public testing::Test {
     return alive;
   }
 
+  // Runs a shell command on a host. $SOTTO is the tool.
+  Result Shell(int host, const std::string& command) {
+    ChildProcess::Options options;
+    options.argv = {"/bin/sh", "-ec",
+                    absl::StrCat("PATH=/usr/sbin:/usr/bin:/sbin:/bin; SOTTO=",
+                                 std::filesystem::current_path().string(), "/cmd/sotto/sotto; cd ",
+                                 folder_.path(), "; ", command)};
+    options.output = absl::StrCat(folder_.path(), "/said-", ++calls_);
+    options.net_namespace = network_->net_namespace(host);
+    const auto shell = ChildProcess::Start(options);
+    EXPECT_TRUE(shell.ok()) << shell.status();
+    started_.insert(host);
+    return {(*shell)->Wait(seconds(120)).value_or(-1), ReadFile(options.output)};
+  }
+
+  std::string Get(int host, const std::string& path, const std::string& field = "data") const {
+    const auto answer = Api(host).Get(path);
+    return answer.ok() ? boost::json::serialize(*At(*answer, field)) : "";
+  }
+
+  static bool Eventually(const std::function<bool()>& condition) {
+    const auto end = std::chrono::steady_clock::now() + seconds(90);
+    while (!condition() && std::chrono::steady_clock::now() < end) usleep(50'000);
+    return condition();
+  }
+
   TempDir folder_;
   std::unique_ptr<HostNetwork> network_;
   std::set<int> started_;
@@ -180,6 +208,101 @@ TEST_F(Founding, AMemberWhoseDiskIsGoneComesBackByItsName) {
   while (back.exit != 0 && std::chrono::steady_clock::now() < end) back = Join(1, own);
   EXPECT_EQ(back.exit, 0) << back.said;
   EXPECT_EQ(AliveAt(0), (std::set<std::string>{"gw-1", "gw-2"}));
+}
+
+TEST_F(Founding, ARunningNodeFollowsItsAddressAndKeepsItsTagsAndSecrets) {
+  std::ofstream(folder_.File("token")) << Init();
+  const Result joined =
+      Shell(1,
+            "$SOTTO join --token-file token --dir 1 --name gw-2 --tag role=edge --no-start;"
+            "export KEK=$(head -c 32 /dev/urandom | base64) SOTTO_ENCRYPTION__KEK=env:KEK;"
+            "$SOTTO join --token-file token --dir 1 --name gw-2 --tag role=edge;"
+            "$SOTTO --config 1/sottod.toml tags set load=high");
+  ASSERT_EQ(joined.exit, 0) << joined.said;
+  const std::string pid = Get(1, "/v1/status", "data.pid");
+  ASSERT_EQ(Shell(1, "ip addr flush dev eth0; ip addr add 10.77.0.99/24 dev eth0").exit, 0);
+  EXPECT_TRUE(Eventually([&] {
+    return Get(0, "/v1/members/gw-2").find("10.77.0.99:7950") != std::string::npos &&
+           AliveAt(0).size() == 2 && AliveAt(1).size() == 2;
+  }));
+  EXPECT_THAT(Get(0, "/v1/members/gw-2"), HasSubstr(R"({"load":"high","role":"edge"})"));
+  EXPECT_EQ(Get(1, "/v1/status", "data.pid"), pid);
+}
+
+TEST_F(Founding, DualStackAndIpv6OnlyHostsMix) {
+  ASSERT_EQ(Shell(0, "ip addr add fd77::1/64 dev eth0 nodad").exit, 0);
+  ASSERT_EQ(Shell(1, "ip addr add fd77::2/64 dev eth0 nodad").exit, 0);
+  ASSERT_EQ(Shell(2,
+                  "ip -4 addr flush dev eth0; ip addr add fd77::3/64 dev eth0 nodad;"
+                  "ip addr add fd77::33/64 dev eth0 nodad preferred_lft 0")
+                .exit,
+            0);
+  const std::string token = Init();
+  EXPECT_THAT(Join(1, token).said, HasSubstr("listens on 10.77.0.2 (eth0) and [fd77::2] (eth0)"));
+  const Result joined = Join(2, token);
+  ASSERT_EQ(joined.exit, 0) << joined.said;
+  EXPECT_EQ(Get(2, "/v1/status", "data.advertised"), R"(["[fd77::3]:7950"])");
+  for (const int host : {0, 1, 2})
+    EXPECT_TRUE(Eventually([&] { return AliveAt(host).size() == 3; }));
+}
+
+TEST_F(Founding, TheSameCommandAgainChangesNothing) {
+  Init();
+  const std::string token = Invite();
+  ASSERT_EQ(Join(1, token).exit, 0);
+  const std::string files = "cat [01]/sottod.toml [01]/pki/* 0/state/invitations | cksum";
+  const std::string before = Shell(0, files).said, pid = Get(1, "/v1/status", "data.pid");
+  for (const Result& again :
+       {Sotto(0, {"init", "edge", "--dir", Folder(0), "--name", Name(0)}), Join(1, token)}) {
+    EXPECT_EQ(again.exit, 0) << again.said;
+    EXPECT_THAT(again.said, HasSubstr("Nothing was changed."));
+  }
+  const std::vector<std::pair<Result, std::string>> refusals = {
+      {Sotto(0, {"init", "other", "--dir", Folder(0)}), "names cluster other"},
+      {Sotto(1, {"init", "edge", "--dir", Folder(1)}), "did not create the cluster"},
+      {Sotto(1, {"join", token, "--dir", Folder(1), "--advertise", "10.9.9.9"}),
+       "--advertise is 10.9.9.9:7950, but gossip.advertise is not set"},
+  };
+  for (const auto& [result, difference] : refusals) {
+    EXPECT_EQ(result.exit, 5) << result.said;
+    EXPECT_THAT(result.said, testing::AllOf(HasSubstr(difference), HasSubstr("sotto reset")));
+  }
+  EXPECT_EQ(Shell(0, files).said, before);
+  EXPECT_EQ(Get(1, "/v1/status", "data.pid"), pid);
+}
+
+TEST_F(Founding, TheTokenComesInAnyShape) {
+  std::ofstream(folder_.File("token")) << Init();
+  int count = 0;
+  for (const char* command : {
+           "$SOTTO join - < token",
+           "$SOTTO join ./token",
+           "$SOTTO join \"'$(cat token)'.\"",
+           "$SOTTO join $($SOTTO --config 0/sottod.toml invite)",
+           "$SOTTO --config 0/sottod.toml invite -o json | $SOTTO join",
+           R"(fold -w 30 token | sed 's/^/> /; s/$/\r/; $s/$/\nRegards/' | $SOTTO join)",
+           "iconv -t UTF-16 token > wide; $SOTTO join --token-file wide",
+       }) {
+    ++count;
+    const Result joined =
+        Shell(1, absl::StrCat(command, " --no-start --dir h", count, " --name h", count));
+    EXPECT_EQ(joined.exit, 0) << command << '\n' << joined.said;
+  }
+  const std::string part = ReadFile(folder_.File("token")).substr(0, 50);
+  const Result cut = Sotto(1, {"join", "\"" + part + "\".", "--dir", Folder(1)});
+  EXPECT_THAT(cut.said, HasSubstr("TOKEN_INCOMPLETE"));
+  EXPECT_THAT(cut.said, testing::Not(HasSubstr(part.substr(10))));
+}
+
+TEST_F(Founding, InitTakesAnAdvertisedAddressADatabaseAndAPipedPassword) {
+  const Result founded = Shell(
+      0,
+      "echo secret | $SOTTO init edge --dir 0 --name gw-1 --bind eth0:8000 --advertise 10.9.9.9 "
+      "--store sqlite:db/keys.db --password-file /dev/stdin --no-start");
+  ASSERT_EQ(founded.exit, 0) << founded.said;
+  EXPECT_THAT(ReadFile(Folder(0) + "/sottod.toml"), HasSubstr("\nadvertise = \"10.9.9.9:8000\""));
+  EXPECT_TRUE(std::filesystem::exists(folder_.File("db/keys.db")));
+  EXPECT_EQ(ReadFile(Folder(0) + "/store.password"), "secret\n");
 }
 
 }  // namespace

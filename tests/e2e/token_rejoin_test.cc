@@ -241,7 +241,7 @@ TEST_F(TokenRejoin, ALostStateDirectoryWithOtherPathsAndAFailedFirstAttempt) {
   ASSERT_EQ(back.exit, 0) << back.output;
   ASSERT_TRUE(Sees(1, 2));
   EXPECT_THAT(Get(1, "/v1/members/n2"), HasSubstr("gateway"));
-  EXPECT_THAT(On(2, {"join", token}).output, HasSubstr("HOST_SET_UP"));
+  EXPECT_THAT(On(2, {"join", token}).output, HasSubstr("Nothing was changed."));
 }
 
 TEST_F(TokenRejoin, AMissedEmergencyRotation) {

@@ -223,7 +223,7 @@ int InitFile(Context& context, Flags flags) {
     complaint.exit = kExitUsage;
     return context.Fail(complaint);
   }
-  const absl::Status written = WriteFirstConfig(flags.params, path, flags.create_store);
+  const absl::Status written = WriteFirstConfig({flags.params}, path, flags.create_store);
   if (!written.ok()) return context.Fail(written);
   const json::value envelope =
       LocalEnvelope("sotto.config/1", {{"file", path}, {"store_created", flags.create_store}});

@@ -11,6 +11,7 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -18,8 +19,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/finding_text.h"
+#include "cmd/config/own_address.h"
 #include "cmd/demo/demo.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -27,6 +30,7 @@
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
 #include "crypto/certificate_request.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
@@ -42,9 +46,8 @@ constexpr char kPackageFolder[] = "/etc/sotto";
 constexpr char kPackageState[] = "/var/lib/sotto";
 
 absl::Status NotInstalled(std::string_view why) {
-  return WithLine(
-      CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED", why), "do",
-      "Run the command with sudo on a host that has the sotto package, or add --dir DIR.");
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED", why), "do",
+                  "Install the sotto package, or add --dir DIR to run without it.");
 }
 
 std::string SottodBesideUs() {
@@ -105,25 +108,46 @@ std::string LastError(const std::string& path) {
   std::ifstream file(path);
   std::string line, last, error;
   while (std::getline(file, line)) {
-    const bool is_error = line.starts_with("error ") || line.find("\"error\"") != std::string::npos;
+    const bool is_error =
+        absl::StartsWithIgnoreCase(line, "error ") || line.find("\"error\"") != std::string::npos;
     if (is_error) error = line;
     last = line;
   }
   return error.empty() ? last : error;
 }
 
+// The last error that the unit has logged since then. Empty if the journal has no entry.
+std::string JournalError(const std::string& unit, int64_t since_unix_s) {
+  std::string folder = "/tmp/sotto-journal-XXXXXX";
+  if (mkdtemp(folder.data()) == nullptr) return {};
+  const std::string file = folder + "/lines";
+  RunProgram({"journalctl", "--sync"}, file);
+  RunProgram({"journalctl", "--quiet", "--no-pager", "--output=cat", "--lines=200", "--unit", unit,
+              "--since=@" + std::to_string(since_unix_s)},
+             file);
+  std::string line = LastError(file);
+  std::error_code ignored;
+  std::filesystem::remove_all(folder, ignored);
+  return line;
+}
+
 absl::Status StartUnit(const HostPlace& place) {
+  const int64_t began_unix_s = UnixSeconds();
   const int exit = place.keeps_config
                        ? RunProgram({"systemctl", "start", "--quiet", place.unit})
                        : RunProgram({"systemctl", "enable", "--now", "--quiet", place.unit});
   if (exit == 0) return absl::OkStatus();
+  const std::string why = JournalError(place.unit, began_unix_s);
   if (!place.keeps_config) {
     RunProgram({"systemctl", "disable", "--now", "--quiet", place.unit});
     std::filesystem::remove(place.config);
   }
-  return WithLine(CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
-                             "systemd could not start " + place.unit),
-                  "do", "journalctl -u " + place.unit + " -n 20");
+  absl::Status failed = CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+                                   "systemd could not start " + place.unit);
+  failed = WithLine(std::move(failed), "why", why.empty() ? "The journal has no entry." : why);
+  return WithLine(std::move(failed), "do",
+                  "Fix the cause, then run the same command again. Full log: journalctl -u " +
+                      place.unit + " -n 20");
 }
 
 }  // namespace
@@ -138,7 +162,11 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
     for (const char* folder : {kPackageFolder, kPackageState}) {
       if (!FileExists(folder)) return NotInstalled(std::string(folder) + " does not exist");
       if (access(folder, W_OK) != 0) {
-        return NotInstalled(std::string("this user cannot write to ") + folder);
+        const int error = errno;
+        const std::string message =
+            std::string("cannot write to ") + folder + ": " + std::strerror(error);
+        return CodedError(absl::StatusCode::kFailedPrecondition,
+                          error == EACCES ? "NEEDS_ROOT" : "FOLDER_UNWRITABLE", message);
       }
     }
   } else {
@@ -184,8 +212,9 @@ absl::StatusOr<std::string> KeyOnDisk(const HostPlace& place) {
   return key;
 }
 
-absl::Status WriteFirstConfig(const DefaultConfigParams& params, const std::string& path,
+absl::Status WriteFirstConfig(const FirstConfig& first, const std::string& path,
                               bool create_store) {
+  const DefaultConfigParams& params = first.params;
   SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(path), 0755));
   if (create_store) {
     const std::string url =
@@ -203,11 +232,12 @@ absl::Status WriteFirstConfig(const DefaultConfigParams& params, const std::stri
     options.also_owner = FolderOwner(FolderOf(holder));
     SOTTO_RETURN_IF_ERROR(OpenSystemsTable(url, options).status());
   }
-  return AtomicCreate(path, DefaultConfigText(params), 0644);
+  return AtomicCreate(path, FirstConfigText(first), 0644);
 }
 
-absl::Status CheckFirstConfig(const DefaultConfigParams& params, const std::string& path) {
-  const ConfigResult loaded = LoadConfigText(DefaultConfigText(params), path);
+absl::Status CheckFirstConfig(const FirstConfig& first, const std::string& path) {
+  ConfigResult loaded = LoadConfigText(FirstConfigText(first), path);
+  if (loaded.ok()) ChooseAddresses(&loaded, LookAtThisHost());
   CheckOptions options;
   options.open_store = false;
   for (const ConfigFinding& finding : WorstFirst(CheckConfig(loaded, options))) {

@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/config/config.h"
+#include "cmd/config/first_config.h"
 #include "cmd/sotto/context.h"
 
 namespace sotto::cli {
@@ -29,8 +29,8 @@ struct HostPlace {
 
 bool HasSystemd();
 
-// `dir` empty: the package's. FAILED_PRECONDITION NOT_INSTALLED: it is not there, or this user may
-// not write; ALREADY_EXISTS HOST_SET_UP: a configuration stands there.
+// `dir` empty: the package's. FAILED_PRECONDITION NOT_INSTALLED: the package is missing.
+// FAILED_PRECONDITION NEEDS_ROOT. ALREADY_EXISTS HOST_SET_UP: a configuration exists there.
 absl::StatusOr<HostPlace> PlaceFor(const std::string& dir);
 
 // This host's name as a member's; MEMBER_NAME_INVALID where it cannot be one.
@@ -39,14 +39,13 @@ absl::StatusOr<std::string> OwnName();
 // The private key of the node, made and written at the first call. Secret: the caller wipes it.
 absl::StatusOr<std::string> KeyOnDisk(const HostPlace& place);
 
-// The database and its folders, which `params` names, then the configuration: FILE_EXISTS, codes of
+// The database and its folders, which `first` names, then the configuration: FILE_EXISTS, codes of
 // OpenSystemsTable and AtomicCreate. (`config init` and the two above.)
-absl::Status WriteFirstConfig(const DefaultConfigParams& params, const std::string& path,
-                              bool create_store);
+absl::Status WriteFirstConfig(const FirstConfig& first, const std::string& path, bool create_store);
 
 // Whether sottod would start with it here, as far as addresses and files tell; else the first
 // error. Nothing is written.
-absl::Status CheckFirstConfig(const DefaultConfigParams& params, const std::string& path);
+absl::Status CheckFirstConfig(const FirstConfig& first, const std::string& path);
 
 // Starts sottod, now and at each boot where it is a service, and waits until it answers.
 // UNAVAILABLE START_FAILED with the last error of its log. If sottod has exited, a configuration

@@ -9,11 +9,15 @@
 #include <ostream>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/certs.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/host_options.h"
+#include "cmd/sotto/commands/host_repeat.h"
 #include "cmd/sotto/commands/host_setup.h"
 #include "cmd/sotto/commands/invitation.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -29,17 +33,24 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
+#include "store/store_url.h"
 
 namespace sotto::cli {
 namespace {
 
-struct Flags {
-  std::string cluster, name, dir, recovery;
-  std::string bind = "auto:7950";
-  std::string profile = "lan";
+struct Flags : HostOptions {
+  std::string cluster, recovery, store_url, profile;
   int64_t hosts = 8;
-  bool no_start = false;
 };
+
+struct Founded {
+  HostPlace place;
+  std::string name, recovery, address_choice;
+};
+
+SetupRequest RequestOf(const Flags& flags) {
+  return {"init", flags, flags.store_url, flags.profile};
+}
 
 // One that was left here may be all that its members have.
 absl::Status CheckAuthorityOf(const std::string& cluster, const std::string& folder) {
@@ -105,10 +116,26 @@ absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const Flags& f
                   "do", "Choose another path with --recovery FILE.");
 }
 
-absl::StatusOr<HostPlace> Found(Context& context, const Flags& flags, const std::string& name,
-                                std::string* recovery) {
+// A relative SQLite path would mean another file in the configuration than on the command line.
+absl::StatusOr<std::string> StoreUrlOf(const Flags& flags) {
+  if (flags.store_url.empty()) return "";
+  const absl::StatusOr<StoreUrl> url = ParseStoreUrl(flags.store_url);
+  if (!url.ok()) return WithContext(url.status(), "--store");
+  if (url->dialect != SqlDialect::kSqlite) return flags.store_url;
+  std::error_code ignored;
+  return "sqlite:" + std::filesystem::absolute(url->path, ignored).string();
+}
+
+absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string name,
+                         flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
   SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
+  SOTTO_ASSIGN_OR_RETURN(FirstConfig first, SettingsOf(flags, place));
+  SOTTO_ASSIGN_OR_RETURN(first.params.store_url, StoreUrlOf(flags));
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckBind(first));
+  StorePassword password;
+  SOTTO_RETURN_IF_ERROR(password.Read(flags, place));
   SOTTO_RETURN_IF_ERROR(MakeFolders(place.state_dir, 0700));
   const std::string authority = AuthorityFolderIn(place.state_dir);
   // What comes to nothing leaves no authority, which the next try might not want.
@@ -118,23 +145,58 @@ absl::StatusOr<HostPlace> Found(Context& context, const Flags& flags, const std:
   };
   SOTTO_RETURN_IF_ERROR(MakeAuthority(place, flags.cluster));
   SOTTO_RETURN_IF_ERROR(MakeCertificate(place, flags.cluster, name));
-  DefaultConfigParams params;
-  params.cluster = flags.cluster;
-  params.name = name;
-  params.bind = flags.bind;
-  params.join = {};
-  params.folder = place.folder;
-  params.state_dir = place.state_dir;
-  params.socket = place.socket;
-  params.profile = flags.profile;
-  const ConfigResult checked = LoadConfigText(DefaultConfigText(params), place.config);
+  first.params.cluster = flags.cluster;
+  first.params.name = name;
+  first.params.password_file = password.path();
+  if (!flags.profile.empty()) first.params.profile = flags.profile;
+  if (first.bind.empty()) first.bind = AutomaticBind(LookAtThisHost(), std::nullopt);
+  const ConfigResult checked = LoadConfigText(FirstConfigText(first), place.config);
   if (!checked.ok()) return checked.status();
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(params, place.config));
-  SOTTO_ASSIGN_OR_RETURN(*recovery, WriteRecovery(place, flags));
+  SOTTO_RETURN_IF_ERROR(password.Install());
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
+  SOTTO_ASSIGN_OR_RETURN(const std::string recovery, WriteRecovery(place, flags));
   std::move(undo).Cancel();  // the recovery file is worth something from here on
-  SOTTO_RETURN_IF_ERROR(WriteFirstConfig(params, place.config, /*create_store=*/true));
+  SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
+  SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
-  return place;
+  return Founded{place, name, recovery,
+                 flags.bind.empty() ? AddressChoiceText(first.bind, place) : ""};
+}
+
+// What keeps `sotto init` from being a repeat of the command that has set this host up.
+std::vector<std::string> InitDifferences(const ConfiguredHost& host, const Flags& flags) {
+  const Config& config = host.config;
+  if (flags.cluster != config.node.cluster) {
+    return {"The command names cluster " + flags.cluster + "."};
+  }
+  // Release de741cc did not record the setup.
+  const bool is_founder = WasSetUpBy(config, RequestOf(flags)) ||
+                          (config.gossip.join.empty() &&
+                           FileExists(AuthorityFolderIn(config.node.state_dir) + "/ca.crt"));
+  if (!is_founder) return {"This host did not create the cluster with `sotto init`."};
+  return Differences(host, RequestOf(flags));
+}
+
+// It creates no token and no recovery file.
+int RepeatInit(Context& context, const Flags& flags, const std::string& config_path) {
+  const absl::StatusOr<ConfiguredHost> host = FindConfiguredHost(config_path);
+  if (!host.ok()) return context.Fail(host.status());
+  const std::vector<std::string> differences = InitDifferences(*host, flags);
+  if (!differences.empty()) return context.Fail(SetUpDifferently(*host, differences));
+  const absl::StatusOr<bool> is_started = Resume(context, *host, flags);
+  if (!is_started.ok()) return context.Fail(is_started.status());
+  const std::string& name = host->config.node.name;
+  const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
+                                                                     {"node", name},
+                                                                     {"address", nullptr},
+                                                                     {"recovery", nullptr},
+                                                                     {"token", nullptr},
+                                                                     {"changed", *is_started}});
+  return PrintOne(context, envelope, [&](std::ostream& out) {
+    out << "This host has already created cluster " << flags.cluster << " as " << name
+        << (*is_started ? ". Started sottod." : ". Nothing was changed.")
+        << "\nTo create a token for other hosts, run:\n  " << ToolFor(host->place) << " invite\n";
+  });
 }
 
 std::string FoundedLine(const Flags& flags, const std::string& name) {
@@ -147,29 +209,36 @@ std::string RecoveryLine(const std::string& recovery) {
          "Move it to safe storage; you need it if this host is lost.\n";
 }
 
-int PrintNotStarted(Context& context, const HostPlace& place, const Flags& flags,
-                    const std::string& name, const std::string& recovery) {
+int PrintNotStarted(Context& context, const Flags& flags, const Founded& founded) {
+  const HostPlace& place = founded.place;
+  const std::string &name = founded.name, &recovery = founded.recovery;
   const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
                                                                      {"node", name},
                                                                      {"address", nullptr},
                                                                      {"recovery", recovery},
-                                                                     {"token", nullptr}});
+                                                                     {"token", nullptr},
+                                                                     {"changed", true}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
     out << FoundedLine(flags, name) << ". Start it with:\n  " << StartCommand(place) << '\n'
-        << RecoveryLine(recovery) << "When the node is running, create a token for other hosts:\n  "
-        << ToolFor(place) << " invite --hosts " << flags.hosts << '\n';
+        << founded.address_choice << RecoveryLine(recovery)
+        << "When the node is running, create a token for other hosts:\n  " << ToolFor(place)
+        << " invite --hosts " << flags.hosts << '\n';
   });
 }
 
 int RunInit(Context& context, const Flags& flags) {
-  const absl::StatusOr<std::string> name =
-      flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name);
-  if (!name.ok()) return context.Fail(name.status());
-  std::string recovery;
-  const absl::StatusOr<HostPlace> place = Found(context, flags, *name, &recovery);
-  if (!place.ok()) return context.Fail(place.status());
-  if (flags.no_start) return PrintNotStarted(context, *place, flags, *name, recovery);
-  if (!place->socket.empty()) context.flags().target = "unix:" + place->socket;
+  const std::string config =
+      flags.dir.empty() ? std::string(kDefaultConfigPath) : flags.dir + "/sottod.toml";
+  if (FileExists(config)) {
+    std::error_code ignored;
+    return RepeatInit(context, flags,
+                      std::filesystem::absolute(config, ignored).lexically_normal());
+  }
+  const absl::StatusOr<Founded> founded = Found(context, flags);
+  if (!founded.ok()) return context.Fail(founded.status());
+  if (flags.no_start) return PrintNotStarted(context, flags, *founded);
+  const std::string &name = founded->name, &recovery = founded->recovery;
+  if (!founded->place.socket.empty()) context.flags().target = "unix:" + founded->place.socket;
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   const auto status = client->Get("/v1/status");
@@ -183,14 +252,16 @@ int RunInit(Context& context, const Flags& flags) {
     address += (address.empty() ? "" : ", ") + TextOf(one);
   }
   const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
-                                                                     {"node", *name},
+                                                                     {"node", name},
                                                                      {"address", address},
                                                                      {"recovery", recovery},
-                                                                     {"token", token}});
+                                                                     {"token", token},
+                                                                     {"changed", true}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    out << FoundedLine(flags, *name) << " at " << address << " (UDP and TCP).\n"
-        << RecoveryLine(recovery) << "Run this on each other host. The token is valid for "
-        << Plural(flags.hosts, "host") << " and 1 hour. Keep it secret.\n"
+    out << FoundedLine(flags, name) << " at " << address << " (UDP and TCP).\n"
+        << founded->address_choice << RecoveryLine(recovery)
+        << "Run this on each other host. The token is valid for " << Plural(flags.hosts, "host")
+        << " and 1 hour. Keep it secret.\n"
         << "  " << JoinLine(token) << '\n';
   });
 }
@@ -202,12 +273,11 @@ void AddInit(Verb& root) {
   const auto flags = std::make_shared<Flags>();
   Verb verb = root.Sub("init", "Create a cluster on this host and print a join token");
   verb.Word("CLUSTER", &flags->cluster, true,
-            "Name of the cluster; it appears in every certificate")
-      .Text("--name", &flags->name, "NAME", "Name of this node (default: the hostname)")
-      .Text("--bind", &flags->bind, "ADDR",
-            "Address to listen on, UDP and TCP (default: this host's address on the interface with "
-            "the default route, port "
-            "7950)")
+            "Name of the cluster; it appears in every certificate");
+  AddHostOptions(verb, flags.get(), "the address of the default route");
+  verb.Text("--store", &flags->store_url, "URL",
+            "Database for the cluster key, such as postgres://user@host/database (default: an "
+            "SQLite file on each host)")
       .Choice("--profile", &flags->profile, {"local", "lan", "wan"},
               "Timer settings for the type of network (default: lan)")
       .Number("--hosts", &flags->hosts, 1, 1'000, "N",
@@ -215,8 +285,6 @@ void AddInit(Verb& root) {
       .Text("--recovery", &flags->recovery, "FILE",
             "Where to write a copy of the CA private key (default: CLUSTER.recovery in your home "
             "directory, or in DIR)")
-      .Text("--dir", &flags->dir, "DIR", "Keep all files in DIR and run without systemd")
-      .Switch("--no-start", &flags->no_start, "Write the files, but do not start sottod")
       .Example("sotto init edge", "Create the cluster edge, as root with the package installed")
       .Example("sotto init edge --dir a --name a --bind 127.0.0.1:7950",
                "Create a test cluster without root")

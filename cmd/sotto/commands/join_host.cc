@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
-#include "cmd/config/address.h"
-#include "cmd/config/check_places.h"
+#include "cmd/config/automatic_bind.h"
 #include "cmd/invite/join_client.h"
 #include "cmd/invite/token.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/host_identity.h"
+#include "cmd/sotto/commands/host_repeat.h"
 #include "cmd/sotto/commands/host_setup.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/rejoin.h"
@@ -45,51 +45,51 @@ absl::Status NeedsPassword(const std::string& url) {
       "do", "Run the same command with --password-file FILE (mode 0600).");
 }
 
-DefaultConfigParams ParamsFor(const HostPlace& place, const JoinHostFlags& flags,
-                              const Joined& joined, const std::string& name) {
-  DefaultConfigParams params;
+// Completes the settings of the options with the issuer's answer.
+FirstConfig WithAnswer(FirstConfig first, const Joined& joined) {
+  DefaultConfigParams& params = first.params;
   params.has_crl = !joined.revoked_pem.empty();
-  if (joined.uses_kek) params.kek = "file:" + place.folder + "/kek";
+  if (joined.uses_kek) params.kek = "file:" + params.folder + "/kek";
   params.cluster = joined.cluster;
-  params.name = name;
-  Endpoint own = joined.own;
-  own.port = kDefaultPort;
-  params.bind = flags.bind.empty() ? ToString(own) : flags.bind;
-  params.join = joined.contacts;
-  params.folder = place.folder;
-  params.state_dir = place.state_dir;
-  params.socket = place.socket;
+  if (first.bind.empty()) first.bind = AutomaticBind(LookAtThisHost(), joined.own);
+  // A seed of an IP version that the node does not listen on would only cause warnings.
+  const auto is_ipv6 = [](const std::string& address) { return address.starts_with('['); };
+  for (const std::string& contact : joined.contacts) {
+    const bool is_usable =
+        is_ipv6(contact) != IsV4(joined.found_at) ||
+        std::any_of(first.bind.begin(), first.bind.end(),
+                    [&](const std::string& bound) { return is_ipv6(bound) == is_ipv6(contact); });
+    if (is_usable) params.join.push_back(contact);
+  }
   params.store_url = joined.gift.store_url;
-  params.password_file = flags.password_file;
   if (!joined.gift.profile.empty()) params.profile = joined.gift.profile;
-  return params;
+  return first;
 }
 
-absl::StatusOr<Config> ConfigOf(const DefaultConfigParams& params, const HostPlace& place) {
-  ConfigResult checked = LoadConfigText(DefaultConfigText(params), place.config);
+absl::StatusOr<Config> ConfigOf(const FirstConfig& first, const HostPlace& place) {
+  ConfigResult checked = LoadConfigText(FirstConfigText(first), place.config);
   if (!checked.ok()) return checked.status();
   return std::move(checked.config);
 }
 
 // The configuration is written last, because it marks the host as set up.
-absl::Status WriteHost(const HostPlace& place, const JoinHostFlags& flags, const Joined& joined,
-                       const std::string& name, const std::string& key_pem) {
-  if (!joined.gift.store_url.empty() && flags.password_file.empty()) {
+absl::Status WriteHost(const HostPlace& place, const SetupRequest& request,
+                       const FirstConfig& first, const Joined& joined, const std::string& key_pem) {
+  if (!joined.gift.store_url.empty() && first.params.password_file.empty()) {
     return NeedsPassword(joined.gift.store_url);
   }
-  const DefaultConfigParams params = ParamsFor(place, flags, joined, name);
-  SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(params, place));
+  SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(first, place));
   SOTTO_RETURN_IF_ERROR(InstallIdentity(config, joined, key_pem));
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(params, place.config));
-  return WriteFirstConfig(params, place.config, /*create_store=*/false);
+  if (!request.options.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
+  SOTTO_RETURN_IF_ERROR(RecordSetup(config, request));
+  return WriteFirstConfig(first, place.config, /*create_store=*/false);
 }
 
 // A node has run here, and only its configuration is gone. Its keys are replaced only by those of
 // the same cluster.
 absl::Status CheckFormerNode(const HostPlace& place, const JoinHostFlags& flags,
-                             const Joined& offer, const std::string& name) {
-  SOTTO_ASSIGN_OR_RETURN(const Config config,
-                         ConfigOf(ParamsFor(place, flags, offer, name), place));
+                             const FirstConfig& first, const Joined& offer) {
+  SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(WithAnswer(first, offer), place));
   SOTTO_RETURN_IF_ERROR(CheckInstallable(config, offer));
   return CheckSameCluster(config, offer, flags.new_ca);
 }
@@ -112,20 +112,6 @@ absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
   return repeated;
 }
 
-// No token is spent on an address that this host can't have.
-absl::Status CheckBind(const std::string& bind) {
-  if (bind.empty()) return absl::OkStatus();
-  SOTTO_RETURN_IF_ERROR(ParseConfigAddress(bind, kDefaultPort).status());
-  Config config;
-  config.gossip.bind = {bind};
-  for (const ConfigFinding& finding : CheckAddresses(config, std::nullopt, /*is_running=*/false)) {
-    if (finding.level != FindingLevel::kError || finding.where != "gossip.bind") continue;
-    return WithLine(CodedError(absl::StatusCode::kUnavailable, finding.code, finding.message), "do",
-                    "Run the same command with another --bind address.");
-  }
-  return absl::OkStatus();
-}
-
 absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
                                 const JoinHostFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
@@ -138,21 +124,32 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
                                "a running sottod uses " + place.state_dir),
                     "do", "Stop sottod, then run the same command again.");
   }
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(WithContext(CheckBind(flags.bind), "--bind"));
+  // Bad options must not use up the token.
+  SOTTO_ASSIGN_OR_RETURN(FirstConfig first, SettingsOf(flags, place));
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckBind(first));
+  StorePassword password;
+  SOTTO_RETURN_IF_ERROR(password.Read(flags, place));
+  first.params.name = name;
+  first.params.password_file = password.path();
   PendingKey key(place.Pki("node.key"));
   SOTTO_RETURN_IF_ERROR(key.Open());
   if (FileExists(place.state_dir + "/node.state")) {
     SOTTO_ASSIGN_OR_RETURN(Joined offer, Ask(token, place, name, &key, /*check_only=*/true));
     WipeGift(&offer);
-    SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, offer, name));
+    SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, first, offer));
   }
   SOTTO_ASSIGN_OR_RETURN(Joined joined, Ask(token, place, name, &key, /*check_only=*/false));
-  const absl::Status written = WriteHost(place, flags, joined, name, key.pem());
+  UseAnsweringAddress(&joined);
+  first = WithAnswer(std::move(first), joined);
+  absl::Status written = password.Install();
+  if (written.ok()) written = WriteHost(place, {ToString(token), flags}, first, joined, key.pem());
   WipeGift(&joined);
   SOTTO_RETURN_IF_ERROR(written);
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
   key.Remove();
-  return JoinedHost{place, name, std::move(joined)};
+  JoinedHost host{place, name, std::move(joined)};
+  if (flags.bind.empty()) host.address_choice = AddressChoiceText(first.bind, place);
+  return host;
 }
 
 // The living members, once this node has met another one, and nobody who has been heard since holds
@@ -189,35 +186,46 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
                   "Open the gossip port (default: 7950) for UDP and TCP, then run `sotto status`.");
 }
 
+std::string DoneLine(const JoinedHost& host) {
+  const std::string where = host.joined.cluster + " as " + host.name;
+  if (host.is_repeat) {
+    return "This host has already joined cluster " + where +
+           (host.is_changed ? ". Started sottod." : ". Nothing was changed.");
+  }
+  return (host.is_rejoin ? "Rejoined cluster " : "Joined cluster ") + where + " through " +
+         ToString(host.joined.found_at) + ".";
+}
+
 }  // namespace
 
-int RunJoinHost(Context& context, const std::string& text, const JoinHostFlags& flags) {
+int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags) {
   std::signal(SIGPIPE, SIG_IGN);  // the other end may go while we speak
-  const absl::StatusOr<InviteToken> token = ParseToken(text);
-  if (!token.ok()) return context.Fail(token.status());
   const std::string config = ExistingConfig(context, flags);
   const absl::StatusOr<JoinedHost> host =
-      config.empty() ? Join(context, *token, flags) : Rejoin(context, config, *token, flags);
+      config.empty() ? Join(context, token, flags) : Rejoin(context, config, token, flags);
   if (!host.ok()) return context.Fail(host.status());
   const absl::StatusOr<std::vector<std::string>> members =
       flags.no_start ? std::vector<std::string>() : Meet(context, *host);
   if (!members.ok()) return context.Fail(members.status());
   const Joined& joined = host->joined;
+  boost::json::value found_at;
+  if (!host->is_repeat) found_at = ToString(joined.found_at);
   const boost::json::value envelope = LocalEnvelope(
       "sotto.joined/1", {{"cluster", joined.cluster},
                          {"node", host->name},
-                         {"found_at", ToString(joined.found_at)},
+                         {"found_at", found_at},
+                         {"changed", host->is_changed},
                          {"rejoined", host->is_rejoin},
                          {"members", boost::json::array(members->begin(), members->end())}});
-  const std::string done = (host->is_rejoin ? "Rejoined cluster " : "Joined cluster ") +
-                           joined.cluster + " as " + host->name + " through " +
-                           ToString(joined.found_at) + ".";
-  if (flags.no_start) {
-    return PrintDone(context, envelope,
-                     done + " Start the node with: " + StartCommand(host->place));
-  }
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    out << done << "\nMembers:";
+    if (flags.no_start && context.flags().quiet) return;
+    out << Escape(DoneLine(*host));
+    if (flags.no_start && !host->is_repeat) {
+      out << " Start the node with: " << Escape(StartCommand(host->place));
+    }
+    out << '\n' << host->address_choice;
+    if (flags.no_start) return;
+    out << "Members:";
     for (const std::string& member : *members) out << ' ' << member;
     out << '\n';
   });

@@ -2,19 +2,17 @@
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_JOIN_HOST_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_JOIN_HOST_H_
 
-#include <string>
-
+#include "cmd/invite/token.h"
+#include "cmd/sotto/commands/host_options.h"
 #include "cmd/sotto/context.h"
 
 namespace sotto::cli {
 
-struct JoinHostFlags {
-  std::string name, bind, dir, password_file;
-  bool no_start = false;  // only the files
-  bool new_ca = false;    // rejoin even if this host does not know the cluster's CA
+struct JoinHostFlags : HostOptions {
+  bool new_ca = false;  // rejoin even if this host does not know the cluster's CA
 };
 
-int RunJoinHost(Context& context, const std::string& token, const JoinHostFlags& flags);
+int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags);
 
 }  // namespace sotto::cli
 

@@ -4,16 +4,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <filesystem>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/host_daemon.h"
+#include "cmd/sotto/commands/host_repeat.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
@@ -23,34 +28,7 @@ namespace {
 
 constexpr std::chrono::seconds kAskWithin{20};
 
-struct Host {
-  Config config;
-  HostDaemon daemon;
-  HostPlace place;
-};
-
-absl::StatusOr<Config> Load(const std::string& path, const std::vector<std::string>& sets) {
-  ConfigSources sources{path, SottoEnvironment(), {}};
-  for (const std::string& text : sets) SOTTO_RETURN_IF_ERROR(ParseOverride(text, &sources));
-  ConfigResult loaded = LoadConfig(sources);
-  if (!loaded.ok()) return WithLine(loaded.status(), "do", "sotto config check");
-  return std::move(loaded.config);
-}
-
-absl::StatusOr<Host> FindHost(const std::string& path) {
-  Host host;
-  SOTTO_ASSIGN_OR_RETURN(host.config, Load(path, {}));
-  host.daemon = FindDaemon(host.config);
-  SOTTO_ASSIGN_OR_RETURN(host.config, Load(path, host.daemon.sets));
-  host.place = {path, FolderOf(path), host.config.node.state_dir, host.config.admin.socket,
-                path == kDefaultConfigPath};
-  host.place.keeps_config = true;
-  host.place.sets = host.daemon.sets;
-  // A service that fails at every start has no process to find.
-  const bool is_unit_down = host.daemon.pid == 0 && host.place.is_service && HasSystemd();
-  host.place.unit = is_unit_down ? "sottod" : host.daemon.unit;
-  return host;
-}
+using Host = ConfiguredHost;
 
 absl::Status AlreadySetUp(const Host& host, const std::string& why) {
   const std::string& name = host.config.node.name;
@@ -66,7 +44,7 @@ absl::Status AlreadySetUp(const Host& host, const std::string& why) {
   return WithLine(std::move(status), "do", "To run another node on this host, add --dir DIR.");
 }
 
-// Scripts repeat the command of the first join, and expect HOST_SET_UP.
+// Scripts expect HOST_SET_UP for a token that is meant for new hosts.
 absl::Status Explain(const Host& host, const absl::Status& refusal) {
   const std::string code = ErrorCode(refusal);
   const bool is_for_a_new_host = code == "TOKEN_USED_UP" || code == "NAME_TAKEN";
@@ -124,17 +102,44 @@ absl::StatusOr<Joined> StopAndAsk(Context& context, const Host& host, const Invi
                   is_back ? "sottod was restarted with its former files." : "sottod is stopped.");
 }
 
-void NoteUnusedSettings(Context& context, const Config& config, const JoinHostFlags& flags,
+void NoteUnusedSettings(Context& context, const Host& host, const SetupRequest& request,
                         const Joined& joined) {
-  if (!joined.revoked_pem.empty() && config.tls.crl.empty()) {
+  if (!joined.revoked_pem.empty() && host.config.tls.crl.empty()) {
     context.Note("The cluster uses a revocation list, but sync.tls.crl is not set on this host.");
   }
-  if (!flags.bind.empty() && config.gossip.bind != std::vector{flags.bind}) {
-    context.Note("A rejoin keeps the configuration, so --bind has no effect.");
+  for (const std::string& difference : Differences(host, request)) {
+    context.Note(difference + " A rejoin keeps the configuration, so the option has no effect.");
   }
-  if (!flags.password_file.empty() && flags.password_file != config.store.password_file) {
-    context.Note("A rejoin keeps the configuration, so --password-file has no effect.");
+}
+
+// Whether the host needs a new certificate and key, even though it has joined before.
+bool NeedsRejoin(const Host& host) {
+  const Config& config = host.config;
+  for (const std::string& path : {config.tls.key, config.tls.cert, config.tls.ca}) {
+    if (!FileExists(path)) return true;
   }
+  for (const char* marker : {"/rejoin-unfinished", "/left"}) {
+    if (FileExists(config.node.state_dir + marker)) return true;
+  }
+  if (host.daemon.pid == 0 || host.daemon.has_peers) return false;
+  const boost::json::value status =
+      ApiClient(config.admin.socket, 2).Get("/v1/status").value_or(nullptr);
+  const boost::json::array& notes = ArrayOf(Member(Member(status, "data"), "notes"));
+  return std::any_of(notes.begin(), notes.end(), [](const boost::json::value& note) {
+    const std::string code = TextOf(Member(note, "code"));
+    return code == "EVICTED" || code == "KEY_MISMATCH";
+  });
+}
+
+absl::StatusOr<JoinedHost> Repeat(Context& context, const Host& host, const SetupRequest& request) {
+  const std::vector<std::string> differences = Differences(host, request);
+  if (!differences.empty()) return SetUpDifferently(host, differences);
+  JoinedHost same{host.place, host.config.node.name, {}};
+  same.joined.cluster = host.config.node.cluster;
+  same.is_repeat = true;
+  SOTTO_ASSIGN_OR_RETURN(same.is_changed, Resume(context, host, request.options));
+  PendingKey(host.config.tls.key).Remove();  // left by a join whose start failed
+  return same;
 }
 
 }  // namespace
@@ -154,11 +159,21 @@ absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& n
   return AskToJoin(token, name, key->pem(), kAskWithin, options);
 }
 
+void UseAnsweringAddress(Joined* joined) {
+  if (joined->contacts.empty()) return;
+  const absl::StatusOr<Endpoint> issuer = ParseEndpoint(joined->contacts.front());
+  if (issuer.ok() && IsV4(*issuer) != IsV4(joined->found_at)) {
+    joined->contacts.front() = ToString(joined->found_at);
+  }
+}
+
 absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,
                                   const InviteToken& token, const JoinHostFlags& flags) {
   const AuthorityLock one_join_at_a_time(FolderOf(config_path));
-  SOTTO_ASSIGN_OR_RETURN(const Host host, FindHost(config_path));
+  SOTTO_ASSIGN_OR_RETURN(const Host host, FindConfiguredHost(config_path));
   const Config& config = host.config;
+  const SetupRequest request{ToString(token), flags};
+  if (WasSetUpBy(config, request) && !NeedsRejoin(host)) return Repeat(context, host, request);
   if (!flags.name.empty() && flags.name != config.node.name) {
     return AlreadySetUp(host,
                         "A host keeps its name when it rejoins, but --name is " + flags.name + ".");
@@ -170,6 +185,7 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   SOTTO_ASSIGN_OR_RETURN(Joined joined, Check(host, token, flags, &key, previous_key));
   WipeGift(&joined);
   SOTTO_ASSIGN_OR_RETURN(joined, StopAndAsk(context, host, token, &key, previous_key));
+  UseAnsweringAddress(&joined);
   const absl::Status installed = InstallIdentity(config, joined, key.pem());
   WipeGift(&joined);
   if (!installed.ok()) {
@@ -177,7 +193,8 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
         WithLine(installed, "state", "sottod is stopped, and the rejoin is incomplete."), "do",
         "Fix the cause, then run the same command again.");
   }
-  NoteUnusedSettings(context, config, flags, joined);
+  NoteUnusedSettings(context, host, request, joined);
+  SOTTO_RETURN_IF_ERROR(RecordSetup(config, request));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, host.place));
   key.Remove();
   return JoinedHost{host.place, config.node.name, std::move(joined), /*is_rejoin=*/true};

@@ -22,6 +22,9 @@ struct JoinedHost {
   std::string name;
   Joined joined;  // without its secrets
   bool is_rejoin = false;
+  bool is_repeat = false;  // the host had already joined with this token; `joined` has no address
+  bool is_changed = true;
+  std::string address_choice = {};  // see AddressChoiceText
 };
 
 // The configuration file that the flags refer to; empty if it does not exist.
@@ -31,6 +34,11 @@ std::string ExistingConfig(const Context& context, const JoinHostFlags& flags);
 absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
                                   PendingKey* key, const JoinOptions& options);
 
+// An issuer sends each member's first address, which may be of an IP version that this host lacks.
+// This replaces the issuer's own address with the one that answered.
+void UseAnsweringAddress(Joined* joined);
+
+// With the token that the host has already joined with, it only starts sottod if needed.
 // A refusal leaves the files, the daemon and the token as they were. ALREADY_EXISTS HOST_SET_UP:
 // the token is not for rejoining this host. Codes of AskToJoin, host_identity.h and StartHost.
 absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,
