@@ -17,7 +17,7 @@ namespace sotto {
 namespace {
 
 // Set only across a restart. Its value is empty, or "tags" followed by ",KEY=HEX" for each tag.
-constexpr char kHandover[] = "SOTTOD_RESTARTED";
+constexpr char kHandover[] = "SOTTO_RESTARTED";
 
 std::string EncodeTags(const std::vector<Tag>& tags) {
   std::string text = "tags";
