@@ -211,22 +211,24 @@ TEST_F(Founding, AMemberWhoseDiskIsGoneComesBackByItsName) {
 }
 
 TEST_F(Founding, ARunningNodeFollowsItsAddressAndKeepsItsTagsAndSecrets) {
-  std::ofstream(folder_.File("token")) << Init();
-  const Result joined =
-      Shell(1,
-            "$SOTTO join --token-file token --dir 1 --name gw-2 --tag role=edge --no-start;"
+  const Result founded =
+      Shell(0,
             "export KEK=$(head -c 32 /dev/urandom | base64) SOTTO_ENCRYPTION__KEK=env:KEK;"
-            "$SOTTO join --token-file token --dir 1 --name gw-2 --tag role=edge;"
-            "$SOTTO --config 1/sottod.toml tags set load=high");
-  ASSERT_EQ(joined.exit, 0) << joined.said;
-  const std::string pid = Get(1, "/v1/status", "data.pid");
-  ASSERT_EQ(Shell(1, "ip addr flush dev eth0; ip addr add 10.77.0.99/24 dev eth0").exit, 0);
-  EXPECT_TRUE(Eventually([&] {
-    return Get(0, "/v1/members/gw-2").find("10.77.0.99:7950") != std::string::npos &&
-           AliveAt(0).size() == 2 && AliveAt(1).size() == 2;
-  }));
-  EXPECT_THAT(Get(0, "/v1/members/gw-2"), HasSubstr(R"({"load":"high","role":"edge"})"));
-  EXPECT_EQ(Get(1, "/v1/status", "data.pid"), pid);
+            "$SOTTO init edge --dir 0 --name gw-1 --tag role=edge;"
+            "$SOTTO --config 0/sottod.toml tags set load=high");
+  ASSERT_EQ(founded.exit, 0) << founded.said;
+  ASSERT_EQ(Join(1, Invite()).exit, 0);
+  for (const int host : {0, 1}) {
+    const std::string pid = Get(host, "/v1/status", "data.pid");
+    const std::string ip = absl::StrCat("10.77.0.9", host), member = "/v1/members/" + Name(host);
+    ASSERT_EQ(Shell(host, "ip addr flush dev eth0; ip addr add " + ip + "/24 dev eth0").exit, 0);
+    ASSERT_TRUE(Eventually([&] {
+      return Get(1 - host, member).find(ip) != std::string::npos && AliveAt(0).size() == 2 &&
+             AliveAt(1).size() == 2;
+    }));
+    EXPECT_EQ(Get(host, "/v1/status", "data.pid"), pid);
+  }
+  EXPECT_THAT(Get(1, "/v1/members/gw-1"), HasSubstr(R"({"load":"high","role":"edge"})"));
 }
 
 TEST_F(Founding, DualStackAndIpv6OnlyHostsMix) {
