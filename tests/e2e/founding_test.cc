@@ -297,14 +297,18 @@ TEST_F(Founding, TheTokenComesInAnyShape) {
 }
 
 TEST_F(Founding, InitTakesAnAdvertisedAddressADatabaseAndAPipedPassword) {
-  const Result founded = Shell(
+  const std::string init = "$SOTTO init edge --dir 0 --name gw-1 --no-start ";
+  const Result down = Shell(
       0,
-      "echo secret | $SOTTO init edge --dir 0 --name gw-1 --bind eth0:8000 --advertise 10.9.9.9 "
-      "--store sqlite:db/keys.db --password-file /dev/stdin --no-start");
+      "echo secret | " + init +
+          "--store 'postgres://sotto@127.0.0.1/keys?sslmode=disable' --password-file /dev/stdin");
+  EXPECT_THAT(down.said, HasSubstr("error DB_"));
+  EXPECT_EQ(ReadFile(Folder(0) + "/store.password"), "secret\n");
+  const Result founded =
+      Shell(0, init + "--bind eth0:8000 --advertise 10.9.9.9 --store sqlite:db/keys.db");
   ASSERT_EQ(founded.exit, 0) << founded.said;
   EXPECT_THAT(ReadFile(Folder(0) + "/sottod.toml"), HasSubstr("\nadvertise = \"10.9.9.9:8000\""));
   EXPECT_TRUE(std::filesystem::exists(folder_.File("db/keys.db")));
-  EXPECT_EQ(ReadFile(Folder(0) + "/store.password"), "secret\n");
 }
 
 }  // namespace
