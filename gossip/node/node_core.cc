@@ -257,6 +257,7 @@ void NodeCore::Housekeep() {
     (void)cache_->AddCertificate(credentials_->certificate(), UnixSeconds());
     protocol_->HandleWallClock(Now(), UnixSeconds());
     Pump();
+    BeginContactSweep();
   }
   if (view_dirty_) PublishView();
   housekeeping_.expires_after(std::chrono::nanoseconds((kHousekeepEvery * 2).nanos()));

@@ -212,6 +212,13 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
   StreamTarget TargetOf(const Statement& alive) const;
   void AddRoute(const Endpoint& to, StreamTarget* target) const;
   boost::asio::awaitable<absl::StatusOr<StreamTarget>> ResolveContact(std::string contact);
+  // Tries the addresses of a resolved host name until a member answers. Skips this node's own.
+  boost::asio::awaitable<SyncResult> SyncWithAny(StreamTarget target, StartSync action);
+  // Syncs with every address of a contact's host name that is not a live member's. The nodes behind
+  // one name may have formed several groups, and reaching one group does not join the others.
+  void BeginContactSweep();
+  boost::asio::awaitable<void> SweepContact(std::string contact);
+  boost::asio::awaitable<void> SweepContacts();
   boost::asio::awaitable<void> DriveSync(StartSync action);
   KnockAnswer TryJoinOnce(std::string_view address);
   void FinishContact(uint32_t index, SyncResult result);
@@ -280,6 +287,7 @@ class NodeCore : public SyncHost, public std::enable_shared_from_this<NodeCore> 
   std::vector<std::string> contacts_;
   std::vector<ContactInfo> contact_infos_;           // of contacts_, by the same index
   std::map<uint32_t, std::string> contact_members_;  // who answered there last
+  bool is_sweeping_ = false;
   // Hints being dialled, by the index that the core knows them under.
   std::map<uint32_t, std::string> one_offs_;
   uint32_t next_one_off_ = kFirstOneOff;

@@ -44,6 +44,27 @@ bool HasHungUp(tcp::socket& socket) {
   return poll(&look, 1, 0) == 1 && (look.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
 }
 
+bool IsHostName(const std::string& contact) { return !ParseEndpoint(contact).ok(); }
+
+bool IsAnsweredName(const ContactInfo& contact) {
+  return contact.answered && IsHostName(contact.address);
+}
+
+bool LeadsTo(const StreamTarget::Route& route, const std::vector<Endpoint>& addresses) {
+  const Endpoint to = FromAsio(route.to.address(), route.to.port());
+  return std::find(addresses.begin(), addresses.end(), to) != addresses.end();
+}
+
+// Includes this node's own.
+std::vector<Endpoint> LiveAddresses(const Protocol& protocol) {
+  std::vector<Endpoint> all;
+  for (const MemberInfo& member : protocol.Members()) {
+    if (member.state > MemberState::kSuspect) continue;
+    all.insert(all.end(), member.claims->addresses.begin(), member.claims->addresses.end());
+  }
+  return all;
+}
+
 absl::Status CallPersist(const std::function<absl::Status(uint32_t)>& persist, uint32_t number) {
   try {
     return persist(number);
@@ -171,18 +192,74 @@ awaitable<absl::StatusOr<StreamTarget>> NodeCore::ResolveContact(std::string con
   co_return target;
 }
 
+awaitable<SyncResult> NodeCore::SyncWithAny(StreamTarget target, StartSync action) {
+  const auto self = shared_from_this();
+  SyncResult best;
+  best.outcome = SyncOutcome::kSelf;
+  const std::vector<StreamTarget::Route> routes = std::move(target.routes);
+  for (const StreamTarget::Route& route : routes) {
+    if (stopped_) break;
+    if (LeadsTo(route, advertised_) || LeadsTo(route, transport_->bound())) continue;
+    target.routes.assign(1, route);
+    SyncResult result = co_await RunSync(self, executor_, target, action.reason, action.by_ids);
+    if (Succeeded(result.outcome) || result.outcome == SyncOutcome::kBusy) co_return result;
+    // A refusal tells the operator more than a connection error does.
+    if (result.outcome != SyncOutcome::kSelf && best.outcome != SyncOutcome::kRefused) {
+      best = std::move(result);
+    }
+  }
+  co_return best;
+}
+
+void NodeCore::BeginContactSweep() {
+  if (stopped_ || is_sweeping_) return;
+  if (std::none_of(contact_infos_.begin(), contact_infos_.end(), IsAnsweredName)) return;
+  is_sweeping_ = true;
+  asio::co_spawn(executor_, SweepContacts(), [weak = weak_from_this()](const std::exception_ptr&) {
+    if (const auto self = weak.lock()) self->is_sweeping_ = false;
+  });
+}
+
+awaitable<void> NodeCore::SweepContacts() {
+  const auto self = shared_from_this();
+  // Join() may add contacts meanwhile.
+  for (size_t i = 0; i < contact_infos_.size() && !stopped_; ++i) {
+    if (IsAnsweredName(contact_infos_[i])) co_await SweepContact(contacts_[i]);
+  }
+}
+
+awaitable<void> NodeCore::SweepContact(std::string contact) {
+  const auto self = shared_from_this();
+  absl::StatusOr<StreamTarget> target = co_await ResolveContact(contact);
+  if (stopped_ || !target.ok() || target->routes.size() < 2) co_return;
+  const std::vector<StreamTarget::Route> routes = std::move(target->routes);
+  std::vector<Endpoint> live = LiveAddresses(*protocol_);
+  for (const StreamTarget::Route& route : routes) {
+    const Standing standing = protocol_->standing();
+    if (standing.leaving || standing.left || standing.name_conflict) co_return;
+    if (LeadsTo(route, live) || LeadsTo(route, transport_->bound())) continue;
+    target->routes.assign(1, route);
+    const SyncResult result = co_await RunSync(self, executor_, *target, SyncReason::kJoin, false);
+    if (stopped_) co_return;
+    Pump();
+    if (result.outcome == SyncOutcome::kMerged) live = LiveAddresses(*protocol_);
+  }
+}
+
 awaitable<void> NodeCore::DriveSync(StartSync action) {
   const auto self = shared_from_this();
   StreamTarget target;
   SyncResult result;
   const auto* contact = std::get_if<ContactId>(&action.target);
   bool dial = true;
+  bool is_name = false;
   if (contact != nullptr) {
     const bool is_hint = contact->index >= kFirstOneOff;
     const std::string text = is_hint ? one_offs_.at(contact->index) : contacts_[contact->index];
     absl::StatusOr<StreamTarget> resolved = co_await ResolveContact(text);
     if (resolved.ok()) {
       target = *std::move(resolved);
+      is_name = IsHostName(text) && !target.routes.empty();
     } else {
       result.status = resolved.status();
       dial = false;
@@ -194,14 +271,21 @@ awaitable<void> NodeCore::DriveSync(StartSync action) {
   } else {
     target = TargetOf(*std::get<StatementRef>(action.target));
   }
-  if (dial && !stopped_) {
+  if (is_name) {
+    result = co_await SyncWithAny(target, action);
+  } else if (dial && !stopped_) {
     result = co_await RunSync(self, executor_, target, action.reason, action.by_ids);
   }
   if (stopped_) co_return;
-  protocol_->HandleSyncFinished(Now(), action.id, result.outcome,
+  // A name that resolves only to this node may get more records, so the protocol must retry it.
+  const bool is_own_name = is_name && result.outcome == SyncOutcome::kSelf;
+  const bool may_have_more = is_name && Succeeded(result.outcome) && target.routes.size() > 1;
+  protocol_->HandleSyncFinished(Now(), action.id,
+                                is_own_name ? SyncOutcome::kUnreachable : result.outcome,
                                 result.answered ? &result.peer : nullptr);
   Pump();
   if (contact != nullptr) FinishContact(contact->index, std::move(result));
+  if (may_have_more) BeginContactSweep();
 }
 
 void NodeCore::FinishContact(uint32_t index, SyncResult result) {
