@@ -1,5 +1,6 @@
 #include "cmd/sottod/log.h"
 
+#include <google/protobuf/stubs/logging.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -37,6 +38,24 @@ const std::string* FindField(const LogRecord& record, std::string_view key) {
 const std::string* ReasonOf(const LogRecord& record) {
   const std::string* reason = FindField(record, "reason");
   return reason != nullptr ? reason : FindField(record, "code");
+}
+
+// Records with the same key share `lines` per minute.
+struct Limit {
+  std::string key;
+  uint64_t lines = 1;
+};
+
+// Not by peer, because a sender with many addresses could then fill the disk.
+Limit LimitOf(const LogRecord& record) {
+  const std::string* reason = ReasonOf(record);
+  if (reason != nullptr && record.level >= LogLevel::kWarn) {
+    return {absl::StrCat(record.event, " ", *reason), 1};
+  }
+  if (const std::string* code = FindField(record, "code"); code != nullptr) {
+    return {absl::StrCat(record.event, " info ", *code), DaemonLog::kCodedLinesMax};
+  }
+  return {record.event, DaemonLog::kLinesMax};
 }
 
 // How many things the record stands for already.
@@ -142,6 +161,8 @@ std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms)
 }
 
 absl::StatusOr<std::unique_ptr<DaemonLog>> DaemonLog::Open(Options options) {
+  // It writes to standard error for each malformed message. The callers log such failures.
+  google::protobuf::SetLogHandler(nullptr);
   SOTTO_ASSIGN_OR_RETURN(const int fd, OpenTarget(options.file));
   std::unique_ptr<DaemonLog> log(new DaemonLog(std::move(options)));
   log->lines_ = log->MakeOutbox(fd);
@@ -173,39 +194,36 @@ int64_t DaemonLog::NowMs() const { return options_.unix_ms ? options_.unix_ms() 
 void DaemonLog::Write(const LogRecord& record) {
   if (record.level < level()) return;
   const int64_t now_ms = NowMs();
-  const std::string* reason = ReasonOf(record);
   std::lock_guard lock(mutex_);
   // The answer to an operator's act is told at once, however often he tries.
-  const bool is_answer = record.event.starts_with("reload");
-  if (reason == nullptr || is_answer || record.level < LogLevel::kWarn) {
-    WriteLine(record, 0);
-    return;
-  }
-  // Not by peer: whoever can come from many addresses would fill the disk.
-  const std::string key = absl::StrCat(record.event, " ", *reason);
-  auto found = repeats_.find(key);
+  if (record.event.starts_with("reload")) return WriteLine(record, 0);
+  const Limit limit = LimitOf(record);
+  auto found = repeats_.find(limit.key);
   if (found == repeats_.end()) {
     if (repeats_.size() >= kRepeatsMax) TellRepeats(now_ms, false);
-    if (repeats_.size() >= kRepeatsMax) {
+    if (repeats_.size() >= kRepeatsMax && limit.key != record.event) {
       // Reasons made up by somebody: all of them share one line a minute.
       found = repeats_.try_emplace("", Repeat{}).first;
     } else {
-      repeats_.emplace(key, Repeat{now_ms, 0, {}});
-      WriteLine(record, FindField(record, kCountKey) != nullptr ? WeightOf(record) : 0);
-      return;
+      repeats_.emplace(limit.key, Repeat{now_ms, 0, {}});
+      return WriteLine(record, 0);
     }
   }
   Repeat& repeat = found->second;
   const int64_t age_ms = now_ms - repeat.since_ms;
   // A clock that was set back must not silence the log for longer than a minute.
   if (age_ms >= 0 && age_ms < kRepeatMs) {
+    if (repeat.written < limit.lines) {
+      ++repeat.written;
+      return WriteLine(record, 0);
+    }
     repeat.held_back += WeightOf(record);
     repeat.last = record;
     return;
   }
-  const uint64_t count = repeat.held_back + WeightOf(record);
+  const uint64_t count = repeat.held_back > 0 ? repeat.held_back + WeightOf(record) : 0;
   repeat = {now_ms, 0, {}};
-  WriteLine(record, count > 1 ? count : 0);
+  WriteLine(record, count);
 }
 
 void DaemonLog::WriteLine(LogRecord record, uint64_t count) {

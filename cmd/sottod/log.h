@@ -5,6 +5,8 @@
 // systemd, text on a terminal, JSON elsewhere.
 // Repeats: of warnings and errors that carry a reason or a code, one a minute passes for each event
 // and reason; the next one, or Tick() after the minute, tells the `count` of those held back.
+// Other records have a higher limit per minute, so that no traffic can fill the disk.
+// libprotobuf's own messages, which would bypass all of this, are turned off.
 // Hints: a warning or error whose reason or code has a page gets that page's fix.
 // A log that nobody reads, or whose disk is full, holds up nobody: lines without room are lost,
 // and `log_lines_lost count=…` stands in their place once somebody reads again.
@@ -47,6 +49,9 @@ class DaemonLog {
   // Distinct (event, reason) pairs remembered; more than the code has, unless somebody makes them
   // up.
   static constexpr size_t kRepeatsMax = 256;
+  // Lines per minute for each event: of info and debug records with a code, and of all others.
+  static constexpr uint64_t kCodedLinesMax = 60;
+  static constexpr uint64_t kLinesMax = 2'000;
 
   struct Options {
     LogLevel level = LogLevel::kInfo;
@@ -83,6 +88,7 @@ class DaemonLog {
     int64_t since_ms = 0;
     uint64_t held_back = 0;
     LogRecord last;
+    uint64_t written = 1;  // since since_ms
   };
 
   explicit DaemonLog(Options options);

@@ -1,4 +1,5 @@
 #include <gmock/gmock.h>
+#include <google/protobuf/wrappers.pb.h>
 #include <gtest/gtest.h>
 
 #include <boost/json.hpp>
@@ -180,6 +181,28 @@ TEST_F(LogTest, MadeUpReasonsCannotFloodTheLog) {
   const auto log = OpenLog(LogShape::kText);
   for (int i = 0; i < 5'000; ++i) log->Write(Rejected("reason-" + std::to_string(i)));
   EXPECT_LE(Lines().size(), DaemonLog::kRepeatsMax + 1);
+}
+
+TEST_F(LogTest, NoKindOfRecordIsUnlimited) {
+  const auto log = OpenLog(LogShape::kJournal);
+  for (uint64_t i = 0; i < DaemonLog::kLinesMax + 5; ++i) {
+    log->Write({LogLevel::kInfo, "stream_refused", {{"code", "TLS_PEER_CLOSED"}}});
+    log->Write({LogLevel::kWarn, "plain", {}});
+    if (i % 100 == 0) log->Flush();
+  }
+  log->Write({LogLevel::kInfo, "other", {}});
+  EXPECT_EQ(Lines().size(), DaemonLog::kCodedLinesMax + DaemonLog::kLinesMax + 1);
+  now_ms_ += DaemonLog::kRepeatMs;
+  log->Tick();
+  EXPECT_THAT(Lines(), testing::Contains("<4>warn plain count=5"));
+  EXPECT_THAT(Lines(), testing::Contains("<6>info stream_refused code=TLS_PEER_CLOSED count=1945"));
+}
+
+TEST_F(LogTest, ProtobufWritesNothingToStandardError) {
+  const auto log = OpenLog(LogShape::kJson);
+  testing::internal::CaptureStderr();
+  EXPECT_FALSE(google::protobuf::StringValue().ParseFromString("\x0a\x02\xff\xfe"));
+  EXPECT_EQ(testing::internal::GetCapturedStderr(), "");
 }
 
 TEST_F(LogTest, AWarningWithAKnownCodeHasItsHint) {
