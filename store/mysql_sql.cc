@@ -7,9 +7,14 @@
 
 #include <algorithm>
 #include <charconv>
+#include <condition_variable>
 #include <cstdlib>
 #include <cstring>
 #include <functional>
+#include <mutex>
+#include <optional>
+#include <system_error>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -17,6 +22,7 @@
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/descriptor.h"
 #include "store/file_rules.h"
 #include "store/libmariadb.h"
 #include "store/server_list.h"
@@ -193,6 +199,7 @@ absl::Status FromTls(const std::string& where, const std::string& text) {
   };
   for (const Row& row : {Row{"server does not support it", "DB_TLS_NOT_OFFERED"},
                          Row{"Validation of SSL server certificate failed", "DB_TLS_WRONG_NAME"},
+                         Row{"Hostname verification failed", "DB_TLS_WRONG_NAME"},
                          Row{"certificate", "DB_TLS_UNTRUSTED"}}) {
     if (text.find(row.words) != std::string::npos) {
       return DbError(absl::StatusCode::kUnauthenticated, row.code, where, text);
@@ -292,6 +299,46 @@ std::string Filled(std::string_view sql, std::span<const SqlParam> params) {
   SOTTO_CHECK(next == params.size());
   return out;
 }
+
+// Shuts a socket down at a deadline, from another thread, unless it is destroyed first. Some
+// versions of libmariadb do the TLS handshake in blocking mode, even within a non-blocking call.
+class SocketWatchdog {
+ public:
+  // The socket is duplicated, because libmariadb may close its descriptor at any time.
+  SocketWatchdog(int socket, SqlTime deadline) : socket_(fcntl(socket, F_DUPFD_CLOEXEC, 0)) {
+    try {
+      if (socket_.ok()) thread_ = std::thread([this, deadline] { Watch(deadline); });
+    } catch (const std::system_error&) {
+      // Handled below.
+    }
+    // Out of threads or descriptors: fail this attempt instead of risking a hang.
+    if (!thread_.joinable()) shutdown(socket, SHUT_RDWR);
+  }
+  ~SocketWatchdog() {
+    {
+      const std::lock_guard lock(mutex_);
+      is_done_ = true;
+    }
+    done_.notify_one();
+    if (thread_.joinable()) thread_.join();
+  }
+  SocketWatchdog(const SocketWatchdog&) = delete;
+  SocketWatchdog& operator=(const SocketWatchdog&) = delete;
+
+ private:
+  void Watch(SqlTime deadline) {
+    std::unique_lock lock(mutex_);
+    if (!done_.wait_until(lock, deadline, [this] { return is_done_; })) {
+      shutdown(socket_.get(), SHUT_RDWR);
+    }
+  }
+
+  const Descriptor socket_;
+  std::mutex mutex_;
+  std::condition_variable done_;
+  bool is_done_ = false;
+  std::thread thread_;
+};
 
 using Result = std::unique_ptr<MYSQL_RES, decltype(&::mysql_free_result)>;
 
@@ -526,10 +573,16 @@ class MysqlDriver : public SqlDriver {
               url_.user.c_str(), password.c_str(), url_.database.c_str(), place.port,
               url_.socket.empty() ? nullptr : url_.socket.c_str(), CLIENT_FOUND_ROWS);
         },
-        [&](int got) { return lib_.mysql_real_connect_cont(&connected, handle.get(), got); },
+        [&](int got) {
+          std::optional<SocketWatchdog> watchdog;
+          if (url_.tls) watchdog.emplace(lib_.mysql_get_socket(handle.get()), deadline);
+          return lib_.mysql_real_connect_cont(&connected, handle.get(), got);
+        },
         deadline);
     WipeText(&password);
-    if (!in_time) return internal::DbTimeout(url_.display, "connecting");
+    if (!in_time || LeftUntil(deadline) == milliseconds(0)) {
+      return internal::DbTimeout(url_.display, "connecting");
+    }
     if (connected == nullptr) return ConnectError(handle.get());
     // libmariadb leaves the socket of a TLS session as it was before the handshake, blocking; its
     // next read would then wait in the kernel, where no deadline reaches it.

@@ -13,6 +13,7 @@
 #include "store/certificates/renewed_pair.h"
 #include "store/keys/kept_keys.h"
 #include "store/node_state.h"
+#include "store/revocation_file.h"
 #include "store/secret_text.h"
 #include "store/state_folder.h"
 
@@ -30,7 +31,11 @@ absl::StatusOr<TlsMaterial> ReadTls(const NodeFiles& files) {
   TlsMaterial tls;
   SOTTO_RETURN_IF_ERROR(Read(files.ca, "ca", &tls.ca_pem));
   SOTTO_RETURN_IF_ERROR(Read(files.cert, "cert", &tls.cert_pem));
-  if (!files.crl.empty()) SOTTO_RETURN_IF_ERROR(Read(files.crl, "crl", &tls.crl_pem));
+  if (!files.crl.empty()) {
+    absl::StatusOr<std::string> lists = ReadRevocationFile(files.crl);
+    if (!lists.ok()) return WithContext(lists.status(), "crl");
+    tls.crl_pem = *std::move(lists);
+  }
   const absl::StatusOr<SecretBytes> key = ReadSecretText(files.key, SecretForm::kPem);
   if (!key.ok()) return WithContext(key.status(), "key");
   tls.key_pem.assign(key->view().begin(), key->view().end());

@@ -424,6 +424,12 @@ class PostgresDriver : public SqlDriver {
                              "PGREQUIRESSL", "PGDATESTYLE", "PGTZ", "PGGEQO", "PGOPTIONS"}) {
       unsetenv(name);
     }
+    // Settings() cannot override these, because libpq before 16, 17 or 18 rejects their keywords.
+    for (const char* name :
+         {"PGREQUIREAUTH", "PGSSLCERTMODE", "PGGSSDELEGATION", "PGLOADBALANCEHOSTS",
+          "PGSSLNEGOTIATION", "PGMINPROTOCOLVERSION", "PGMAXPROTOCOLVERSION"}) {
+      unsetenv(name);
+    }
   }
 
   SqlDialect dialect() const override { return SqlDialect::kPostgres; }

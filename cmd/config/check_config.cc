@@ -30,6 +30,7 @@
 #include "store/keys/local_server.h"
 #include "store/node_state.h"
 #include "store/open_store.h"
+#include "store/revocation_file.h"
 #include "store/schema.h"
 #include "store/secret_source.h"
 #include "store/secret_text.h"
@@ -38,6 +39,11 @@
 
 namespace sotto {
 namespace {
+
+// The PEM text of the certificate or revocation file that the setting `key` names.
+absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::string& path) {
+  return key == "sync.tls.crl" ? ReadRevocationFile(path) : ReadPemFile(path);
+}
 
 // `config check` waits no longer for a database server.
 constexpr std::chrono::seconds kServerDeadline{3};
@@ -162,7 +168,7 @@ class Checker {
   std::optional<std::string> ReadFile(std::string_view key, const std::string& path, bool secret) {
     if (path.empty()) return std::nullopt;
     if (!secret) {
-      absl::StatusOr<std::string> text = ReadPemFile(path);
+      absl::StatusOr<std::string> text = ReadPublicFile(key, path);
       if (text.ok()) return *std::move(text);
       const std::string code = ErrorCode(text.status());
       AddStatus(key, text.status(),
@@ -414,7 +420,7 @@ absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const Config& config,
                                Source{"sync.tls.cert", config.tls.cert, &files.cert_pem},
                                Source{"sync.tls.crl", config.tls.crl, &files.crl_pem}}) {
     if (source.path.empty()) continue;
-    absl::StatusOr<std::string> text = ReadPemFile(source.path);
+    absl::StatusOr<std::string> text = ReadPublicFile(source.key, source.path);
     if (!text.ok()) return WithContext(text.status(), source.key);
     *source.text = *std::move(text);
   }

@@ -31,7 +31,7 @@ using boost::system::error_code;
 
 constexpr uint32_t kVersion = 1;
 // As long as files of authorities and of revoked certificates may be.
-constexpr size_t kAnswerBytesMax = size_t{4} << 20;
+constexpr size_t kAnswerBytesMax = size_t{20} << 20;
 constexpr size_t kAddressesPerNameMax = 16;
 // The pause between two rounds doubles between these bounds, and is drawn from its upper half.
 constexpr std::chrono::milliseconds kPauseMin{200}, kPauseMax{3'000};

@@ -9,7 +9,10 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "crypto/authority.h"
 #include "crypto/envelope.h"
 #include "store/cluster_key.h"
@@ -65,6 +68,23 @@ class NodeFilesTest : public ::testing::Test {
   TempDir folder_;
   NodeFiles files_ = NodeFiles::In(folder_.path());
 };
+
+TEST_F(NodeFilesTest, ALargeRevocationListIsReadAsPemOrDer) {
+  std::vector<std::string> serials;
+  for (int i = 0; i < 30'000; ++i) serials.push_back(absl::StrCat("1234567890abcdef1234567", i));
+  const std::string pem = pki_.Revoke(serials, pki_.now(), 3'600);
+  ASSERT_GT(pem.size(), kPlainFileBytesMax);
+  const size_t body = pem.find('\n');
+  std::string der;
+  ASSERT_TRUE(absl::Base64Unescape(pem.substr(body, pem.find("-----END") - body), &der));
+  files_.crl = folder_.File("ca.crl");
+  for (const std::string& bytes : {pem, der}) {
+    Write("ca.crl", bytes, 0644);
+    NodeOptions options;
+    ASSERT_THAT(LoadNodeFiles(files_, &options), IsOk());
+    EXPECT_TRUE(options.tls.crl_pem == pem);
+  }
+}
 
 TEST_F(NodeFilesTest, OptionsThatStartANode) {
   NodeOptions options = NodeOptions::Local();

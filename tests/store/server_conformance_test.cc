@@ -158,6 +158,13 @@ TEST(ServerConformance, ASilentServerHoldsNobodyBeyondTheDeadline) {
   }
 }
 
+TEST(ServerConformance, AStalledTlsHandshakeObeysTheDeadline) {
+  SqlRelay relay(Server().port());
+  relay.MuteAtTlsHandshake();
+  EXPECT_THAT(OpenSystemsTable(TlsUrlAt(relay.port(), NewStore()), Within(seconds(2))),
+              HasCode("DB_TIMEOUT"));
+}
+
 TEST(ServerConformance, AServerThatFallsSilentHoldsNobodyBeyondTheDeadline) {
   const std::string database = NewStore();
   for (const bool tls : {false, true}) {
@@ -297,6 +304,9 @@ TEST(ServerConformance, TheEnvironmentHasNoSay) {
       {"PGCONNECT_TIMEOUT", "1"},
       {"PGGSSENCMODE", "require"},
       {"PGDATESTYLE", "nonsense"},
+      {"PGSSLNEGOTIATION", "direct"},
+      {"PGREQUIREAUTH", "gss"},
+      {"PGSSLCERTMODE", "require"},
       {"MYSQL_HOST", "192.0.2.1"},
       {"MYSQL_TCP_PORT", "1"},
       {"MYSQL_UNIX_PORT", "/none"},

@@ -84,6 +84,7 @@ void SqlRelay::Serve(int client) {
       std::array<char, 16'384> space{};
       const ssize_t got = recv(entries[side].fd, space.data(), space.size(), 0);
       const std::string_view bytes(space.data(), got > 0 ? static_cast<size_t>(got) : 0);
+      if (side == 0 && mutes_at_tls_ && bytes.find("\x16\x03\x01") != bytes.npos) is_mute_ = true;
       if (side == 0 && EndsInCommit(bytes) && commits_to_lose_ > 0) {
         --commits_to_lose_;
         is_losing = true;

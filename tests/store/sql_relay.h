@@ -29,6 +29,8 @@ class SqlRelay {
   int lost() const { return lost_; }
   // From now on nothing goes through, and no end is closed.
   void Mute() { is_mute_ = true; }
+  // As Mute(), from the first TLS record that a client sends.
+  void MuteAtTlsHandshake() { mutes_at_tls_ = true; }
 
  private:
   void Accept();
@@ -37,7 +39,7 @@ class SqlRelay {
   const uint16_t target_;
   int listener_ = -1;
   uint16_t port_ = 0;
-  std::atomic<bool> is_stopping_{false}, is_mute_{false};
+  std::atomic<bool> is_stopping_{false}, is_mute_{false}, mutes_at_tls_{false};
   std::atomic<int> commits_to_lose_{0}, lost_{0};
   std::mutex mutex_;  // guards threads_
   std::vector<std::thread> threads_;

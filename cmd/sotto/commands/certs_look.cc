@@ -12,6 +12,7 @@
 #include "store/certificates/effective_ca.h"
 #include "store/certificates/renewed_pair.h"
 #include "store/file_rules.h"
+#include "store/revocation_file.h"
 #include "store/secret_text.h"
 
 namespace sotto::cli {
@@ -85,7 +86,7 @@ std::vector<std::optional<int64_t>> RevokedAt(const std::vector<std::string>& li
   }
   std::vector<std::optional<int64_t>> dates(certificates.size());
   for (const std::string& path : lists) {
-    const auto pem = ReadPemFile(path);
+    const auto pem = ReadRevocationFile(path);
     const auto found = pem.ok() ? RevocationDates(*pem, authorities, certificates) : pem.status();
     if (!found.ok()) {
       *unreadable = pem.ok() ? WithContext(found.status(), path) : found.status();

@@ -21,6 +21,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
+#include "store/revocation_file.h"
 #include "store/secret_text.h"
 
 namespace sotto::cli {
@@ -127,7 +128,7 @@ absl::StatusOr<std::string> WriteList(const CertsFlags& flags, const Authority& 
   const std::string path = flags.dir + "/ca.crl";
   std::string former;
   if (FileExists(path)) {
-    SOTTO_ASSIGN_OR_RETURN(former, ReadPemFile(path));
+    SOTTO_ASSIGN_OR_RETURN(former, ReadRevocationFile(path));
     if (former.empty()) former = "\n";  // refused: what it revoked is lost
   }
   const int64_t now = NowUnixMs() / 1000;
