@@ -93,6 +93,7 @@ struct DaemonSnapshot {
   std::vector<HealthNote> lasting_notes;  // found at start
   std::optional<double> key_trouble_s_ago;
   std::vector<std::string> flapping;  // members that die and return again and again
+  bool is_first_node = false;         // it has the CA key and knew no peer when it started
   // How long the gone are shown.
   Duration show_dead = Duration::Hours(72);
   Duration show_left = Duration::Hours(24);
@@ -170,6 +171,9 @@ class AdminBackend {
   // MEMBER_UNKNOWN, MEMBER_IS_SELF.
   virtual absl::StatusOr<PingResult> Ping(std::string_view member,
                                           std::chrono::milliseconds timeout) = 0;
+  // Asks `member` to ping this node. The codes of reverse_ping.h.
+  virtual absl::StatusOr<PingResult> ReversePing(std::string_view member,
+                                                 std::chrono::milliseconds timeout) = 0;
   // MEMBER_UNKNOWN, RTT_UNKNOWN.
   virtual absl::StatusOr<Duration> Rtt(std::string_view a, std::string_view b) = 0;
   virtual absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) = 0;

@@ -68,10 +68,13 @@ Answer GetMember(const Call& call) {
 }
 
 Answer GetPing(const Call& call) {
-  SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({"timeout_s"}));
+  SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({"timeout_s", "reverse"}));
+  SOTTO_ASSIGN_OR_RETURN(const std::optional<uint64_t> reverse, call.target.Number("reverse"));
   SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds timeout, call.target.Timeout());
   const std::string_view name = std::string_view(call.target.path).substr(kPingPath.size());
-  SOTTO_ASSIGN_OR_RETURN(const PingResult outcome, call.backend.Ping(name, timeout));
+  SOTTO_ASSIGN_OR_RETURN(const PingResult outcome, reverse.value_or(0) != 0
+                                                       ? call.backend.ReversePing(name, timeout)
+                                                       : call.backend.Ping(name, timeout));
   return PingJson(ObserverOf(call.backend), name, outcome);
 }
 

@@ -33,6 +33,7 @@
 #include "cmd/sottod/event_log.h"
 #include "cmd/sottod/event_ring.h"
 #include "cmd/sottod/evidence_text.h"
+#include "cmd/sottod/handled_events.h"
 #include "cmd/sottod/handler_runner.h"
 #include "cmd/sottod/health.h"
 #include "cmd/sottod/issuer_service.h"
@@ -40,12 +41,14 @@
 #include "cmd/sottod/node_backend.h"
 #include "cmd/sottod/peer_keeper.h"
 #include "cmd/sottod/process.h"
+#include "cmd/sottod/reverse_ping.h"
 #include "cmd/sottod/start_guard.h"
 #include "cmd/version.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/certificate_keeper.h"
+#include "store/certificates/issuer.h"
 #include "store/database.h"
 #include "store/file_rules.h"
 #include "store/keys/key_keeper.h"
@@ -97,6 +100,12 @@ bool ShareFolder(const Config::Admin& admin) {
   return FolderOf(admin.socket) == FolderOf(admin.view_socket) && admin.view_group != admin.group;
 }
 
+// Only the host that created a cluster has the CA key before it has met another member.
+bool IsFirstNode(const Config& config, const PeerBook& peers) {
+  return peers.recovered().ok() && !peers.left() && peers.Peers().empty() &&
+         access((AuthorityFolderIn(config.node.state_dir) + "/ca.key").c_str(), F_OK) == 0;
+}
+
 class Daemon {
  public:
   Daemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log, EndGuard* guard)
@@ -122,6 +131,7 @@ class Daemon {
   IssuerService* MakeIssuerService();
   void MakeCaKeeper();
   void ServeMembers();
+  void Subscribe();
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenViewSocket(const Config::Admin& admin);
   void LogReady();
@@ -153,6 +163,7 @@ class Daemon {
 
   // Destroyed from the last to the first.
   std::unique_ptr<PeerKeeper> peers_;
+  std::unique_ptr<HandledEvents> handled_;
   std::unique_ptr<HandlerRunner> handlers_;
   RunningParts parts_;
   std::unique_ptr<KeyOperations> key_operations_;
@@ -231,6 +242,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   view.certificates = *std::move(certificates);
   view.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   view.before_reload = [this] { RestoreSocketGroups(); };
+  view.is_first_node = IsFirstNode(config, *parts_.peers);
   peers_ = std::make_unique<PeerKeeper>(
       std::move(parts_.peers), [log = log_](const LogRecord& record) { log->Write(record); });
   view.peers = peers_.get();
@@ -260,8 +272,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   backend_ = std::make_unique<NodeBackend>(std::move(view), sources_, loaded_,
                                            std::move(parts_.tls_files));
   ServeMembers();
-  subscription_ = parts_.node->Watch([this](const WatchItem& item) { OnItem(item); },
-                                     WatchOptions{.answers_queries = true});
+  Subscribe();
 
   server_ = std::make_unique<AdminServer>(std::move(serving), *std::move(socket), backend_.get(),
                                           &events_);
@@ -341,6 +352,7 @@ void Daemon::MakeCaKeeper() {
 // Renews certificates, and lets hosts in that have a token.
 void Daemon::ServeMembers() {
   agent_queries_stop_.queries = parts_.agent_queries.get();
+  ServeReversePings(parts_.node.get(), parts_.agent_queries.get());
   guest_stop_.server = parts_.join_server.get();
   parts_.join_server->Begin(parts_.node.get());
   guest_stop_.guard = parts_.eviction_guard.get();
@@ -352,6 +364,13 @@ void Daemon::ServeMembers() {
   reaper_ = std::make_unique<EphemeralReaper>(
       parts_.node.get(), [this](const std::string& name) { return backend_->Forget(name); },
       [log = log_](const LogRecord& record) { log->Write(record); });
+}
+
+void Daemon::Subscribe() {
+  handled_ = std::make_unique<HandledEvents>(
+      loaded_.config.node.state_dir, [log = log_](const LogRecord& record) { log->Write(record); });
+  subscription_ = parts_.node->Watch([this](const WatchItem& item) { OnItem(item); },
+                                     WatchOptions{.answers_queries = true});
 }
 
 // What is odd about this start; told in the log, too.
@@ -610,8 +629,14 @@ void Daemon::OnEvent(const Event& event, const NodeView& view) {
 }
 
 void Daemon::OnUserEvent(const UserEvent& event) {
-  events_.Append(ToRingEvent(event, UnixMillis()));
-  handlers_->OnUserEvent({event.from, event.name, event.payload, event.lamport, event.replayed});
+  const bool is_handled = handled_->Contains(event);
+  RingEvent shown = ToRingEvent(event, UnixMillis());
+  shown.said->replayed = event.replayed || is_handled;
+  events_.Append(std::move(shown));
+  if (is_handled) return;
+  // Recorded before the handler starts, because the handler may restart sottod or the host.
+  handlers_->OnUserEvent({event.from, event.name, event.payload, event.lamport, event.replayed},
+                         [handled = handled_.get(), event] { handled->Add(event); });
 }
 
 void Daemon::OnQuery(const ReceivedQuery& query) {

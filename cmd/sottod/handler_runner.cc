@@ -67,6 +67,7 @@ struct HandlerRunner::Job {
   size_t count = 1;
   Clock::time_point deadline = Clock::time_point::max();
   Answer answer;  // null: not a query
+  std::function<void()> before_run;
 };
 
 class HandlerRunner::Worker {
@@ -168,6 +169,7 @@ class HandlerRunner::Worker {
     absl::StatusOr<std::string> program = ResolveProgram(run.argv.front());
     if (!program.ok()) return Finish(program.status(), "");
     run.program = *std::move(program);
+    if (job.before_run) job.before_run();
     ProgramResult result = RunProgram(run, stop_);
     Finish(result.status, result.error_text);
     if (result.status.ok() && job.answer) job.answer(std::move(result.output));
@@ -281,8 +283,9 @@ void HandlerRunner::OnEvent(std::string_view what, const Event& event, const Mem
   Offer(what, job);
 }
 
-void HandlerRunner::OnUserEvent(const HandlerMessage& message) {
+void HandlerRunner::OnUserEvent(const HandlerMessage& message, std::function<void()> before_run) {
   Job job;
+  job.before_run = std::move(before_run);
   job.environment = BaseEnvironment("user_event");
   job.environment.emplace_back("SOTTO_USER_EVENT", message.name);
   job.environment.emplace_back("SOTTO_FROM", message.from);

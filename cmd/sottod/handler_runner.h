@@ -66,7 +66,8 @@ class HandlerRunner {
   // `what` is the event's word as the log has it, "member_died"; `member` is the row it is about,
   // null where there is none.
   void OnEvent(std::string_view what, const Event& event, const MemberInfo* member);
-  void OnUserEvent(const HandlerMessage& message);
+  // `before_run` is called on a handler's thread, before each handler starts for this event.
+  void OnUserEvent(const HandlerMessage& message, std::function<void()> before_run = nullptr);
   // Every handler that fits runs; the first to end well answers. One that would begin after
   // `deadline` is not begun. False if none fits.
   bool OnQuery(const HandlerMessage& message, Clock::time_point deadline, Answer answer);

@@ -341,7 +341,7 @@ void AddViews(const DaemonSnapshot& s, Notes& notes) {
 
 // Whoever has once met another member is ready, also when all the others are gone: else one crash
 // would take the rest out of service.
-HealthCheck CheckJoined(const NodeView& view) {
+HealthCheck CheckJoined(const NodeView& view, bool is_first_node) {
   const Standing& standing = view.standing;
   const auto answer = [](bool ok, std::string_view reason) {
     return HealthCheck{"joined", ok, std::string(reason)};
@@ -354,8 +354,11 @@ HealthCheck CheckJoined(const NodeView& view) {
     return answer(false, "the node has not announced itself to the cluster yet");
   }
   if (HasMetOthers(view)) return answer(true, "the node has reached other members");
-  if (HasContacts(view)) return answer(false, "no seed address has answered yet");
-  return answer(true, "the node has no other seed address, so it runs alone");
+  if (!HasContacts(view)) {
+    return answer(true, "the node has no other seed address, so it runs alone");
+  }
+  if (is_first_node) return answer(true, "the node is the first node of a new cluster");
+  return answer(false, "no seed address has answered yet");
 }
 
 }  // namespace
@@ -430,7 +433,7 @@ std::vector<HealthCheck> CheckReadiness(const DaemonSnapshot& s) {
   return {{"key", has_key, has_key ? "the cluster key is loaded" : "no cluster key is loaded"},
           {"bound", is_bound,
            is_bound ? "the gossip addresses are bound" : "no gossip address is bound"},
-          CheckJoined(view)};
+          CheckJoined(view, s.is_first_node)};
 }
 
 std::string_view OverallHealth(const std::vector<HealthNote>& notes) {

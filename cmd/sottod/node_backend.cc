@@ -16,6 +16,7 @@
 #include "cmd/sottod/evictor.h"
 #include "cmd/sottod/health.h"
 #include "cmd/sottod/process.h"
+#include "cmd/sottod/reverse_ping.h"
 #include "cmd/sottod/token_revocation.h"
 #include "cmd/version.h"
 #include "crypto/succession.h"
@@ -89,6 +90,7 @@ DaemonSnapshot NodeBackend::Look() const {
   out.unix_ms = UnixMillis();
   out.now = Instant::FromNanos(now_ns);
   out.lasting_notes = parts_.lasting_notes;
+  out.is_first_node = parts_.is_first_node;
   const KeyReport report = parts_.keeper->Report();
   out.store = SummarizeStore(parts_.store_url, report);
   const NodeKeys ring = parts_.keeper->agent().ring();
@@ -394,6 +396,11 @@ absl::Status NodeBackend::Query(const QueryParams& params, QueryReplyCallback on
 absl::StatusOr<PingResult> NodeBackend::Ping(std::string_view member,
                                              std::chrono::milliseconds timeout) {
   return parts_.node->Ping(member, timeout);
+}
+
+absl::StatusOr<PingResult> NodeBackend::ReversePing(std::string_view member,
+                                                    std::chrono::milliseconds timeout) {
+  return AskForReversePing(*parts_.node, member, timeout);
 }
 
 absl::StatusOr<Duration> NodeBackend::Rtt(std::string_view a, std::string_view b) {

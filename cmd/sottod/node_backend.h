@@ -50,6 +50,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     HandlerRunner* handlers = nullptr;
     DaemonLog* log = nullptr;
     std::string store_url;  // without a password
+    bool is_first_node = false;
     std::vector<HealthNote> lasting_notes;
     std::vector<CertificateSummary> certificates;
     // Steady nanoseconds at which frames of known members last did not open; 0: never.
@@ -81,6 +82,8 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
                      QueryEndCallback on_end) override;
   absl::StatusOr<PingResult> Ping(std::string_view member,
                                   std::chrono::milliseconds timeout) override;
+  absl::StatusOr<PingResult> ReversePing(std::string_view member,
+                                         std::chrono::milliseconds timeout) override;
   absl::StatusOr<Duration> Rtt(std::string_view a, std::string_view b) override;
   absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) override;
   std::vector<SuspicionCase> Cases(std::string_view member) override;

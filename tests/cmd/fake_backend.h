@@ -391,6 +391,10 @@ class FakeBackend final : public AdminBackend {
     return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN", "no such member");
   }
 
+  absl::StatusOr<PingResult> ReversePing(std::string_view, std::chrono::milliseconds) override {
+    return PingResult{Duration::Micros(400), std::nullopt};
+  }
+
   absl::StatusOr<Duration> Rtt(std::string_view, std::string_view b) override {
     if (b != "gw-9") return Duration::Micros(1500);
     return CodedError(absl::StatusCode::kUnavailable, "RTT_UNKNOWN", "not measured yet");

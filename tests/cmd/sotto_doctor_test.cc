@@ -61,6 +61,36 @@ TEST_F(DoctorTest, NamesWhatIsWrongAndWhatToDo) {
   EXPECT_TRUE(Has(none.err, "ports, mtu")) << none.err;
 }
 
+TEST_F(DoctorTest, FindsBlockedTcpInEitherDirection) {
+  daemon_.Answer("GET /v1/reach?timeout_s=3",
+                 R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],"findings":[]}})");
+  const auto ports = [&](const std::string& inbound, const std::string& outbound) {
+    const std::string ping = R"({"schema":"sotto.ping/1","data":{"udp_s":0.001,"tcp_s":)";
+    daemon_.Answer("GET /v1/ping/gw-2?timeout_s=3&reverse=1", ping + inbound + "}}");
+    daemon_.Answer("GET /v1/ping/gw-2?timeout_s=3", ping + outbound + "}}");
+    return Run({"doctor", "--only", "ports"});
+  };
+  const RunResult untested = Run({"doctor", "--only", "ports"});
+  EXPECT_TRUE(Has(untested.out, "inbound TCP to this node was not tested")) << untested.out;
+  const RunResult open = ports("0.002", "0.002");
+  EXPECT_EQ(open.exit, 0) << open.out;
+  EXPECT_FALSE(Has(open.out, "not tested")) << open.out;
+  const RunResult inbound = ports("null", "0.002");
+  EXPECT_EQ(inbound.exit, 1);
+  EXPECT_TRUE(Has(inbound.out, "gw-2 -> gw-1: UDP reaches 10.0.3.11:7950")) << inbound.out;
+  const RunResult outbound = ports("0.002", "null");
+  EXPECT_EQ(outbound.exit, 1);
+  EXPECT_TRUE(Has(outbound.out, "gw-1 -> gw-2: UDP reaches 10.0.3.12:7950")) << outbound.out;
+}
+
+TEST_F(DoctorTest, EventsMarksAReplayedEvent) {
+  daemon_.Answer("GET /v1/events?limit=50",
+                 R"({"schema":"sotto.events/1","data":[{"seq":1,"event":"user_event",)"
+                 R"("name":"deploy","payload":"v7","replayed":true}],"next":2})");
+  const RunResult result = Run({"events", "--last", "50"});
+  EXPECT_TRUE(Has(result.out, "(replayed) deploy")) << result.out << result.err;
+}
+
 TEST_F(DoctorTest, ABundleHoldsNoSecret) {
   daemon_.Answer("GET /v1/events?limit=10000",
                  R"({"schema":"sotto.events/1","data":[{"seq":1,"event":"user_event",)"

@@ -96,6 +96,7 @@ TEST_F(AdminServerTest, EveryCallAnswersByItsSchema) {
                              "/v1/certs/members",
                              "/v1/members/gw-3",
                              "/v1/ping/gw-2",
+                             "/v1/ping/gw-2?reverse=1",
                              "/v1/ping/gw-3?timeout_s=0.5",
                              "/v1/rtt?a=gw-2",
                              "/v1/rtt?a=gw-2&b=gw-3",

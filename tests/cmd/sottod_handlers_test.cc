@@ -12,6 +12,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstdlib>
+#include <cstring>
 #include <fstream>
 #include <functional>
 #include <mutex>
@@ -21,6 +22,7 @@
 #include <vector>
 
 #include "cmd/config/handlers.h"
+#include "cmd/sottod/handled_events.h"
 #include "cmd/sottod/handler_process.h"
 #include "cmd/sottod/handler_runner.h"
 #include "gossip/base/coded_error.h"
@@ -468,6 +470,54 @@ TEST_F(RunnerTest, TheEndOfTheDaemonIsTheEndOfItsPrograms) {
   runner_.reset();
   EXPECT_LT(Clock::now() - begin, seconds(10));
   EXPECT_FALSE(IsRunning(ReadFile(pid)));
+}
+
+// ---- once per event -----------------------------------------------------------------------------
+
+UserEvent Numbered(const std::string& from, size_t number) {
+  UserEvent event;
+  event.from = from;
+  std::memcpy(event.id.bytes.data(), &number, sizeof number);
+  return event;
+}
+
+TEST_F(RunnerTest, AnEventIsRecordedBeforeItsHandlerStarts) {
+  HandledEvents handled(dir_.path(), [](const LogRecord&) { ADD_FAILURE(); });
+  Start({Config({"user_event:deploy"}, "h",
+                "cat " + dir_.File("handled-events") + " > " + dir_.File("out"))});
+  runner_->OnUserEvent({"gw-2", "other", "", 1, false}, [&] { handled.Add(Numbered("gw-2", 1)); });
+  runner_->OnUserEvent({"gw-3", "deploy", "", 2, false}, [&] { handled.Add(Numbered("gw-3", 2)); });
+  ASSERT_TRUE(WaitForRuns(1));
+  EXPECT_THAT(Out(), HasSubstr(" gw-3\n"));
+  EXPECT_THAT(Out(), Not(HasSubstr("gw-2")));
+}
+
+TEST_F(HandlerTest, ABusySenderDoesNotDisplaceHandledEventsOfOthers) {
+  const LogSink no_log = [](const LogRecord& record) { ADD_FAILURE() << record.event; };
+  constexpr size_t kLast = HandledEvents::kPerSenderMax + 1;
+  {
+    HandledEvents before(dir_.path(), no_log);
+    before.Add(Numbered("quiet", 0));
+    for (size_t i = 1; i <= kLast; ++i) before.Add(Numbered("busy", i));
+  }
+  const HandledEvents after(dir_.path(), no_log);
+  EXPECT_TRUE(after.Contains(Numbered("quiet", 0)));
+  EXPECT_FALSE(after.Contains(Numbered("busy", 1)));
+  EXPECT_TRUE(after.Contains(Numbered("busy", 2)));
+  EXPECT_TRUE(after.Contains(Numbered("busy", kLast)));
+  EXPECT_FALSE(after.Contains(Numbered("busy", kLast + 1)));
+}
+
+TEST_F(HandlerTest, ADamagedRecordOfHandledEventsIsReportedAndReplaced) {
+  std::vector<std::string> logged;
+  const LogSink log = [&](const LogRecord& record) { logged.push_back(record.event); };
+  HandledEvents(dir_.path(), log).Add(Numbered("gw-2", 1));
+  std::ofstream(dir_.File("handled-events"), std::ios::app) << "x";
+  HandledEvents damaged(dir_.path(), log);
+  EXPECT_FALSE(damaged.Contains(Numbered("gw-2", 1)));
+  damaged.Add(Numbered("gw-2", 2));
+  EXPECT_TRUE(HandledEvents(dir_.path(), log).Contains(Numbered("gw-2", 2)));
+  EXPECT_THAT(logged, ElementsAre("handled_events_lost"));
 }
 
 }  // namespace

@@ -218,6 +218,10 @@ TEST_F(MonitorTest, ReadyIsWhoHasMetOthersOrIsAloneByChoice) {
     view.contacts = {self, other};
   });
   EXPECT_EQ(Ready("joined"), "no: no seed address has answered yet");
+  DaemonSnapshot first = backend_.Snapshot();
+  first.is_first_node = true;
+  backend_.SetSnapshot(first);
+  EXPECT_EQ(Ready("joined"), "yes: the node is the first node of a new cluster");
   // The last one that lives stays in service.
   change([&](NodeView& view) {
     for (MemberInfo& member : view.members) {

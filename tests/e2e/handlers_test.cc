@@ -54,6 +54,29 @@ TEST_F(Handlers, RunOnChangesOfMembers) {
   EXPECT_EQ(lab_->StatusNumber(0, "members.dead"), 1);
 }
 
+TEST_F(Handlers, RunOncePerUserEventAcrossRestarts) {
+  MakeLab();
+  const std::string out = folder_.path() + "/out";
+  StartWith(Table("\"user_event:v*\"", Script("hook", "echo $SOTTO_USER_EVENT >> " + out)));
+  StartNodes(1);
+  const auto send = [&](const char* name) {
+    return lab_->Post(1, "/v1/event", boost::json::object{{"name", name}}).ok();
+  };
+  const auto shows = [&](const std::string& text) {
+    const auto events = lab_->Get(0, "/v1/events");
+    return events.ok() && boost::json::serialize(*events).find(text) != std::string::npos;
+  };
+  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return shows("\"n2\""); }));
+  ASSERT_TRUE(send("v1"));
+  ASSERT_TRUE(WaitForText(out, "v1\n"));
+  lab_->Kill(0);
+  ASSERT_TRUE(lab_->Start(0).ok());
+  ASSERT_TRUE(lab_->WaitUntil(Seconds(60), [&] { return shows("\"replayed\":true"); }));
+  ASSERT_TRUE(send("v2"));
+  ASSERT_TRUE(WaitForText(out, "v2\n"));
+  EXPECT_EQ(ReadFile(out), "v1\nv2\n");
+}
+
 TEST_F(Handlers, AProgramEndsWithTheDaemonHoweverThatEnds) {
   MakeLab();
   const std::string pid = folder_.path() + "/pid";

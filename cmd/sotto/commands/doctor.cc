@@ -14,6 +14,7 @@
 #include <functional>
 #include <memory>
 #include <ostream>
+#include <random>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,6 +40,11 @@ constexpr int kWholeFrameBytes = 1'232 + 8 + 40;
 constexpr std::string_view kNames =
     "config, sottod, ports, mtu, key, certificates, database, clock";
 constexpr double kCertificateSoonS = 14 * 86'400.0;
+// How many members the ports check pings, and how many it may ask to ping this node.
+constexpr size_t kTcpPingsMax = 16;
+constexpr size_t kReversePingsMax = 3;
+
+enum class TcpPing { kAnswered, kBlocked, kUnknown };
 
 enum class Level { kOk, kWarning, kFailure, kSkipped };
 
@@ -148,12 +154,60 @@ class Doctor {
     if (findings.empty()) {
       const size_t count = ArrayOf(Member(data, "members")).size();
       if (count <= 1) return {Level::kOk, "this node is the only live member", {}};
-      return {Level::kOk, "all " + std::to_string(count) + " members can reach each other", {}};
+      return LookAtTcp("all " + std::to_string(count) + " members can reach each other");
     }
     const std::string more =
         findings.size() > 1 ? " (and " + std::to_string(findings.size() - 1) + " more)" : "";
     return {Level::kFailure, TextOf(Member(findings[0], "text")) + more,
             TextOf(Member(findings[0], "fix"))};
+  }
+
+  // Probes use TCP only when UDP fails, so /v1/reach does not show a blocked TCP port.
+  Finding LookAtTcp(const std::string& reach_text) {
+    const auto members = client_.Get("/v1/members");
+    if (!members.ok()) return FailureOf(members.status());
+    json::value self;
+    std::vector<json::value> others;
+    for (const json::value& member : ArrayOf(Member(*members, "data"))) {
+      if (TrueOf(Member(member, "self"))) {
+        self = member;
+      } else if (TextOf(Member(member, "state")) == "alive") {
+        others.push_back(member);
+      }
+    }
+    std::shuffle(others.begin(), others.end(), std::mt19937(std::random_device()()));
+    others.resize(std::min(others.size(), kTcpPingsMax));
+    bool is_inbound_tested = false;
+    for (size_t i = 0; i < std::min(others.size(), kReversePingsMax) && !is_inbound_tested; ++i) {
+      const TcpPing inbound = PingTcp(others[i], "&reverse=1");
+      if (inbound == TcpPing::kBlocked) return TcpBlocked(others[i], self);
+      is_inbound_tested = inbound == TcpPing::kAnswered;
+    }
+    for (const json::value& other : others) {
+      if (PingTcp(other, "") == TcpPing::kBlocked) return TcpBlocked(self, other);
+    }
+    if (is_inbound_tested) return {Level::kOk, reach_text, {}};
+    return {Level::kOk, reach_text + "; inbound TCP to this node was not tested",
+            "On another member, run: sotto ping " + ShellQuote(TextOf(Member(self, "name")))};
+  }
+
+  TcpPing PingTcp(const json::value& member, const std::string& parameters) {
+    const auto ping = client_.Get("/v1/ping/" + PathSegment(TextOf(Member(member, "name"))) +
+                                  "?timeout_s=3" + parameters);
+    if (!ping.ok()) return TcpPing::kUnknown;
+    const json::value& data = Member(*ping, "data");
+    if (NumberOf(Member(data, "tcp_s"))) return TcpPing::kAnswered;
+    return NumberOf(Member(data, "udp_s")) ? TcpPing::kBlocked : TcpPing::kUnknown;
+  }
+
+  static Finding TcpBlocked(const json::value& from, const json::value& to) {
+    const std::string name = TextOf(Member(to, "name"));
+    const json::array& addresses = ArrayOf(Member(to, "addresses"));
+    const std::string address = addresses.empty() ? name : TextOf(addresses[0]);
+    return {Level::kFailure,
+            TextOf(Member(from, "name")) + " -> " + name + ": UDP reaches " + address +
+                ", but TCP gets no reply. Joins, syncs and key transfers need TCP",
+            "Allow new inbound TCP connections to " + address + " in the firewall of " + name};
   }
 
   // As this kernel knows the way to each: nothing is sent.

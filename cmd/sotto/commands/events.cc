@@ -126,6 +126,8 @@ ListView EventsView() {
                          .text =
                              [](const json::value& row) {
                                const std::string said = SaidText(row);
+                               // In front, because a long payload is cut off.
+                               if (TrueOf(Member(row, "replayed"))) return "(replayed) " + said;
                                return said.empty() ? PlainOf(Member(row, "detail")) : said;
                              },
                          .cut = true});

@@ -279,6 +279,7 @@ function showHealth() {
 }
 
 function changeText(change) {
+  if (change.replayed) return changeText({...change, replayed: false}) + " (replayed)";
   // sottod describes its own admission and eviction events. Other user events have no detail.
   if (change.event === "user_event" && change.detail) return change.member + " " + change.detail;
   let text = change.member + " " + change.event.replaceAll("_", " ");
