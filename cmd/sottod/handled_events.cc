@@ -14,7 +14,7 @@
 namespace sotto {
 namespace {
 
-constexpr char kHeader[] = "sotto handled-events 1";
+constexpr char kHeader[] = "sotto-handled-events 1";
 constexpr size_t kIdBytes = 16;
 
 std::string LineOf(const UserEvent& event) {
