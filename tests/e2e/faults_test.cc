@@ -46,10 +46,20 @@ class Faults : public DaemonTest {
     }
     // Sixty daemons start at once, on a machine of two cores perhaps.
     ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(40))) << Views();
+    AwaitQuiet();
+  }
+
+  // Waits until no node has reported a pause or any other event for 5 s. While the daemons start, a
+  // TLS handshake can take longer than a probe, and a node that only TCP reaches is declared dead.
+  void AwaitQuiet() const {
+    lab_->WaitUntil(Seconds(45), [this] {
+      const std::vector<int64_t> before = NextEvents();
+      return Holds(Seconds(5), [&] { return NextEvents() == before; });
+    });
   }
 
   // A case: `story` in a process of its own, beside the others.
-  static void Play(const std::function<void()>& story) { RunSideBySide(Seconds(240), story); }
+  static void Play(const std::function<void()>& story) { RunSideBySide(Seconds(280), story); }
 
   // Changes the network. What is said counts from before it, time from when it is done.
   void Change(const std::function<void()>& change) {

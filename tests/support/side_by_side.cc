@@ -6,13 +6,17 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
+#include <fstream>
 #include <iostream>
 #include <iterator>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/process.h"
@@ -26,7 +30,34 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
+// Names a directory with one file for each case that is still in its set-up.
 constexpr char kMark[] = "CASE_SIDE_BY_SIDE";
+// A case whose set-up failed never removes its file.
+constexpr std::chrono::seconds kSetUpLimit(60);
+
+std::string NameOf(const testing::TestInfo& info) {
+  return absl::StrCat(info.test_suite_name(), ".", info.name());
+}
+
+std::vector<std::string> CasesToRun() {
+  std::vector<std::string> names;
+  const testing::UnitTest& program = *testing::UnitTest::GetInstance();
+  for (int i = 0; i < program.total_test_suite_count(); i++) {
+    const testing::TestSuite& suite = *program.GetTestSuite(i);
+    for (int j = 0; j < suite.total_test_count(); j++) {
+      if (suite.GetTestInfo(j)->should_run()) names.push_back(NameOf(*suite.GetTestInfo(j)));
+    }
+  }
+  return names;
+}
+
+void AwaitSetUpOfAll(const std::filesystem::path& starting, const std::string& name) {
+  std::filesystem::remove(starting / name);
+  const Clock::time_point end = Clock::now() + kSetUpLimit;
+  while (!std::filesystem::is_empty(starting) && Clock::now() < end) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
 
 // All cases of this program that the filter lets through, each in its process.
 class Cases {
@@ -35,28 +66,25 @@ class Cases {
     char self[4096];
     const ssize_t size = readlink("/proc/self/exe", self, sizeof(self));
     SOTTO_CHECK(size > 0);
-    const testing::UnitTest& program = *testing::UnitTest::GetInstance();
-    for (int i = 0; i < program.total_test_suite_count(); i++) {
-      const testing::TestSuite& suite = *program.GetTestSuite(i);
-      for (int j = 0; j < suite.total_test_count(); j++) {
-        const testing::TestInfo& info = *suite.GetTestInfo(j);
-        if (!info.should_run()) continue;
-        const std::string name = absl::StrCat(suite.name(), ".", info.name());
-        ChildProcess::Options options;
-        // The file by which the tool learns of an early end is the first process's own.
-        options.argv = {"/usr/bin/env",
-                        "-u",
-                        "TEST_PREMATURE_EXIT_FILE",
-                        std::string(self, static_cast<size_t>(size)),
-                        absl::StrCat("--gtest_filter=", name),
-                        "--gtest_color=no",
-                        absl::StrCat("--gtest_output=xml:", folder_.File(name + ".xml"))};
-        options.env = {{kMark, "1"}};
-        options.output = folder_.File(name);
-        auto process = ChildProcess::Start(options);
-        SOTTO_CHECK(process.ok());
-        processes_[name] = std::move(*process);
-      }
+    const std::vector<std::string> names = CasesToRun();
+    const std::filesystem::path starting = folder_.File("starting");
+    std::filesystem::create_directory(starting);
+    for (const std::string& name : names) std::ofstream(starting / name).flush();
+    for (const std::string& name : names) {
+      ChildProcess::Options options;
+      // The file by which the tool learns of an early end is the first process's own.
+      options.argv = {"/usr/bin/env",
+                      "-u",
+                      "TEST_PREMATURE_EXIT_FILE",
+                      std::string(self, static_cast<size_t>(size)),
+                      absl::StrCat("--gtest_filter=", name),
+                      "--gtest_color=no",
+                      absl::StrCat("--gtest_output=xml:", folder_.File(name + ".xml"))};
+      options.env = {{kMark, starting.string()}};
+      options.output = folder_.File(name);
+      auto process = ChildProcess::Start(options);
+      SOTTO_CHECK(process.ok());
+      processes_[name] = std::move(*process);
     }
   }
 
@@ -76,10 +104,12 @@ class Cases {
 bool IsProcessOfCase() { return std::getenv(kMark) != nullptr; }
 
 void RunSideBySide(std::chrono::milliseconds limit, const std::function<void()>& story) {
-  if (IsProcessOfCase()) return story();
+  const std::string name = NameOf(*testing::UnitTest::GetInstance()->current_test_info());
+  if (const char* starting = std::getenv(kMark)) {
+    AwaitSetUpOfAll(starting, name);
+    return story();
+  }
   static Cases cases;
-  const testing::TestInfo& info = *testing::UnitTest::GetInstance()->current_test_info();
-  const std::string name = absl::StrCat(info.test_suite_name(), ".", info.name());
   const auto left = cases.started() + limit - Clock::now();
   const std::optional<int> code = cases.Of(name).Wait(std::max(
       std::chrono::duration_cast<std::chrono::milliseconds>(left), std::chrono::milliseconds(0)));

@@ -2,7 +2,8 @@
 //
 // A case hands its whole story to RunSideBySide. In the process that the tool started, the first
 // such call starts one process for every case that is to run, and each call waits for the one of
-// its own case and reports it. In the process of a case, the story runs.
+// its own case and reports it. In the process of a case, the story runs once every case has
+// finished its set-up, so that no story competes with the start of the others.
 #ifndef SOTTO_TESTS_SUPPORT_SIDE_BY_SIDE_H_
 #define SOTTO_TESTS_SUPPORT_SIDE_BY_SIDE_H_
 
