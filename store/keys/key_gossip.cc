@@ -137,6 +137,11 @@ void KeyGossip::OnRecord(const ClusterRecord& record) {
   }
 }
 
+void KeyGossip::OnNumber(KeyId id, uint64_t number) {
+  context_.agent->NoteNumber(id, number);
+  context_.ledger.NoteUsed(id);
+}
+
 std::string KeyGossip::HistoryFor(uint64_t digest) {
   return context_.ledger.Export(digest, context_.host.UnixMs()) + context_.roster.ExportLegacy();
 }

@@ -63,7 +63,7 @@ class KeyGossip final : public KeyCourier {
   std::string OfferTo(KeyId id, const KeyPeer& peer) override;
   std::vector<KeyId> KnownKeys() override;
   uint64_t NumberOf(KeyId id) override { return context_.agent->NumberOf(id); }
-  void OnNumber(KeyId id, uint64_t number) override { context_.agent->NoteNumber(id, number); }
+  void OnNumber(KeyId id, uint64_t number) override;
   bool OnKeyTold(KeyId id, std::string_view member) override;
   void OnKeyRemoved(KeyId id, std::string_view member) override { removals_.OnRemoved(id, member); }
   void OnRecord(const ClusterRecord& record) override;

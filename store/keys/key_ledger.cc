@@ -107,6 +107,23 @@ void KeyLedger::MarkAllLeaked() {
   const KeyLineage lineage = agent_->lineage();
   for (const KeyId id : KnownKeys(ring, lineage)) Raise({id, KeyMark::kLeaked}, ring);
   CloseMarks(ring, lineage);
+  is_collecting_leaks_ = true;
+}
+
+void KeyLedger::NoteUsed(KeyId id) {
+  const std::lock_guard lock(mutex_);
+  if (!IsCollectingLeaks()) return;
+  // A key that this node holds before its activation may be the replacement, so it stays unmarked.
+  const NodeKeys ring = agent_->ring();
+  const KeyLineage lineage = agent_->lineage();
+  if (KnownKeys(ring, lineage).contains(id)) return;
+  Raise({id, KeyMark::kLeaked}, ring);
+  CloseMarks(ring, lineage);
+}
+
+bool KeyLedger::IsCollectingLeaks() {
+  is_collecting_leaks_ = is_collecting_leaks_ && !marks_.With(KeyMark::kLeaked).empty();
+  return is_collecting_leaks_;
 }
 
 void KeyLedger::Destroy(const std::set<KeyId>& ids) {
@@ -239,6 +256,7 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
       marks.push_back(*mark);
     }
   }
+  const bool is_collecting = IsCollectingLeaks();
   // A mark with a number from the future would outlast the marks of all real keys.
   const uint64_t highest = agent_->HighestKnownNumber();
   for (KeyMarks::Entry& mark : marks) {
@@ -247,6 +265,10 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
   }
   for (const Words& words : keys) {
     const KeyId id = *ParseKeyId(words[1]);
+    // A member sends a secret only for a key that it has replaced.
+    if (is_collecting && words[3] != "-" && !IsCurrent(ring, id)) {
+      changed = Raise({id, KeyMark::kLeaked}, ring) || changed;
+    }
     if (std::max(marks_.Of(id), marks_.Of(ring.sealing)) >= KeyMark::kLeaked) continue;
     uint64_t number = 0;
     absl::StatusOr<SecretBytes> secret = DecodeBase64(words[3]);

@@ -39,8 +39,11 @@ class KeyLedger {
   bool OnRecord(const ClusterRecord& record);
   // A member has just handed this key over, and says that it has a mark.
   void MarkExposed(KeyId id);
-  // Marks every key that this node knows as leaked.
+  // Marks every key that this node knows as leaked. Until those are destroyed, it also marks the
+  // keys that members have used without this node, as on the other side of a partition.
   void MarkAllLeaked();
+  // A member encrypts with this key. Call it before this node takes the key from that member.
+  void NoteUsed(KeyId id);
   // The agent drops the keys at once. The mark of the key in use, or of a newer one, rises to
   // kLeaked only.
   void Destroy(const std::set<KeyId>& ids);
@@ -89,7 +92,8 @@ class KeyLedger {
   void CheckRecordFile();
   void ParseStored(const std::string& line);
   std::string Format() const;
-  // These three need mutex_.
+  // These four need mutex_.
+  bool IsCollectingLeaks();
   bool Raise(KeyMarks::Entry entry, const NodeKeys& ring);
   bool CloseMarks(const NodeKeys& ring, const KeyLineage& lineage);
   bool MergeAge(KeyId id, int64_t since_ms);
@@ -109,6 +113,7 @@ class KeyLedger {
   bool is_damage_stored_ = true;
   bool has_lost_record_ = false;
   bool has_merged_ = false;
+  bool is_collecting_leaks_ = false;  // since MarkAllLeaked
   bool has_ring_changed_ = false;
   uint64_t durable_leak_digest_ = 0;
   size_t durable_stale_ = 0;

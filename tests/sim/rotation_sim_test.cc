@@ -20,6 +20,11 @@ TEST(RotationSim, ALeakedPreparedKeyCausesNoBusyLoop) {
   EXPECT_EQ(RunRotationSim(1284).violation, "");
 }
 
+// In this seed, both sides of a partition rotate while `keys rotate --now` waits on one side.
+TEST(RotationSim, ALeakCoversBothSidesOfAPartition) {
+  EXPECT_EQ(RunRotationSim(920).violation, "");
+}
+
 TEST(RotationSim, KeepsEveryInvariant) {
   const uint64_t chosen = NumberFrom("SIM_SEED", 0);
   const uint64_t first = chosen == 0 ? 1 : chosen;

@@ -114,6 +114,30 @@ TEST(KeyLedger, AnEvictionMarksTheKeysHeldWhenItIsLearned) {
   EXPECT_EQ(host.Mark(3), KeyMark::kNone);
 }
 
+TEST(KeyLedger, ALeakCoversTheKeysOfTheOtherSideOfAPartition) {
+  Host here(1, 1);
+  const Host there(1, 3);
+  here.ledger->NoteUsed(Id(3));
+  EXPECT_EQ(here.Mark(3), KeyMark::kNone) << "no leak was reported";
+
+  here.ledger->MarkAllLeaked();
+  here.ledger->NoteUsed(Id(3));
+  here.Hear(there);
+  EXPECT_EQ(here.Mark(2), KeyMark::kLeaked);
+  EXPECT_EQ(here.Mark(3), KeyMark::kLeaked);
+}
+
+TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
+  Host host(1, 1);
+  host.ledger->MarkAllLeaked();
+  host.Rotate();
+  host.ledger->NoteUsed(Id(2));
+  EXPECT_EQ(host.Mark(2), KeyMark::kNone);
+  host.ledger->Destroy({Id(1)});
+  host.ledger->NoteUsed(Id(3));
+  EXPECT_EQ(host.Mark(3), KeyMark::kNone);
+}
+
 TEST(KeyLedger, ACrashBetweenTheRecordAndTheMarksLosesNothing) {
   Host host(1, 1);
   host.Start(Evicting("x", true));
