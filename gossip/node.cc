@@ -108,7 +108,8 @@ class Node::Impl {
     if (future.wait_for(timeout + kLoopGrace) == std::future_status::ready) return future.get();
     return CodedError(
         absl::StatusCode::kDeadlineExceeded, "NODE_UNRESPONSIVE",
-        "the call did not complete because no thread is running the node's io_context");
+        "the call timed out because no thread of this program runs the node's event loop "
+        "(io_context::run)");
   }
 
   // This thread runs the embedder's loop, and may be the only one that does.
@@ -294,7 +295,7 @@ absl::StatusOr<PingResult> Node::Ping(std::string_view member, std::chrono::mill
   timeout = Bounded(timeout);
   const absl::Status begun =
       CodedError(absl::StatusCode::kFailedPrecondition, "MUST_NOT_BLOCK",
-                 "cannot wait for a round trip on a thread that runs the node's io_context");
+                 "Node::Ping blocks, so it must not be called from the node's event loop thread");
   return impl_->Wait(timeout, absl::StatusOr<PingResult>(begun),
                      [member = std::string(member), timeout](NodeCore& core, auto done) {
                        core.Ping(member, timeout, std::move(done));

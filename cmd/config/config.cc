@@ -309,7 +309,7 @@ class Loader {
           std::tuple{"gossip.join", gossip.join.size(), kContactsMax}}) {
       if (count > limit) {
         Error(key, "CONFIG_OUT_OF_RANGE",
-              absl::StrCat(count, " addresses; the maximum is ", limit));
+              absl::StrCat("the list has ", count, " addresses; the maximum is ", limit));
       }
     }
   }

@@ -59,8 +59,11 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   }
   auto* rows = std::get_if<EventRows>(&*answer);
   if (rows == nullptr) {
-    co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-                         absl::StrCat(talk->peer().name, " did not send its user events"));
+    co_return CodedError(
+        absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+        absl::StrCat(
+            talk->peer().name,
+            " sent an unexpected reply during a sync; a list of user events was expected"));
   }
   const std::vector<uint64_t> wanted = std::move(rows->wanted);
   status = co_await TakeEvents(talk, SyncSide::kClient, std::move(*rows));

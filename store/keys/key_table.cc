@@ -241,9 +241,10 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
     if (params.key != nullptr) {
       const KeyRow* same = rows.Find(params.key->id());
       if (same != nullptr && same != next) {
-        return Forbidden("KEY_STATE",
-                         absl::StrCat(Name(*same), " is ", ToString(same->state).data(),
-                                      " and cannot be prepared"));
+        return Forbidden(
+            "KEY_STATE",
+            absl::StrCat("the cluster has already used this key: ", Name(*same), " is ",
+                         ToString(same->state).data(), ". Rotate to a new key"));
       }
       if (next != nullptr && same == nullptr) {
         return Forbidden(

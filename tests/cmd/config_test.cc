@@ -474,7 +474,7 @@ TEST(LoadConfig, RefusesWhatMakesNoSense) {
       {"port out of range", "[gossip]\nbind='127.0.0.1:65536'\n", "ADDRESS_INVALID", "65535"},
       {"IPv6 without brackets", "[gossip]\njoin='fd00::1:7950'\n", "ADDRESS_INVALID", "brackets"},
       {"too many contacts", too_many.c_str(), "CONFIG_OUT_OF_RANGE",
-       "65 addresses; the maximum is 64"},
+       "the list has 65 addresses; the maximum is 64"},
       {"join port 0", "[gossip]\njoin='gw-2:0'\n", "ADDRESS_INVALID", "port 0"},
       {"bad IPv4", "[gossip]\njoin='300.1.1.1:1'\n", "ADDRESS_INVALID", "IPv4"},
       {"no addresses", "[gossip]\nbind=[]\n", "CONFIG_MISSING", "gossip.bind"},

@@ -306,8 +306,8 @@ void AddCheck(Verb& root) {
       .Text("--key-max-age", &flags->key_max_age, "TIME[,TIME]",
             "Alert if the cluster key is older than TIME (default: no limit)")
       .Text("--cert-within", &flags->cert_within, "TIME[,TIME]",
-            "Alert if this node's certificate expires within TIME (default: warn at 60d or a third "
-            "of its lifetime, whichever is shorter)")
+            "Report WARNING if this node's certificate expires within the first TIME, and CRITICAL "
+            "within the second (default: WARNING at 60d or a third of its lifetime, if shorter)")
       .Example("sotto check", "Report the health that `sotto status` shows")
       .Example("sotto check --members-min 5,3 --key-max-age 40d --cert-within 14d,3d",
                "Set thresholds: for example, WARNING below 5 live members and CRITICAL below 3")
