@@ -86,8 +86,8 @@ absl::StatusOr<PemPair> CreateSuccessor(const TrustStore& trust, int64_t now_uni
   if (trust.record().Entries(kRetired).size() + trust.authorities().size() >=
       ClusterRecord::kEntriesPerKindMax) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
-                      "the cluster record has no room for another CA. Use sotto ca rotate "
-                      "--compromised, which starts a new record");
+                      "the cluster's list of current and former CAs is full. Use sotto ca rotate "
+                      "--compromised, which starts a new list");
   }
   const CertificateRef newest = NewestCa(trust);
   const int64_t created = newest->not_before_unix_s() + 1 + kBackdateS;

@@ -109,7 +109,8 @@ absl::StatusOr<std::string> SignRecordEntry(const Credentials& authority, std::s
                                             const RecordEntry& entry) {
   if (!IsValid(entry)) {
     return CodedError(absl::StatusCode::kInvalidArgument, "RECORD_INVALID",
-                      "an entry for the cluster record is malformed or too large");
+                      "a new entry for the cluster record (the signed list of CAs, CA key holders "
+                      "and evicted hosts) is malformed or too large");
   }
   SOTTO_ASSIGN_OR_RETURN(const std::string signature, authority.Sign(SignedText(cluster, entry)));
   return Line(entry, absl::Base64Escape(signature));

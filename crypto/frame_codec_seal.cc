@@ -27,10 +27,10 @@ absl::Status FrameCodec::Impl::CheckSizes(std::span<const uint8_t> plaintext,
                                    " bytes long; expected 1 to ", kMax));
   }
   if (out.size() < plaintext.size() + kFrameOverheadBytes) {
-    return CodedError(
-        StatusCode::kInvalidArgument, "FRAME_SIZE",
-        absl::StrCat("a buffer of ", out.size(), " bytes is too small for a frame of ",
-                     plaintext.size() + kFrameOverheadBytes));
+    return CodedError(StatusCode::kInvalidArgument, "FRAME_SIZE",
+                      absl::StrCat("a buffer of ", out.size(),
+                                   " bytes is too small for an encrypted packet of size ",
+                                   plaintext.size() + kFrameOverheadBytes));
   }
   return absl::OkStatus();
 }
@@ -122,9 +122,9 @@ absl::StatusOr<size_t> FrameCodec::Impl::SealHello(const BootId& to,
   SOTTO_RETURN_IF_ERROR(CheckSizes(plaintext, out));
   if (hello_counter_ >= kCounterTurn) {
     if (hello_sequence_ + 1 >= kStreamSequenceBit) {
-      return CodedError(
-          StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
-          "this process has run out of sequence numbers for hello packets and must be restarted");
+      return CodedError(StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
+                        "this process has run out of sequence numbers for handshake packets and "
+                        "must be restarted");
     }
     ++hello_sequence_;
     hello_counter_ = 1;
@@ -137,7 +137,7 @@ absl::StatusOr<size_t> FrameCodec::Impl::SealHello(const BootId& to,
       scratch_.Rekey(subkey) && scratch_.Seal(subkey, header, to, plaintext, out.first(size));
   if (!sealed) {
     return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
-                                  "cannot encrypt a hello packet");
+                                  "cannot encrypt a handshake packet");
   }
   ++frames_sealed_[key->id()];
   return size;

@@ -66,12 +66,13 @@ absl::StatusOr<std::unique_ptr<StreamSealer>> StreamSealer::CreateForTest(Cluste
 absl::Status StreamSealer::Seal(std::span<const uint8_t> plaintext, std::string& out) {
   if (plaintext.empty() || plaintext.size() > kStreamChunkBytesMax) {
     return CodedError(StatusCode::kInvalidArgument, "FRAME_SIZE",
-                      absl::StrCat("the stream chunk is ", plaintext.size(),
+                      absl::StrCat("the block of data to send over TCP is ", plaintext.size(),
                                    " bytes long; expected 1 to ", kStreamChunkBytesMax));
   }
   if (impl_->next.counter > kCounterMax) {
-    return CodedError(StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
-                      "the connection has reached the maximum number of frames for one key");
+    return CodedError(
+        StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
+        "the connection has sent the maximum amount of data that one key may encrypt");
   }
   const size_t frame_size = plaintext.size() + kFrameOverheadBytes;
   out.resize(out.size() + frame_size);
@@ -83,7 +84,7 @@ absl::Status StreamSealer::Seal(std::span<const uint8_t> plaintext, std::string&
   }
   out.resize(out.size() - frame_size);
   return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
-                                "cannot encrypt a stream frame");
+                                "cannot encrypt data for a TCP connection");
 }
 
 class StreamOpener::Impl {

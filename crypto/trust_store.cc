@@ -433,7 +433,7 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
     configured.push_back(std::move(authority));
   }
   trust->authorities_ = CaChain(evicted, cluster, std::move(configured)).Resolve(&trust->record_);
-  if (trust->authorities_.empty()) return unreadable("the cluster record retires every CA");
+  if (trust->authorities_.empty()) return unreadable("the cluster has retired all of its CAs");
   std::string trusted;
   for (const CertificateRef& authority : trust->authorities_) {
     if (X509_STORE_add_cert(trust->native_->store.get(), authority->native().x509.get()) != 1) {

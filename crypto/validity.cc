@@ -93,9 +93,10 @@ class Judge {
     const std::string then =
         is_node
             ? ". To renew it manually, run this where the CA key is, install both files and reload"
-        : is_root ? ". Replace the CA with `sotto ca rotate` on an issuer, or manually "
-                    "(docs/certificates.md)"
-                  : "";
+        : is_root
+            ? ". Replace the CA with `sotto ca rotate` on a host that has the CA key, or manually "
+              "(docs/certificates.md)"
+            : "";
     const std::string rejoin =
         is_node ? absl::StrCat(". If the cluster has an issuer, run `sotto invite ",
                                std::string(node_), "` there and `sotto join TOKEN` here")
@@ -123,7 +124,7 @@ class Judge {
                left < std::min(kRootAlarmS, (item.not_after_unix_s - item.not_before_unix_s) / 5)) {
       Add(item, ValidityLevel::kWarning, "CA_EXPIRES_SOON",
           absl::StrCat("the CA ", item.subject, " expires in ", Left(left), ", on ",
-                       Day(item.not_after_unix_s), ". Replace it on an issuer"),
+                       Day(item.not_after_unix_s), ". Replace it on a host that has the CA key"),
           "sotto ca rotate");
     }
   }

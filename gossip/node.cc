@@ -245,8 +245,8 @@ absl::Status Node::MergeRecord(std::string_view lines) {
   });
   if (is_merged) return absl::OkStatus();
   return CodedError(absl::StatusCode::kInvalidArgument, "RECORD_INVALID",
-                    "the change to the cluster record was rejected: no trusted CA signed it, the "
-                    "record is full, or it would revoke this node");
+                    "the change to the cluster's list of CAs and evicted hosts was rejected: no "
+                    "trusted CA signed it, the list is full, or it would revoke this node");
 }
 
 std::map<std::string, CertificateRef> Node::MemberCertificates() const {

@@ -81,7 +81,7 @@ absl::StatusOr<ClusterKeyRef> ParseWrapped(std::string_view value, std::string_v
       absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
       absl::StrCat("the key ", ToString(key->id()), " is generation ", key->generation(),
                    ", but this node has already used generation ", policy.generation_seen,
-                   ". The database or the key row was probably restored from an old backup"));
+                   ". The database or the stored key was probably restored from an old backup"));
 }
 
 // The key of a row whatever the policy says of it; null if it does not open.

@@ -52,15 +52,15 @@ absl::StatusOr<std::string> ValueOf(const SqlTransaction& transaction, const std
                                     SqlRow& row) {
   const auto* bytes = std::get_if<int64_t>(&row[1]);
   if (bytes != nullptr && *bytes > static_cast<int64_t>(kSystemsValueBytesMax)) {
-    return InvalidRow(
-        transaction, "KEY_TOO_LONG",
-        absl::StrCat("the value of ", name, " is longer than ", kSystemsValueBytesMax, " bytes"));
+    return InvalidRow(transaction, "KEY_TOO_LONG",
+                      absl::StrCat("the value of the database row ", name, " is longer than ",
+                                   kSystemsValueBytesMax, " bytes"));
   }
   auto* text = std::get_if<std::string>(&row[2]);
   if (text != nullptr) return std::move(*text);
-  return InvalidRow(
-      transaction, "KEY_ROW_TYPE",
-      absl::StrCat("the value of ", name, " is of type ", TypeOf(row[2]), ", not text"));
+  return InvalidRow(transaction, "KEY_ROW_TYPE",
+                    absl::StrCat("the value of the database row ", name, " is of type ",
+                                 TypeOf(row[2]), ", not text"));
 }
 
 absl::Status ClashOf(const SqlTransaction& transaction, const std::string& name) {

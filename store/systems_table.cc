@@ -17,13 +17,13 @@ using internal::DbError;
 absl::Status CheckSizes(std::string_view name, std::string_view value) {
   if (name.empty() || name.size() > SystemsTable::kNameBytesMax) {
     return CodedError(absl::StatusCode::kInvalidArgument, "ROW_NAME_INVALID",
-                      absl::StrCat("the row name is ", name.size(), " bytes long; expected 1 to ",
-                                   SystemsTable::kNameBytesMax));
+                      absl::StrCat("the name of the database row is ", name.size(),
+                                   " bytes long; expected 1 to ", SystemsTable::kNameBytesMax));
   }
   if (value.size() > SystemsTable::kValueBytesMax) {
     return CodedError(absl::StatusCode::kInvalidArgument, "KEY_TOO_LONG",
-                      absl::StrCat("the value is ", value.size(), " bytes long; the limit is ",
-                                   SystemsTable::kValueBytesMax));
+                      absl::StrCat("the value to store in the database is ", value.size(),
+                                   " bytes long; the limit is ", SystemsTable::kValueBytesMax));
   }
   return absl::OkStatus();
 }

@@ -353,7 +353,7 @@ class Loader {
     }
     if (bytes > kTagsBytesMax) {
       Error("node.tags", "TAGS_INVALID",
-            absl::StrCat(bytes, " bytes in total; the maximum is ", kTagsBytesMax));
+            absl::StrCat(bytes, " bytes of tags in total; the maximum is ", kTagsBytesMax));
     }
   }
 

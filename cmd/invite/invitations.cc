@@ -192,7 +192,7 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
   if (params.uses < 1 || params.uses > kUsesMax || params.valid_s < 1 || addresses.empty() ||
       (!params.name.empty() && !IsValidMemberName(params.name))) {
     return CodedError(absl::StatusCode::kInvalidArgument, "INVITATION_INVALID",
-                      absl::StrCat("a token needs 1 to ", kUsesMax,
+                      absl::StrCat("cannot create the join token: it needs 1 to ", kUsesMax,
                                    " hosts, a positive lifetime, a valid node name or none, and an "
                                    "advertised address on this node"));
   }

@@ -40,9 +40,10 @@ absl::Status RevokeReplaced(Node& node, const Issuer& issuer, const CertificateI
   const TrustStoreRef trust = node.Trust();
   if (trust->evictions().size() >= Evictions::kMax &&
       trust->evictions().UntilMs(member.name) == 0) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "EVICTIONS_FULL",
-                      absl::StrCat("the former certificate of ", member.name,
-                                   " cannot be revoked because the list of evictions is full"));
+    return CodedError(
+        absl::StatusCode::kResourceExhausted, "EVICTIONS_FULL",
+        absl::StrCat("the former certificate of ", member.name,
+                     " cannot be revoked because the cluster's list of evicted hosts is full"));
   }
   SOTTO_ASSIGN_OR_RETURN(const std::string eviction, issuer.EvictUntil(member, until_ms));
   SOTTO_ASSIGN_OR_RETURN(

@@ -246,7 +246,7 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
       break;
   }
   if (commands_ >= options_.commands_max) {
-    return call->Answer(Problem(503, "API_BUSY", "too many commands are waiting"));
+    return call->Answer(Problem(503, "API_BUSY", "sottod is busy: too many commands are waiting"));
   }
   ++commands_;
   RunOn(pool_, std::move(request), std::move(call), [this](const HttpResponse&) { --commands_; });

@@ -297,8 +297,8 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const KnownHosts& 
       (prepared_->is_compromised || prepared_->after == CaFingerprint(*NewestCa(*node_->Trust())));
   if (!is_current) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
-                      "the daemon has restarted, or another rotation has started. Run the command "
-                      "again");
+                      "the CA rotation was interrupted: sottod has restarted, or another rotation "
+                      "has started. Run the command again");
   }
   if (prepared_->is_compromised) {
     std::set<std::string> others = to_rejoin_.names();

@@ -50,8 +50,9 @@ absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entr
       issuer.SignEntry(options_.cluster, EntryFor(entry, options_.node->Trust()->record())));
   SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, SpreadRecord(*options_.node, line, kTimeout));
   if (!spread.stored.empty()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
-                    "no member confirmed that it stored the new issuer entry");
+  return CodedError(
+      absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+      "no member confirmed that it saved the change to the list of hosts that hold the CA key");
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::string_view topic,

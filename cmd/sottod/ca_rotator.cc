@@ -64,7 +64,8 @@ absl::Status CaRotator::CheckBegin(const KnownHosts& hosts) const {
   const Certificate& own = *ca->certificate();
   if (!own.IsSelfIssued()) {
     return Refused(
-        "this issuer signs with an intermediate CA. Replace it at the CA that issued it");
+        "this host signs certificates with an intermediate CA. Replace it at the CA that issued "
+        "it");
   }
   if (own.not_after_unix_s() <= UnixSeconds()) {
     return Refused(

@@ -58,7 +58,7 @@ absl::Status CheckClock(const Node& node) {
   if (UnixSeconds() >= own->not_before_unix_s()) return absl::OkStatus();
   return Invalid(
       "this host's clock is behind the start of its own certificate. Set the clock, or "
-      "run the command on another issuer. Nothing was changed");
+      "run the command on another host that has the CA key. Nothing was changed");
 }
 
 absl::StatusOr<std::string> SignLines(Node& node, KeyKeeper& keys, const std::string& state_dir,

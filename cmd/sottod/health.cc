@@ -331,7 +331,7 @@ void AddViews(const DaemonSnapshot& s, Notes& notes) {
   if (view.views_agree < view.views_known) {
     Add(notes, NoteLevel::kNote, "VIEWS_DIFFER",
         absl::StrCat(view.views_agree, " of ", view.views_known,
-                     " recently heard members have the same member list as this node"));
+                     " recently active members have the same member list as this node"));
   }
   if (view.algorithm == AeadAlgorithm::kAes128Gcm) {
     Add(notes, NoteLevel::kNote, "KEY_128_BIT",

@@ -246,7 +246,8 @@ absl::StatusOr<IssuerEntry> IssuerService::AdmissionOf(const Issuer& issuer,
   const std::string ca = CaKeyId(*authority->certificate());
   if (FindTrustedCa(*trust, ca) == nullptr || !authority->Sign(name).ok()) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "ISSUER_UNSUPPORTED",
-                      "this CA cannot sign the cluster record, so its key cannot be transferred");
+                      "this CA cannot sign the cluster's list of hosts that hold the CA key, so "
+                      "its key cannot be sent to another host");
   }
   return IssuerEntry{name, AdmittedMs(*certificate), ca, IssuerState::kPending};
 }
@@ -317,15 +318,15 @@ void IssuerService::AddNotes(std::vector<HealthNote>* notes) const {
   const std::lock_guard lock(mutex_);
   if (const absl::Status& failure = renewal_problem_.ok() ? round.failure : renewal_problem_;
       !failure.ok()) {
-    warn("RENEWAL_FAILED",
-         absl::StrCat("this issuer could not sign a certificate, and will retry: ",
-                      MessageOf(failure)));
+    warn("RENEWAL_FAILED", absl::StrCat("this node could not sign a certificate, and will retry: ",
+                                        MessageOf(failure)));
   }
   if (!key_problem_.ok()) {
     warn("ISSUER_UNUSABLE",
          absl::StrCat("this node cannot use its CA key: ", MessageOf(key_problem_),
                       ". Run `sotto issuer add ", options_.name,
-                      "` on another issuer, or `sotto issuer add --replace --recovery FILE` here"));
+                      "` on another host that has the CA key, or `sotto issuer add --replace "
+                      "--recovery FILE` here"));
   }
   if (!write_problem_.ok()) warn("STATE_UNWRITABLE", MessageOf(write_problem_));
 }

@@ -43,7 +43,7 @@ absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
   if (found.known != nullptr && found.known->state == KeyState::kActive) return absl::OkStatus();
   const KeyId id = found.known != nullptr ? found.known->id : found.key->id();
   return CodedError(absl::StatusCode::kFailedPrecondition, "ROW_CHANGED",
-                    absl::StrCat("the row holds the key ", ToString(id),
+                    absl::StrCat("the database table Systems holds the cluster key ", ToString(id),
                                  ", which was written manually and is not ACTIVE yet"));
 }
 
@@ -336,9 +336,10 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
     (rows.FindMember(member.name) != nullptr ? *must : lacking).push_back(member.name);
   }
   if (lacking.empty()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_NOT_SPREAD",
-                    absl::StrCat("generation ", order.generation, " has not reached ",
-                                 absl::StrJoin(lacking, ", ")));
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "KEY_NOT_SPREAD",
+      absl::StrCat("generation ", order.generation, " of the cluster key has not reached ",
+                   absl::StrJoin(lacking, ", ")));
 }
 
 absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
@@ -388,9 +389,10 @@ absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveO
     if (sealing == nullptr || sealing->generation <= order.generation) needed.push_back(name);
   }
   if (needed.empty()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
-                    absl::StrCat(absl::StrJoin(needed, ", "), " may still encrypt with generation ",
-                                 order.generation));
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
+      absl::StrCat(absl::StrJoin(needed, ", "),
+                   " may still encrypt with the cluster key of generation ", order.generation));
 }
 
 absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order) {

@@ -97,7 +97,8 @@ absl::StatusOr<NodeKeys> ReadCache(const Config& config, const KekRing& keks,
   if (cache.active()->generation() < generation_seen) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
-        absl::StrCat(KeyCachePlaceOf(config).path(), ": the cached active key is generation ",
+        absl::StrCat(KeyCachePlaceOf(config).path(),
+                     ": the cached cluster key is out of date: it is generation ",
                      cache.active()->generation(), ", but this node has already used generation ",
                      generation_seen));
   }

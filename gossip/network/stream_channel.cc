@@ -43,7 +43,7 @@ void PutU32(uint32_t value, std::string& out) {
 
 absl::Status NotSealed() {
   return CodedError(absl::StatusCode::kFailedPrecondition, "STREAM_FAILED",
-                    "the connection has no session because this process connected to itself");
+                    "the connection cannot be used because this process connected to itself");
 }
 
 uint32_t GetU32(const uint8_t* bytes) {
@@ -148,7 +148,7 @@ awaitable<absl::Status> StreamChannel::WritePreamble(std::string bytes) {
   out += bytes;
   error_code ec;
   co_await asio::async_write(stream_, asio::buffer(out), redirect_error(use_awaitable, ec));
-  if (ec) co_return Explain("writing the preamble", ec);
+  if (ec) co_return Explain("sending the handshake message", ec);
   co_return absl::OkStatus();
 }
 
@@ -162,7 +162,7 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::ReadPreamble() {
   if (size == 0 || size > kPreambleBytesMax) {
     co_return CodedError(
         absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-        absl::StrCat("the peer sent a connection preamble with an invalid length of ", size,
+        absl::StrCat("the peer sent a handshake message with an invalid length of ", size,
                      " bytes"));
   }
   std::string bytes(size, '\0');

@@ -212,8 +212,9 @@ awaitable<absl::Status> Conversation::HearPreamble(Preamble* theirs) {
 
 awaitable<absl::Status> Conversation::TellEvicted(Preamble* theirs) {
   if (++evicted_told_ > kEvictedPreamblesMax) {
-    co_return CodedError(absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
-                         absl::StrCat(peer_.name, " sent too many eviction records"));
+    co_return CodedError(
+        absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
+        absl::StrCat(peer_.name, " sent too many messages about evicted hosts on one connection"));
   }
   if (evicted_told_ == 1) {
     const ClusterRecord& record = host_->cache().trust()->record();

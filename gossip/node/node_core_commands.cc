@@ -138,8 +138,8 @@ void NodeCore::Leave(std::chrono::milliseconds timeout, std::function<void(absl:
   timer->async_wait([finish](const error_code& ec) {
     if (ec) return;
     finish(CodedError(absl::StatusCode::kDeadlineExceeded, "LEAVE_TIMEOUT",
-                      "the node announced that it is leaving, but timed out before all "
-                      "retransmissions were sent"));
+                      "the node announced that it is leaving, but timed out while repeating the "
+                      "announcement, so some members may have missed it"));
   });
   protocol_->Leave(Now());
   Pump();
@@ -148,7 +148,8 @@ void NodeCore::Leave(std::chrono::milliseconds timeout, std::function<void(absl:
 absl::Status NodeCore::Forget(std::string_view name) {
   if (name == options_.name) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "FORGET_SELF",
-                      "a node cannot forget itself; make it leave the cluster instead");
+                      "a node cannot forget itself (remove itself from its own member list); make "
+                      "it leave the cluster instead");
   }
   if (!protocol_->Forget(Now(), name)) {
     return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",

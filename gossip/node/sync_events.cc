@@ -61,9 +61,8 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   if (rows == nullptr) {
     co_return CodedError(
         absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-        absl::StrCat(
-            talk->peer().name,
-            " sent an unexpected reply during a sync; a list of user events was expected"));
+        absl::StrCat(talk->peer().name,
+                     " sent an unexpected reply when this node asked for its recent events"));
   }
   const std::vector<uint64_t> wanted = std::move(rows->wanted);
   status = co_await TakeEvents(talk, SyncSide::kClient, std::move(*rows));
@@ -76,7 +75,7 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   if (std::holds_alternative<SyncDone>(*taken)) co_return absl::OkStatus();
   co_return CodedError(
       absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
-      absl::StrCat(talk->peer().name, " did not acknowledge this node's user events"));
+      absl::StrCat(talk->peer().name, " did not acknowledge the events that this node sent to it"));
 }
 
 awaitable<absl::Status> CompareEvents(std::shared_ptr<Conversation> talk, SyncEqual theirs) {

@@ -345,8 +345,8 @@ absl::StatusOr<StatementRef> SignDraft(const StatementDraft& draft,
   }
   if (!IsSound(made)) {
     return CodedError(absl::StatusCode::kInvalidArgument, "STATEMENT_INVALID",
-                      absl::StrCat("cannot sign an invalid ", std::string(ToString(draft.kind)),
-                                   " statement about ", draft.subject));
+                      absl::StrCat("cannot sign an invalid gossip message of type ",
+                                   std::string(ToString(draft.kind)), " about ", draft.subject));
   }
   const std::string body = EncodeBody(made).SerializeAsString();
   SOTTO_ASSIGN_OR_RETURN(const std::string signature,

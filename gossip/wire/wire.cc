@@ -270,40 +270,40 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   wire::Preamble in;
   if (bytes.size() > kPreambleBytesMax || !Parse(bytes.data(), bytes.size(), &in) ||
       in.magic() != kPreambleMagic) {
-    return invalid("the peer did not start with a sotto connection preamble");
+    return invalid("the peer did not start with a sotto handshake message");
   }
   Preamble out;
   if (in.version_min() < 1 || in.version_max() > 255 || in.version_min() > in.version_max()) {
-    return invalid("the peer's preamble has an invalid version range");
+    return invalid("the peer's handshake message has an invalid version range");
   }
   out.version_min = static_cast<uint8_t>(in.version_min());
   out.version_max = static_cast<uint8_t>(in.version_max());
   out.cluster = std::move(*in.mutable_cluster());
   out.name = std::move(*in.mutable_name());
   if (!IsValidClusterName(out.cluster) || !IsValidMemberName(out.name)) {
-    return invalid("the peer's preamble has an invalid cluster or node name");
+    return invalid("the peer's handshake message has an invalid cluster or node name");
   }
   if (!Get(in.boot_nonce(), &out.boot_nonce)) {
-    return invalid("the peer's preamble has no boot nonce");
+    return invalid("the peer's handshake message has no boot nonce");
   }
   if (std::max(in.keys_size(), in.exposed_keys_size()) > static_cast<int>(kPreambleKeysMax)) {
-    return invalid("the peer's preamble lists too many keys");
+    return invalid("the peer's handshake message lists too many keys");
   }
   for (const uint32_t id : in.keys()) out.keys.push_back(KeyId{id});
   if (in.can_offer_size() > static_cast<int>(kPreambleKeysMax) ||
       in.offers_size() > static_cast<int>(kPreambleOffersMax)) {
-    return invalid("the peer's preamble offers too many keys");
+    return invalid("the peer's handshake message offers too many keys");
   }
   for (const uint32_t id : in.can_offer()) out.can_offer.push_back(KeyId{id});
   for (std::string& offer : *in.mutable_offers()) {
     if (offer.empty() || offer.size() > kPreambleOfferBytesMax) {
-      return invalid("the peer's preamble offers a key with an invalid length");
+      return invalid("the peer's handshake message offers a key with an invalid length");
     }
     out.offers.push_back(std::move(offer));
   }
   out.wants_keys = in.wants_keys();
   if (in.known_keys_size() > static_cast<int>(kPreambleKnownKeysMax)) {
-    return invalid("the peer's preamble lists too many known keys");
+    return invalid("the peer's handshake message lists too many known keys");
   }
   for (const uint32_t id : in.known_keys()) out.known_keys.push_back(KeyId{id});
   out.sealing_number = in.sealing_number();
@@ -317,7 +317,8 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   if (in.has_sealing()) {
     out.sealing_key = KeyId{in.sealing_key()};
     if (std::find(out.keys.begin(), out.keys.end(), *out.sealing_key) == out.keys.end()) {
-      return invalid("the peer's preamble names an active key that is not in its key list");
+      return invalid(
+          "the peer's handshake message names an active key that is not in its key list");
     }
   }
   return out;

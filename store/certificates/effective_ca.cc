@@ -34,10 +34,11 @@ std::string LineFor(const Certificate& replaced) {
 }
 
 absl::Status Damaged(const std::string& path) {
-  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
-                    path +
-                        " is damaged. It replaces a compromised CA, so this host cannot run "
-                        "without it. Restore the file, or rejoin with a token from an issuer");
+  return CodedError(
+      absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+      path +
+          " is damaged. It holds the CA that replaced a compromised one, so this host cannot run "
+          "without it. Restore the file, or rejoin with a token from `sotto invite`");
 }
 
 }  // namespace

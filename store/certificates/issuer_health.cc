@@ -70,7 +70,8 @@ void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<IssuerW
   if (!knows_members || absent_s < kIssuerPatienceS) return;
   out->push_back(
       {"ISSUER_ABSENT",
-       absl::StrCat("no issuer has been reachable for more than ", kIssuerPatienceS / kDayS,
+       absl::StrCat("no issuer (a host with the CA key) has been reachable for more than ",
+                    kIssuerPatienceS / kDayS,
                     " days, so certificates are not being renewed. Start the issuer (", names,
                     "), or ", kRecoveryAdvice)});
 }
@@ -152,8 +153,8 @@ std::vector<IssuerWarning> FindIssuerWarnings(const IssuerFacts& given) {
   if (const std::vector<std::string> names = EvictedIssuers(record); !names.empty()) {
     out.push_back(
         {"EVICTED_ISSUER",
-         absl::StrCat("an evicted host was an issuer (", ListOf(names),
-                      "). Its copy of the CA key can still sign certificates that this "
+         absl::StrCat("an evicted host still has the CA key (", ListOf(names),
+                      "). Its copy can still sign certificates that this "
                       "cluster accepts. Replace the CA: `sotto ca rotate --compromised`")});
   }
   const Presence presence = PresenceOf(facts);

@@ -57,8 +57,9 @@ absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std:
   // A damaged certificate may still parse, but no member would accept it.
   if (file.substr(text.size()) != LastLineFor(text) || key == text.npos) return damaged();
   if (text.substr(0, begin) != absl::StrCat(kFor, configured, "\n")) {
-    return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
-                      path + " renews another certificate than the configured one");
+    return CodedError(
+        absl::StatusCode::kNotFound, "FILE_MISSING",
+        path + " holds a renewed certificate, but not for the certificate in sync.tls.cert");
   }
   PemPair renewed{std::string(text.substr(begin, key - begin)), std::string(text.substr(key))};
   if (!FingerprintOf(renewed).empty()) return renewed;

@@ -324,9 +324,10 @@ absl::StatusOr<NodeKey> KeyAgent::OpenRow(const KeyRow& row) const {
   }
   ClusterKeyRef key = *std::move(opened);
   if (held != nullptr && !(held->key->secret() == key->secret())) {
-    return CodedError(StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-                      absl::StrCat("generation ", row.generation, " has the fingerprint ",
-                                   ToString(row.id), " of a different key that this node holds"));
+    return CodedError(
+        StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+        absl::StrCat("the cluster key of generation ", row.generation, " has the fingerprint ",
+                     ToString(row.id), " of a different key that this node holds"));
   }
   if (held != nullptr && held->key->generation() == row.generation) {
     key = held->key;  // the same object: nothing has changed for the node
@@ -346,7 +347,7 @@ absl::StatusOr<const KeyRow*> KeyAgent::BaseOf(const KeyRows& rows) const {
   const auto live = std::count_if(rows.keys.begin(), rows.keys.end(), IsLive);
   if (static_cast<size_t>(live) > kLiveRowsMax) {
     return CodedError(StatusCode::kDataLoss, "KEY_TABLE_MALFORMED",
-                      absl::StrCat("ClusterKeys has ", live,
+                      absl::StrCat("the database table ClusterKeys has ", live,
                                    " keys in use, but sotto keeps at most ", kStoredKeysMax));
   }
   const KeyRow* active = rows.active();
@@ -380,7 +381,7 @@ absl::StatusOr<NodeKey> KeyAgent::OpenBase(const KeyRow& base, const KeyRows& ro
 
 absl::Status KeyAgent::Returns(uint64_t generation, KeyId id) {
   return CodedError(StatusCode::kFailedPrecondition, "KEY_RETURNS",
-                    absl::StrCat("generation ", generation, " (", ToString(id),
+                    absl::StrCat("the cluster key of generation ", generation, " (", ToString(id),
                                  ") was removed and cannot be used again"));
 }
 

@@ -43,14 +43,15 @@ absl::Status KeyAgent::CheckTaken(const ClusterKey& key, bool* held) const {
   if (const NodeKey* own = ring_.Find(key.id())) {
     *held = own->key->secret() == key.secret();
     if (*held) return absl::OkStatus();
-    return CodedError(
-        StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-        absl::StrCat("a member offered a different key with the fingerprint ", ToString(key.id())));
+    return CodedError(StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+                      absl::StrCat("a member offered a cluster key that differs from this node's "
+                                   "key with the same fingerprint ",
+                                   ToString(key.id())));
   }
   if (!refused_.contains(key.id())) return absl::OkStatus();
   return CodedError(StatusCode::kFailedPrecondition, "KEY_NOT_IN_STORE",
                     absl::StrCat("a member offered the key ", ToString(key.id()),
-                                 ", which is not in this node's store"));
+                                 ", which is not in this node's database"));
 }
 
 absl::Status KeyAgent::Take(std::string_view wrapped) {
@@ -66,16 +67,18 @@ absl::Status KeyAgent::Take(std::string_view wrapped) {
   const absl::Status usable = CheckTaken(*key, &held);
   if (held || (!usable.ok() && ErrorCode(usable) != "KEY_NOT_IN_STORE")) return usable;
   if (key->generation() <= ring_.sealing_generation()) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
-                      absl::StrCat("a member offered generation ", key->generation(),
-                                   ", but this node already encrypts with generation ",
-                                   ring_.sealing_generation()));
+    return CodedError(
+        StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+        absl::StrCat("a member offered a cluster key of generation ", key->generation(),
+                     ", but this node already encrypts with a key at least as new, generation ",
+                     ring_.sealing_generation()));
   }
   if (key->generation() > table_newest_ + kTakenAheadMax) {
     return CodedError(
         StatusCode::kFailedPrecondition, "KEY_AHEAD",
-        absl::StrCat("a member offered generation ", key->generation(),
-                     ", but the newest generation in this node's store is ", table_newest_));
+        absl::StrCat("a member offered a cluster key of generation ", key->generation(),
+                     ", too far ahead of the newest key in this node's database, generation ",
+                     table_newest_));
   }
   SOTTO_RETURN_IF_ERROR(usable);
   SOTTO_RETURN_IF_ERROR(SelfTestKey(*key));
@@ -239,8 +242,8 @@ absl::Status KeyAgent::TakePassed(std::string_view text) {
   if (rank.number > std::max(own.number, lineage_.highest()) + kNumberAheadMax) {
     return CodedError(
         StatusCode::kFailedPrecondition, "KEY_AHEAD",
-        absl::StrCat("a member offered key number ", rank.number,
-                     ", but the highest number that this node knows is ", own.number));
+        absl::StrCat("a member offered a cluster key of generation ", rank.number,
+                     ", too far ahead of this node's newest key, generation ", own.number));
   }
   SOTTO_RETURN_IF_ERROR(SelfTestKey(*key));
   NodeKey taken;

@@ -25,8 +25,9 @@ std::string Format(const std::set<std::string>& names) {
 }
 
 absl::Status Unwritable(absl::StatusCode code, const std::string& why) {
-  return CodedError(code, "STATE_UNWRITABLE",
-                    absl::StrCat("cannot write the list of hosts with their own store: ", why));
+  return CodedError(
+      code, "STATE_UNWRITABLE",
+      absl::StrCat("cannot write the list of hosts that have their own database: ", why));
 }
 
 }  // namespace

@@ -182,7 +182,7 @@ absl::Status KeyReconciler::ReadRowAlone() {
   if (key != nullptr && key->key->secret() == stored.key->secret()) return absl::OkStatus();
   return CodedError(
       absl::StatusCode::kFailedPrecondition, "KEY_CHANGED",
-      absl::StrCat("the row ", stored.row, " holds the key ", ToString(stored.key->id()),
+      absl::StrCat("the database row ", stored.row, " holds the key ", ToString(stored.key->id()),
                    ", but this node encrypts with ", ToString(ring.sealing),
                    ". The key cannot be changed while the database lacks sotto's own tables"));
 }

@@ -341,7 +341,7 @@ absl::Status CheckNotMoved(const KeyRows& rows) {
 absl::Status CheckWellFormed(const KeyRows& rows) {
   if (rows.malformed.empty()) return absl::OkStatus();
   return CodedError(absl::StatusCode::kDataLoss, "KEY_TABLE_MALFORMED",
-                    absl::StrCat(rows.malformed, ": the row is malformed"));
+                    absl::StrCat(rows.malformed, ": the database row is malformed"));
 }
 
 absl::Status CheckRoom(const KeyRows& rows, size_t keys_max) {
@@ -532,13 +532,13 @@ absl::StatusOr<SystemsKey> KeyInSystems(const KeyRows& rows, std::string_view cl
   if (known->state == KeyState::kRetired || known->state == KeyState::kRemoved) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",
-        absl::StrCat("the row ", rows.row, " contains ", name, ", which is ",
+        absl::StrCat("the database row ", rows.row, " contains ", name, ", which is ",
                      ToString(known->state).data(), "; an old key cannot become active again"));
   }
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef held, KeyOfRow(*known, cluster, open));
   if (held->secret() == key->secret()) return SystemsKey{nullptr, known};
   return CodedError(absl::StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-                    absl::StrCat("the row ", rows.row,
+                    absl::StrCat("the database row ", rows.row,
                                  " contains a different key with the same fingerprint as ", name));
 }
 

@@ -63,7 +63,7 @@ KeyRow* FindRow(KeyRows& rows, uint64_t generation) {
 
 absl::Status UnknownKey(uint64_t generation) {
   return CodedError(StatusCode::kNotFound, "KEY_UNKNOWN",
-                    absl::StrCat("the database has no key of generation ", generation));
+                    absl::StrCat("the database has no cluster key of generation ", generation));
 }
 
 // A key beside all that the table knows.
@@ -90,9 +90,10 @@ absl::Status CheckUnused(const KeyRows& rows, const KeyRow& key) {
 }
 
 absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
-  return CodedError(StatusCode::kAborted, "ROW_CHANGED",
-                    absl::StrCat("the row ", rows.row, " contains the manually written key ",
-                                 ToString(key.id()), ", which must be activated first"));
+  return CodedError(
+      StatusCode::kAborted, "ROW_CHANGED",
+      absl::StrCat("the database row ", rows.row, " contains the manually written key ",
+                   ToString(key.id()), ", which must be activated first"));
 }
 
 absl::Status CheckBehind(const KeyRows& rows, const KeyPolicy& policy) {
@@ -249,7 +250,9 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
       if (next != nullptr && same == nullptr) {
         return Forbidden(
             "KEY_STATE",
-            absl::StrCat(Name(*next), " is already PREPARED; activate or remove it first"));
+            absl::StrCat(
+                Name(*next),
+                " is already PREPARED as the next cluster key; activate or remove it first"));
       }
     }
     const KeyRow* newest = rows.newest_usable();
@@ -369,7 +372,7 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy) {
     if (IsWrappedKey(rows.value) && found.key->generation() <= rows.newest()) {
       return Forbidden(
           "KEY_ROLLBACK",
-          absl::StrCat("the row ", rows.row, " contains the unknown key ",
+          absl::StrCat("the database row ", rows.row, " contains the unknown key ",
                        ToString(found.key->id()), " as generation ", found.key->generation(),
                        ", but the newest generation in table ClusterKeys is ", rows.newest()));
     }
@@ -401,7 +404,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
       if (held.ok() && (*held)->secret() != params.key->secret()) {
         return CodedError(
             StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
-            absl::StrCat(Name(*same), " is a different key with the same fingerprint"));
+            absl::StrCat(Name(*same),
+                         " in the database is a different key with the same fingerprint"));
       }
     }
     const uint64_t generation = is_active ? same->generation : rows.newest() + 1;

@@ -300,7 +300,7 @@ RotationPlan PlanRemoval(const KeyRows& rows, const std::vector<LivingMember>& l
     plan.why = "its retention time has passed";
   } else if (overdue->retire_at_ms + kRemovalPatienceMs <= now_ms) {
     plan.blocked = Blocked("KEY_STILL_NEEDED",
-                           absl::StrCat("generation ", overdue->generation,
+                           absl::StrCat("the old cluster key of generation ", overdue->generation,
                                         " is kept past its retention time, because ",
                                         absl::StrJoin(names, ", "), " may still encrypt with it"));
   }
@@ -320,10 +320,11 @@ RotationPlan PlanRotation(const KeyRows& rows, const std::vector<LivingMember>& 
   if (plan.step != RotationStep::kNone || !is_due) return plan;
   if (next != nullptr) {
     // Somebody has prepared one by hand, and activates it by hand; or has forgotten it.
-    plan.blocked = Blocked(
-        "KEY_NOT_ACTIVATED",
-        absl::StrCat("a rotation is due, but generation ", next->generation, ", prepared by ",
-                     next->actor, ", was never activated. Run `sotto keys rotate` to finish"));
+    plan.blocked =
+        Blocked("KEY_NOT_ACTIVATED",
+                absl::StrCat("a key rotation is due, but the new key of generation ",
+                             next->generation, ", added by ", next->actor,
+                             ", was never activated. Run `sotto keys rotate` to finish"));
     return plan;
   }
   plan.blocked = CheckShared(rows, living, sharing);

@@ -366,7 +366,8 @@ TEST(Steps, AKeyThatSomebodyGaveUpEndsIt) {
   world.At(3, [&] { world.next = 0; });
   const Shown shown = RunIt(world);
   EXPECT_EQ(shown.exit, 5);
-  EXPECT_THAT(shown.text, HasSubstr("refused KEY_STATE: generation 13 is no longer PREPARED"));
+  EXPECT_THAT(shown.text, HasSubstr("refused KEY_STATE: generation 13 of the cluster key is no "
+                                    "longer waiting for activation"));
   EXPECT_THAT(shown.text, Not(HasSubstr("is PREPARED")));
   // Without its database the daemon sees no prepared key: that is no proof.
   RotationWorld blind;

@@ -371,11 +371,12 @@ void AddCa(Verb& root) {
   ca.Sub("rotate", "Replace the CA and every member's certificate")
       .Text("--recovery", &flags->recovery, "FILE", recovery_help)
       .List("--yes-lock-out", &flags->lock_out, "NAME",
-            "Do not wait for this host if it is down. It must then rejoin with a token")
+            "Do not wait for the host NAME if it is down. It must then rejoin with a token")
       .Switch("--restart", &flags->restart,
-              "Start again with another CA instead of continuing the rotation in progress")
+              "Start again with another new CA instead of continuing the CA rotation in progress")
       .Switch("--compromised", &flags->compromised,
-              "The CA key was stolen: replace the CA and the cluster key on this host only")
+              "The CA key was stolen: replace the CA and the cluster key on this host. Every other "
+              "host must then rejoin")
       .Example("sotto ca rotate", "On an issuer: replace the CA without downtime")
       .Example("sotto ca rotate --yes-lock-out gw-3", "Finish without a host that stays down")
       .Example("sotto ca rotate --compromised", "After a theft; every other host then rejoins")

@@ -298,12 +298,12 @@ void AddCerts(Verb& root) {
       .Example("sotto certs issue gw-1 --renew --dir ./pki", "Replace both files with new ones")
       .Run([&context, flags] { return RunIssue(context, *flags); });
   verb.Sub("revoke", "Add certificates to the revocation list ca.crl")
-      .Words(
-          "NAME|SERIAL|FILE", &flags->names, 0, 256,
-          "What to revoke; a name covers all its known certificates (default: only renew the list)")
+      .Words("NAME|SERIAL|FILE", &flags->names, 0, 256,
+             "Certificates to revoke; a node name selects all known certificates of that node "
+             "(default: revoke nothing, and renew the revocation list)")
       .Text("--dir", &flags->dir, "DIR", dir_help)
       .Number("--days", &flags->list_days, 1, 36'500, "N",
-              "Days until the list must be renewed (default: until the CA expires)")
+              "Days until the revocation list must be renewed (default: until the CA expires)")
       .Example("sotto certs revoke gw-2 --dir ./pki",
                "Add the certificates of gw-2 to ./pki/ca.crl")
       .Run([&context, flags] { return RunRevoke(context, *flags); });

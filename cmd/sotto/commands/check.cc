@@ -302,9 +302,11 @@ void AddCheck(Verb& root) {
                       "WARNING, 2 for CRITICAL and 3 for UNKNOWN. Each threshold option takes "
                       "WARNING or WARNING,CRITICAL.");
   verb.Text("--members-min", &flags->members_min, "N[,N]",
-            "Alert if fewer than N members are alive (default: no minimum)")
+            "Report WARNING if fewer members than the first N are alive, and CRITICAL if fewer "
+            "than the second (default: no minimum)")
       .Text("--key-max-age", &flags->key_max_age, "TIME[,TIME]",
-            "Alert if the cluster key is older than TIME (default: no limit)")
+            "Report WARNING if the cluster key is older than the first TIME, and CRITICAL if older "
+            "than the second (default: no limit)")
       .Text("--cert-within", &flags->cert_within, "TIME[,TIME]",
             "Report WARNING if this node's certificate expires within the first TIME, and CRITICAL "
             "within the second (default: WARNING at 60d or a third of its lifetime, if shorter)")

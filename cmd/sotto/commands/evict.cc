@@ -245,11 +245,15 @@ void AddEvict(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<Flags>();
   Verb evict = root.Sub("evict", "Remove a host permanently, and change the cluster key");
-  evict.Word("MEMBER", &flags->name, true, "The host's name. A new host can use it afterwards")
-      .Text("--ca-dir", &flags->ca_dir, "DIR",
-            "Sign with the CA in this directory, if this node is not an issuer")
+  evict
+      .Word("MEMBER", &flags->name, true,
+            "Name of the host to evict. A new host can use the name afterwards")
+      .Text(
+          "--ca-dir", &flags->ca_dir, "DIR",
+          "Sign the eviction with the CA in this directory, if this node does not hold the CA key")
       .Switch("--keep-key", &flags->keep_key, "Do not change the cluster key")
-      .Switch("--forgotten", &flags->forgotten, "With --yes, accept a name that is not listed")
+      .Switch("--forgotten", &flags->forgotten,
+              "With --yes, evict MEMBER even if it is no longer in the member list")
       .Example("sotto evict gw-6", "Exits 0 once every live member rejects gw-6 and uses a new key")
       .Example("sotto evict gw-6 --access-removed",
                "Run this after you revoke gw-6's database access")

@@ -142,7 +142,8 @@ void AddIssuerVerbs(Verb& root) {
   issuer.Example("sotto issuer add gw-2", "On an issuer: make gw-2 a second issuer");
   issuer.Sub("add", "Give a member the CA key, so that it can renew certificates, invite and evict")
       .Word("NAME", &flags->name, false,
-            "Member that gets this issuer's CA key (default: this node, from a file)")
+            "Member to send this node's CA key to. Without NAME, this node reads the CA key from "
+            "--ca-dir or --recovery")
       .Text("--ca-dir", &flags->dir, "DIR", "Directory with ca.crt and ca.key (default: ca)")
       .Text("--recovery", &flags->recovery, "FILE",
             "Read the CA from the recovery file of `sotto init`")

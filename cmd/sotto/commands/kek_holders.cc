@@ -70,13 +70,15 @@ absl::Status KekHolders::Check(const std::vector<KekId>& keks,
   const std::string again =
       "sotto kek rekey" + RepeatFlag("--skip", std::vector(stops.begin(), stops.end()));
   return WithLine(
-      WithLine(WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "KEK_NOT_LOADED",
-                                   absl::StrCat("re-encrypting would lock out live members: ",
-                                                absl::StrJoin(reasons, "; "))),
-                        "state", "Nothing was changed."),
-               "do",
-               "On those members, add the KEK next to the old one and reload sottod (SIGHUP). Then "
-               "run this command again."),
+      WithLine(
+          WithLine(
+              CodedError(absl::StatusCode::kFailedPrecondition, "KEK_NOT_LOADED",
+                         absl::StrCat("re-encrypting the stored keys would lock out live members: ",
+                                      absl::StrJoin(reasons, "; "))),
+              "state", "Nothing was changed."),
+          "do",
+          "On those members, add the KEK next to the old one and reload sottod (SIGHUP). Then "
+          "run this command again."),
       "do", "To continue without those members: " + again);
 }
 

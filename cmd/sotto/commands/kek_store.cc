@@ -333,8 +333,8 @@ Verb& AddStoreFlags(Verb& verb, StoreFlags* flags) {
             "Source of the key-encryption key, such as file:/etc/sotto/kek (default: "
             "encryption.kek in the configuration)")
       .Text("--kek-active", &flags->kek_active, "NAME",
-            "If the source is a directory of KEKs, the file that encrypts new values (default: "
-            "encryption.kek_active)");
+            "If --kek is a directory of key-encryption keys, the name of the file to encrypt with "
+            "(default: encryption.kek_active)");
 }
 
 }  // namespace
@@ -361,15 +361,15 @@ void AddKekStoreVerbs(Verb& kek) {
   Verb rekey = kek.Sub("rekey", "Re-encrypt all stored cluster keys with the active KEK")
                    .Details("It is safe to run this command again at any time.");
   AddStoreFlags(rekey, &flags->store)
-      .Switch("--dry-run", &flags->dry_run, "Check that every value decrypts, but change nothing")
+      .Switch("--dry-run", &flags->dry_run,
+              "Check that every stored key decrypts, but change nothing")
       .Switch("--accept-plain", &flags->accept_plain,
-              "Also encrypt values that are stored in plaintext")
-      .Text("--backup", &flags->backup, "FILE",
-            "First save the current encrypted values to a new FILE")
+              "Also encrypt cluster keys that are stored in plaintext")
+      .Text("--backup", &flags->backup, "FILE", "First save the stored cluster keys to a new FILE")
       .List("--skip", &flags->skip, "MEMBER",
-            "Continue even if this live member lacks the KEK; can be repeated")
+            "Continue even if MEMBER lacks the new key-encryption key; can be repeated")
       .Text("--rollback", &flags->rollback, "FILE",
-            "Restore the values from a file that --backup wrote")
+            "Restore the stored cluster keys from a file that --backup wrote")
       .Example("sotto kek rekey --backup kek-2026.backup",
                "Back up the current values, then re-encrypt them")
       .Run([&context, flags] { return RunRekey(context, *flags); });

@@ -182,11 +182,11 @@ int RotateToNewKey(Context& context) {
     const bool is_exposed = is_old_key || !record.security.exposed.empty();
     if (record.end != RotationEnd::kDone || !is_exposed) return Finish(context, record, order);
     if (round < kRoundsMax) continue;
-    Complaint complaint{
-        kExitPartial,
-        "KEY_EXPOSED",
-        "the evicted host may have the key that is in use on " + JoinWords(record.security.exposed),
-        {}};
+    Complaint complaint{kExitPartial,
+                        "KEY_EXPOSED",
+                        "the evicted host may know the cluster key that is still in use on " +
+                            JoinWords(record.security.exposed),
+                        {}};
     return context.Fail(complaint.Add("do", "run `sotto keys status` to see the progress"));
   }
 }
@@ -195,14 +195,16 @@ void AddKeysRotate(Verb& keys) {
   Context& context = keys.context();
   const auto flags = std::make_shared<Flags>();
   keys.Sub("rotate", "Change the cluster key while the cluster runs")
-      .List("--skip", &flags->skip, "MEMBER", "Do not wait for this live member (repeatable)")
+      .List("--skip", &flags->skip, "MEMBER",
+            "Switch to the new key without waiting for MEMBER to receive it; can be repeated")
       .Text("--retire-after", &flags->retire_after, "TIME",
             "How long nodes still accept the old key (default: rotation.retire_after)")
       .Switch("--now", &flags->now,
-              "The key has leaked: also destroy all older keys on every member")
+              "Use after a key leak: also destroy all older keys on every member")
       // Consent must not come from the environment.
       .ListOfWords("--yes-lock-out", &flags->lock_out, "MEMBER",
-                   "Let --now lock out this host, which is down (repeatable)")
+                   "With --now, continue although MEMBER is down and will be locked out of the "
+                   "cluster; can be repeated")
       .Switch("--dry-run", &flags->dry_run, "Show what would happen, and change nothing")
       .Example("sotto keys rotate", "Exits 0 once every live member uses the new key")
       .Example("sotto keys rotate --timeout 5m",

@@ -235,11 +235,11 @@ bool Rotation::Spread() {
       continue;
     }
     if (!activated && status_.store_ok && status_.next.generation != record_.to.generation) {
-      return Stop(
-          RotationEnd::kFailed,
-          CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
-                     "generation " + std::to_string(record_.to.generation) +
-                         " is no longer PREPARED. It was removed, or replaced by another key"));
+      return Stop(RotationEnd::kFailed,
+                  CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
+                             "generation " + std::to_string(record_.to.generation) +
+                                 " of the cluster key is no longer waiting for activation. It was "
+                                 "removed, or replaced by another key"));
     }
     const double activation_began = pause_->Now();
     if (!activated && record_.progress.IsThrough()) {
