@@ -6,7 +6,9 @@
 namespace sotto {
 
 void Protocol::ConsiderCensus() {
-  if (!census_.MayBegin(now_) || living_.size() < 2) return;
+  // Only a later census can withdraw the finding that few members answer.
+  const size_t needed = census_.few_answer() ? 1 : 2;
+  if (!census_.MayBegin(now_) || living_.size() < needed) return;
   if (!IsActive() || standing_.leaving) return;
   uint64_t nonce = 0;
   while (nonce == 0) nonce = nonce_rng_.Next();
@@ -51,7 +53,12 @@ void Protocol::OnCensusStreamAck() {
 }
 
 void Protocol::OnCensusTimer() {
-  if (!census_.IsOpen()) return ConsiderCensus();
+  if (!census_.IsOpen()) {
+    ConsiderCensus();
+    // With no live member to ask, try again until one returns.
+    if (!census_.IsOpen() && census_.few_answer()) Arm(TimerKind::kCensus, now_ + Census::kAgain);
+    return;
+  }
   const std::vector<uint32_t>& asked = census_.asked();
   const auto heard = std::count_if(asked.begin(), asked.end(), [this](const uint32_t number) {
     const MemberEntry* member = ByNumber(number);

@@ -88,13 +88,14 @@ TEST_P(MuteTest, SaysSoWithinTenSecondsAndNobodyElseDoes) {
     world.ExpectAgreement(world.HealBound(), "healed");
     EXPECT_TRUE(
         world.RunUntil([&] { return !world.core(0).standing().isolated; }, Duration::Seconds(10)));
+    EXPECT_TRUE(world.RunUntil([&] { return !world.core(0).standing().minority; }, kBound));
     EXPECT_EQ(others, 0u);
     EXPECT_FALSE(world.failed()) << world.Report();
     world.Watch(nullptr);
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Sizes, MuteTest, ::testing::Values(3, 6, 50, 200));
+INSTANTIATE_TEST_SUITE_P(Sizes, MuteTest, ::testing::Values(3, 4, 6, 50, 200));
 
 // Where only streams pass, each probe is answered by one, and the node is not alone.
 TEST(Standing, WhoIsReachedByStreamsAloneIsNeitherIsolatedNorFew) {
