@@ -136,7 +136,9 @@ absl::Status CaRotator::Continue(const KnownHosts& hosts) {
   if (is_ready || trust->record().Digest() != stored_digest_) {
     SOTTO_RETURN_IF_ERROR(Spread().status());
   }
-  for (const std::string& name : keyless) lagging_[name] = CaStep::kNeedsKey;
+  for (const std::string& name : keyless) {
+    lagging_[name] = hosts.at(name).is_live ? CaStep::kNeedsKey : CaStep::kDown;
+  }
   const auto now = std::chrono::steady_clock::now();
   if ((count(CaStep::kRenewing) > 0 || !keyless.empty()) && now >= next_round_) {
     next_round_ = now + kRoundPause;
@@ -213,7 +215,9 @@ absl::StatusOr<std::vector<std::string>> CaRotator::CarryIssuers(const Credentia
           SignRecordEntry(ca, trust->cluster(), EntryFor(issuer, node_->Trust()->record())));
       SOTTO_RETURN_IF_ERROR(node_->MergeRecord(line));
     }
-    if (host->second.is_live && state <= IssuerState::kSent) keyless.push_back(issuer.name);
+    // An issuer that looks down may be on the other side of a partition, and sign evictions there.
+    const bool is_awaited = host->second.is_live || !IsLockedOut(*trust, issuer.name);
+    if (is_awaited && state <= IssuerState::kSent) keyless.push_back(issuer.name);
   }
   return keyless;
 }

@@ -43,7 +43,7 @@ class CaRotator {
   bool has_staged_ca() const { return staged_.Exists(); }
   // The old CA is retired here, and some live members have not confirmed that.
   bool is_retiring() const { return is_retiring_; }
-  // The live members that the last call of Continue waited for, apart from renewals.
+  // The members that the last call of Continue waited for, apart from renewals.
   const std::map<std::string, CaStep>& lagging() const { return lagging_; }
 
  private:
@@ -52,7 +52,7 @@ class CaRotator {
   absl::Status SignAgain(const Credentials& ca);
   // Whether all live members have stored this node's record.
   absl::StatusOr<bool> Spread();
-  // Makes the old CA's issuers issuers of `ca`. Returns the live ones that lack its key.
+  // Makes the old CA's issuers issuers of `ca`. Returns those that must still get its key.
   absl::StatusOr<std::vector<std::string>> CarryIssuers(const Credentials& ca,
                                                         const KnownHosts& hosts);
 

@@ -80,6 +80,7 @@ TEST_F(CaRotation, ReplacesTheCaAndSurvivesADamagedRecord) {
   EXPECT_THAT(said_, HasSubstr("NO_ISSUER"));
   ASSERT_EQ(Sotto(0, {"ca", "rotate", "--recovery", recovery}), 0) << said_;
   EXPECT_TRUE(HaveOnlyOneNewCa(All(), old));
+  EXPECT_THAT(lab_->LogOf(0), testing::Not(HasSubstr("certificate_refused")));
 
   for (const int node : All()) lab_->Kill(node);
   std::filesystem::remove(lab_->File(1, "state/evicted"));
@@ -117,6 +118,25 @@ TEST_F(CaRotation, LocksOutOnlyANamedHost) {
     return lab_->LogOf(2).find("CERT_UNTRUSTED") != std::string::npos;
   })) << lab_->LogOf(2);
   EXPECT_TRUE(lab_->AllAgree({0, 1}, {0, 1})) << Views();
+}
+
+// Behind a partition, that issuer could sign an eviction that nobody accepts afterwards.
+TEST_F(CaRotation, WaitsForAnAbsentIssuerThatHasANewCertificateButTheOldKey) {
+  const std::vector<std::string> old = Cas(0);
+  ASSERT_EQ(Sotto(0, {"issuer", "add", lab_->name(1)}), 0) << said_;
+  std::filesystem::remove_all(lab_->File(1, "state/authority"));
+  std::ofstream(lab_->File(1, "state/authority")) << "a file, so that no key can be stored";
+  ASSERT_NE(Sotto(0, {"ca", "rotate", "--timeout", "2s"}), 0) << said_;
+  const auto says = [&](const std::string& text) {
+    return lab_->WaitUntil(Seconds(60),
+                           [&] { return StatusOf(0).find(text) != std::string::npos; });
+  };
+  ASSERT_TRUE(says("No new CA key yet: " + lab_->name(1))) << StatusOf(0);
+  lab_->Kill(1);
+  ASSERT_TRUE(says("Down: " + lab_->name(1))) << StatusOf(0);
+  EXPECT_EQ(Cas(0).size(), 2u);
+  ASSERT_EQ(Sotto(0, {"ca", "rotate", "--yes-lock-out", lab_->name(1)}), 0) << said_;
+  EXPECT_TRUE(HaveOnlyOneNewCa({0, 2}, old));
 }
 
 TEST_F(CaRotation, AfterATheftAnyMemberStartsOver) {
