@@ -246,10 +246,13 @@ absl::Status NodeCore::ReplaceTls(const TlsMaterial& material) {
   }
   std::vector<Hash256> untrusted;
   for (const StatementCache::Refused& refused : cache_->SetTrust(trust_, UnixSeconds())) {
+    untrusted.push_back(refused.certificate);
+    // The cache also holds certificates that their members have replaced.
+    const std::optional<MemberInfo> member = protocol_->Find(refused.name);
+    if (member && member->owner && member->owner->certificate != refused.certificate) continue;
     Refuse(refused.why, refused.name);
     Log(LogLevel::kWarn, "certificate_refused",
         {{"peer", refused.name}, {"error", Describe(refused.why)}});
-    untrusted.push_back(refused.certificate);
   }
   (void)cache_->AddCertificate(credentials_->certificate(), UnixSeconds());
   for (const auto& weak : streams_) {
