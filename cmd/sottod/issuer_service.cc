@@ -313,7 +313,9 @@ void IssuerService::AddNotes(std::vector<HealthNote>* notes) const {
     warn("RENEWAL_BLOCKED",
          absl::StrCat("no certificate is renewed under the new CA until every live member trusts "
                       "it. Waiting for ",
-                      round.blocked_by, ". Add the new CA to sync.tls.ca there, and reload"));
+                      round.blocked_by,
+                      ". Check that this host reaches it over TCP. If you changed the CA files by "
+                      "hand, add the new CA to sync.tls.ca there and reload"));
   }
   const std::lock_guard lock(mutex_);
   if (const absl::Status& failure = renewal_problem_.ok() ? round.failure : renewal_problem_;

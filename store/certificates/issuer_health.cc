@@ -133,7 +133,9 @@ std::string ExplainPending(const IssuerFacts& facts, const IssuerEntry& issuer) 
   const std::string& name = issuer.name;
   const MemberFacts* member = FindMember(facts, issuer);
   if (member == nullptr || !member->is_live()) {
-    return absl::StrCat(name, " is down. It gets the key when it is running again");
+    return absl::StrCat(name,
+                        " is down. It gets the key when it reconnects. If a CA rotation locked it "
+                        "out, it must rejoin with a token");
   }
   if (member->is_earlier_release) {
     return absl::StrCat(name, " runs an earlier release. It gets the key after its upgrade");
