@@ -114,21 +114,24 @@ void KeyLedger::NoteUsed(KeyId id) {
   const std::lock_guard lock(mutex_);
   if (!IsCollectingLeaks()) return;
   // A key that this node holds before its activation may be the replacement, so it stays unmarked.
-  const NodeKeys ring = agent_->ring();
-  const KeyLineage lineage = agent_->lineage();
-  if (KnownKeys(ring, lineage).contains(id)) return;
-  Raise({id, KeyMark::kLeaked}, ring);
-  CloseMarks(ring, lineage);
+  if (KnownKeys(agent_->ring(), agent_->lineage()).contains(id)) return;
+  if (used_elsewhere_.size() >= KeyMarks::kMax) used_elsewhere_.erase(used_elsewhere_.begin());
+  used_elsewhere_.insert(id);
 }
 
 bool KeyLedger::IsCollectingLeaks() {
   is_collecting_leaks_ = is_collecting_leaks_ && !marks_.With(KeyMark::kLeaked).empty();
+  if (!is_collecting_leaks_) used_elsewhere_.clear();
   return is_collecting_leaks_;
 }
 
 void KeyLedger::Destroy(const std::set<KeyId>& ids) {
   const std::lock_guard lock(mutex_);
   const NodeKeys ring = agent_->ring();
+  // The stream that brought such a key may have ended before the history.
+  for (const KeyId id : used_elsewhere_) {
+    if (ring.Find(id) != nullptr) Raise({id, KeyMark::kLeaked}, ring);
+  }
   for (const KeyId id : ids) Raise({id, KeyMark::kDestroyed}, ring);
   CloseMarks(ring, agent_->lineage());
   if (agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed))) has_ring_changed_ = true;
@@ -265,16 +268,16 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
   }
   for (const Words& words : keys) {
     const KeyId id = *ParseKeyId(words[1]);
+    uint64_t number = 0;
+    if (!absl::SimpleAtoi(words[2], &number)) continue;
     // A member sends a secret only for a key that it has replaced.
-    if (is_collecting && words[3] != "-" && !IsCurrent(ring, id)) {
-      changed = Raise({id, KeyMark::kLeaked}, ring) || changed;
+    const bool is_replaced = words[3] != "-" && !IsCurrent(ring, id);
+    if (is_collecting && (is_replaced || used_elsewhere_.contains(id))) {
+      changed = Raise({id, KeyMark::kLeaked, std::min(number, highest)}, ring) || changed;
     }
     if (std::max(marks_.Of(id), marks_.Of(ring.sealing)) >= KeyMark::kLeaked) continue;
-    uint64_t number = 0;
     absl::StatusOr<SecretBytes> secret = DecodeBase64(words[3]);
-    if (secret.ok() && absl::SimpleAtoi(words[2], &number)) {
-      agent_->InheritSecret(id, number, *std::move(secret));
-    }
+    if (secret.ok()) agent_->InheritSecret(id, number, *std::move(secret));
   }
   changed = CloseMarks(ring, agent_->lineage()) || changed;
   return changed || agent_->lineage_changes() != changes;
@@ -318,6 +321,7 @@ void KeyLedger::ParseStored(const std::string& line) {
   const Words words = Split(line, ' ');
   if (const std::optional<KeyMarks::Entry> mark = KeyMarks::ParseLine(line)) marks_.Raise(*mark);
   if (line == "has-record") has_record_ = true;
+  if (line == "collecting-leaks") is_collecting_leaks_ = true;
   if (line == "lost-record") has_lost_record_ = true;
   if (line.starts_with("damage ")) damage_ = line.substr(sizeof("damage ") - 1);
   if (words.size() != 3) return;
@@ -339,6 +343,7 @@ std::string KeyLedger::Format() const {
     absl::StrAppend(&text, "orders ", stored_orders_->count, " ", stored_orders_->digest, "\n");
   }
   if (has_record_) text += "has-record\n";
+  if (is_collecting_leaks_) text += "collecting-leaks\n";
   if (has_lost_record_) text += "lost-record\n";
   if (!damage_.empty() && is_damage_stored_) absl::StrAppend(&text, "damage ", damage_, "\n");
   for (const auto& [id, since_ms] : active_since_) {
@@ -350,6 +355,7 @@ std::string KeyLedger::Format() const {
 absl::Status KeyLedger::Save() {
   const std::lock_guard saving(save_mutex_);
   std::unique_lock lock(mutex_);
+  IsCollectingLeaks();  // ends the collection once the leaked keys are destroyed
   const std::string text = Format();
   const KeyMarks marks = marks_;
   const uint64_t changes = agent_->lineage_changes();

@@ -42,7 +42,8 @@ class KeyLedger {
   // Marks every key that this node knows as leaked. Until those are destroyed, it also marks the
   // keys that members have used without this node, as on the other side of a partition.
   void MarkAllLeaked();
-  // A member encrypts with this key. Call it before this node takes the key from that member.
+  // A peer says that it encrypts with this key. Call it before this node takes the key. The claim
+  // counts once this node holds the key or a member's history lists it.
   void NoteUsed(KeyId id);
   // The agent drops the keys at once. The mark of the key in use, or of a newer one, rises to
   // kLeaked only.
@@ -114,6 +115,7 @@ class KeyLedger {
   bool has_lost_record_ = false;
   bool has_merged_ = false;
   bool is_collecting_leaks_ = false;  // since MarkAllLeaked
+  std::set<KeyId> used_elsewhere_;    // from NoteUsed
   bool has_ring_changed_ = false;
   uint64_t durable_leak_digest_ = 0;
   size_t durable_stale_ = 0;

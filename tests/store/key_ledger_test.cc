@@ -117,11 +117,11 @@ TEST(KeyLedger, AnEvictionMarksTheKeysHeldWhenItIsLearned) {
 TEST(KeyLedger, ALeakCoversTheKeysOfTheOtherSideOfAPartition) {
   Host here(1, 1);
   const Host there(1, 3);
-  here.ledger->NoteUsed(Id(3));
-  EXPECT_EQ(here.Mark(3), KeyMark::kNone) << "no leak was reported";
-
   here.ledger->MarkAllLeaked();
+  SOTTO_ASSERT_OK(here.ledger->Save());
+  here.Start({});
   here.ledger->NoteUsed(Id(3));
+  EXPECT_EQ(here.Mark(3), KeyMark::kNone) << "a certificate alone must not mark a key";
   here.Hear(there);
   EXPECT_EQ(here.Mark(2), KeyMark::kLeaked);
   EXPECT_EQ(here.Mark(3), KeyMark::kLeaked);
@@ -132,9 +132,10 @@ TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
   host.ledger->MarkAllLeaked();
   host.Rotate();
   host.ledger->NoteUsed(Id(2));
-  EXPECT_EQ(host.Mark(2), KeyMark::kNone);
   host.ledger->Destroy({Id(1)});
   host.ledger->NoteUsed(Id(3));
+  host.Hear(Host(2, 3));
+  EXPECT_EQ(host.Mark(2), KeyMark::kNone);
   EXPECT_EQ(host.Mark(3), KeyMark::kNone);
 }
 
