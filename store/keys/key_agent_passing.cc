@@ -242,8 +242,8 @@ absl::Status KeyAgent::TakePassed(std::string_view text) {
   if (rank.number > std::max(own.number, lineage_.highest()) + kNumberAheadMax) {
     return CodedError(
         StatusCode::kFailedPrecondition, "KEY_AHEAD",
-        absl::StrCat("a member offered a cluster key of generation ", rank.number,
-                     ", too far ahead of this node's newest key, generation ", own.number));
+        absl::StrCat("a member offered a cluster key with sequence number ", rank.number,
+                     ", too far ahead of this node's key number ", own.number));
   }
   SOTTO_RETURN_IF_ERROR(SelfTestKey(*key));
   NodeKey taken;

@@ -289,7 +289,8 @@ void PrintAfterCompromise(const json::value& data, std::ostream& out) {
   const std::vector<std::string> hosts = HostsAt(data, "must_rejoin");
   if (TrueOf(Member(data, "shared_store"))) {
     out << "The thief can read the new cluster key in the shared database. Change the database "
-           "password,\nblock the stolen host there, and then run: sotto keys rotate --now\n";
+           "password,\nblock the stolen host there, and then run: sotto keys rotate --now "
+           "--yes-lock-out NAME\n";
   }
   if (TrueOf(Member(data, "kek"))) out << "The thief has the KEK. Replace it: sotto kek --help\n";
   if (hosts.empty()) return;
