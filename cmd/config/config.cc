@@ -329,7 +329,7 @@ class Loader {
           std::tuple{"gossip.join", gossip.join.size(), kContactsMax}}) {
       if (count > limit) {
         Error(key, "CONFIG_OUT_OF_RANGE",
-              absl::StrCat(count, " addresses; the maximum is ", limit));
+              absl::StrCat("the list has ", count, " addresses; the maximum is ", limit));
       }
     }
   }
@@ -373,7 +373,7 @@ class Loader {
     }
     if (bytes > kTagsBytesMax) {
       Error("node.tags", "TAGS_INVALID",
-            absl::StrCat(bytes, " bytes in total; the maximum is ", kTagsBytesMax));
+            absl::StrCat(bytes, " bytes of tags in total; the maximum is ", kTagsBytesMax));
     }
   }
 

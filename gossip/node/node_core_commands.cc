@@ -138,8 +138,8 @@ void NodeCore::Leave(std::chrono::milliseconds timeout, std::function<void(absl:
   timer->async_wait([finish](const error_code& ec) {
     if (ec) return;
     finish(CodedError(absl::StatusCode::kDeadlineExceeded, "LEAVE_TIMEOUT",
-                      "the node announced that it is leaving, but timed out before all "
-                      "retransmissions were sent"));
+                      "the node announced that it is leaving, but timed out while repeating the "
+                      "announcement, so some members may have missed it"));
   });
   protocol_->Leave(Now());
   Pump();
@@ -148,7 +148,8 @@ void NodeCore::Leave(std::chrono::milliseconds timeout, std::function<void(absl:
 absl::Status NodeCore::Forget(std::string_view name) {
   if (name == options_.name) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "FORGET_SELF",
-                      "a node cannot forget itself; make it leave the cluster instead");
+                      "a node cannot forget itself (remove itself from its own member list); make "
+                      "it leave the cluster instead");
   }
   if (!protocol_->Forget(Now(), name)) {
     return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
@@ -245,10 +246,13 @@ absl::Status NodeCore::ReplaceTls(const TlsMaterial& material) {
   }
   std::vector<Hash256> untrusted;
   for (const StatementCache::Refused& refused : cache_->SetTrust(trust_, UnixSeconds())) {
+    untrusted.push_back(refused.certificate);
+    // The cache also holds certificates that their members have replaced.
+    const std::optional<MemberInfo> member = protocol_->Find(refused.name);
+    if (member && member->owner && member->owner->certificate != refused.certificate) continue;
     Refuse(refused.why, refused.name);
     Log(LogLevel::kWarn, "certificate_refused",
         {{"peer", refused.name}, {"error", Describe(refused.why)}});
-    untrusted.push_back(refused.certificate);
   }
   (void)cache_->AddCertificate(credentials_->certificate(), UnixSeconds());
   for (const auto& weak : streams_) {
