@@ -107,6 +107,7 @@ void KeyLedger::MarkAllLeaked() {
   const KeyLineage lineage = agent_->lineage();
   for (const KeyId id : KnownKeys(ring, lineage)) Raise({id, KeyMark::kLeaked}, ring);
   CloseMarks(ring, lineage);
+  // Not stored: a node restored from a backup would mark every later key of the cluster.
   is_collecting_leaks_ = true;
 }
 
@@ -321,7 +322,6 @@ void KeyLedger::ParseStored(const std::string& line) {
   const Words words = Split(line, ' ');
   if (const std::optional<KeyMarks::Entry> mark = KeyMarks::ParseLine(line)) marks_.Raise(*mark);
   if (line == "has-record") has_record_ = true;
-  if (line == "collecting-leaks") is_collecting_leaks_ = true;
   if (line == "lost-record") has_lost_record_ = true;
   if (line.starts_with("damage ")) damage_ = line.substr(sizeof("damage ") - 1);
   if (words.size() != 3) return;
@@ -343,7 +343,6 @@ std::string KeyLedger::Format() const {
     absl::StrAppend(&text, "orders ", stored_orders_->count, " ", stored_orders_->digest, "\n");
   }
   if (has_record_) text += "has-record\n";
-  if (is_collecting_leaks_) text += "collecting-leaks\n";
   if (has_lost_record_) text += "lost-record\n";
   if (!damage_.empty() && is_damage_stored_) absl::StrAppend(&text, "damage ", damage_, "\n");
   for (const auto& [id, since_ms] : active_since_) {
@@ -355,7 +354,6 @@ std::string KeyLedger::Format() const {
 absl::Status KeyLedger::Save() {
   const std::lock_guard saving(save_mutex_);
   std::unique_lock lock(mutex_);
-  IsCollectingLeaks();  // ends the collection once the leaked keys are destroyed
   const std::string text = Format();
   const KeyMarks marks = marks_;
   const uint64_t changes = agent_->lineage_changes();

@@ -118,8 +118,6 @@ TEST(KeyLedger, ALeakCoversTheKeysOfTheOtherSideOfAPartition) {
   Host here(1, 1);
   const Host there(1, 3);
   here.ledger->MarkAllLeaked();
-  SOTTO_ASSERT_OK(here.ledger->Save());
-  here.Start({});
   here.ledger->NoteUsed(Id(3));
   EXPECT_EQ(here.Mark(3), KeyMark::kNone) << "a certificate alone must not mark a key";
   here.Hear(there);
