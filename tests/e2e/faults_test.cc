@@ -59,7 +59,7 @@ class Faults : public DaemonTest {
   }
 
   // A case: `story` in a process of its own, beside the others.
-  static void Play(const std::function<void()>& story) { RunSideBySide(Seconds(280), story); }
+  static void Play(const std::function<void()>& story) { RunSideBySide(Seconds(240), story); }
 
   // Changes the network. What is said counts from before it, time from when it is done.
   void Change(const std::function<void()>& change) {
