@@ -125,6 +125,15 @@ TEST(KeyLedger, ALeakCoversTheKeysOfTheOtherSideOfAPartition) {
   EXPECT_EQ(here.Mark(3), KeyMark::kLeaked);
 }
 
+TEST(KeyLedger, ALeakCoversAKeyThatArrivedWithoutAHistory) {
+  Host host(1, 1);
+  host.ledger->MarkAllLeaked();
+  host.ledger->NoteUsed(Id(2));
+  host.Rotate();
+  host.ledger->Destroy({Id(1)});
+  EXPECT_EQ(host.Mark(2), KeyMark::kLeaked);
+}
+
 TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
   Host host(1, 1);
   host.ledger->MarkAllLeaked();
