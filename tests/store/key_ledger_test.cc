@@ -118,13 +118,20 @@ TEST(KeyLedger, ALeakCoversTheKeysOfTheOtherSideOfAPartition) {
   Host here(1, 1);
   const Host there(1, 3);
   here.ledger->MarkAllLeaked();
-  SOTTO_ASSERT_OK(here.ledger->Save());
-  here.Start({});
   here.ledger->NoteUsed(Id(3));
   EXPECT_EQ(here.Mark(3), KeyMark::kNone) << "a certificate alone must not mark a key";
   here.Hear(there);
   EXPECT_EQ(here.Mark(2), KeyMark::kLeaked);
   EXPECT_EQ(here.Mark(3), KeyMark::kLeaked);
+}
+
+TEST(KeyLedger, ALeakCoversAKeyThatArrivedWithoutAHistory) {
+  Host host(1, 1);
+  host.ledger->MarkAllLeaked();
+  host.ledger->NoteUsed(Id(2));
+  host.Rotate();
+  host.ledger->Destroy({Id(1)});
+  EXPECT_EQ(host.Mark(2), KeyMark::kLeaked);
 }
 
 TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
