@@ -450,7 +450,13 @@ absl::Status KeyAgent::NoteMade(const ClusterKey& key) {
   const uint64_t number = HighestNumber() + 1;
   if (!lineage_.SetNumber(key.id(), number)) SOTTO_RETURN_IF_ERROR(lineage_.Add(key, number));
   ++lineage_changes_;
+  if (ring_.Find(key.id()) == nullptr) drawn_ = key.id();
   return absl::OkStatus();
+}
+
+KeyAgent::Snapshot KeyAgent::snapshot() const {
+  const std::lock_guard lock(mutex_);
+  return {ring_, lineage_, drawn_};
 }
 
 absl::Status KeyAgent::NoteStored(const NodeKey& taken) {
@@ -465,6 +471,7 @@ absl::Status KeyAgent::NoteStored(const NodeKey& taken) {
 void KeyAgent::NoteLineage(const NodeKeys& next) {
   for (auto key = next.keys.rbegin(); key != next.keys.rend(); ++key) {
     const KeyId id = key->key->id();
+    if (drawn_ == id) drawn_.reset();
     if (key->provisional || lineage_.Knows(id) || destroyed_.contains(id)) continue;
     const NodeKey* taken = ring_.Find(id);
     uint64_t number = taken == nullptr ? 0 : taken->number;

@@ -127,6 +127,13 @@ class KeyAgent {
   std::map<uint64_t, KeyId> removed() const;
   // The order of the keys: durable elsewhere (KeyLineage::Save) where the count has risen.
   KeyLineage lineage() const;
+  // The ring and the lineage at one moment.
+  struct Snapshot {
+    NodeKeys ring;
+    KeyLineage lineage;
+    std::optional<KeyId> drawn;  // from NoteMade: in the lineage, but not yet in the ring
+  };
+  Snapshot snapshot() const;
   uint64_t lineage_changes() const;
   // For the operator who restored an old backup on purpose.
   void AcceptRollback();
@@ -216,6 +223,7 @@ class KeyAgent {
   bool table_counts_ = false;  // the last look found a table to go by
   KeyLineage lineage_;
   uint64_t lineage_changes_ = 0;
+  std::optional<KeyId> drawn_;
 };
 
 // Seals and opens a vector with the key. INTERNAL KEY_SELF_TEST.

@@ -42,8 +42,8 @@ bool IsCurrent(const NodeKeys& ring, KeyId id) {
   return key != nullptr && key->key->generation() >= ring.sealing_generation();
 }
 
-bool IsUpcoming(const NodeKeys& ring, KeyId id) {
-  return id != ring.sealing && IsCurrent(ring, id);
+bool IsUpcoming(const KeyAgent::Snapshot& keys, KeyId id) {
+  return keys.drawn == id || (id != keys.ring.sealing && IsCurrent(keys.ring, id));
 }
 
 std::set<KeyId> KnownKeys(const NodeKeys& ring, const KeyLineage& lineage) {
@@ -91,7 +91,7 @@ bool KeyLedger::OnRecord(const ClusterRecord& record) {
   if (!is_new) return false;
   const NodeKeys ring = agent_->ring();
   for (const NodeKey& key : ring.keys) Raise({key.key->id(), KeyMark::kExposed, key.number}, ring);
-  CloseMarks(ring, agent_->lineage());
+  CloseMarks();
   return true;
 }
 
@@ -106,7 +106,7 @@ void KeyLedger::MarkAllLeaked() {
   const NodeKeys ring = agent_->ring();
   const KeyLineage lineage = agent_->lineage();
   for (const KeyId id : KnownKeys(ring, lineage)) Raise({id, KeyMark::kLeaked}, ring);
-  CloseMarks(ring, lineage);
+  CloseMarks();
   // Not stored: a node restored from a backup would mark every later key of the cluster.
   is_collecting_leaks_ = true;
 }
@@ -134,7 +134,7 @@ void KeyLedger::Destroy(const std::set<KeyId>& ids) {
     if (ring.Find(id) != nullptr) Raise({id, KeyMark::kLeaked}, ring);
   }
   for (const KeyId id : ids) Raise({id, KeyMark::kDestroyed}, ring);
-  CloseMarks(ring, agent_->lineage());
+  CloseMarks();
   if (agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed))) has_ring_changed_ = true;
 }
 
@@ -145,12 +145,15 @@ bool KeyLedger::Raise(KeyMarks::Entry entry, const NodeKeys& ring) {
 }
 
 // If the key in use has leaked, so have all older keys, including those that only this node knows.
-bool KeyLedger::CloseMarks(const NodeKeys& ring, const KeyLineage& lineage) {
-  const std::set<KeyId> known = KnownKeys(ring, lineage);
+bool KeyLedger::CloseMarks() {
+  // With a ring older than the lineage, the replacement would look like a removed key.
+  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const NodeKeys& ring = keys.ring;
+  const std::set<KeyId> known = KnownKeys(ring, keys.lineage);
   bool changed = false;
   if (marks_.Of(ring.sealing) >= KeyMark::kLeaked) {
     for (const KeyId id : known) {
-      if (!IsUpcoming(ring, id)) changed = Raise({id, KeyMark::kLeaked}, ring) || changed;
+      if (!IsUpcoming(keys, id)) changed = Raise({id, KeyMark::kLeaked}, ring) || changed;
     }
   }
   // A flood of invented marks must not displace the orders for keys that this node has used.
@@ -222,17 +225,19 @@ uint64_t KeyLedger::Digest() const {
 std::string KeyLedger::Export(uint64_t their_digest, int64_t now_ms) const {
   const bool differs = their_digest != Digest();
   const std::lock_guard lock(mutex_);
-  const NodeKeys ring = agent_->ring();
+  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const NodeKeys& ring = keys.ring;
   std::string text;
   if (const auto since = active_since_.find(ring.sealing); since != active_since_.end()) {
     absl::StrAppend(&text, "age ", ToString(ring.sealing), " ",
                     std::max<int64_t>(now_ms - since->second, 0), "\n");
   }
   if (!differs) return text;
-  const KeyLineage lineage = agent_->lineage();
+  const KeyLineage& lineage = keys.lineage;
   for (const KeyId id : lineage.ids()) {
     // The receiver gets an upcoming key by itself, and derives the secret from it.
-    const bool is_shared = !IsCurrent(ring, id) && marks_.Of(id) < KeyMark::kLeaked;
+    const bool is_shared =
+        id != ring.sealing && !IsUpcoming(keys, id) && marks_.Of(id) < KeyMark::kLeaked;
     absl::StrAppend(&text, "key ", ToString(id), " ", lineage.RankOf(id).number, " ",
                     is_shared ? EncodeBase64(lineage.SecretOf(id)->secret().view()) : "-", "\n");
   }
@@ -280,7 +285,7 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
     absl::StatusOr<SecretBytes> secret = DecodeBase64(words[3]);
     if (secret.ok()) agent_->InheritSecret(id, number, *std::move(secret));
   }
-  changed = CloseMarks(ring, agent_->lineage()) || changed;
+  changed = CloseMarks() || changed;
   return changed || agent_->lineage_changes() != changes;
 }
 

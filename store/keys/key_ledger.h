@@ -96,7 +96,7 @@ class KeyLedger {
   // These four need mutex_.
   bool IsCollectingLeaks();
   bool Raise(KeyMarks::Entry entry, const NodeKeys& ring);
-  bool CloseMarks(const NodeKeys& ring, const KeyLineage& lineage);
+  bool CloseMarks();
   bool MergeAge(KeyId id, int64_t since_ms);
 
   KeyAgent* const agent_;

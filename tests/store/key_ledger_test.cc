@@ -146,6 +146,18 @@ TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
   EXPECT_EQ(host.Mark(3), KeyMark::kNone);
 }
 
+TEST(KeyLedger, ALeakSparesAReplacementThatIsNotYetInTheTable) {
+  Host host(1, 1);
+  Host peer(1, 1);
+  host.ledger->MarkAllLeaked();
+  peer.ledger->MarkAllLeaked();
+  SOTTO_ASSERT_OK(host.agent->NoteMade(*MakeKey(2)));
+  host.Hear(peer);
+  peer.Hear(host);
+  EXPECT_EQ(host.Mark(2), KeyMark::kNone);
+  EXPECT_EQ(peer.Mark(2), KeyMark::kNone);
+}
+
 TEST(KeyLedger, ACrashBetweenTheRecordAndTheMarksLosesNothing) {
   Host host(1, 1);
   host.Start(Evicting("x", true));
