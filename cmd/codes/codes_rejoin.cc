@@ -1,4 +1,4 @@
-// Pages about backups, about rejoining a cluster and about the tokens of evicted hosts. Sorted by code.
+// Pages about backups, rejoining a cluster and the tokens of evicted hosts. Sorted by code.
 #include "cmd/codes/code_pages_internal.h"
 
 namespace sotto::internal {

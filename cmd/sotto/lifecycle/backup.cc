@@ -218,7 +218,7 @@ void AddBackup(Verb& root) {
       .Word("FILE", &flags->file, true,
             "File to write, or - for standard output; an earlier backup is replaced")
       .Text("--dir", &flags->dir, "DIR", "Back up the node that was set up with --dir DIR")
-      .Example("sotto backup /root/gw-1.backup", "Back up this node, as root")
+      .Example("sotto backup /var/backups/gw-1.backup", "Back up this node, as root")
       .Run([&context, flags] {
         const absl::Status status = Backup(context, *flags);
         return status.ok() ? kExitOk : context.Fail(status);

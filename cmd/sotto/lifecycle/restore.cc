@@ -185,7 +185,7 @@ void AddRestore(Verb& root) {
       .Word("FILE", &flags->file, true, "File from `sotto backup`, or - for standard input")
       .Text("--dir", &flags->dir, "DIR", "Keep all files in DIR and run without systemd")
       .Switch("--no-start", &flags->no_start, "Write the files, but do not start sottod")
-      .Example("sotto restore /root/gw-1.backup", "Restore gw-1 on this host, as root")
+      .Example("sotto restore /var/backups/gw-1.backup", "Restore gw-1 on this host, as root")
       .Run([&context, flags] { return RunRestore(context, *flags); });
 }
 
