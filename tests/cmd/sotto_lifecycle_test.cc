@@ -157,6 +157,21 @@ TEST_F(Lifecycle, ARestoreElsewhereUsesOnlyTheNewDirectoryAndKeepsSettingsFromVa
   EXPECT_EQ(Files("a"), before);
 }
 
+TEST_F(Lifecycle, TlsFilesInUtf16SurviveARestoreAndServeInit) {
+  for (const std::string name : {"a/pki/ca.crt", "a/pki/node.crt", "a/pki/node.key"}) {
+    std::string wide = "\xff\xfe";
+    for (const char c : ReadFile(Path(name))) wide += {c, '\0'};
+    Write(name, wide);
+  }
+  Write("backup", Backup("a"));
+  const RunResult restored = Restore("b");
+  EXPECT_EQ(restored.exit, 0) << restored.err;
+  EXPECT_EQ(ReadFile(Path("b/pki/node.key")), ReadFile(Path("a/pki/node.key")));
+  fs::remove(Path("a/sottod.toml"));
+  const RunResult again = Init("a");
+  EXPECT_EQ(again.exit, 0) << again.err;
+}
+
 TEST_F(Lifecycle, BadBackupsAreRefusedBeforeAnythingIsWritten) {
   const std::string good = Backup("a");
   ASSERT_EQ(Init("z").exit, 0);

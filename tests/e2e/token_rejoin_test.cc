@@ -244,6 +244,19 @@ TEST_F(TokenRejoin, ALostStateDirectoryWithOtherPathsAndAFailedFirstAttempt) {
   EXPECT_THAT(On(2, {"join", token}).output, HasSubstr("Nothing was changed."));
 }
 
+TEST_F(TokenRejoin, AHostWithUtf16FilesRecognizesItsCluster) {
+  Add(2);
+  Kill(2);
+  for (const auto& [path, text] : Pki(2)) {
+    std::ofstream file(path);
+    file << "\xff\xfe";
+    for (const char c : text) file << c << '\0';
+  }
+  ASSERT_TRUE(Sees(1, 2, "dead"));
+  const Result back = Join(2, Invite(1, {"n2"}));
+  EXPECT_EQ(back.exit, 0) << back.output;
+}
+
 TEST_F(TokenRejoin, AMissedEmergencyRotation) {
   Add(2);
   Kill(2);

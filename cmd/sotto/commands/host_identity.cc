@@ -35,6 +35,7 @@
 #include "store/file_rules.h"
 #include "store/node_state.h"
 #include "store/peer_book.h"
+#include "store/secret_text.h"
 
 namespace sotto::cli {
 namespace {
@@ -61,7 +62,8 @@ absl::Status SyncDirectory(const std::string& path) {
 }
 
 std::string ReadPrivateKey(const std::string& path, std::optional<uid_t> owner) {
-  const absl::StatusOr<SecretBytes> key = ReadSecretFile(path, {.also_owner = owner});
+  const absl::StatusOr<SecretBytes> key =
+      ReadSecretText(path, SecretForm::kPem, {.also_owner = owner});
   return key.ok() ? std::string(key->view().begin(), key->view().end()) : "";
 }
 
@@ -143,8 +145,8 @@ absl::Status SetUntrustedCaAside(const Config& config, const Joined& joined) {
 bool HasCommonCa(const Config& config, const Joined& offer) {
   const std::string record = ReadEvicted(config.node.state_dir) + "\n" + offer.evicted;
   // After `sotto ca rotate --compromised`, the configured files still hold the stolen CA.
-  std::string ca_pem = ReadPlainFile(config.tls.ca).value_or("");
-  PemPair pair{ReadPlainFile(config.tls.cert).value_or(""), ""};
+  std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
+  PemPair pair{ReadPemFile(config.tls.cert).value_or(""), ""};
   const absl::Status replaced =
       UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config));
   WipeText(&pair.key_pem);
@@ -205,7 +207,7 @@ void PendingKey::Remove() { unlink(path_.c_str()); }
 
 std::string PreviousKey(const Config& config) {
   const std::optional<uid_t> owner = FolderOwner(config.tls.key);
-  PemPair pair{ReadPlainFile(config.tls.cert).value_or(""), ReadPrivateKey(config.tls.key, owner)};
+  PemPair pair{ReadPemFile(config.tls.cert).value_or(""), ReadPrivateKey(config.tls.key, owner)};
   std::string ca_pem;
   if (!UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) {
     WipeText(&pair.key_pem);

@@ -36,6 +36,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/file_rules.h"
 #include "store/open_store.h"
+#include "store/secret_text.h"
 #include "store/store_url.h"
 
 namespace sotto::cli {
@@ -203,7 +204,7 @@ absl::StatusOr<std::string> KeyOnDisk(const HostPlace& place) {
   if (FileExists(path)) {
     FileRules rules;
     rules.also_owner = FolderOwner(FolderOf(path));
-    SOTTO_ASSIGN_OR_RETURN(const SecretBytes key, ReadSecretFile(path, rules));
+    SOTTO_ASSIGN_OR_RETURN(const SecretBytes key, ReadSecretText(path, SecretForm::kPem, rules));
     return std::string(key.view().begin(), key.view().end());
   }
   SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(path), 0700));

@@ -17,6 +17,7 @@
 #include "store/file_rules.h"
 #include "store/keys/key_table.h"
 #include "store/open_store.h"
+#include "store/secret_text.h"
 #include "store/store_url.h"
 
 namespace sotto::cli {
@@ -50,7 +51,7 @@ void PlanRecoveryFile(const HostPlace& place, const Config& config, ResetPlan* p
   const passwd* user = getpwuid(geteuid());
   const std::string directory = place.is_service && user != nullptr ? user->pw_dir : place.folder;
   const std::string own_cas =
-      ReadPlainFile(config.tls.ca).value_or("") +
+      ReadPemFile(config.tls.ca).value_or("") +
       ReadPlainFile(AuthorityFolderIn(config.node.state_dir) + "/ca.crt").value_or("");
   for (const std::string& name : ListDirectory(directory).value_or(std::vector<std::string>())) {
     if (!name.ends_with(".recovery")) continue;
@@ -161,7 +162,7 @@ Config AssumedConfig(const HostPlace& place) {
   config.store.url = "sqlite:" + place.state_dir + "/sotto.db";
   config.tls = {place.Pki("ca.crt"), place.Pki("node.crt"), place.Pki("node.key"),
                 place.Pki("ca.crl")};
-  const auto certificate = Certificate::FromPem(ReadPlainFile(config.tls.cert).value_or(""));
+  const auto certificate = Certificate::FromPem(ReadPemFile(config.tls.cert).value_or(""));
   if (certificate.ok()) {
     const CertificateIdentity identity = (*certificate)->Identity().value_or(CertificateIdentity());
     config.node.cluster = identity.cluster;

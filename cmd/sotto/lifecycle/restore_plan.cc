@@ -17,6 +17,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/file_rules.h"
 #include "store/node_state.h"
+#include "store/secret_text.h"
 #include "store/sqlite_snapshot.h"
 
 namespace sotto::cli {
@@ -88,17 +89,28 @@ std::string Overrides(const ConfigResult& loaded, const SettingValues& wanted,
   return text;
 }
 
+// A backup holds each file as it was saved, which may be DER or UTF-16.
+absl::StatusOr<std::string> PemOf(const Archive& archive, const std::string& entry) {
+  const std::string& bytes = archive.at(entry);
+  const absl::StatusOr<SecretBytes> pem =
+      MeantSecret({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()}, SecretForm::kPem);
+  SOTTO_RETURN_IF_ERROR(Judge(entry, pem.status()));
+  return std::string(pem->view().begin(), pem->view().end());
+}
+
 absl::Status CheckContent(const Archive& archive, const Config& config, const std::string& stage) {
-  const absl::StatusOr<CredentialsRef> own =
-      Credentials::FromPem(archive.at("pki/node.crt"), archive.at("pki/node.key"));
+  SOTTO_ASSIGN_OR_RETURN(const std::string ca, PemOf(archive, "pki/ca.crt"));
+  SOTTO_ASSIGN_OR_RETURN(const std::string certificate, PemOf(archive, "pki/node.crt"));
+  SOTTO_ASSIGN_OR_RETURN(std::string key, PemOf(archive, "pki/node.key"));
+  const absl::StatusOr<CredentialsRef> own = Credentials::FromPem(certificate, key);
+  WipeText(&key);
   SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", own.status()));
   const absl::StatusOr<CertificateIdentity> identity = (*own)->certificate()->Identity();
   SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", identity.status()));
   if (identity->cluster != config.node.cluster || identity->name != config.node.name) {
     return InvalidBackup("its certificate and its configuration are for different nodes");
   }
-  SOTTO_RETURN_IF_ERROR(
-      Judge("pki/ca.crt", Certificate::AllFromPem(archive.at("pki/ca.crt")).status()));
+  SOTTO_RETURN_IF_ERROR(Judge("pki/ca.crt", Certificate::AllFromPem(ca).status()));
   const absl::Status state =
       NodeState::Read(stage + "/state", config.node.cluster, config.node.name).status();
   // sottod recovers from a damaged node.state.
