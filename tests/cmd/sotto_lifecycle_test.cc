@@ -108,6 +108,13 @@ TEST_F(Lifecycle, ResetKeepsWhatTheOperatorAdded) {
   EXPECT_TRUE(fs::exists(Path("elsewhere/file")));
 }
 
+TEST_F(Lifecycle, ADirectoryWithTheNameOfAStateFileIsNeitherSavedNorDeleted) {
+  Write("a/state/roster/notes", "the operator's notes");
+  EXPECT_THAT(Backup("a"), Not(HasSubstr("the operator's notes")));
+  EXPECT_EQ(Reset("a").exit, 0);
+  EXPECT_TRUE(fs::exists(Path("a/state/roster/notes")));
+}
+
 TEST_F(Lifecycle, ResetTouchesNothingThatItIsUnsureOf) {
   Write("other/pki/node.key", "of another program");
   Write("other/state/peers", "of another program");

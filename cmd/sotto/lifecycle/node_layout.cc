@@ -158,6 +158,11 @@ absl::StatusOr<std::vector<StateEntry>> ListState(const std::string& state_dir) 
   for (const std::string& name : names) {
     StateKind kind = KindOfState(name, "");
     if (kind == StateKind::kForeign) kind = KindOfState(name, StartOf(prefix + name));
+    // Only the CA has a directory. Another one, such as "setup", belongs to the operator.
+    std::error_code ignored;
+    if (!name.starts_with("authority") && std::filesystem::is_directory(prefix + name, ignored)) {
+      kind = StateKind::kForeign;
+    }
     entries.push_back({name, kind});
   }
   return entries;
