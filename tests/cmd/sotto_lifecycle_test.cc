@@ -225,6 +225,16 @@ TEST_F(Lifecycle, ARestoreAsksBeforeItStartsHandlersAndNamesAMissingKek) {
   EXPECT_THAT(restored.err, HasSubstr(Path("kek")));
 }
 
+TEST_F(Lifecycle, ARestoreAsksBeforeItSendsAFileToADatabaseServer) {
+  Write("a/conf.d/10.toml", "[store]\nurl = 'postgres://me@/keys?host=" + Path("server") +
+                                "'\npassword_file = '" + Path("secret") + "'\n");
+  Write("backup", Backup("a"));
+  const RunResult unasked = Restore("b");
+  EXPECT_EQ(unasked.exit, 5);
+  EXPECT_THAT(unasked.err, HasSubstr(Path("secret") + " to log in to postgres://"));
+  EXPECT_FALSE(fs::exists(Path("b")));
+}
+
 TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {
   const std::string secret(100, 'q');
   const Variable token("SOTTO_TOKEN", "sotto1-" + secret);

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/config/check_config.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -23,6 +24,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
+#include "store/store_url.h"
 
 namespace sotto::cli {
 namespace {
@@ -76,15 +78,24 @@ absl::StatusOr<RestorePlan> Prepare(Context& context, const Flags& flags, const 
 }
 
 // The checksum does not prove who wrote a backup, and these settings reach beyond the node's files.
-bool ConfirmStart(Context& context, const Config& config) {
-  if (config.handlers.empty() && config.log.file.empty()) return true;
+// The database is contacted even with --no-start, by the check of the restored configuration.
+bool ConfirmSettings(Context& context, const Flags& flags, const Config& config) {
+  const Config::Store& store = config.store;
+  const std::string& password = store.password_file.empty() ? store.password : store.password_file;
+  const bool sends_password = IsServerStore(config) && !password.empty();
+  const bool starts_more = !flags.no_start && !(config.handlers.empty() && config.log.file.empty());
+  if (!sends_password && !starts_more) return true;
+  if (sends_password) {
+    context.Note("The backup uses the password from " + password + " to log in to " +
+                 RedactStoreUrl(store.url));
+  }
   for (const HandlerConfig& handler : config.handlers) {
     std::string command;
     for (const std::string& word : handler.run) command += " " + ShellQuote(word);
     context.Note("The backup has a handler that runs:" + command);
   }
   if (!config.log.file.empty()) context.Note("The backup sets log.file to " + config.log.file);
-  return context.Confirm("Restore the node and start it with these settings?");
+  return context.Confirm("Restore the node with these settings?");
 }
 
 // Writes all files or none.
@@ -144,9 +155,7 @@ int RunRestore(Context& context, const Flags& flags) {
   if (!place.ok()) return context.Fail(place.status());
   const absl::StatusOr<RestorePlan> plan = Prepare(context, flags, *place);
   if (!plan.ok()) return context.Fail(plan.status());
-  if (!flags.no_start && !ConfirmStart(context, plan->config)) {
-    return context.Fail(context.NotConfirmed());
-  }
+  if (!ConfirmSettings(context, flags, plan->config)) return context.Fail(context.NotConfirmed());
   const absl::Status written = WriteFiles(*plan, *place);
   if (!written.ok()) return context.Fail(written);
   for (const std::string& note : plan->notes) context.Note(note);
