@@ -1,6 +1,8 @@
 #include "cmd/sottod/self_restart.h"
 
+#include <linux/close_range.h>
 #include <sys/auxv.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -117,6 +119,8 @@ void SelfRestart::Exec() const {
     if (std::getenv(name.c_str()) == nullptr) variables.push_back(entry);
   }
   variables.push_back(nullptr);
+  // After a shutdown that did not finish, open sockets would keep their ports in the new program.
+  syscall(SYS_close_range, 3u, ~0u, CLOSE_RANGE_CLOEXEC);
   // The original path keeps the process name. /proc serves if that file is gone.
   // NOLINTNEXTLINE(performance-no-int-to-ptr): getauxval returns pointers as integers.
   const auto* const path = reinterpret_cast<const char*>(getauxval(AT_EXECFN));

@@ -1,7 +1,9 @@
 // Names in gossip.bind and gossip.advertise, on machines that these tests make up.
 #include "cmd/config/own_address.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <map>
 #include <string>
@@ -9,6 +11,7 @@
 
 #include "cmd/config/automatic_bind.h"
 #include "cmd/sottod/address_watch.h"
+#include "cmd/sottod/self_restart.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/support/status_matchers.h"
 
@@ -219,6 +222,20 @@ TEST(AddressWatch, StaysOtherwise) {
     }
     EXPECT_EQ(Change({"auto:7950", "[auto]:7950"}, first, after), "");
   }
+}
+
+// The restart executes this test again, which reports through its exit status.
+TEST(SelfRestart, ClosesInheritableDescriptors) {
+  constexpr int kDescriptor = 200, kClosed = 7, kOpen = 8;
+  std::string program = "test", filter = "--gtest_filter=SelfRestart.ClosesInheritableDescriptors";
+  char* argv[] = {program.data(), filter.data(), nullptr};
+  const SelfRestart restart(argv);
+  if (restart.was_restarted()) _exit(fcntl(kDescriptor, F_GETFD) < 0 ? kClosed : kOpen);
+  EXPECT_EXIT(
+      {
+        if (dup2(STDOUT_FILENO, kDescriptor) == kDescriptor) restart.Exec();
+      },
+      testing::ExitedWithCode(kClosed), "");
 }
 
 TEST(LookAtThisHost, KnowsItsLoopback) {
