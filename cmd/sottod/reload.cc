@@ -43,6 +43,27 @@ bool IsApplied(std::string_view key) {
                      [&](const TlsPart& part) { return part.key == key; });
 }
 
+const ConfigValue& ValueOf(const ConfigResult& loaded, const std::string& key) {
+  return *std::find_if(loaded.values.begin(), loaded.values.end(),
+                       [&](const ConfigValue& value) { return value.key == key; });
+}
+
+// Whether an unchanged setting selects another address than at the start, and a restart is not the
+// remedy: sottod follows "auto" and interface names by itself, and cannot start without an address.
+bool IsAutomaticChange(const std::string& key, const ConfigResult& started,
+                       const ConfigResult& next, const ConfigSources& sources) {
+  if (ValueOf(started, key).value != ValueOf(next, key).value) return false;
+  if (ValueOf(next, key).chosen.empty()) return true;
+  const Config::Gossip written = LoadConfig(sources).config.gossip;
+  const HostView host = LookAtThisHost();
+  const auto is_host_name = [&host](const std::string& text) {
+    const absl::StatusOr<OwnAddress> own = ParseOwnAddress(text, kDefaultPort);
+    return own.ok() && !own->address.is_ip && !ChooseLocal({own->address, false}, host).has_value();
+  };
+  return std::ranges::none_of(key == "gossip.bind" ? written.bind : written.advertise,
+                              is_host_name);
+}
+
 // A key that was renewed lies under the old name: the keys count, not the paths.
 bool AreSameKeks(const KekRingRef& a, const KekRingRef& b) {
   if (a == nullptr || b == nullptr) return a == b;
@@ -104,7 +125,8 @@ absl::StatusOr<ReloadSummary> Reloader::Run() {
       note(kKek, changed.contains(std::string(kKek)) || changed.contains(std::string(kKekActive)) ||
                      changed.contains(std::string(kAcceptPlain)) || !AreSameKeks(keks_, *keks));
   for (const std::string& key : ChangedKeys(started_, next)) {
-    if (!IsApplied(key)) summary.needs_restart.push_back(key);
+    if (IsApplied(key) || IsAutomaticChange(key, started_, next, sources_)) continue;
+    summary.needs_restart.push_back(key);
   }
 
   // What can fail goes first, and is taken back if what follows fails.

@@ -120,6 +120,20 @@ TEST_F(ReloadTest, LevelTagsAndARenewedCertificateAreApplied) {
   EXPECT_THAT(reloader_->Run()->applied, IsEmpty());
 }
 
+TEST_F(ReloadTest, OnlyTheNewAddressOfAHostNameNeedsARestart) {
+  for (const std::string name : {"lo", "localhost"}) {
+    WriteConfig("info", "a", name + ":7950");
+    ConfigResult started = LoadConfig(sources_);
+    for (ConfigValue& value : started.values) {
+      if (value.key == "gossip.bind") value.chosen = R"(["127.0.0.9:7950"])";
+    }
+    Reloader reloader(sources_, started, *ReadTlsFiles(started.config), nullptr, &target_);
+    const auto summary = reloader.Run();
+    SOTTO_ASSERT_OK(summary);
+    EXPECT_EQ(summary->needs_restart.size(), name == "lo" ? 0u : 1u) << name;
+  }
+}
+
 TEST_F(ReloadTest, KeksAreReadAgainAllOrNothing) {
   const auto append = [this](const std::string& text) {
     std::ofstream(folder_.File("sottod.toml"), std::ios::app) << text;
