@@ -1,21 +1,59 @@
 #include "store/open_store.h"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <map>
+#include <mutex>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/descriptor.h"
 #include "store/file_rules.h"
 #include "store/mysql_sql.h"
 #include "store/postgres_sql.h"
 #include "store/secret_source.h"
+#include "store/secret_text.h"
 #include "store/sqlite_sql.h"
 #include "store/systems_rows.h"
 #include "store/systems_table.h"
 
 namespace sotto {
 namespace {
+
+// The number of lines that begin or end a PEM block.
+size_t CountPemMarkers(std::string_view text) {
+  size_t count = text.starts_with("-----") ? 1 : 0;
+  for (size_t at = 0; (at = text.find("\n-----", at)) != std::string_view::npos; ++at) ++count;
+  return count;
+}
+
+// The client libraries take a path and read only plain PEM. Any other file gets a converted copy in
+// memory. They open the path for each connection, so the copy lasts as long as the process.
+absl::StatusOr<std::string> PlainPemPath(const std::string& path) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string saved, ReadPlainFile(path));
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(path));
+  if (CountPemMarkers(saved) == CountPemMarkers(pem)) return path;
+  static std::mutex mutex;
+  static auto* const copies = new std::map<std::string, Descriptor>();
+  const std::lock_guard lock(mutex);
+  Descriptor& copy = (*copies)[pem];
+  if (!copy.ok()) {
+    Descriptor file(memfd_create("database-ca", MFD_CLOEXEC));
+    if (!file.ok() || write(file.get(), pem.data(), pem.size()) != std::ssize(pem)) {
+      return CodedError(absl::StatusCode::kUnavailable, "FILE_UNREADABLE",
+                        absl::StrCat(path, ": cannot convert it to PEM: ", std::strerror(errno)));
+    }
+    copy = std::move(file);
+  }
+  return absl::StrCat("/proc/self/fd/", copy.get());
+}
 
 absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
                                                             const StoreOptions& options) {
@@ -33,10 +71,11 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
     password = *std::move(read);
   }
   if (url.tls) {
-    const absl::StatusOr<std::string> authorities = ReadPlainFile(url.ca_file);
+    const absl::StatusOr<std::string> authorities = PlainPemPath(url.ca_file);
     if (!authorities.ok()) {
       return WithContext(authorities.status(), "the CA file for the database server");
     }
+    url.ca_file = *authorities;
   }
   return url.dialect == SqlDialect::kMysql
              ? MakeMysqlDriver(std::move(url), std::move(password))

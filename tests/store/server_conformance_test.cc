@@ -19,6 +19,7 @@
 #include "tests/store/sql_relay.h"
 #include "tests/store/store_under_test.h"
 #include "tests/support/other_user.h"
+#include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 
@@ -49,6 +50,21 @@ std::string UrlAt(uint16_t port, const std::string& database) {
 std::string TlsUrlAt(uint16_t port, const std::string& database) {
   return absl::StrCat(IsMysql() ? "mysql://" : "postgres://", DatabaseServer::kOwner,
                       "@localhost:", port, "/", database, Server().TlsParameters());
+}
+
+TEST(ServerConformance, TheCaFileMayBeUtf16) {
+  const TempDir folder;
+  const std::string database = NewStore();
+  for (const bool is_right : {true, false}) {
+    const std::string tls = Server().TlsParameters(is_right), path = folder.File("ca.crt");
+    const size_t value = tls.find('=') + 1;
+    std::string wide = "\xff\xfe";
+    for (const char c : ReadFile(tls.substr(value))) wide += {c, '\0'};
+    std::ofstream(path) << wide;
+    const std::string url = Server().TcpUrl(database, "localhost", tls.substr(0, value) + path);
+    const absl::Status status = OpenSystemsTable(url, Within(seconds(60))).status();
+    EXPECT_EQ(ErrorCode(status), is_right ? "" : "DB_TLS_UNTRUSTED") << status;
+  }
 }
 
 // ---- connections that end -----------------------------------------------------------------------
