@@ -108,6 +108,13 @@ TEST_F(Lifecycle, ResetKeepsWhatTheOperatorAdded) {
   EXPECT_TRUE(fs::exists(Path("elsewhere/file")));
 }
 
+TEST_F(Lifecycle, ADirectoryWithTheNameOfAStateFileIsNeitherSavedNorDeleted) {
+  Write("a/state/roster/notes", "the operator's notes");
+  EXPECT_THAT(Backup("a"), Not(HasSubstr("the operator's notes")));
+  EXPECT_EQ(Reset("a").exit, 0);
+  EXPECT_TRUE(fs::exists(Path("a/state/roster/notes")));
+}
+
 TEST_F(Lifecycle, ResetTouchesNothingThatItIsUnsureOf) {
   Write("other/pki/node.key", "of another program");
   Write("other/state/peers", "of another program");
@@ -157,6 +164,21 @@ TEST_F(Lifecycle, ARestoreElsewhereUsesOnlyTheNewDirectoryAndKeepsSettingsFromVa
   EXPECT_EQ(Files("a"), before);
 }
 
+TEST_F(Lifecycle, TlsFilesInUtf16SurviveARestoreAndServeInit) {
+  for (const std::string name : {"a/pki/ca.crt", "a/pki/node.crt", "a/pki/node.key"}) {
+    std::string wide = "\xff\xfe";
+    for (const char c : ReadFile(Path(name))) wide += {c, '\0'};
+    Write(name, wide);
+  }
+  Write("backup", Backup("a"));
+  const RunResult restored = Restore("b");
+  EXPECT_EQ(restored.exit, 0) << restored.err;
+  EXPECT_EQ(ReadFile(Path("b/pki/node.key")), ReadFile(Path("a/pki/node.key")));
+  fs::remove(Path("a/sottod.toml"));
+  const RunResult again = Init("a");
+  EXPECT_EQ(again.exit, 0) << again.err;
+}
+
 TEST_F(Lifecycle, BadBackupsAreRefusedBeforeAnythingIsWritten) {
   const std::string good = Backup("a");
   ASSERT_EQ(Init("z").exit, 0);
@@ -201,6 +223,16 @@ TEST_F(Lifecycle, ARestoreAsksBeforeItStartsHandlersAndNamesAMissingKek) {
   const RunResult restored = Restore("b");
   EXPECT_EQ(restored.exit, 3);
   EXPECT_THAT(restored.err, HasSubstr(Path("kek")));
+}
+
+TEST_F(Lifecycle, ARestoreAsksBeforeItSendsAFileToADatabaseServer) {
+  Write("a/conf.d/10.toml", "[store]\nurl = 'postgres://me@/keys?host=" + Path("server") +
+                                "'\npassword_file = '" + Path("secret") + "'\n");
+  Write("backup", Backup("a"));
+  const RunResult unasked = Restore("b");
+  EXPECT_EQ(unasked.exit, 5);
+  EXPECT_THAT(unasked.err, HasSubstr(Path("secret") + " to log in to postgres://"));
+  EXPECT_FALSE(fs::exists(Path("b")));
 }
 
 TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {
