@@ -18,7 +18,7 @@
 namespace sotto {
 namespace {
 
-using testing::ElementsAre;
+using ::testing::ElementsAre;
 
 HostView MakeHost(const std::vector<std::pair<std::string, std::string>>& addresses,
                   const std::string& outward = "", const std::string& outward_v6 = "") {
@@ -124,7 +124,7 @@ TEST(ChooseAddresses, SaysWhyThereIsNone) {
                 ElementsAre("ADDRESS_NOT_LOCAL gossip.bind: " + std::string(why)));
   }
   EXPECT_THAT(Lines(Load("bind=['eth0:7950','gw-1.internal:7950']\n")),
-              testing::Contains(
+              ::testing::Contains(
                   "CONFIG_CONTRADICTION gossip.bind: two entries resolve to the same address"));
   // Others may be told an address that is a router's.
   EXPECT_THAT(Load("bind='eth0'\nadvertise='gw-2.internal'\n").config.gossip.advertise,
@@ -185,7 +185,7 @@ TEST(AutomaticBind, NamesTheAddressThatReachedTheCluster) {
 TEST(LostAddressFix, NamesTheSettingAndItsNewValue) {
   EXPECT_THAT(
       LostAddressFix(Host(), *ParseEndpoint("10.0.3.7:8000")),
-      testing::HasSubstr(R"(replace "10.0.3.7:8000" with "eth0:8000" (now 10.0.3.11:8000))"));
+      ::testing::HasSubstr(R"(replace "10.0.3.7:8000" with "eth0:8000" (now 10.0.3.11:8000))"));
 }
 
 std::string Change(const std::vector<std::string>& bind, const HostView& before,
@@ -235,7 +235,7 @@ TEST(SelfRestart, ClosesInheritableDescriptors) {
       {
         if (dup2(STDOUT_FILENO, kDescriptor) == kDescriptor) restart.Exec();
       },
-      testing::ExitedWithCode(kClosed), "");
+      ::testing::ExitedWithCode(kClosed), "");
 }
 
 TEST(LookAtThisHost, KnowsItsLoopback) {

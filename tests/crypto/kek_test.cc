@@ -12,8 +12,8 @@
 namespace sotto {
 namespace {
 
-using testing::HasSubstr;
-using testing::Not;
+using ::testing::HasSubstr;
+using ::testing::Not;
 
 std::string Counting(size_t size, uint8_t from = 0) {
   std::vector<uint8_t> bytes;
