@@ -42,6 +42,14 @@ TEST(Redact, HandlesLargeTexts) {
   }
 }
 
+TEST(Redact, RemovesTheOutputOfHandlers) {
+  EXPECT_EQ(WithoutHandlerOutput(R"({"code":"X","stderr":"a \"b\" stderr=c\\","count":2})"),
+            R"({"code":"X","stderr":"[redacted]","count":2})");
+  EXPECT_EQ(WithoutHandlerOutput("warn handler_failed stderr=\"a b\" count=2\n\ninfo ready\n"),
+            "warn handler_failed stderr=[redacted]\n\ninfo ready\n");
+  EXPECT_EQ(WithoutHandlerOutput("{\"stderr\":\"cut\\"), "{\"stderr\":\"[redacted]");
+}
+
 TEST(Redact, ABlockWithoutAnEndIsGoneToTheLast) {
   EXPECT_EQ(Redact("a -----BEGIN PRIVATE KEY-----\nMIGH").text, "a [redacted]");
   EXPECT_EQ(Redact("a -----BEGIN PRIVATE KEY-----\nMIGH\n-----END").text, "a [redacted]");

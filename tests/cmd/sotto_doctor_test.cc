@@ -3,6 +3,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 #include <string>
 
 #include "cmd/web/accounts.h"
@@ -110,6 +111,23 @@ TEST_F(DoctorTest, ABundleHoldsNoSecret) {
   EXPECT_TRUE(Has(content("MANIFEST.json"), "status.json"));
   EXPECT_EQ(Shell("tar tzf " + file + " | grep -v '^sotto-bundle-gw-1-[0-9-]*/'"), "");
   EXPECT_EQ(Shell("stat -c %a " + file), "600\n");
+}
+
+TEST_F(DoctorTest, ABundleHoldsNoOutputOfHandlers) {
+  const std::string config = dir_.File("a/sottod.toml"), file = dir_.File("bundle.tar.gz");
+  ASSERT_EQ(RunSotto({"init", "edge", "--dir", dir_.File("a"), "--name", "a", "--bind",
+                      "127.0.0.1:7950", "--no-start"})
+                .exit,
+            0);
+  // The bundle takes the last 4 MiB, which begin inside the first line.
+  std::ofstream(dir_.File("a/state/sottod.log"))
+      << "warn handler_failed stderr=" << std::string(size_t{4} << 20, '.') << "hunter2\n"
+      << "warn handler_failed stderr=hunter2\ninfo ready\n";
+  const RunResult result = RunSotto(
+      {"--config", config, "--target", dir_.File("admin.sock"), "debug", "bundle", "--out", file});
+  ASSERT_EQ(result.exit, 0) << result.err;
+  EXPECT_EQ(Shell("tar xzOf " + file + " --wildcards '*/log.txt' | tail -c 200"),
+            "warn handler_failed stderr=[redacted]\ninfo ready\n");
 }
 
 TEST_F(DoctorTest, ABundleNameMayContainAColon) {

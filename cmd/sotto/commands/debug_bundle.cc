@@ -120,6 +120,8 @@ std::string EndOf(const std::string& path) {
   const auto size = static_cast<int64_t>(file.tellg());
   if (size < 0) return path + " cannot be read by this user\n";
   file.seekg(std::max<int64_t>(0, size - static_cast<int64_t>(kFileBytesMax)));
+  // A line without its beginning cannot be redacted reliably.
+  if (std::string partial; file.tellg() > 0) std::getline(file, partial);
   std::ostringstream text;
   text << file.rdbuf();
   return text.str();
@@ -218,7 +220,7 @@ int Collect(Context& context, std::string out) {
   }
   const ConfigResult loaded = LoadConfigured(context);
   bundle.Add("configuration.txt", ConfigText(loaded));
-  bundle.Add("log.txt", LogText(loaded.config, folder.path()));
+  bundle.Add("log.txt", WithoutHandlerOutput(LogText(loaded.config, folder.path())));
   bundle.Add("SUMMARY.txt", SummaryText(status, bundle.files()));
   bundle.Write("MANIFEST.json", JsonPretty(bundle.files()) + "\n");
   if (!bundle.is_complete()) {

@@ -50,7 +50,34 @@ size_t PasswordAt(std::string_view text, size_t* begin) {
   return at - colon - 1;
 }
 
+// A text line loses everything after the field's name. A JSON line stays valid.
+void AppendWithoutHandlerOutput(std::string_view line, std::string* out) {
+  constexpr std::string_view kJsonField = "\"stderr\":\"", kTextField = " stderr=";
+  const size_t json = line.find(kJsonField), text = line.find(kTextField);
+  size_t begin = line.size(), end = line.size();
+  if (json < text) {
+    begin = end = json + kJsonField.size();
+    while (end < line.size() && line[end] != '"') end += line[end] == '\\' ? 2U : 1U;
+  } else if (text < json) {
+    begin = text + kTextField.size();
+  }
+  out->append(line.substr(0, begin));
+  if (begin < end) out->append(kGone);
+  if (end < line.size()) out->append(line.substr(end));
+}
+
 }  // namespace
+
+std::string WithoutHandlerOutput(std::string_view log) {
+  std::string out;
+  while (!log.empty()) {
+    const size_t end = std::min(log.find('\n'), log.size());
+    AppendWithoutHandlerOutput(log.substr(0, end), &out);
+    out.append(log.substr(end, 1));
+    log.remove_prefix(std::min(end + 1, log.size()));
+  }
+  return out;
+}
 
 Redacted Redact(std::string_view text) {
   Redacted out;
