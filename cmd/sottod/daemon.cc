@@ -11,6 +11,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -352,7 +353,7 @@ void Daemon::MakeCaKeeper() {
 // Renews certificates, and lets hosts in that have a token.
 void Daemon::ServeMembers() {
   agent_queries_stop_.queries = parts_.agent_queries.get();
-  ServeReversePings(parts_.node.get(), parts_.agent_queries.get());
+  ServeReversePings(std::bind_front(&Node::Ping, parts_.node.get()), parts_.agent_queries.get());
   guest_stop_.server = parts_.join_server.get();
   parts_.join_server->Begin(parts_.node.get());
   guest_stop_.guard = parts_.eviction_guard.get();

@@ -4,6 +4,8 @@
 #define SOTTO_CMD_SOTTOD_REVERSE_PING_H_
 
 #include <chrono>
+#include <functional>
+#include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
@@ -12,8 +14,13 @@
 
 namespace sotto {
 
-// Answers such requests until `queries` is cleared. `node` must live until then.
-void ServeReversePings(Node* node, AgentQueries* queries);
+// Node::Ping.
+using PingFunction = std::function<absl::StatusOr<PingResult>(const std::string& member,
+                                                              std::chrono::milliseconds timeout)>;
+
+// Answers such requests until `queries` is cleared, which waits for a ping in progress. `ping` runs
+// on a thread of its own, one call at a time, so that it does not delay the node's callbacks.
+void ServeReversePings(PingFunction ping, AgentQueries* queries);
 
 // Blocks. The member waits up to 2 s for its ping, so `timeout` should be longer.
 // DEADLINE_EXCEEDED PING_UNANSWERED: the member sent no result. Also the codes of Node::Query.

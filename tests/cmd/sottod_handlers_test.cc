@@ -15,6 +15,7 @@
 #include <cstring>
 #include <fstream>
 #include <functional>
+#include <future>
 #include <mutex>
 #include <sstream>
 #include <string>
@@ -25,6 +26,7 @@
 #include "cmd/sottod/handled_events.h"
 #include "cmd/sottod/handler_process.h"
 #include "cmd/sottod/handler_runner.h"
+#include "cmd/sottod/reverse_ping.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/support/read_file.h"
@@ -506,6 +508,32 @@ TEST_F(HandlerTest, ABusySenderDoesNotDisplaceHandledEventsOfOthers) {
   EXPECT_TRUE(after.Contains(Numbered("busy", 2)));
   EXPECT_TRUE(after.Contains(Numbered("busy", kLast)));
   EXPECT_FALSE(after.Contains(Numbered("busy", kLast + 1)));
+}
+
+// Handlers get their events from the thread that also answers this query.
+TEST(ReversePing, DoesNotBlockTheThreadOfCallbacks) {
+  AgentQueries queries;
+  std::promise<void> may_end;
+  ServeReversePings(
+      [end = may_end.get_future().share()](const std::string&, milliseconds) {
+        end.wait();
+        PingResult result;
+        result.udp = Duration::Nanos(7);
+        return result;
+      },
+      &queries);
+  const auto ask = [&queries](const std::string& from, const std::string& id) {
+    ReceivedQuery query;
+    query.from = from;
+    query.payload = "reverse-ping\n" + id;
+    return queries.Answer(query);
+  };
+  EXPECT_EQ(ask("gw-2", "1"), "pending");
+  EXPECT_EQ(ask("gw-3", "1"), "");
+  may_end.set_value();
+  EXPECT_TRUE(WaitFor([&] { return ask("gw-2", "1") != "pending"; }));
+  EXPECT_EQ(ask("gw-2", "1"), "7 -");
+  EXPECT_EQ(ask("gw-2", "2"), "pending");
 }
 
 TEST_F(HandlerTest, ADamagedRecordOfHandledEventsIsReportedAndReplaced) {

@@ -77,6 +77,16 @@ TEST_F(Handlers, RunOncePerUserEventAcrossRestarts) {
   EXPECT_EQ(ReadFile(out), "v1\nv2\n");
 }
 
+TEST_F(Handlers, AMemberAnswersAReversePing) {
+  MakeLab();
+  StartWith("");
+  StartNodes(1);
+  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
+    const auto ping = lab_->Get(0, "/v1/ping/n2?timeout_s=3&reverse=1");
+    return ping.ok() && boost::json::serialize(*ping).find("_s\":null") == std::string::npos;
+  }));
+}
+
 TEST_F(Handlers, AProgramEndsWithTheDaemonHoweverThatEnds) {
   MakeLab();
   const std::string pid = folder_.path() + "/pid";
