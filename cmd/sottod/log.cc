@@ -13,8 +13,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "cmd/codes/codes.h"
+#include "cmd/journal.h"
 #include "cmd/sottod/log_file.h"
 #include "cmd/sottod/text.h"
 #include "gossip/base/coded_error.h"
@@ -76,21 +76,6 @@ void SetField(LogRecord& record, std::string_view key, std::string value) {
   record.fields.emplace_back(key, std::move(value));
 }
 
-// systemd reads the number before a line as its priority.
-std::string_view JournalPrefix(LogLevel level) {
-  switch (level) {
-    case LogLevel::kDebug:
-      return "<7>";
-    case LogLevel::kInfo:
-      return "<6>";
-    case LogLevel::kWarn:
-      return "<4>";
-    case LogLevel::kError:
-      return "<3>";
-  }
-  return "<6>";
-}
-
 int64_t SystemMillis() {
   return std::chrono::duration_cast<std::chrono::milliseconds>(
              std::chrono::system_clock::now().time_since_epoch())
@@ -110,14 +95,6 @@ std::string JsonLine(const LogRecord& record, int64_t unix_ms) {
     }
   }
   return EscapeJson(json::serialize(line));
-}
-
-bool IsJournal() {
-  // systemd names the device and inode of the stream it gave; a redirected stderr is another one.
-  const char* stream = std::getenv("JOURNAL_STREAM");
-  struct stat info {};
-  if (stream == nullptr || fstat(STDERR_FILENO, &info) != 0) return false;
-  return absl::StrCat(info.st_dev, ":", info.st_ino) == stream;
 }
 
 absl::StatusOr<int> OpenTarget(const std::string& file) {
@@ -141,12 +118,6 @@ LogShape ChooseShape(LogFormat format, bool to_file) {
   if (to_file) return LogShape::kJson;
   if (IsJournal()) return LogShape::kJournal;
   return isatty(STDERR_FILENO) != 0 ? LogShape::kText : LogShape::kJson;
-}
-
-std::string WithJournalPriority(std::string_view text, LogLevel level) {
-  if (!IsJournal()) return std::string(text);
-  const std::string prefix(JournalPrefix(level));
-  return prefix + absl::StrReplaceAll(std::string(text), {{"\n", "\n" + prefix}});
 }
 
 std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms) {

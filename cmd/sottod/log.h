@@ -37,9 +37,6 @@ enum class LogShape : uint8_t { kText, kJournal, kJson };
 // What `format` means for standard error of this process (or for a file).
 LogShape ChooseShape(LogFormat format, bool to_file);
 
-// `text` for standard error. If that is the journal, each line begins with the priority of `level`.
-std::string WithJournalPriority(std::string_view text, LogLevel level);
-
 // One line without its end. `count` above 0 stands for that many records.
 std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms);
 

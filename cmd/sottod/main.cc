@@ -15,6 +15,7 @@
 #include "cmd/config/check_config.h"
 #include "cmd/config/config.h"
 #include "cmd/config/finding_text.h"
+#include "cmd/journal.h"
 #include "cmd/sottod/advice.h"
 #include "cmd/sottod/command_line.h"
 #include "cmd/sottod/daemon.h"

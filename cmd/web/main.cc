@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/journal.h"
 #include "cmd/start_exit.h"
 #include "cmd/version.h"
 #include "cmd/web/web_advice.h"
@@ -57,7 +58,11 @@ std::map<std::string, std::string> Environment() {
   return out;
 }
 
-void Complain(const absl::Status& status) { std::cerr << WebErrorText(status); }
+std::string ErrorLines(const absl::Status& status) {
+  return WithJournalPriority(WebErrorText(status), LogLevel::kError);
+}
+
+void Complain(const absl::Status& status) { std::cerr << ErrorLines(status); }
 
 // Reloads the configuration. A reload without a signal logs only what is new.
 class Reloader {
@@ -74,14 +79,15 @@ class Reloader {
 
  private:
   std::string Reloaded() const {
-    return "reloaded the configuration; listening on " + server_->address() + "\n";
+    return WithJournalPriority(
+        "reloaded the configuration; listening on " + server_->address() + "\n", LogLevel::kInfo);
   }
 
   std::string Apply() {
     const auto settings = LoadWebSettings(path_, Environment());
-    if (!settings.ok()) return WebErrorText(settings.status());
+    if (!settings.ok()) return ErrorLines(settings.status());
     const auto needs_restart = server_->Reload(*settings);
-    if (!needs_restart.ok()) return WebErrorText(needs_restart.status());
+    if (!needs_restart.ok()) return ErrorLines(needs_restart.status());
     if (needs_restart->empty()) return Reloaded();
     return absl::StrCat(Reloaded(), "warning: restart sotto-web to apply the change to ",
                         absl::StrJoin(*needs_restart, " and "), "\n");
@@ -117,9 +123,11 @@ int Run(const std::string& path) {
     Complain(server.status());
     return ExitCodeOf(server.status());
   }
-  std::cerr << "sotto-web is listening on " << (*server)->address()
-            << (settings->is_open() ? " without authentication (open to all local users)" : "")
-            << std::endl;
+  std::cerr << WithJournalPriority(
+      absl::StrCat("sotto-web is listening on ", (*server)->address(),
+                   settings->is_open() ? " without authentication (open to all local users)" : "",
+                   "\n"),
+      LogLevel::kInfo);
   Reloader reloader(path, server->get());
   while (true) {
     const int signal = sigtimedwait(&signals, nullptr, &kLookAgain);

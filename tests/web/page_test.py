@@ -372,9 +372,9 @@ class ServerTest(unittest.TestCase):
             f'[web]\nbind = "127.0.0.1:{self.port}"\nnodes = ["none.sock"]\n'
             f'cookie_secret = "secret"\n{more}{users}', encoding=encoding)
 
-    def start(self):
+    def start(self, **env):
         with open(self.log, "wb") as log:
-            self.web = subprocess.Popen(self.command, stderr=log, env={})
+            self.web = subprocess.Popen(self.command, stderr=log, env=env)
         self.addCleanup(self.web.wait)
         self.addCleanup(self.web.kill)
         self.expect_log("is listening")
@@ -446,6 +446,14 @@ class ServerTest(unittest.TestCase):
         self.port = free_port()
         self.configure(self.TLS)
         self.reload("restart sotto-web to apply the change to bind")
+
+    def test_the_journal_gets_priorities(self):
+        self.configure()
+        self.log.touch()
+        self.start(JOURNAL_STREAM=f"{self.log.stat().st_dev}:{self.log.stat().st_ino}")
+        self.configure("misspelled = 1\n")
+        self.reload("<3>  do ")
+        self.assertRegex(self.log.read_text(), r"\A<6>sotto-web is listening.*\n(<3>.*\n)+\Z")
 
     def test_only_wrong_passwords_count(self):
         self.configure("behind_proxy = true\n")
