@@ -6,6 +6,7 @@
 #include <chrono>
 #include <csignal>
 #include <iostream>
+#include <limits>
 #include <map>
 #include <string>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "cmd/journal.h"
 #include "cmd/start_exit.h"
 #include "cmd/version.h"
+#include "cmd/web/reload_signal.h"
 #include "cmd/web/web_advice.h"
 #include "cmd/web/web_server.h"
 #include "cmd/web/web_settings.h"
@@ -71,10 +73,13 @@ class Reloader {
     last_ = Reloaded();
   }
 
-  void Reload(bool is_requested) {
-    const std::string text = Apply();
+  // Returns whether the configuration was applied.
+  bool Reload(bool is_requested) {
+    const absl::StatusOr<std::string> applied = Apply();
+    const std::string text = applied.ok() ? *applied : ErrorLines(applied.status());
     if (is_requested || text != last_) std::cerr << text;
     last_ = text;
+    return applied.ok();
   }
 
  private:
@@ -83,11 +88,11 @@ class Reloader {
         "reloaded the configuration; listening on " + server_->address() + "\n", LogLevel::kInfo);
   }
 
-  std::string Apply() {
+  absl::StatusOr<std::string> Apply() {
     const auto settings = LoadWebSettings(path_, Environment());
-    if (!settings.ok()) return ErrorLines(settings.status());
+    if (!settings.ok()) return settings.status();
     const auto needs_restart = server_->Reload(*settings);
-    if (!needs_restart.ok()) return ErrorLines(needs_restart.status());
+    if (!needs_restart.ok()) return needs_restart.status();
     if (needs_restart->empty()) return Reloaded();
     return absl::StrCat(Reloaded(), "warning: restart sotto-web to apply the change to ",
                         absl::StrJoin(*needs_restart, " and "), "\n");
@@ -130,10 +135,24 @@ int Run(const std::string& path) {
       LogLevel::kInfo);
   Reloader reloader(path, server->get());
   while (true) {
-    const int signal = sigtimedwait(&signals, nullptr, &kLookAgain);
+    siginfo_t request{};
+    const int signal = sigtimedwait(&signals, &request, &kLookAgain);
     if (signal == SIGTERM || signal == SIGINT) return 0;
-    reloader.Reload(signal == SIGHUP);
+    const bool is_applied = reloader.Reload(signal == SIGHUP);
+    if (signal == SIGHUP) ReplyToReload(request, is_applied);
   }
+}
+
+int RunReload(pid_t server) {
+  const absl::StatusOr<bool> is_applied = RequestReload(server);
+  if (is_applied.value_or(false)) return 0;
+  const std::string reason = is_applied.ok()
+                                 ? "sotto-web refused the configuration and keeps the previous one"
+                                 : std::string(is_applied.status().message());
+  std::cerr << WithJournalPriority(
+      "error: the reload failed: " + reason + ". See `journalctl -u sotto-web`.\n",
+      LogLevel::kError);
+  return is_applied.ok() ? kExitBadConfig : 1;
 }
 
 }  // namespace
@@ -144,9 +163,13 @@ int main(int argc, char** argv) {
   std::string config = sotto::kDefaultWebConfig;
   app.add_option("--config", config, absl::StrCat("Configuration file (default: ", config, ")"))
       ->type_name("FILE");
+  pid_t server = 0;
+  app.add_option("--reload", server, "Make a running sotto-web reload, and wait for the result")
+      ->type_name("PID")
+      ->check(CLI::Range(1, std::numeric_limits<pid_t>::max()).description(""));
   app.set_version_flag("--version", absl::StrCat("sotto-web ", sotto::BuildVersion()),
                        "Print the version and exit");
   app.footer(sotto::kHelpFooter);
   CLI11_PARSE(app, argc, argv);
-  return sotto::Run(config);
+  return server != 0 ? sotto::RunReload(server) : sotto::Run(config);
 }

@@ -153,9 +153,9 @@ def web_service(week: Week) -> None:
     host.run("systemctl reload sotto-web")
     wait_for("the web UI lists gw-3", lambda: "gw-3" in host.run(f"bash -c '{request}; cat <&3'"))
     host.write("/etc/sotto-web/web.toml", "[web]\nmisspelled = 1\n")
-    host.run("systemctl reload sotto-web")
+    expect_failure(host, "systemctl reload sotto-web")
     wait_for("the journal has the rejected reload",
-             lambda: "misspelled" in host.run("journalctl --priority=warning --unit=sotto-web"))
+             lambda: "misspelled" in host.run("journalctl --priority=err --unit=sotto-web"))
     host.run("systemctl is-active sotto-web")
     expect_failure(host, "systemctl restart sotto-web")
     host.run("systemctl is-failed sotto-web")

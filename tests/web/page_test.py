@@ -447,6 +447,17 @@ class ServerTest(unittest.TestCase):
         self.configure(self.TLS)
         self.reload("restart sotto-web to apply the change to bind")
 
+    def test_the_reload_option_reports_the_result(self):
+        self.configure()
+        self.start()
+        for more, users, status in (("", self.USERS, 0), ("misspelled = 1\n", self.USERS, 78),
+                                    ("", "", 78), (self.TLS, self.USERS, 0)):
+            self.configure(more, users)
+            done = subprocess.run([WEB, "--reload", str(self.web.pid)], capture_output=True,
+                                  text=True, timeout=90, check=False)
+            self.assertEqual(done.returncode, status, done.stderr)
+        self.assertEqual(self.ask("GET", "/api/state", tls=True).status, 401)
+
     def test_the_journal_gets_priorities(self):
         self.configure()
         self.log.touch()
