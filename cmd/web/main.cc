@@ -1,5 +1,6 @@
 // sotto-web: the page of a cluster, for browsers and programs (docs/web-ui.md).
 #include <sys/stat.h>
+#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -133,6 +134,7 @@ int Run(const std::string& path) {
                    settings->is_open() ? " without authentication (open to all local users)" : "",
                    "\n"),
       LogLevel::kInfo);
+  sd_notify(0, "READY=1");
   Reloader reloader(path, server->get());
   while (true) {
     siginfo_t request{};

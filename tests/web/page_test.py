@@ -458,6 +458,14 @@ class ServerTest(unittest.TestCase):
             self.assertEqual(done.returncode, status, done.stderr)
         self.assertEqual(self.ask("GET", "/api/state", tls=True).status, 401)
 
+    def test_systemd_is_told_when_it_listens(self):
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind(f"\0sotto-web-test-{self.port}")
+        manager.settimeout(60)
+        self.configure()
+        self.start(NOTIFY_SOCKET=f"@sotto-web-test-{self.port}")
+        self.assertEqual(manager.recv(100), b"READY=1")
+
     def test_the_journal_gets_priorities(self):
         self.configure()
         self.log.touch()
