@@ -7,6 +7,7 @@
 #include <boost/asio/detached.hpp>
 #include <utility>
 
+#include "crypto/authority.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -102,6 +103,10 @@ absl::Status NodeCore::Prepare() {
   protocol_ =
       std::make_unique<Protocol>(options_.protocol, std::move(self),
                                  static_cast<uint32_t>(contacts_.size()), options_.seed, Now());
+  protocol_->SetEphemeralCheck([this](const Statement& alive) {
+    const CertificateRef certificate = cache_->FindCertificate(alive.certificate);
+    return certificate != nullptr && GroupMarkOf(*certificate).ephemeral_s > 0;
+  });
   codec_ = std::make_unique<FrameCodec>(identity_, &keyring_, [this](const BootId& boot_id) {
     const StatementRef alive = protocol_->FindBoot(boot_id);
     if (!alive) return static_cast<const FramePeer*>(nullptr);

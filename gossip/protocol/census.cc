@@ -5,12 +5,15 @@
 
 namespace sotto {
 
-void Census::Begin(Instant now, uint64_t nonce, std::vector<uint32_t> asked, size_t living) {
+void Census::Begin(Instant now, uint64_t nonce, std::vector<uint32_t> asked, size_t living,
+                   size_t ephemeral, bool counts_self) {
   after_ = now + kEvery;
   began_ = now;
   round_ = 0;
   nonce_ = nonce;
   living_ = living;
+  voters_ = asked.size() - ephemeral;
+  counts_self_ = counts_self;
   asked_ = std::move(asked);
 }
 
@@ -31,10 +34,12 @@ bool Census::TakeStreams(bool is_answered) {
 }
 
 bool Census::EndRound(Instant now, const Heard& heard, size_t known) {
-  const bool most = heard.members * 4 >= asked_.size() * 3 && heard.answers;
+  const size_t votes = heard.members - heard.ephemeral;
+  const bool most =
+      heard.members * 4 >= asked_.size() * 3 && votes * 4 >= voters_ * 3 && heard.answers;
   if (!most && ++round_ < kRounds) return false;
   // Of those who were alive here when it began: some may have been declared dead since.
-  const size_t reached = 1 + living_ * heard.members / asked_.size();
+  const size_t reached = (counts_self_ ? 1 : 0) + (voters_ == 0 ? 0 : living_ * votes / voters_);
   Close();
   is_unanswered_ = heard.anybody && !heard.answers;
   few_answer_ = reached * 2 < known;

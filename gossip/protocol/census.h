@@ -30,7 +30,11 @@ class Census {
   bool IsOpen() const { return !asked_.empty(); }
   bool MayBegin(Instant now) const { return !IsOpen() && now >= after_; }
   // `asked` are members by number, of `living` others who are alive here.
-  void Begin(Instant now, uint64_t nonce, std::vector<uint32_t> asked, size_t living);
+  // The last `ephemeral` of `asked` do not count toward the majority, and are not among `living`.
+  void Begin(Instant now, uint64_t nonce, std::vector<uint32_t> asked, size_t living,
+             size_t ephemeral = 0, bool counts_self = true);
+  // How many of the first in asked() count toward the majority.
+  size_t voters() const { return voters_; }
   const std::vector<uint32_t>& asked() const { return asked_; }
   uint64_t nonce() const { return nonce_; }
   Instant began() const { return began_; }
@@ -46,6 +50,7 @@ class Census {
     size_t members = 0;
     bool anybody = false;
     bool answers = false;
+    size_t ephemeral = 0;  // of `members`
   };
   // True: enough is known, or the last round is over. `known`: the living and the dead that are
   // shown, this node among them.
@@ -74,7 +79,9 @@ class Census {
   size_t living_ = 0;            // how many others were alive here when it began
   uint64_t nonce_ = 0;           // 0 while there is none
   uint64_t stream_nonce_ = 0;    // of the last one that asked over streams
+  size_t voters_ = 0;
   int round_ = 0;
+  bool counts_self_ = true;
   bool is_unanswered_ = false;
   bool few_answer_ = false;
 };

@@ -73,6 +73,7 @@ struct MemberEntry {
   bool listed = false;  // it has said something of itself: without O there is no state
   bool told = false;    // the application has heard of it
   bool hidden = false;
+  bool ephemeral = false;   // by the certificate of its last Alive
   bool expired = false;     // dead because its certificate has ended or is refused
   bool knows_us = false;    // a datagram bound to our boot id has come from its present process
   bool must_hello = false;  // it has not answered although it should know us: it may not

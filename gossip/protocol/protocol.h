@@ -91,6 +91,11 @@ class Protocol {
   Protocol(const Protocol&) = delete;
   Protocol& operator=(const Protocol&) = delete;
 
+  // Call it before Start. `check` says whether the signer of an Alive is ephemeral (decision 0031).
+  void SetEphemeralCheck(std::function<bool(const Statement&)> check) {
+    is_ephemeral_ = std::move(check);
+  }
+
   // ---- the driver's inputs ----------------------------------------------------------------------
   // Begins. With contacts, asks each for its table before it announces, for its name may be alive
   // elsewhere; without, announces.
@@ -322,6 +327,15 @@ class Protocol {
   bool ForgetRefused(MemberEntry& member, const StatementRef& forget, bool quiet);
   // At which an accusation of `member` is signed; nothing if it has never said anything.
   static std::optional<Incarnation> AccusedAt(const MemberEntry& member);
+  void NoteIfEphemeral(MemberEntry& member);
+  // The members that count toward the majority, this node included. Ephemeral members count only
+  // if no other member does. Counting just the live ones could give both sides a majority.
+  struct Voters {
+    size_t living = 0;
+    size_t known = 0;  // the living, and the dead that are shown
+    bool omits_ephemeral = false;
+  };
+  Voters CountVoters() const;
   void CheckMinority();
   bool HasExpired(const MemberEntry& member) const;
   std::vector<std::string> AccusersOf(const MemberEntry& member) const;
@@ -582,6 +596,8 @@ class Protocol {
   MemberEntry* own_ = nullptr;
   std::map<uint32_t, std::string> unlisted_;  // by number; who brought the name up
   size_t dead_shown_ = 0;
+  std::function<bool(const Statement&)> is_ephemeral_;
+  bool has_met_ephemeral_ = false;
   size_t suspicions_ = 0;
   SetHasher set_hasher_;
   Instant hash_changed_at_;

@@ -1,5 +1,6 @@
 // Asks many members at once, and concludes what their answers mean (census.h).
 #include <algorithm>
+#include <span>
 
 #include "gossip/protocol/protocol.h"
 
@@ -12,11 +13,18 @@ void Protocol::ConsiderCensus() {
   if (!IsActive() || standing_.leaving) return;
   uint64_t nonce = 0;
   while (nonce == 0) nonce = nonce_rng_.Next();
-  std::vector<uint32_t> asked;
-  for (const MemberEntry* member : PickLiving(Census::kSample, nullptr)) {
-    asked.push_back(member->number);
+  const Voters voters = CountVoters();
+  std::vector<uint32_t> asked, ephemeral;
+  // A few permanent members could be missing from a sample of all members.
+  const size_t drawn = voters.omits_ephemeral ? living_.size() : Census::kSample;
+  for (const MemberEntry* member : PickLiving(drawn, nullptr)) {
+    std::vector<uint32_t>& sample = voters.omits_ephemeral && member->ephemeral ? ephemeral : asked;
+    if (sample.size() < Census::kSample) sample.push_back(member->number);
   }
-  census_.Begin(now_, nonce, std::move(asked), living_.size());
+  asked.insert(asked.end(), ephemeral.begin(), ephemeral.end());
+  const bool counts_self = !voters.omits_ephemeral || !own_->ephemeral;
+  census_.Begin(now_, nonce, std::move(asked), voters.living - (counts_self ? 1 : 0),
+                ephemeral.size(), counts_self);
   AskCensus();
 }
 
@@ -60,14 +68,18 @@ void Protocol::OnCensusTimer() {
     return;
   }
   const std::vector<uint32_t>& asked = census_.asked();
-  const auto heard = std::count_if(asked.begin(), asked.end(), [this](const uint32_t number) {
+  const auto is_heard = [this](const uint32_t number) {
     const MemberEntry* member = ByNumber(number);
     return member && member->heard >= census_.began();
-  });
+  };
+  const auto heard = std::count_if(asked.begin(), asked.end(), is_heard);
+  const auto ephemeral =
+      std::ranges::count_if(std::span(asked).subspan(census_.voters()), is_heard);
   const Census::Heard since = {.members = static_cast<size_t>(heard),
                                .anybody = hearing_.heard() >= census_.began(),
-                               .answers = hearing_.answered() >= census_.began()};
-  if (!census_.EndRound(now_, since, LivingCount() + dead_shown_)) return AskCensus();
+                               .answers = hearing_.answered() >= census_.began(),
+                               .ephemeral = static_cast<size_t>(ephemeral)};
+  if (!census_.EndRound(now_, since, CountVoters().known)) return AskCensus();
   CheckMinority();
   if (census_.few_answer()) Arm(TimerKind::kCensus, census_.after());
 }

@@ -328,6 +328,7 @@ void Protocol::OnOwnAliveSigned(const StatementRef& statement) {
   standing_.announced = true;
   own_alive_ = statement;
   own_->alive = statement;
+  NoteIfEphemeral(*own_);
   own_->row.Merge(statement);
   UpdateHash(*own_);
   if (std::exchange(tell_announced_, false)) Emit(EventKind::kAnnounced, *own_);

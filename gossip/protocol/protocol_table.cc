@@ -183,6 +183,7 @@ void Protocol::AdoptAlive(MemberEntry& member, const StatementRef& alive) {
     member.probes_since_datagram = member.probes_since_stream = UINT8_MAX;
   }
   member.alive = alive;
+  NoteIfEphemeral(member);
 }
 
 void Protocol::OnOwnerLeft(MemberEntry& member, bool quiet) {
@@ -323,14 +324,35 @@ void Protocol::Refuse(MemberEntry& member) {
   if (member.told) Emit(EventKind::kDied, member, {}, "certificate rejected");
 }
 
+void Protocol::NoteIfEphemeral(MemberEntry& member) {
+  member.ephemeral = is_ephemeral_ && is_ephemeral_(*member.alive);
+  has_met_ephemeral_ = has_met_ephemeral_ || member.ephemeral;
+}
+
+Protocol::Voters Protocol::CountVoters() const {
+  const Voters all{LivingCount(), LivingCount() + dead_shown_, false};
+  if (!has_met_ephemeral_) return all;
+  Voters permanent{0, 0, true};
+  for (const auto& member : members_.rows()) {
+    if (member->ephemeral) continue;
+    const bool is_living = member.get() == own_ || member->IsLiving();
+    const bool is_dead = member->listed && member->state == MemberState::kDead && !member->hidden;
+    if (is_living) ++permanent.living;
+    if (is_living || is_dead) ++permanent.known;
+  }
+  return permanent.known == 0 || permanent.known == all.known ? all : permanent;
+}
+
 void Protocol::CheckMinority() {
-  const bool outnumbered = LivingCount() * 2 < LivingCount() + dead_shown_;
+  const Voters voters = CountVoters();
+  const bool outnumbered = voters.living * 2 < voters.known;
   const bool minority = outnumbered || (census_.few_answer() && !living_.empty());
   if (minority == standing_.minority) return;
   standing_.minority = minority;
   Emit(minority ? EventKind::kMinority : EventKind::kReconnected, *own_, {},
        outnumbered == minority
-           ? std::to_string(LivingCount()) + " of " + std::to_string(LivingCount() + dead_shown_) +
+           ? std::to_string(voters.living) + " of " + std::to_string(voters.known) +
+                 (voters.omits_ephemeral ? " permanent" : "") +
                  " members are alive, as seen from this node"
            : "fewer than half of the members respond");
 }

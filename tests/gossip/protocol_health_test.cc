@@ -349,6 +349,31 @@ TEST(Minority, IsLessThanHalfAndSaidOnceEachWay) {
   EXPECT_GE(d.Count(EventKind::kReconnected), 1u);
 }
 
+// Returns the names of six ephemeral peers. The peers "a" and "b" are permanent.
+std::vector<std::string> MeetEphemeral(CoreDriver& d) {
+  const std::vector<std::string> names = {"web-1", "web-2", "web-3", "web-4", "web-5", "web-6"};
+  d.core.SetEphemeralCheck([](const Statement& alive) { return alive.signer.starts_with("web-"); });
+  d.Meet({"a", "b"});
+  d.Meet(names);
+  return names;
+}
+
+TEST(Minority, DeadEphemeralMembersDoNotCauseIt) {
+  CoreDriver d;
+  const std::vector<std::string> ephemeral = MeetEphemeral(d);
+  d.Answer({"a", "b"});
+  d.RunFor(Duration::Minutes(10));
+  for (const std::string& name : ephemeral) EXPECT_EQ(d.StateOf(name), MemberState::kDead) << name;
+  EXPECT_EQ(d.Count(EventKind::kMinority), 0u);
+}
+
+TEST(Minority, LiveEphemeralMembersDoNotPreventIt) {
+  CoreDriver d;
+  d.Answer(MeetEphemeral(d));
+  d.RunFor(Duration::Minutes(10));
+  EXPECT_TRUE(d.core.standing().minority);
+}
+
 TEST(Suspended, IsAPauseThatTheClockDoesNotShow) {
   CoreDriver d;
   d.Meet({"a", "b", "c", "d"});

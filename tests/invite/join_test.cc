@@ -770,6 +770,17 @@ TEST_F(GroupTest, ADeadHostKeepsItsNameUntilItIsForgotten) {
   EXPECT_EQ(repeated->certificate_pem, joined->certificate_pem);
 }
 
+TEST_F(GroupTest, AnEphemeralHostWithoutItsPermanentMembersIsInTheMinority) {
+  const Host host = Launch(Invite({.group = "web", .ephemeral_s = 600}), "web-1");
+  ASSERT_NE(host.node, nullptr);
+  ASSERT_TRUE(Becomes(*host.node, "gw-1", MemberState::kAlive));
+  queries_.Clear();
+  server_->Stop();
+  node_ = nullptr;
+  // One of two permanent members would not be a minority.
+  EXPECT_TRUE(Eventually([&] { return host.node->View()->standing.minority; }, kWithin));
+}
+
 TEST_F(GroupTest, TheNameOfAnIssuerIsNeverReused) {
   const InviteToken token = Invite({.group = "web", .ephemeral_s = 60});
   Host host = Launch(token, "web-1");
