@@ -503,8 +503,10 @@ absl::StatusOr<std::string> JoinServer::Impl::Admit(const invite::JoinRequest& r
                                                     Applicant applicant) {
   const CertificateIdentity member{options_.cluster, CertificateRole::kNode, request.name()};
   const bool supersedes = applicant.reuse.revoke_until_ms != 0;
-  const bool may_replace =
-      applicant.grant.is_for_name || (!applicant.previous_key.empty() && !applicant.reuse.is_own);
+  // Anyone can prove some key, so a group token must not spend an eviction on that proof.
+  const bool is_rejoin = !applicant.previous_key.empty() && !applicant.reuse.is_own &&
+                         applicant.grant.mark.group.empty();
+  const bool may_replace = applicant.grant.is_for_name || is_rejoin;
   std::unique_lock one_at_a_time(replace_mutex_, std::defer_lock);
   if (may_replace || supersedes) one_at_a_time.lock();
   SOTTO_ASSIGN_OR_RETURN(const Issuer before, OpenIssuer());

@@ -781,6 +781,13 @@ TEST_F(GroupTest, AnEphemeralHostWithoutItsPermanentMembersIsInTheMinority) {
   EXPECT_TRUE(Eventually([&] { return host.node->View()->standing.minority; }, kWithin));
 }
 
+TEST_F(GroupTest, AHostWithAnUnknownPreviousKeyCostsNoEviction) {
+  JoinOptions options;
+  options.previous_key_pem = NewKey();
+  SOTTO_ASSERT_OK(AskToJoin(Invite({.group = "web"}), "web-1", NewKey(), kWithin, options));
+  EXPECT_EQ(node_->Trust()->evictions().size(), 0u);
+}
+
 TEST_F(GroupTest, TheNameOfAnIssuerIsNeverReused) {
   const InviteToken token = Invite({.group = "web", .ephemeral_s = 60});
   Host host = Launch(token, "web-1");
