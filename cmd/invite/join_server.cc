@@ -489,6 +489,15 @@ absl::Status JoinServer::Impl::Supersede(const Issuer& issuer, const Applicant& 
   }
   // Release de741cc ignores the entry, and would mistake the new host for the former one.
   if (HasEarlierRelease(*node_->View())) {
+    const TrustStoreRef trust = node_->Trust();
+    if (trust->evictions().size() >= Evictions::kMax / 2 &&
+        trust->evictions().UntilMs(member.name) == 0) {
+      return Refused("EVICTIONS_FULL",
+                     absl::StrCat("reusing the name ", member.name,
+                                  " needs an eviction while a member runs an earlier release, and "
+                                  "the list of evicted hosts is half full. Upgrade or forget those "
+                                  "members, or choose another name"));
+    }
     SOTTO_RETURN_IF_ERROR(RevokeReplaced(*node_, issuer, member, until_ms));
   }
   SOTTO_ASSIGN_OR_RETURN(
