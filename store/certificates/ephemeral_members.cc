@@ -1,5 +1,7 @@
 #include "store/certificates/ephemeral_members.h"
 
+#include <memory>
+
 #include "crypto/authority.h"
 #include "store/certificates/issuer_list.h"
 
@@ -8,7 +10,14 @@ namespace sotto {
 std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
   const TrustStoreRef trust = node.Trust();
   std::map<std::string, int64_t> delays;
-  if (trust->record().Entries(kGroupTokenKind).empty()) return delays;
+  if (trust->record().Entries(kGroupTokenKind).empty()) {
+    // Replacing a compromised CA removes the tokens, and their hosts may rejoin as permanent ones.
+    const std::shared_ptr<const NodeView> view = node.View();
+    for (const MemberInfo& member : view->members) {
+      if (member.state <= MemberState::kSuspect) delays[member.name] = 0;
+    }
+    return delays;
+  }
   for (const auto& [name, certificate] : node.MemberCertificates()) {
     delays[name] = GroupMarkOf(*certificate).ephemeral_s;
   }

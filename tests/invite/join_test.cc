@@ -813,6 +813,11 @@ TEST_F(GroupTest, ReuseBesideAnEarlierReleaseLeavesHalfOfTheEvictions) {
   EXPECT_EQ(node_->Trust()->evictions().size(), Evictions::kMax / 2);
 }
 
+TEST_F(GroupTest, WithoutGroupTokensLiveMembersAreReportedAsPermanent) {
+  const Host host = Launch(Invite(), "web-1");
+  EXPECT_EQ(EphemeralDelays(*node_), (std::map<std::string, int64_t>{{"gw-1", 0}, {"web-1", 0}}));
+}
+
 TEST_F(GroupTest, TheNameOfAnIssuerIsNeverReused) {
   const InviteToken token = Invite({.group = "web", .ephemeral_s = 60});
   Host host = Launch(token, "web-1");
