@@ -136,6 +136,7 @@ struct EvictOutcome {
   bool has_store_access = false;             // it may still read the shared database
   std::vector<std::string> admitted_hosts;   // other hosts that its join tokens admitted
   std::vector<std::string> issuers_pending;  // issuers that have not confirmed revoking the tokens
+  bool admitted_hosts_truncated = false;
 };
 
 class CaAdmin;

@@ -322,19 +322,21 @@ std::string EvictJson(const Observer& observer, std::string_view name,
     for (const std::string& value : values) out.push_back(Text(value));
     return out;
   };
-  return Serialize(Envelope("sotto.evict/1", observer,
-                            json::object{{"name", Text(name)},
-                                         {"refused_by", texts(outcome.refused_by)},
-                                         {"unheard", texts(outcome.unheard)},
-                                         {"ended_invitations", outcome.ended_invitations},
-                                         {"still_knows", texts(outcome.still_knows)},
-                                         {"unwritable", texts(outcome.unwritable)},
-                                         {"down", texts(outcome.down)},
-                                         {"earlier_release", texts(outcome.earlier_release)},
-                                         {"was_issuer", outcome.was_issuer},
-                                         {"has_store_access", outcome.has_store_access},
-                                         {"admitted_hosts", texts(outcome.admitted_hosts)},
-                                         {"issuers_pending", texts(outcome.issuers_pending)}}));
+  return Serialize(
+      Envelope("sotto.evict/1", observer,
+               json::object{{"name", Text(name)},
+                            {"refused_by", texts(outcome.refused_by)},
+                            {"unheard", texts(outcome.unheard)},
+                            {"ended_invitations", outcome.ended_invitations},
+                            {"still_knows", texts(outcome.still_knows)},
+                            {"unwritable", texts(outcome.unwritable)},
+                            {"down", texts(outcome.down)},
+                            {"earlier_release", texts(outcome.earlier_release)},
+                            {"was_issuer", outcome.was_issuer},
+                            {"has_store_access", outcome.has_store_access},
+                            {"admitted_hosts", texts(outcome.admitted_hosts)},
+                            {"admitted_hosts_truncated", outcome.admitted_hosts_truncated},
+                            {"issuers_pending", texts(outcome.issuers_pending)}}));
 }
 
 std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags) {

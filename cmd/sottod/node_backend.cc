@@ -274,6 +274,7 @@ absl::StatusOr<EvictOutcome> NodeBackend::Evict(const EvictOrder& order) {
       AskTokenRevocation(*parts_.node, order.name, std::chrono::seconds(1));
   outcome.ended_invitations = tokens.tokens;
   outcome.admitted_hosts = tokens.admitted;
+  outcome.admitted_hosts_truncated = tokens.admitted_omitted > 0;
   outcome.issuers_pending = tokens.pending;
   for (const auto& [issuer, code] : tokens.failed) outcome.issuers_pending.push_back(issuer);
   if (order.check) return outcome;

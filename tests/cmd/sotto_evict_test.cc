@@ -81,6 +81,14 @@ TEST_F(Evict, SaysWhoRefusesItAndWhatItStillKnows) {
   EXPECT_EQ(json::parse(daemon_.requests().back().body), json::parse(R"({"name":"gw-3"})"));
 }
 
+TEST_F(Evict, SaysThatTheListOfAdmittedHostsIsIncomplete) {
+  AnswersKeyStatus(/*is_current=*/false);
+  Answers(R"({"name":"gw-3","refused_by":["gw-1"],"unheard":[],"admitted_hosts":["web-1"],)"
+          R"("admitted_hosts_truncated":true})");
+  EXPECT_THAT(Run({"gw-3", "--yes", "--keep-key"}).err,
+              AllOf(HasSubstr("also admitted web-1"), HasSubstr("tokens_revoked")));
+}
+
 TEST_F(Evict, AsksFirst) {
   const RunResult result = Run({"gw-3"});
   EXPECT_EQ(result.exit, 5);

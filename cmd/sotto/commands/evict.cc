@@ -157,6 +157,9 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const json::value
                  " used. Run `sotto invite` for a new one.");
   }
   note("admitted_hosts", "The same token also admitted ", ". Check that you trust those hosts.");
+  if (TrueOf(Member(data, "admitted_hosts_truncated"))) {
+    context.Note("That list is incomplete. Each issuer logs all the hosts as `tokens_revoked`.");
+  }
   for (const std::string& setting : TextsOf(Member(data, "still_knows"))) {
     context.Note(name + " still knows the " +
                  (setting == "store.password" ? "database password" : "key-encryption key") + " (" +
