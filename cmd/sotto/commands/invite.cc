@@ -161,13 +161,44 @@ int Revoke(Context& context, const ApiClient& client, const std::string& text) {
   return kExitPartial;
 }
 
+// A daemon that cannot list tokens is of an earlier release or no issuer, and has no group tokens.
+std::vector<std::string> ValidGroupTokens(const ApiClient& client) {
+  const json::value envelope = client.Get("/v1/invite/tokens").value_or(json::value());
+  std::vector<std::string> ids;
+  for (const json::value& row : ArrayOf(Member(envelope, "data"))) {
+    if (TextOf(Member(row, "state")) != "valid" || TextOf(Member(row, "group")).empty()) continue;
+    ids.push_back(TextOf(Member(row, "id")));
+  }
+  return ids;
+}
+
+// Notes each revoked group token that another issuer may still accept. True if there is none.
+bool ConfirmRevoked(Context& context, const ApiClient& client,
+                    const std::vector<std::string>& ids) {
+  bool is_confirmed = true;
+  for (const std::string& id : ids) {
+    const auto envelope = client.Post("/v1/invite/revoke", json::object{{"id", id}});
+    if (envelope.ok() && ArrayOf(Member(Member(*envelope, "data"), "unconfirmed")).empty())
+      continue;
+    is_confirmed = false;
+    context.Note("Another issuer may still accept the group token " + id +
+                 ". To check: sotto invite --revoke " + id);
+  }
+  return is_confirmed;
+}
+
 int RevokeAll(Context& context, const ApiClient& client) {
-  const auto envelope = client.Post("/v1/invite/end", json::object());
+  const std::vector<std::string> group_tokens = ValidGroupTokens(client);
+  auto envelope = client.Post("/v1/invite/end", json::object());
   if (!envelope.ok()) return context.Fail(envelope.status());
+  const bool is_confirmed = ConfirmRevoked(context, client, group_tokens);
+  if (!is_confirmed && envelope->is_object()) envelope->as_object()["complete"] = false;
   const auto ended = NumberOf(Member(Member(*envelope, "data"), "ended")).value_or(0);
-  return PrintDone(context, *envelope,
-                   "Revoked " + Plural(static_cast<size_t>(ended), "join token") +
-                       ". No token from this host is valid any more.");
+  const int exit =
+      PrintDone(context, *envelope,
+                "Revoked " + Plural(static_cast<size_t>(ended), "join token") +
+                    (is_confirmed ? ". No token from this host is valid any more." : "."));
+  return is_confirmed ? exit : kExitPartial;
 }
 
 int RunInvite(Context& context, const Flags& flags) {
