@@ -355,6 +355,18 @@ TEST(Commands, RevokeAllIsPartialUntilEveryIssuerConfirms) {
   EXPECT_EQ(RunSotto(args).exit, 0);
 }
 
+TEST(Commands, ForgetContinuesAfterAnUnknownName) {
+  TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/members?all=1", kMembersJson);
+  daemon.Answer("POST /v1/forget", Problem(404, "MEMBER_UNKNOWN", ""), 404);
+  daemon.Answer("POST /v1/forget", Envelope("forget", R"({"name":"gw-4"})"));
+  const RunResult result = RunSotto({"--target", dir.File("s"), "--yes", "forget", "gw3", "gw-4"});
+  EXPECT_EQ(result.exit, 3);
+  EXPECT_TRUE(Has(result.err, "MEMBER_UNKNOWN")) << result.err;
+  EXPECT_TRUE(Has(result.out, "gw-4 was removed")) << result.out;
+}
+
 TEST(Busy, IsTriedAgainAndThenExit75) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));

@@ -122,6 +122,20 @@ INSTANTIATE_TEST_SUITE_P(Sizes, StandingTest,
                                   std::to_string(run.param.nodes);
                          });
 
+// Permanent members do this to ephemeral ones that are cut off for longer than their delay.
+TEST(Standing, APartitionHealsAfterOneSideForgotTheOther) {
+  World world({.scenario = "standing_test", .seed = 1, .nodes = 7});
+  world.StartAll();
+  ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(60), "start")) << world.Report();
+  Split(world, 3);
+  world.RunFor(Duration::Minutes(10));
+  for (uint32_t i = 3; i < world.size(); ++i) EXPECT_TRUE(world.Forget(0, world.name(i)));
+  world.RunFor(Duration::Minutes(10));
+  EXPECT_GT(world.counters().forgotten, 0u);
+  world.network().MendAll();
+  EXPECT_TRUE(world.ExpectAgreement(world.HealBound(), "healed")) << world.Report();
+}
+
 // Drops everything that is sent to node 0, which changes a tag every `pace`.
 void ExpectDeathDespiteTags(uint32_t nodes, Duration pace) {
   World world({.scenario = "standing_test", .seed = 1, .nodes = nodes});
