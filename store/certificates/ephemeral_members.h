@@ -18,7 +18,7 @@ inline constexpr std::string_view kGroupTokenKind = "token";
 
 // For each member whose certificate the node has, itself included: the seconds after which it is
 // forgotten once it has stopped. 0: the member is permanent. An issuer is always permanent.
-// Empty in a cluster that never had a group token.
+// In a cluster without group tokens it has only the live members.
 std::map<std::string, int64_t> EphemeralDelays(const Node& node);
 
 }  // namespace sotto
