@@ -14,7 +14,8 @@ constexpr CodeInfo kPages[] = {
      "To rejoin, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. The "
      "host keeps its configuration."},
     {"EVICTIONS_FULL", "No more members can be evicted.",
-     "The list of evicted members has reached its size limit.",
+     "The list of evicted members has reached its size limit. While a member runs an earlier "
+     "release, reused names take at most half of it.",
      "Replace the CA, which invalidates the certificates of all evicted hosts. See "
      "docs/ca-replacement.md."},
     {"EVICTION_INVALID", "The member cannot be evicted with this CA.",
