@@ -489,6 +489,15 @@ absl::Status JoinServer::Impl::Supersede(const Issuer& issuer, const Applicant& 
   }
   // Release de741cc ignores the entry, and would mistake the new host for the former one.
   if (HasEarlierRelease(*node_->View())) {
+    const TrustStoreRef trust = node_->Trust();
+    if (trust->evictions().size() >= Evictions::kMax / 2 &&
+        trust->evictions().UntilMs(member.name) == 0) {
+      return Refused("EVICTIONS_FULL",
+                     absl::StrCat("reusing the name ", member.name,
+                                  " needs an eviction while a member runs an earlier release, and "
+                                  "the list of evicted hosts is half full. Upgrade or forget those "
+                                  "members, or choose another name"));
+    }
     SOTTO_RETURN_IF_ERROR(RevokeReplaced(*node_, issuer, member, until_ms));
   }
   SOTTO_ASSIGN_OR_RETURN(
@@ -503,8 +512,10 @@ absl::StatusOr<std::string> JoinServer::Impl::Admit(const invite::JoinRequest& r
                                                     Applicant applicant) {
   const CertificateIdentity member{options_.cluster, CertificateRole::kNode, request.name()};
   const bool supersedes = applicant.reuse.revoke_until_ms != 0;
-  const bool may_replace =
-      applicant.grant.is_for_name || (!applicant.previous_key.empty() && !applicant.reuse.is_own);
+  // Anyone can prove some key, so a group token must not spend an eviction on that proof.
+  const bool is_rejoin = !applicant.previous_key.empty() && !applicant.reuse.is_own &&
+                         applicant.grant.mark.group.empty();
+  const bool may_replace = applicant.grant.is_for_name || is_rejoin;
   std::unique_lock one_at_a_time(replace_mutex_, std::defer_lock);
   if (may_replace || supersedes) one_at_a_time.lock();
   SOTTO_ASSIGN_OR_RETURN(const Issuer before, OpenIssuer());
