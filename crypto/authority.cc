@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -308,7 +309,23 @@ absl::StatusOr<X509Ptr> SignLeaf(const Issuer& issuer, const IssueRequest& reque
 
 using RevokedPtr = std::unique_ptr<X509_REVOKED, OpenSslFree<X509_REVOKED_free>>;
 
-absl::Status AddSerial(X509_CRL* crl, const std::string& hex, const ASN1_TIME* when) {
+std::string BytesOf(const ASN1_INTEGER* serial) {
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(serial)),
+          static_cast<size_t>(ASN1_STRING_length(serial))};
+}
+
+// OpenSSL's own lookup sorts the whole list again after each addition.
+std::set<std::string> ListedSerials(X509_CRL* crl) {
+  std::set<std::string> listed;
+  STACK_OF(X509_REVOKED)* revoked = X509_CRL_get_REVOKED(crl);
+  for (int i = 0; i < sk_X509_REVOKED_num(revoked); ++i) {
+    listed.insert(BytesOf(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(revoked, i))));
+  }
+  return listed;
+}
+
+absl::Status AddSerial(X509_CRL* crl, const std::string& hex, const ASN1_TIME* when,
+                       std::set<std::string>* listed) {
   BIGNUM* parsed = nullptr;
   const bool whole = !hex.empty() && hex.size() <= 40 &&
                      BN_hex2bn(&parsed, hex.c_str()) == static_cast<int>(hex.size());
@@ -318,8 +335,7 @@ absl::Status AddSerial(X509_CRL* crl, const std::string& hex, const ASN1_TIME* w
                       "a serial number must have 1 to 40 hexadecimal digits");
   }
   const IntegerPtr serial(BN_to_ASN1_INTEGER(number.get(), nullptr));
-  X509_REVOKED* known = nullptr;
-  if (serial && X509_CRL_get0_by_serial(crl, &known, serial.get()) == 1) return absl::OkStatus();
+  if (serial && !listed->insert(BytesOf(serial.get())).second) return absl::OkStatus();
   RevokedPtr entry(X509_REVOKED_new());
   if (!entry || !serial || X509_REVOKED_set_serialNumber(entry.get(), serial.get()) != 1 ||
       X509_REVOKED_set_revocationDate(entry.get(), const_cast<ASN1_TIME*>(when)) != 1 ||
@@ -458,8 +474,9 @@ absl::StatusOr<std::string> CreateRevocationList(const PemPair& authority,
     return Failed("cannot create the revocation list");
   }
   SOTTO_ASSIGN_OR_RETURN(const BnPtr number, TakeFormer(former_pem, issuer, crl.get()));
+  std::set<std::string> listed = ListedSerials(crl.get());
   for (const std::string& hex : serials_hex) {
-    SOTTO_RETURN_IF_ERROR(AddSerial(crl.get(), hex, now.get()));
+    SOTTO_RETURN_IF_ERROR(AddSerial(crl.get(), hex, now.get(), &listed));
   }
   if (BN_add_word(number.get(), 1) != 1) return Failed("out of memory");
   SOTTO_RETURN_IF_ERROR(AddListExtensions(crl.get(), issuer, number.get()));
