@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "crypto/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "store/cluster_key.h"
@@ -343,10 +344,14 @@ TEST_F(KekRekeyConformance, ADamagedBackupOrAnotherClustersPutsNothingBack) {
     texts.push_back(flipped);
   }
   for (const std::string& text : texts) {
+    // A changed final line ending is no damage.
+    if (absl::StripAsciiWhitespace(text) == absl::StripAsciiWhitespace(whole)) continue;
     std::ofstream(file, std::ios::trunc) << text;
     EXPECT_THAT(RollBack(both, file).status(), HasCode("KEK_BACKUP_INVALID")) << text;
   }
   EXPECT_THAT(States(both), ElementsAre("active 2 3 4 S", "retired, SAFE TO REMOVE"));
+  std::ofstream(file, std::ios::trunc) << whole.substr(0, whole.size() - 1);
+  SOTTO_EXPECT_OK(RollBack(both, file).status());
 }
 
 // Killed before each of its steps, with a backup: old or new, and the same call completes it.
