@@ -200,7 +200,7 @@ TEST_F(Founding, AMemberWhoseDiskIsGoneComesBackByItsName) {
   ASSERT_EQ(Join(1, token).exit, 0);
   End(1);
   std::filesystem::remove_all(Folder(1));
-  EXPECT_THAT(Join(1, token).said, HasSubstr("NAME_TAKEN"));
+  EXPECT_THAT(Join(1, Invite()).said, HasSubstr("NAME_TAKEN"));
   const std::string own = Invite({"gw-2"});
   Result back = Join(1, own);
   // Its goodbye may be lost: then its place is free once it is dead.
