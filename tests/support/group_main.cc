@@ -16,14 +16,19 @@ bool SelectTestsOf(std::string_view source) {
   const testing::UnitTest& all = *testing::UnitTest::GetInstance();
   for (int i = 0; i < all.total_test_suite_count(); ++i) {
     const testing::TestSuite& suite = *all.GetTestSuite(i);
+    const std::string prefix = std::string(":") + suite.name() + ".";
+    std::string others;
+    bool is_selected = false;
     for (int j = 0; j < suite.total_test_count(); ++j) {
       const testing::TestInfo& test = *suite.GetTestInfo(j);
       if (test.file() == source) {
-        has_test = true;
+        is_selected = true;
       } else {
-        filter.append(":").append(suite.name()).append(".").append(test.name());
+        others += prefix + test.name();
       }
     }
+    filter += is_selected ? others : prefix + "*";
+    has_test = has_test || is_selected;
   }
   GTEST_FLAG_SET(filter, filter);
   return has_test;
