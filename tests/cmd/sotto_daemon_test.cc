@@ -261,13 +261,15 @@ TEST(Commands, SayToTheDaemonWhatWasAsked) {
   for (const auto& request : daemon.requests()) {
     if (request.line.rfind("POST", 0) == 0) bodies.push_back(request.body);
   }
-  ASSERT_EQ(bodies.size(), 5u);
+  ASSERT_EQ(bodies.size(), 7u);
   EXPECT_EQ(boost::json::parse(bodies[0]),
             boost::json::parse(R"({"contacts":["a:1","b:7950"],"timeout_s":4})"));
   EXPECT_EQ(boost::json::parse(bodies[2]), boost::json::parse(R"({"name":"gw-4"})"));
-  EXPECT_EQ(boost::json::parse(bodies[3]),
+  EXPECT_EQ(bodies[3], bodies[2]);
+  EXPECT_EQ(boost::json::parse(bodies[4]), boost::json::parse(R"({"name":"gw-3"})"));
+  EXPECT_EQ(boost::json::parse(bodies[5]),
             boost::json::parse(R"({"set":{"role":"gateway","zone":"a=b"}})"));
-  EXPECT_EQ(boost::json::parse(bodies[4]), boost::json::parse(R"({"unset":["zone"]})"));
+  EXPECT_EQ(boost::json::parse(bodies[6]), boost::json::parse(R"({"unset":["zone"]})"));
 }
 
 TEST(Commands, AMemberMayBeCalledAsAVerbIs) {

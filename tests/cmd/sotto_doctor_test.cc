@@ -62,16 +62,23 @@ TEST_F(DoctorTest, NamesWhatIsWrongAndWhatToDo) {
   EXPECT_TRUE(Has(none.err, "ports, mtu")) << none.err;
 }
 
-TEST_F(DoctorTest, FindsBlockedTcpInEitherDirection) {
-  daemon_.Answer("GET /v1/reach?timeout_s=3",
-                 R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],"findings":[]}})");
-  const auto ports = [&](const std::string& inbound, const std::string& outbound) {
+TEST(Doctor, FindsBlockedTcpInEitherDirection) {
+  // An empty `inbound` stands for a member that cannot ping back.
+  const auto ports = [](const std::string& inbound, const std::string& outbound) {
+    const TempDir dir;
+    FakeDaemon daemon(dir.File("s"));
+    daemon.Answer("GET /v1/members", kMembersJson);
+    daemon.Answer("GET /v1/reach?timeout_s=3",
+                  R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],"findings":[]}})");
     const std::string ping = R"({"schema":"sotto.ping/1","data":{"udp_s":0.001,"tcp_s":)";
-    daemon_.Answer("GET /v1/ping/gw-2?timeout_s=3&reverse=1", ping + inbound + "}}");
-    daemon_.Answer("GET /v1/ping/gw-2?timeout_s=3", ping + outbound + "}}");
-    return Run({"doctor", "--only", "ports"});
+    if (!inbound.empty()) {
+      daemon.Answer("GET /v1/ping/gw-2?timeout_s=3&reverse=1", ping + inbound + "}}");
+    }
+    daemon.Answer("GET /v1/ping/gw-2?timeout_s=3", ping + outbound + "}}");
+    return RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor",
+                     "--only", "ports"});
   };
-  const RunResult untested = Run({"doctor", "--only", "ports"});
+  const RunResult untested = ports("", "0.002");
   EXPECT_TRUE(Has(untested.out, "inbound TCP to this node was not tested")) << untested.out;
   const RunResult open = ports("0.002", "0.002");
   EXPECT_EQ(open.exit, 0) << open.out;

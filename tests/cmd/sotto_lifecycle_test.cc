@@ -197,7 +197,8 @@ TEST_F(Lifecycle, BadBackupsAreRefusedBeforeAnythingIsWritten) {
     add([&](cli::Archive& archive) { archive[name] = "x"; });
   }
   for (const auto& entry : cli::DecodeArchive(good).value_or(cli::Archive())) {
-    if (entry.first.starts_with("state/authority/")) continue;
+    // A node runs without these.
+    if (entry.first.starts_with("state/authority/") || entry.first == "state/setup") continue;
     add([&](cli::Archive& archive) { archive.erase(entry.first); });
     add([&](cli::Archive& archive) { archive[entry.first] = "garbage"; });
   }

@@ -75,10 +75,11 @@ TEST_F(MonitorTest, ThreeRoutesAndNothingElse) {
   EXPECT_THAT(metrics.head, HasSubstr("Content-Type: text/plain; version=0.0.4"));
   EXPECT_THAT(metrics.body, HasSubstr("\nsotto_members{state=\"alive\"} 2\n"));
   EXPECT_EQ(Ask("GET /metrics?x=1").body, metrics.body);
+  EXPECT_EQ(Ask("GET http://gw-1/metrics").body, metrics.body);  // RFC 9112, 3.2.2
   EXPECT_EQ(Ask("GET /livez").status, 200);
   EXPECT_EQ(Ask("GET /readyz").status, 200);
   for (const char* target : {"/", "/v1/status", "/v1/members", "/metrics/", "/livezz", "//metrics",
-                             "http://gw-1/metrics", "*"}) {
+                             "http://gw-1/v1/status", "*"}) {
     EXPECT_EQ(Ask(std::string("GET ") + target).status, 404) << target;
   }
   EXPECT_EQ(Ask("POST /v1/leave").status, 404);
