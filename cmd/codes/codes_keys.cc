@@ -349,8 +349,9 @@ constexpr CodeInfo kPages[] = {
     {"STORE_NOT_EMPTY", "The destination database already contains data for this cluster.",
      "A node generated a key in that database, or keys were copied there earlier. Two sets of "
      "keys cannot be merged.",
-     "Use another database. If no node uses this one, delete the cluster's rows from ClusterKeys, "
-     "ClusterMembers, ClusterMoves and Systems, then copy again."},
+     "To add a host to that cluster, use `sotto join`. Otherwise, use another database. If no node "
+     "uses this one, delete the cluster's rows from ClusterKeys, ClusterMembers, ClusterMoves and "
+     "Systems, then run the command again."},
     {"STORE_SAME", "The source and destination are the same database.",
      "One of the two URLs is probably mistyped.",
      "Give two different databases: `sotto store copy --from URL --to OTHER_URL`."},

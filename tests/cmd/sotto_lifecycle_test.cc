@@ -236,6 +236,17 @@ TEST_F(Lifecycle, ARestoreAsksBeforeItSendsAFileToADatabaseServer) {
   EXPECT_FALSE(fs::exists(Path("b")));
 }
 
+TEST_F(Lifecycle, InitAcceptsADatabaseThatHoldsOnlyAKey) {
+  const std::string url = "sqlite:" + Path("a/state/sotto.db");
+  ASSERT_EQ(RunSotto({"keys", "generate", "--cluster", "edge", "--to", Path("key")}).exit, 0);
+  ASSERT_EQ(
+      RunSotto({"keys", "import", "--from", Path("key"), "--cluster", "edge", "--store", url}).exit,
+      0);
+  const RunResult result = RunSotto({"init", "edge", "--dir", Path("b"), "--name", "b", "--bind",
+                                     "127.0.0.1:7950", "--store", url, "--no-start"});
+  EXPECT_EQ(result.exit, 0) << result.err;
+}
+
 TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {
   const std::string secret(100, 'q');
   const Variable token("SOTTO_TOKEN", "sotto1-" + secret);

@@ -224,6 +224,23 @@ TEST_F(TokenRejoin, LeaveWritesAMarkerThatTheNextStartDeletes) {
   EXPECT_FALSE(fs::exists(marker));
 }
 
+TEST_F(TokenRejoin, InitRefusesTheDatabaseOfARunningCluster) {
+  const std::string url = "sqlite:" + Dir(1) + "/state/sotto.db";
+  const auto init = [&](int host) {
+    return Sotto({"init", "edge", "--dir", Dir(host), "--name", Name(1), "--bind", Bind(host),
+                  "--store", url, "--no-start"});
+  };
+  ASSERT_EQ(On(1, {"keys", "rotate", "--yes"}).exit, 0);  // the member has its row by now
+  const Result second = init(2);
+  EXPECT_EQ(second.exit, 5) << second.output;
+  EXPECT_THAT(second.output, testing::AllOf(HasSubstr("STORE_NOT_EMPTY"), HasSubstr("sotto join")));
+  EXPECT_TRUE(fs::is_empty(Dir(2)));
+  Kill(1);
+  fs::remove(Dir(1) + "/sottod.toml");
+  const Result repeated = init(1);
+  EXPECT_EQ(repeated.exit, 0) << repeated.output;
+}
+
 TEST_F(TokenRejoin, ALostStateDirectoryWithOtherPathsAndAFailedFirstAttempt) {
   Add(2);
   Kill(2);

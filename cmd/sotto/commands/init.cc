@@ -33,6 +33,8 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
+#include "store/keys/key_table.h"
+#include "store/open_store.h"
 #include "store/store_url.h"
 
 namespace sotto::cli {
@@ -126,6 +128,33 @@ absl::StatusOr<std::string> StoreUrlOf(const Flags& flags) {
   return "sqlite:" + std::filesystem::absolute(url->path, ignored).string();
 }
 
+// A second CA on the database of an existing cluster would share that cluster's key.
+absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster,
+                              const std::string& url, const std::string& password_file) {
+  const bool has_run_as_issuer = FileExists(AuthorityFolderIn(place.state_dir) + "/ca.crt") &&
+                                 FileExists(place.state_dir + "/node.state");
+  const absl::StatusOr<std::string> file = SqlitePath(url);
+  if (url.empty() || has_run_as_issuer || (file.ok() && !FileExists(*file)))
+    return absl::OkStatus();
+  StoreOptions options;
+  SetPasswordFile(password_file, &options);
+  SetFileOwner(url, &options);
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenDatabase(url, options));
+  const absl::StatusOr<KeyRows> rows = KeyTable(database, cluster).Read();
+  if (ErrorCode(rows.status()) == "DB_TABLE_MISSING") return absl::OkStatus();
+  if (!rows.ok() || rows->members.empty()) return rows.status();
+  absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, "STORE_NOT_EMPTY",
+                                   "cluster " + cluster + " already uses " + RedactStoreUrl(url));
+  status = WithLine(std::move(status), "why",
+                    "The database lists the member " + rows->members.front().name +
+                        ". `sotto init` would create a second CA that shares the cluster key.");
+  status = WithLine(std::move(status), "do",
+                    "To add this host, run `sotto invite` on an issuer and `sotto join` here.");
+  return WithLine(std::move(status), "do",
+                  "If that cluster no longer exists, delete its rows from ClusterMembers, or use "
+                  "another database.");
+}
+
 absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const std::string name,
                          flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
@@ -136,6 +165,9 @@ absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckBind(first));
   StorePassword password;
   SOTTO_RETURN_IF_ERROR(password.Read(flags, place));
+  SOTTO_RETURN_IF_ERROR(password.Install());
+  SOTTO_RETURN_IF_ERROR(
+      CheckStoreUnused(place, flags.cluster, first.params.store_url, password.path()));
   SOTTO_RETURN_IF_ERROR(MakeFolders(place.state_dir, 0700));
   const std::string authority = AuthorityFolderIn(place.state_dir);
   // What comes to nothing leaves no authority, which the next try might not want.
@@ -152,7 +184,6 @@ absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
   if (first.bind.empty()) first.bind = AutomaticBind(LookAtThisHost(), std::nullopt);
   const ConfigResult checked = LoadConfigText(FirstConfigText(first), place.config);
   if (!checked.ok()) return checked.status();
-  SOTTO_RETURN_IF_ERROR(password.Install());
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
   SOTTO_ASSIGN_OR_RETURN(const std::string recovery, WriteRecovery(place, flags));
   std::move(undo).Cancel();  // the recovery file is worth something from here on
