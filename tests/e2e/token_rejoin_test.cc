@@ -241,6 +241,24 @@ TEST_F(TokenRejoin, InitRefusesTheDatabaseOfARunningCluster) {
   EXPECT_EQ(repeated.exit, 0) << repeated.output;
 }
 
+TEST_F(TokenRejoin, APasswordIsIgnoredIfTheIssuerNamesNoDatabaseServer) {
+  std::ofstream(folder_.File("password")) << "secret\n";
+  const std::vector<std::string> join = {"join",
+                                         Invite(1),
+                                         "--dir",
+                                         Dir(2),
+                                         "--name",
+                                         Name(2),
+                                         "--bind",
+                                         Bind(2),
+                                         "--password-file",
+                                         folder_.File("password")};
+  const Result joined = Sotto(join);
+  EXPECT_EQ(joined.exit, 0) << joined.output;
+  EXPECT_THAT(joined.output, HasSubstr("--password-file is not used"));
+  EXPECT_THAT(Sotto(join).output, HasSubstr("Nothing was changed."));
+}
+
 TEST_F(TokenRejoin, ALostStateDirectoryWithOtherPathsAndAFailedFirstAttempt) {
   Add(2);
   Kill(2);

@@ -109,7 +109,9 @@ std::vector<std::string> Differences(const ConfiguredHost& host, const SetupRequ
     out.push_back("--store differs from store.url, " + RedactStoreUrl(config.store.url) + ".");
   }
   const std::string& password = request.options.password_file;
-  if (config.store.password_file.empty() || HasOtherPassword(config, password)) {
+  // `join` ignores the option if the issuer names no database server.
+  const bool is_ignored = request.what != "init" && SqlitePath(config.store.url).ok();
+  if (!is_ignored && (config.store.password_file.empty() || HasOtherPassword(config, password))) {
     compare("--password-file", password, "store.password_file", config.store.password_file);
   }
   return out;

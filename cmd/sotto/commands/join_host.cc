@@ -62,6 +62,7 @@ FirstConfig WithAnswer(FirstConfig first, const Joined& joined) {
     if (is_usable) params.join.push_back(contact);
   }
   params.store_url = joined.gift.store_url;
+  if (params.store_url.empty()) params.password_file.clear();
   if (!joined.gift.profile.empty()) params.profile = joined.gift.profile;
   return first;
 }
@@ -141,7 +142,13 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   SOTTO_ASSIGN_OR_RETURN(Joined joined, Ask(token, place, name, &key, /*check_only=*/false));
   UseAnsweringAddress(&joined);
   first = WithAnswer(std::move(first), joined);
-  absl::Status written = password.Install();
+  const bool uses_password = !first.params.password_file.empty();
+  if (!uses_password && !flags.password_file.empty()) {
+    context.Note(
+        "--password-file is not used: the issuer's database is an SQLite file or a server on its "
+        "loopback address or socket. This host keeps the cluster key in its own SQLite file.");
+  }
+  absl::Status written = uses_password ? password.Install() : absl::OkStatus();
   if (written.ok()) written = WriteHost(place, {ToString(token), flags}, first, joined, key.pem());
   WipeGift(&joined);
   SOTTO_RETURN_IF_ERROR(written);
