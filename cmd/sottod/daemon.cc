@@ -436,6 +436,7 @@ DaemonExit Daemon::Run(SelfRestart* restart) {
   if (discovery_ != nullptr) discovery_->Stop(/*remove=*/!restarting_);
   // Before the node goes, whose queries they answer.
   handlers_->Replace({});
+  handled_->Flush();
   log_->Write({LogLevel::kInfo, "stopped", {{"node", loaded_.config.node.name}}});
   log_->Finish();
   // A command that still waits for its timeout holds a pool thread; the process does not wait for
@@ -563,6 +564,7 @@ void Daemon::Tick() {
   if (!parts_.eviction_guard->is_evicted()) issuers_->Tick();
   ca_keeper_->Tick();
   reaper_->Tick();
+  handled_->Flush();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));

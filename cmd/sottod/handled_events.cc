@@ -46,7 +46,6 @@ void HandledEvents::Add(const UserEvent& event) {
   if (Contains(event)) return;
   const std::string sender = " " + event.from;
   const auto is_of_sender = [&sender](const std::string& line) { return line.ends_with(sender); };
-  std::string body;
   {
     const std::lock_guard lock(mutex_);
     lines_.push_back(LineOf(event));
@@ -56,10 +55,26 @@ void HandledEvents::Add(const UserEvent& event) {
       lines_.erase(std::find_if(lines_.begin(), lines_.end(), is_of_sender));
     }
     while (lines_.size() > kEventsMax) lines_.pop_front();
+  }
+  const absl::Status written = Write();
+  if (!written.ok()) Warn("handled_events_not_written", written);
+}
+
+void HandledEvents::Flush() {
+  if (!has_failed_write_) return;
+  const std::lock_guard file_lock(file_mutex_);
+  Write().IgnoreError();
+}
+
+absl::Status HandledEvents::Write() {
+  std::string body;
+  {
+    const std::lock_guard lock(mutex_);
     body = absl::StrJoin(lines_, "\n") + "\n";
   }
-  const absl::Status written = WriteCheckedFile(path_, kHeader, body, 0600);
-  if (!written.ok()) Warn("handled_events_not_written", written);
+  absl::Status written = WriteCheckedFile(path_, kHeader, body, 0600);
+  has_failed_write_ = !written.ok();
+  return written;
 }
 
 void HandledEvents::Warn(const std::string& event, const absl::Status& status) const {
@@ -67,8 +82,10 @@ void HandledEvents::Warn(const std::string& event, const absl::Status& status) c
         event,
         {{"code", ErrorCode(status)},
          {"message", std::string(status.message())},
-         {"hint", absl::StrCat("Handlers may run again for recent user events. sottod rewrites ",
-                               path_, " at the next event, if the directory is writable.")}}});
+         {"hint",
+          absl::StrCat(
+              "Handlers may run again for recent user events. Make sure that sottod can write ",
+              path_, ".")}}});
 }
 
 }  // namespace sotto

@@ -7,6 +7,7 @@
 #ifndef SOTTO_CMD_SOTTOD_HANDLED_EVENTS_H_
 #define SOTTO_CMD_SOTTOD_HANDLED_EVENTS_H_
 
+#include <atomic>
 #include <cstddef>
 #include <deque>
 #include <mutex>
@@ -28,10 +29,13 @@ class HandledEvents {
   HandledEvents(const std::string& state_dir, LogSink log);
 
   bool Contains(const UserEvent& event) const;
-  // Durable on return, unless the write fails. The next call then writes this event too.
+  // Durable on return, unless the write fails. Add() or Flush() then writes this event later.
   void Add(const UserEvent& event);
+  // Retries a failed write, without logging another failure. Otherwise it returns at once.
+  void Flush();
 
  private:
+  absl::Status Write();  // with file_mutex_ held
   void Warn(const std::string& event, const absl::Status& status) const;
 
   const std::string path_;
@@ -39,6 +43,7 @@ class HandledEvents {
   std::mutex file_mutex_;          // held during a write; taken before mutex_
   mutable std::mutex mutex_;       // guards lines_
   std::deque<std::string> lines_;  // "ID SENDER", oldest first
+  std::atomic<bool> has_failed_write_{false};
 };
 
 }  // namespace sotto

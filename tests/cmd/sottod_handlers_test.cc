@@ -536,6 +536,19 @@ TEST(ReversePing, DoesNotBlockTheThreadOfCallbacks) {
   EXPECT_EQ(ask("gw-2", "2"), "pending");
 }
 
+TEST_F(HandlerTest, AFailedWriteOfHandledEventsIsRetriedWithoutAnotherEvent) {
+  std::vector<std::string> logged;
+  const LogSink log = [&](const LogRecord& record) { logged.push_back(record.event); };
+  const std::string state = dir_.File("state");
+  HandledEvents handled(state, log);
+  handled.Add(Numbered("gw-2", 1));
+  handled.Flush();
+  ASSERT_EQ(mkdir(state.c_str(), 0700), 0);
+  handled.Flush();
+  EXPECT_TRUE(HandledEvents(state, log).Contains(Numbered("gw-2", 1)));
+  EXPECT_THAT(logged, ElementsAre("handled_events_not_written"));
+}
+
 TEST_F(HandlerTest, ADamagedRecordOfHandledEventsIsReportedAndReplaced) {
   std::vector<std::string> logged;
   const LogSink log = [&](const LogRecord& record) { logged.push_back(record.event); };
