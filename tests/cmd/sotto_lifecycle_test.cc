@@ -247,6 +247,26 @@ TEST_F(Lifecycle, InitAcceptsADatabaseThatHoldsOnlyAKey) {
   EXPECT_EQ(result.exit, 0) << result.err;
 }
 
+TEST_F(Lifecycle, InitAndResetRemoveTheTemporaryFilesOfAKilledInit) {
+  const std::vector<std::string> temporary = {
+      "a/.edge.recovery.841.6.new", "a/.sottod.toml.810.9.new", "a/pki/.node.crt.676.4.new"};
+  const auto interrupt = [&] {
+    for (const std::string& name : temporary) Write(name, "secret");
+  };
+  Write("a/.notes.1.2.new", "the operator's");
+  Write("a/.sottod.toml.new", "the operator's");
+  for (const bool has_config : {true, false}) {
+    interrupt();
+    if (!has_config) fs::remove(Path("a/sottod.toml"));
+    EXPECT_EQ(Init("a").exit, 0);
+    for (const std::string& name : temporary) EXPECT_FALSE(fs::exists(Path(name))) << name;
+  }
+  interrupt();
+  EXPECT_EQ(Reset("a").exit, 0);
+  EXPECT_THAT(Files("a"), ElementsAre(Key(".notes.1.2.new"), Key(".sottod.toml.new"),
+                                      Key("edge.recovery.before-reset")));
+}
+
 TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {
   const std::string secret(100, 'q');
   const Variable token("SOTTO_TOKEN", "sotto1-" + secret);

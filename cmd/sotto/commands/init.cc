@@ -1,5 +1,4 @@
 // sotto init: founds a cluster on this host, and says how others join.
-#include <pwd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -22,6 +21,7 @@
 #include "cmd/sotto/commands/invitation.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/store_target.h"
+#include "cmd/sotto/commands/unfinished_writes.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
@@ -96,12 +96,7 @@ absl::Status MakeCertificate(const HostPlace& place, const std::string& cluster,
 // The authority once more, for the day on which this host's disk is gone.
 absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const Flags& flags) {
   std::string path = flags.recovery;
-  if (path.empty() && place.is_service) {
-    const passwd* user = getpwuid(geteuid());
-    path =
-        std::string(user != nullptr ? user->pw_dir : "/root") + "/" + flags.cluster + ".recovery";
-  }
-  if (path.empty()) path = place.folder + "/" + flags.cluster + ".recovery";
+  if (path.empty()) path = RecoveryDirectory(place) + "/" + flags.cluster + ".recovery";
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer,
                          Issuer::Open(place.state_dir, FolderOwner(place.state_dir)));
   std::string text = issuer.authority().certificate_pem + issuer.authority().key_pem;
@@ -126,6 +121,21 @@ absl::StatusOr<std::string> StoreUrlOf(const Flags& flags) {
   if (url->dialect != SqlDialect::kSqlite) return flags.store_url;
   std::error_code ignored;
   return "sqlite:" + std::filesystem::absolute(url->path, ignored).string();
+}
+
+void RemoveFiles(const std::vector<std::string>& paths) {
+  for (const std::string& path : paths) unlink(path.c_str());
+}
+
+// A killed `init` may have left a copy of a private key in a temporary file.
+void RemoveUnfinishedWrites(const HostPlace& place, const Flags& flags) {
+  RemoveFiles(UnfinishedSetupWrites(place));
+  if (!flags.recovery.empty()) RemoveFiles(UnfinishedWritesOf(flags.recovery));
+  if (place.keeps_config) return;  // sottod may be writing to the state directory
+  for (const char* file : {"/ca.key", "/ca.crt"}) {
+    RemoveFiles(UnfinishedWritesOf(AuthorityFolderIn(place.state_dir) + file));
+  }
+  RemoveFiles(UnfinishedWritesOf(place.state_dir + "/setup"));
 }
 
 // A second CA on the database of an existing cluster would share that cluster's key.
@@ -160,6 +170,9 @@ absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
                          flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
   SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
+  const AuthorityLock one_command_at_a_time(place.folder);
+  SOTTO_RETURN_IF_ERROR(PlaceFor(flags.dir).status());  // another init may have held the lock
+  RemoveUnfinishedWrites(place, flags);
   SOTTO_ASSIGN_OR_RETURN(FirstConfig first, SettingsOf(flags, place));
   SOTTO_ASSIGN_OR_RETURN(first.params.store_url, StoreUrlOf(flags));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckBind(first));
@@ -210,10 +223,12 @@ std::vector<std::string> InitDifferences(const ConfiguredHost& host, const Flags
 
 // It creates no token and no recovery file.
 int RepeatInit(Context& context, const Flags& flags, const std::string& config_path) {
+  const AuthorityLock one_command_at_a_time(FolderOf(config_path));
   const absl::StatusOr<ConfiguredHost> host = FindConfiguredHost(config_path);
   if (!host.ok()) return context.Fail(host.status());
   const std::vector<std::string> differences = InitDifferences(*host, flags);
   if (!differences.empty()) return context.Fail(SetUpDifferently(*host, differences));
+  RemoveUnfinishedWrites(host->place, flags);
   const absl::StatusOr<bool> is_started = Resume(context, *host, flags);
   if (!is_started.ok()) return context.Fail(is_started.status());
   const std::string& name = host->config.node.name;

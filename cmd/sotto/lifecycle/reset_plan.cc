@@ -1,8 +1,5 @@
 #include "cmd/sotto/lifecycle/reset_plan.h"
 
-#include <pwd.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <set>
@@ -10,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/unfinished_writes.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "crypto/certificate.h"
 #include "gossip/base/status_macros.h"
@@ -48,8 +46,7 @@ void Rename(const std::string& path, const std::string& reason, ResetPlan* plan)
 
 // The recovery file may be the last copy of the CA key, but `sotto init` needs its name.
 void PlanRecoveryFile(const HostPlace& place, const Config& config, ResetPlan* plan) {
-  const passwd* user = getpwuid(geteuid());
-  const std::string directory = place.is_service && user != nullptr ? user->pw_dir : place.folder;
+  const std::string directory = RecoveryDirectory(place);
   const std::string own_cas =
       ReadPemFile(config.tls.ca).value_or("") +
       ReadPlainFile(AuthorityFolderIn(config.node.state_dir) + "/ca.crt").value_or("");
@@ -179,12 +176,13 @@ bool HasLeftovers(const HostPlace& place) {
   const bool has_only_lock =
       ListDirectory(state).value_or(std::vector<std::string>()) == std::vector<std::string>{"lock"};
   return has_only_lock || std::any_of(paths.begin(), paths.end(), FileExists) ||
-         !AssumedConfig(place).node.name.empty() ||
+         !AssumedConfig(place).node.name.empty() || !UnfinishedSetupWrites(place).empty() ||
          (place.is_service && FileExists(AuthorityFolderIn(place.state_dir)));
 }
 
 absl::StatusOr<ResetPlan> PlanReset(const HostPlace& place, const Config& config) {
   ResetPlan plan;
+  plan.deleted = UnfinishedSetupWrites(place);
   PlanRecoveryFile(place, config, &plan);
   PlanCertificates(place, config, &plan);
   SOTTO_RETURN_IF_ERROR(PlanState(config, &plan));
