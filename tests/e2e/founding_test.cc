@@ -182,7 +182,7 @@ TEST_F(Founding, EachRefusalNamesItsCause) {
   EXPECT_EQ(Join(1, one).exit, 0);
   const std::vector<std::pair<Result, std::string>> refusals = {
       {Join(2, one), "TOKEN_USED_UP"},
-      {Join(1, first), "HOST_SET_UP"},
+      {JoinAs("gw-9", 1, first), "HOST_SET_UP"},
       {JoinAs("gw-1", 2, first), "NAME_TAKEN"},
       {Join(2, Invite({"gw-9"})), "TOKEN_OTHER_NAME"},
       {Join(2, first.substr(0, first.size() - 3)), "TOKEN_INCOMPLETE"},

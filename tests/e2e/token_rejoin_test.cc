@@ -259,6 +259,35 @@ TEST_F(TokenRejoin, APasswordIsIgnoredIfTheIssuerNamesNoDatabaseServer) {
   EXPECT_THAT(Sotto(join).output, HasSubstr("Nothing was changed."));
 }
 
+TEST_F(TokenRejoin, AMemberAcceptsATokenOfItsOwnClusterAndStaysOutAfterALeave) {
+  const std::string token = Invite(1);
+  ASSERT_EQ(Join(2, token).exit, 0);
+  Init(3, "edge");
+  const std::string foreign = Invite(3);
+  ASSERT_EQ(
+      Sotto({"join", foreign, "--dir", Dir(4), "--name", Name(2), "--bind", Bind(4), "--no-start"})
+          .exit,
+      0);
+  const auto pki = Pki(2);
+  const std::string pid = Get(2, "/v1/status", "data.pid");
+  fs::remove(Dir(2) + "/state/setup");  // release de741cc did not write it
+  for (const std::string& own : {token, Invite(1)}) {
+    const Result again = Join(2, own);
+    EXPECT_EQ(again.exit, 0) << again.output;
+    EXPECT_THAT(again.output, HasSubstr("Nothing was changed."));
+  }
+  EXPECT_THAT(Join(2, foreign).output, HasSubstr("HOST_SET_UP"));
+  EXPECT_EQ(Get(2, "/v1/status", "data.pid"), pid);
+  ASSERT_EQ(On(2, {"leave", "--yes"}).exit, 0);
+  ASSERT_TRUE(Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }));
+  const Result left = Join(2, token);
+  EXPECT_EQ(left.exit, 0) << left.output;
+  EXPECT_THAT(left.output, HasSubstr("To bring the node back, run: sottod --config"));
+  EXPECT_THAT(Join(2, foreign).output, HasSubstr("HOST_SET_UP"));
+  EXPECT_EQ(Get(2, "/v1/version"), "");
+  EXPECT_EQ(Pki(2), pki);
+}
+
 TEST_F(TokenRejoin, ALostStateDirectoryWithOtherPathsAndAFailedFirstAttempt) {
   Add(2);
   Kill(2);

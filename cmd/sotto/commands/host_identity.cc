@@ -217,6 +217,23 @@ std::string PreviousKey(const Config& config) {
   return std::move(pair.key_pem);
 }
 
+bool HasValidCertificate(const Config& config) {
+  const Config::Node& node = config.node;
+  std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
+  PemPair pair{ReadPemFile(config.tls.cert).value_or(""),
+               ReadPrivateKey(config.tls.key, FolderOwner(config.tls.key))};
+  const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
+  if (!UseReplacedCa(node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) return false;
+  UseRenewedPair(node.state_dir, &pair, ServiceOwner(config));
+  const absl::StatusOr<TrustStoreRef> trust =
+      TrustStore::Create(ca_pem, "", node.cluster, 1, nullptr, ReadEvicted(node.state_dir));
+  const auto chain = Certificate::AllFromPem(pair.certificate_pem);
+  if (!trust.ok() || !chain.ok() || chain->empty()) return false;
+  const absl::StatusOr<CertificateIdentity> identity =
+      (*trust)->Verify(*chain->front(), *chain, CertificateRole::kNode, UnixSeconds());
+  return identity.ok() && identity->name == node.name;
+}
+
 absl::Status CheckSameCluster(const Config& config, const Joined& offer, bool accept_new_ca) {
   const auto refuse = [](std::string_view code, const std::string& message) {
     return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, code, message), "state",

@@ -41,6 +41,9 @@ class PendingKey {
 // The private key that the node has used so far; empty if it cannot be read. The caller wipes it.
 std::string PreviousKey(const Config& config);
 
+// Whether the node's certificate is for its name, and is valid now according to its own files.
+bool HasValidCertificate(const Config& config);
+
 // Whether `offer` is from the cluster that this host's files belong to. FAILED_PRECONDITION
 // JOIN_OTHER_CLUSTER: it has another name. JOIN_OTHER_CA: it has an unrelated CA, and
 // `accept_new_ca` is false.

@@ -195,6 +195,11 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
 
 std::string DoneLine(const JoinedHost& host) {
   const std::string where = host.joined.cluster + " as " + host.name;
+  if (host.has_left) {
+    return "This host joined cluster " + where +
+           " and later left it. Nothing was changed. To bring the node back, run: " +
+           StartCommand(host.place);
+  }
   if (host.is_repeat) {
     return "This host has already joined cluster " + where +
            (host.is_changed ? ". Started sottod." : ". Nothing was changed.");
@@ -211,8 +216,9 @@ int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags&
   const absl::StatusOr<JoinedHost> host =
       config.empty() ? Join(context, token, flags) : Rejoin(context, config, token, flags);
   if (!host.ok()) return context.Fail(host.status());
+  const bool is_stopped = flags.no_start || host->has_left;
   const absl::StatusOr<std::vector<std::string>> members =
-      flags.no_start ? std::vector<std::string>() : Meet(context, *host);
+      is_stopped ? std::vector<std::string>() : Meet(context, *host);
   if (!members.ok()) return context.Fail(members.status());
   const Joined& joined = host->joined;
   boost::json::value found_at;
@@ -223,6 +229,7 @@ int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags&
                          {"found_at", found_at},
                          {"changed", host->is_changed},
                          {"rejoined", host->is_rejoin},
+                         {"left", host->has_left},
                          {"members", boost::json::array(members->begin(), members->end())}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
     if (flags.no_start && context.flags().quiet) return;
@@ -231,7 +238,7 @@ int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags&
       out << " Start the node with: " << Escape(StartCommand(host->place));
     }
     out << '\n' << host->address_choice;
-    if (flags.no_start) return;
+    if (is_stopped) return;
     out << "Members:";
     for (const std::string& member : *members) out << ' ' << member;
     out << '\n';

@@ -22,6 +22,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
+#include "store/peer_book.h"
 
 namespace sotto::cli {
 namespace {
@@ -72,11 +73,40 @@ absl::Status MakeStateDirectory(const Host& host) {
                     "cannot set the owner of " + path);
 }
 
-// Everything that can refuse the rejoin, before the daemon stops and the token is used.
+// A token does not name its CA. But a refusal comes from the token's issuer, so the token is for
+// this cluster if a member has the issuer's address.
+bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Status& refusal) {
+  const std::string code = ErrorCode(refusal);
+  if (code != "NAME_TAKEN" && code != "TOKEN_USED_UP" && code != "TOKEN_ENDED" &&
+      code != "TOKEN_UNKNOWN") {
+    return false;
+  }
+  std::vector<std::string> known;
+  if (host.daemon.pid == 0) known = host.config.gossip.join;
+  if (host.daemon.has_peers) {
+    const boost::json::value members =
+        ApiClient(host.config.admin.socket, 2).Get("/v1/members").value_or(nullptr);
+    for (const boost::json::value& member : ArrayOf(Member(members, "data"))) {
+      if (TextOf(Member(member, "state")) != "alive") continue;
+      for (const boost::json::value& address : ArrayOf(Member(member, "addresses"))) {
+        known.push_back(TextOf(address));
+      }
+    }
+  }
+  std::vector<std::string> issuer = token.dns_names;
+  for (const Endpoint& address : token.addresses) issuer.push_back(ToString(address));
+  return std::find_first_of(known.begin(), known.end(), issuer.begin(), issuer.end()) !=
+         known.end();
+}
+
+// Everything that can refuse the rejoin, before the daemon stops and the token is used. `refusal`
+// gets the issuer's own answer.
 absl::StatusOr<Joined> Check(const Host& host, const InviteToken& token, const JoinHostFlags& flags,
-                             PendingKey* key, const std::string& previous_key) {
+                             PendingKey* key, const std::string& previous_key,
+                             absl::Status* refusal) {
   absl::StatusOr<Joined> offer = AskWithKey(token, host.config.node.name, key,
                                             {.check_only = true, .previous_key_pem = previous_key});
+  *refusal = offer.status();
   absl::Status status = offer.ok() ? CheckSameCluster(host.config, *offer, flags.new_ca)
                                    : Explain(host, offer.status());
   if (status.ok()) status = MakeStateDirectory(host);
@@ -118,9 +148,7 @@ bool NeedsRejoin(const Host& host) {
   for (const std::string& path : {config.tls.key, config.tls.cert, config.tls.ca}) {
     if (!FileExists(path)) return true;
   }
-  for (const char* marker : {"/rejoin-unfinished", "/left"}) {
-    if (FileExists(config.node.state_dir + marker)) return true;
-  }
+  if (FileExists(config.node.state_dir + "/rejoin-unfinished")) return true;
   if (host.daemon.pid == 0 || host.daemon.has_peers) return false;
   const boost::json::value status =
       ApiClient(config.admin.socket, 2).Get("/v1/status").value_or(nullptr);
@@ -131,12 +159,30 @@ bool NeedsRejoin(const Host& host) {
   });
 }
 
+// Whether the host can take part in its cluster with the files that it has.
+bool IsMember(const Host& host) {
+  if (NeedsRejoin(host)) return false;
+  return host.daemon.has_peers ||
+         (!FileExists(host.config.node.state_dir + "/revoked") && HasValidCertificate(host.config));
+}
+
+bool HasLeft(const Host& host) {
+  const Config::Node& node = host.config.node;
+  if (FileExists(node.state_dir + "/left")) return true;
+  // Release de741cc records a leave only in the peers file.
+  return host.daemon.pid == 0 && !host.config.gossip.rejoin_after_leave &&
+         PeerBook(node.state_dir, node.cluster, node.name).left();
+}
+
 absl::StatusOr<JoinedHost> Repeat(Context& context, const Host& host, const SetupRequest& request) {
   const std::vector<std::string> differences = Differences(host, request);
   if (!differences.empty()) return SetUpDifferently(host, differences);
   JoinedHost same{host.place, host.config.node.name, {}};
   same.joined.cluster = host.config.node.cluster;
   same.is_repeat = true;
+  same.has_left = HasLeft(host);
+  same.is_changed = false;
+  if (same.has_left) return same;
   SOTTO_ASSIGN_OR_RETURN(same.is_changed, Resume(context, host, request.options));
   PendingKey(host.config.tls.key).Remove();  // left by a join whose start failed
   return same;
@@ -173,7 +219,9 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   SOTTO_ASSIGN_OR_RETURN(const Host host, FindConfiguredHost(config_path));
   const Config& config = host.config;
   const SetupRequest request{ToString(token), flags};
-  if (WasSetUpBy(config, request) && !NeedsRejoin(host)) return Repeat(context, host, request);
+  if (WasSetUpBy(config, request) && (HasLeft(host) ? IsMember(host) : !NeedsRejoin(host))) {
+    return Repeat(context, host, request);
+  }
   if (!flags.name.empty() && flags.name != config.node.name) {
     return AlreadySetUp(host,
                         "A host keeps its name when it rejoins, but --name is " + flags.name + ".");
@@ -182,7 +230,15 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   SOTTO_RETURN_IF_ERROR(key.Open());
   std::string previous_key = PreviousKey(config);
   const absl::Cleanup wipe_key = [&previous_key] { WipeText(&previous_key); };
-  SOTTO_ASSIGN_OR_RETURN(Joined joined, Check(host, token, flags, &key, previous_key));
+  absl::Status refusal;
+  absl::StatusOr<Joined> offer = Check(host, token, flags, &key, previous_key, &refusal);
+  if (IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
+    context.Note(
+        "The token was not used. To get a new certificate, use a new token from `sotto invite " +
+        config.node.name + "`.");
+    return Repeat(context, host, request);
+  }
+  SOTTO_ASSIGN_OR_RETURN(Joined joined, std::move(offer));
   WipeGift(&joined);
   SOTTO_ASSIGN_OR_RETURN(joined, StopAndAsk(context, host, token, &key, previous_key));
   UseAnsweringAddress(&joined);

@@ -22,9 +22,10 @@ struct JoinedHost {
   std::string name;
   Joined joined;  // without its secrets
   bool is_rejoin = false;
-  bool is_repeat = false;  // the host had already joined with this token; `joined` has no address
+  bool is_repeat = false;  // the host had already joined; `joined` has no address
   bool is_changed = true;
   std::string address_choice = {};  // see AddressChoiceText
+  bool has_left = false;            // a repeat after `sotto leave`, which does not start sottod
 };
 
 // The configuration file that the flags refer to; empty if it does not exist.
@@ -38,7 +39,8 @@ absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& n
 // This replaces the issuer's own address with the one that answered.
 void UseAnsweringAddress(Joined* joined);
 
-// With the token that the host has already joined with, it only starts sottod if needed.
+// It only starts sottod, if needed, for a member whose token is the one that it joined with, or is
+// one of its own cluster that cannot be used to rejoin.
 // A refusal leaves the files, the daemon and the token as they were. ALREADY_EXISTS HOST_SET_UP:
 // the token is not for rejoining this host. Codes of AskToJoin, host_identity.h and StartHost.
 absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,
