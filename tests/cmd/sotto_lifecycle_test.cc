@@ -267,6 +267,16 @@ TEST_F(Lifecycle, InitAndResetRemoveTheTemporaryFilesOfAKilledInit) {
                                       Key("edge.recovery.before-reset")));
 }
 
+TEST_F(Lifecycle, InitChecksTheAdvertisedAddressEvenWithoutAStart) {
+  for (const char* address : {"0.0.0.0", "[::]:7950", "224.0.0.1"}) {
+    const RunResult result = RunSotto(
+        {"init", "edge", "--dir", Path("b"), "--name", "b", "--advertise", address, "--no-start"});
+    EXPECT_NE(result.exit, 0) << address;
+    EXPECT_THAT(result.err, HasSubstr("--advertise"));
+    EXPECT_TRUE(fs::is_empty(Path("b"))) << address;
+  }
+}
+
 TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {
   const std::string secret(100, 'q');
   const Variable token("SOTTO_TOKEN", "sotto1-" + secret);

@@ -288,6 +288,15 @@ TEST_F(TokenRejoin, AMemberAcceptsATokenOfItsOwnClusterAndStaysOutAfterALeave) {
   EXPECT_EQ(Pki(2), pki);
 }
 
+TEST_F(TokenRejoin, BadOptionsDoNotUseTheTokenEvenWithoutAStart) {
+  const std::string token = Invite(1);
+  for (const char* option : {"--advertise=0.0.0.0", "--tag=a:b=c"}) {
+    EXPECT_NE(Sotto({"join", token, "--dir", Dir(3), "--name", Name(2), "--no-start", option}).exit,
+              0);
+  }
+  EXPECT_EQ(Join(2, token).exit, 0);
+}
+
 TEST_F(TokenRejoin, ALostStateDirectoryWithOtherPathsAndAFailedFirstAttempt) {
   Add(2);
   Kill(2);

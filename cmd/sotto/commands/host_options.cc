@@ -116,11 +116,11 @@ absl::StatusOr<FirstConfig> SettingsOf(const HostOptions& options, const HostPla
   return first;
 }
 
-absl::Status CheckBind(const FirstConfig& first) {
+absl::Status CheckBind(const FirstConfig& first, bool no_start) {
   ConfigResult loaded;
-  loaded.config.gossip.bind = first.bind;
+  loaded.config.gossip.bind = no_start ? std::vector<std::string>() : first.bind;
   loaded.config.gossip.advertise = first.advertise;
-  ChooseAddresses(&loaded, LookAtThisHost());
+  if (!no_start) ChooseAddresses(&loaded, LookAtThisHost());
   if (loaded.ok()) loaded.findings = CheckAddresses(loaded.config, std::nullopt, false);
   for (const ConfigFinding& finding : loaded.findings) {
     if (finding.level != FindingLevel::kError) continue;

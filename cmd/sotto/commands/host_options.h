@@ -27,8 +27,9 @@ void AddHostOptions(Verb& verb, HostOptions* options, const std::string& default
 // placeholder. ADDRESS_INVALID, USAGE, CONFIG_INVALID.
 absl::StatusOr<FirstConfig> SettingsOf(const HostOptions& options, const HostPlace& place);
 
-// Whether this host can listen on the addresses of --bind.
-absl::Status CheckBind(const FirstConfig& first);
+// Whether this host can listen on the addresses of --bind, and others can send to it. With
+// `no_start`, only literal addresses of --advertise are checked: the network may not be up yet.
+absl::Status CheckBind(const FirstConfig& first, bool no_start);
 
 // Lines that name the chosen addresses and the host's other ones. Empty if there was no choice.
 std::string AddressChoiceText(const std::vector<std::string>& bind, const HostPlace& place);

@@ -175,7 +175,7 @@ absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
   RemoveUnfinishedWrites(place, flags);
   SOTTO_ASSIGN_OR_RETURN(FirstConfig first, SettingsOf(flags, place));
   SOTTO_ASSIGN_OR_RETURN(first.params.store_url, StoreUrlOf(flags));
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckBind(first));
+  SOTTO_RETURN_IF_ERROR(CheckBind(first, flags.no_start));
   StorePassword password;
   SOTTO_RETURN_IF_ERROR(password.Read(flags, place));
   SOTTO_RETURN_IF_ERROR(password.Install());

@@ -127,7 +127,7 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   }
   // Bad options must not use up the token.
   SOTTO_ASSIGN_OR_RETURN(FirstConfig first, SettingsOf(flags, place));
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckBind(first));
+  SOTTO_RETURN_IF_ERROR(CheckBind(first, flags.no_start));
   StorePassword password;
   SOTTO_RETURN_IF_ERROR(password.Read(flags, place));
   first.params.name = name;
