@@ -277,6 +277,25 @@ TEST_F(Lifecycle, InitChecksTheAdvertisedAddressEvenWithoutAStart) {
   }
 }
 
+TEST_F(Lifecycle, AnInterruptedRestoreCanBeRepeatedWithTheSameBackup) {
+  Write("backup", Backup("a"));
+  ASSERT_EQ(Restore("b").exit, 0);
+  const auto whole = Files("b");
+  EXPECT_EQ(Restore("b").exit, 0);
+  for (const char* name : {"b/sottod.toml", "b/state/authority/ca.key"}) fs::remove(Path(name));
+  Write("b/state/authority/.ca.key.12.3.new", "half");
+  const RunResult again = Restore("b");
+  EXPECT_EQ(again.exit, 0) << again.err;
+  EXPECT_EQ(Files("b"), whole);
+  for (const char* name : {"b/state/authority/other", "b/state/roster", "b/pki/node.key"}) {
+    Write(name, "not from this backup");
+    const auto before = Files("b");
+    EXPECT_EQ(Restore("b").exit, 5) << name;
+    EXPECT_EQ(Files("b"), before);
+    fs::remove(Path(name));
+  }
+}
+
 TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {
   const std::string secret(100, 'q');
   const Variable token("SOTTO_TOKEN", "sotto1-" + secret);

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <boost/json/object.hpp>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
+#include "cmd/sotto/commands/unfinished_writes.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
@@ -24,6 +26,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/file_rules.h"
+#include "store/node_state.h"
 #include "store/store_url.h"
 
 namespace sotto::cli {
@@ -49,8 +52,29 @@ absl::StatusOr<Archive> ReadArchive(Context& context, const std::string& file) {
   return DecodeArchive(bytes);
 }
 
+// Whether an interrupted restore of the same backup can have left this file or directory.
+bool IsPartOf(const RestorePlan& plan, const std::string& path) {
+  std::error_code ignored;
+  if (std::filesystem::is_directory(std::filesystem::symlink_status(path, ignored))) {
+    const absl::StatusOr<std::vector<std::string>> names = ListDirectory(path);
+    return names.ok() && std::all_of(names->begin(), names->end(), [&](const std::string& name) {
+             return IsPartOf(plan, path + "/" + name);
+           });
+  }
+  const std::string name = std::filesystem::path(path).filename();
+  if (name.starts_with('.') && name.ends_with(".new")) return true;
+  // The check of the restored configuration opens the database.
+  if (name == "sotto.db-shm") return true;
+  const absl::StatusOr<std::string> content = ReadPlainFile(path, kArchiveBytesMax);
+  if (!content.ok()) return false;
+  if (name == "lock" || name == "sotto.db-wal") return content->empty();
+  return std::any_of(plan.files.begin(), plan.files.end(), [&](const auto& file) {
+    return file.first == path && file.second == *content;
+  });
+}
+
 // A restore never overwrites a file, and never mixes the backup with the state of another time.
-absl::Status CheckVacant(const HostPlace& place) {
+absl::Status CheckVacant(const HostPlace& place, const RestorePlan& plan) {
   std::vector<std::string> paths = {place.config, place.folder + "/conf.d/" + kRestoreDropIn};
   for (const char* file : {"node.key", "node.crt"}) paths.push_back(place.Pki(file));
   SOTTO_ASSIGN_OR_RETURN(const std::vector<StateEntry> entries, ListState(place.state_dir));
@@ -58,7 +82,11 @@ absl::Status CheckVacant(const HostPlace& place) {
     const bool is_harmless = entry.kind == StateKind::kForeign || entry.name == "sottod.log";
     if (!is_harmless) paths.push_back(place.state_dir + "/" + entry.name);
   }
-  const auto found = std::find_if(paths.begin(), paths.end(), FileExists);
+  const bool may_resume =
+      FileExists(place.state_dir + "/lock") && !NodeState::IsInUse(place.state_dir);
+  const auto found = std::find_if(paths.begin(), paths.end(), [&](const std::string& path) {
+    return FileExists(path) && !(may_resume && IsPartOf(plan, path));
+  });
   if (found == paths.end()) return absl::OkStatus();
   const absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
                                          *found + " already exists, and nothing was changed");
@@ -72,9 +100,10 @@ absl::StatusOr<RestorePlan> Prepare(Context& context, const Flags& flags, const 
   SOTTO_RETURN_IF_ERROR(CheckTarget(context, flags.dir, place.socket));
   SOTTO_RETURN_IF_ERROR(CheckSocketPath(place.socket));
   SOTTO_ASSIGN_OR_RETURN(const Archive archive, ReadArchive(context, flags.file));
-  SOTTO_RETURN_IF_ERROR(CheckVacant(place));
-  if (place.is_service) SOTTO_RETURN_IF_ERROR(PlaceFor("").status());
-  return PlanRestore(archive, place);
+  absl::StatusOr<RestorePlan> plan = PlanRestore(archive, place);
+  SOTTO_RETURN_IF_ERROR(plan.ok() ? CheckVacant(place, *plan) : CheckVacant(place, {}));
+  if (place.is_service && !FileExists(place.config)) SOTTO_RETURN_IF_ERROR(PlaceFor("").status());
+  return plan;
 }
 
 // The checksum does not prove who wrote a backup, and these settings reach beyond the node's files.
@@ -102,13 +131,14 @@ bool ConfirmSettings(Context& context, const Flags& flags, const Config& config)
 absl::Status WriteFiles(const RestorePlan& plan, const HostPlace& place) {
   SOTTO_RETURN_IF_ERROR(MakeFolders(place.folder, 0700));
   const AuthorityLock one_command_at_a_time(place.folder);
-  SOTTO_RETURN_IF_ERROR(CheckVacant(place));
-  // With this file, `sotto reset` recognizes what an interrupted restore has left.
+  SOTTO_RETURN_IF_ERROR(CheckVacant(place, plan));
+  // With this file, `reset` and `restore` recognize what an interrupted restore has left.
   std::vector<std::pair<std::string, std::string>> files = {{place.state_dir + "/lock", ""}};
   files.insert(files.end(), plan.files.begin(), plan.files.end());
   std::vector<std::string> written;
   for (const auto& [path, content] : files) {
-    if (FileExists(path) && ReadPlainFile(path).value_or("") == content) continue;
+    for (const std::string& temporary : UnfinishedWritesOf(path)) unlink(temporary.c_str());
+    if (FileExists(path) && ReadPlainFile(path, kArchiveBytesMax).value_or("") == content) continue;
     absl::Status status = MakeFolders(FolderOf(path), 0700);
     if (status.ok()) status = AtomicCreate(path, content, path == place.config ? 0644 : 0600);
     if (status.ok()) {

@@ -40,6 +40,7 @@ absl::Status Stage(const Archive& archive, const HostPlace& place, const std::st
     }
   }
   for (const std::string& path : DropInsOf(place)) {
+    if (path.ends_with(std::string("/") + kRestoreDropIn)) continue;  // of an interrupted restore
     SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadPlainFile(path));
     SOTTO_RETURN_IF_ERROR(
         AtomicWrite(stage + "/conf.d" + path.substr(path.rfind('/')), text, 0600));
