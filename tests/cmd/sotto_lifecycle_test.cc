@@ -1,7 +1,11 @@
 // sotto backup, restore and reset on a node that is not running, and the environment's effect on
 // commands. tests/e2e/token_rejoin_test.cc has the cases with running daemons.
+#include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <poll.h>
+#include <sys/file.h>
+#include <sys/inotify.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -10,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "cmd/sotto/lifecycle/archive.h"
@@ -294,6 +299,24 @@ TEST_F(Lifecycle, AnInterruptedRestoreCanBeRepeatedWithTheSameBackup) {
     EXPECT_EQ(Files("b"), before);
     fs::remove(Path(name));
   }
+}
+
+TEST_F(Lifecycle, ResetWaitsForADaemonThatHasClosedItsSocketButNotExited) {
+  const int lock = open(Path("a/state/lock").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600);
+  ASSERT_EQ(flock(lock, LOCK_EX), 0);
+  pollfd watch{inotify_init1(IN_CLOEXEC), POLLIN, 0};
+  ASSERT_GE(inotify_add_watch(watch.fd, Path("a/state/lock").c_str(), IN_OPEN), 0);
+  // It exits after the command has tested the lock twice.
+  const std::jthread daemon([lock, &watch] {
+    inotify_event event{};
+    for (int tests = 0; tests < 2 && poll(&watch, 1, 30'000) == 1; ++tests) {
+      EXPECT_GT(read(watch.fd, &event, sizeof event), 0);
+    }
+    close(watch.fd);
+    close(lock);
+  });
+  const RunResult result = Reset("a");
+  EXPECT_EQ(result.exit, 0) << result.err;
 }
 
 TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {

@@ -5,6 +5,7 @@
 #include <sys/un.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <fstream>
 #include <thread>
@@ -96,14 +97,16 @@ HostDaemon FindDaemon(const Config& config) {
 }
 
 absl::Status StopDaemon(const Config& config, const HostDaemon& daemon) {
-  bool is_stopping = !daemon.unit.empty() && RunProgram({"systemctl", "stop", daemon.unit}) == 0;
+  if (!daemon.unit.empty()) RunProgram({"systemctl", "stop", daemon.unit});
+  // A daemon that is already exiting has closed its socket, so it has no known process id.
+  bool may_stop = true;
   if (IsRunning(daemon.pid)) {
-    is_stopping = kill(daemon.pid, SIGTERM) == 0;
+    may_stop = kill(daemon.pid, SIGTERM) == 0 || errno == ESRCH;
     kill(daemon.pid, SIGCONT);
   }
   const auto end = std::chrono::steady_clock::now() + kStopWithin;
   while (IsRunning(daemon.pid) || NodeState::IsInUse(config.node.state_dir)) {
-    if (!is_stopping || std::chrono::steady_clock::now() >= end) {
+    if (!may_stop || std::chrono::steady_clock::now() >= end) {
       return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
                                  "cannot stop the sottod that uses " + config.node.state_dir),
                       "do", "Stop sottod, then run the same command again with --no-start.");
