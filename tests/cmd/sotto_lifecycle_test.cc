@@ -319,6 +319,16 @@ TEST_F(Lifecycle, ResetWaitsForADaemonThatHasClosedItsSocketButNotExited) {
   EXPECT_EQ(result.exit, 0) << result.err;
 }
 
+TEST_F(Lifecycle, InitWarnsThatItDoesNotWriteTheFileInSottoConfig) {
+  const Variable config("SOTTO_CONFIG", Path("b/sottod.toml"));
+  const RunResult elsewhere = Init("c");
+  EXPECT_EQ(elsewhere.exit, 0) << elsewhere.err;
+  EXPECT_THAT(elsewhere.err,
+              HasSubstr("uses " + Path("c/sottod.toml") + ", not " + Path("b/sottod.toml")));
+  EXPECT_FALSE(fs::exists(Path("b")));
+  EXPECT_THAT(Init("b").err, Not(HasSubstr("warning")));
+}
+
 TEST_F(Lifecycle, AVariableAffectsOnlyItsCommandAndATokenIsNeverPrinted) {
   const std::string secret(100, 'q');
   const Variable token("SOTTO_TOKEN", "sotto1-" + secret);

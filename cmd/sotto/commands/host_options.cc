@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <ostream>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -12,6 +13,7 @@
 #include "cmd/config/own_address.h"
 #include "cmd/sotto/commands/token_text.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
@@ -114,6 +116,23 @@ absl::StatusOr<FirstConfig> SettingsOf(const HostOptions& options, const HostPla
   first.params.socket = place.socket;
   SOTTO_RETURN_IF_ERROR(LoadConfigText(FirstConfigText(first), place.config).status());
   return first;
+}
+
+void IgnoreOtherConfig(Context& context, const HostOptions& options) {
+  std::string& given = context.flags().config;
+  const std::string used =
+      options.dir.empty() ? std::string(kDefaultConfigPath) : options.dir + "/sottod.toml";
+  const auto resolve = [](const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
+  };
+  if (given.empty() || resolve(given) == resolve(used)) return;
+  context.err()
+      << Escape(
+             "warning: This command uses " + used + ", not " + given +
+             " from --config or SOTTO_CONFIG. Only --dir DIR chooses where a new node's files go.")
+      << '\n';
+  given.clear();
 }
 
 absl::Status CheckBind(const FirstConfig& first, bool no_start) {

@@ -27,6 +27,10 @@ void AddHostOptions(Verb& verb, HostOptions* options, const std::string& default
 // placeholder. ADDRESS_INVALID, USAGE, CONFIG_INVALID.
 absl::StatusOr<FirstConfig> SettingsOf(const HostOptions& options, const HostPlace& place);
 
+// A new node's files go to --dir or to the package's directories. If --config or SOTTO_CONFIG names
+// another file, this prints a warning and makes the rest of the command ignore that file.
+void IgnoreOtherConfig(Context& context, const HostOptions& options);
+
 // Whether this host can listen on the addresses of --bind, and others can send to it. With
 // `no_start`, only literal addresses of --advertise are checked: the network may not be up yet.
 absl::Status CheckBind(const FirstConfig& first, bool no_start);

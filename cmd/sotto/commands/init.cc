@@ -273,6 +273,7 @@ int PrintNotStarted(Context& context, const Flags& flags, const Founded& founded
 }
 
 int RunInit(Context& context, const Flags& flags) {
+  IgnoreOtherConfig(context, flags);
   const std::string config =
       flags.dir.empty() ? std::string(kDefaultConfigPath) : flags.dir + "/sottod.toml";
   if (FileExists(config)) {

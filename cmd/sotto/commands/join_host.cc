@@ -213,6 +213,7 @@ std::string DoneLine(const JoinedHost& host) {
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags) {
   std::signal(SIGPIPE, SIG_IGN);  // the other end may go while we speak
   const std::string config = ExistingConfig(context, flags);
+  if (config.empty()) IgnoreOtherConfig(context, flags);
   const absl::StatusOr<JoinedHost> host =
       config.empty() ? Join(context, token, flags) : Rejoin(context, config, token, flags);
   if (!host.ok()) return context.Fail(host.status());
