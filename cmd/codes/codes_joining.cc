@@ -49,10 +49,12 @@ constexpr CodeInfo kPages[] = {
      "The host count, validity period or node name is invalid, or this node has no address that "
      "other hosts can reach.",
      "See `sotto invite --help` for the allowed values, and check gossip.advertise."},
-    {"ISSUER_NOT_SYNCED", "The issuer cannot tell whether the join token is still valid.",
-     "It has reached no member since it started, and another issuer may have revoked the token.",
-     "Start or reconnect another member, or create a new token on this issuer. If the other issuer "
-     "will not return, run `sotto forget NAME` for it."},
+    {"ISSUER_NOT_SYNCED",
+     "The issuer cannot tell whether the join token is valid or the node name is free.",
+     "It has reached no member since it started, and another issuer may have revoked the token. Or "
+     "it is cut off, and the name's last host may still be running.",
+     "Start or reconnect the other members, or run `sotto forget NAME` for those that will not "
+     "return. Otherwise create a token on this issuer with `sotto invite NAME`."},
     {"ISSUER_NOT_TRUSTED",
      "The members do not trust the CA that this node uses to issue certificates.",
      "The cluster's CA was replaced, or this CA belongs to another cluster.",

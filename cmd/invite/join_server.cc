@@ -409,6 +409,7 @@ absl::StatusOr<NameReuse> JoinServer::Impl::CheckName(const Applicant& applicant
                     applicant.in_use, std::nullopt,    DownState(name) == MemberState::kDead,
                     UnixMillis()};
     if (member != view->members.end()) facts.state = member->state;
+    facts.is_cut_off = MayBeCutOff(*view, EphemeralDelays(*node_));
     SOTTO_ASSIGN_OR_RETURN(const NameReuse reuse, PlanNameReuse(facts, trust->record()));
     if (reuse.is_own) return reuse;
   }

@@ -48,6 +48,13 @@ absl::Status Taken(const std::string& message) {
 absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
   const std::string& name = facts.applicant.name;
   const int64_t ephemeral_s = facts.grant.mark.ephemeral_s;
+  if (facts.is_cut_off) {
+    return CodedError(
+        absl::StatusCode::kPermissionDenied, "ISSUER_NOT_SYNCED",
+        absl::StrCat("the issuer is isolated or in the minority, so it cannot tell whether a host "
+                     "named ",
+                     name, " is still running"));
+  }
   const bool is_listed =
       facts.state && facts.in_use != nullptr && AdmittedMs(*facts.in_use) >= admitted_ms;
   if (is_listed ? facts.state == MemberState::kDead : facts.is_awaited) {
@@ -71,6 +78,18 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
 std::string KeyHashOf(std::string_view public_key_der) {
   const Hash256 hash = Sha256(public_key_der);
   return std::string(hash.bytes.begin(), hash.bytes.end());
+}
+
+bool MayBeCutOff(const NodeView& view, const std::map<std::string, int64_t>& delays_s) {
+  if (!view.standing.isolated && !view.standing.minority) return false;
+  return std::ranges::any_of(view.members, [&](const MemberInfo& member) {
+    const auto delay = delays_s.find(member.name);
+    // An evicted member has no address.
+    const bool has_gone = member.state == MemberState::kLeft ||
+                          member.state == MemberState::kForgotten ||
+                          member.claims->addresses.empty();
+    return !member.is_self && !has_gone && (delay == delays_s.end() || delay->second == 0);
+  });
 }
 
 absl::StatusOr<NameReuse> PlanNameReuse(const NameFacts& facts, const ClusterRecord& record) {

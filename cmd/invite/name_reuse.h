@@ -8,6 +8,7 @@
 #define SOTTO_CMD_INVITE_NAME_REUSE_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,6 +16,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/invite/invitations.h"
 #include "crypto/certificate.h"
+#include "gossip/node.h"
 
 namespace sotto {
 
@@ -22,6 +24,11 @@ inline constexpr std::string_view kSupersededKind = "superseded";
 
 // The `key_hash` of a guest with this public key.
 std::string KeyHashOf(std::string_view public_key_der);
+
+// Whether hosts that seem gone may be running beside other permanent members. The only permanent
+// member cannot tell its isolation from a scale-in to zero, so it never counts as cut off.
+// `delays_s` is the result of EphemeralDelays.
+bool MayBeCutOff(const NodeView& view, const std::map<std::string, int64_t>& delays_s);
 
 // What an issuer knows about a name that no live member has.
 struct NameFacts {
@@ -32,6 +39,7 @@ struct NameFacts {
   std::optional<MemberState> state;  // in the member table
   bool is_awaited = false;           // the roster counts a permanent host of this name as dead
   int64_t now_unix_ms = 0;
+  bool is_cut_off = false;  // the result of MayBeCutOff
 };
 
 struct NameReuse {
@@ -41,6 +49,7 @@ struct NameReuse {
 };
 
 // NAME_TAKEN: the name is the token's own, but its host has neither left nor been forgotten.
+// ISSUER_NOT_SYNCED: the issuer is cut off, so it cannot know that.
 absl::StatusOr<NameReuse> PlanNameReuse(const NameFacts& facts, const ClusterRecord& record);
 
 RecordEntry SupersededEntry(const Invitations::Guest& successor, int64_t until_ms);

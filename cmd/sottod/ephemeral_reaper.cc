@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "cmd/invite/name_reuse.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "store/certificates/ephemeral_members.h"
@@ -22,13 +23,15 @@ bool HasStopped(const MemberInfo& member) {
 }  // namespace
 
 std::vector<std::string> DueToForget(const NodeView& view,
-                                     const std::map<std::string, int64_t>& delays_s, Instant now) {
+                                     const std::map<std::string, int64_t>& delays_s, Instant now,
+                                     Instant cut_off_at) {
   const auto delay_of = [&](const MemberInfo& member) {
     const auto found = delays_s.find(member.name);
     return found == delays_s.end() ? 0 : found->second;
   };
   const auto self = std::ranges::find_if(view.members, &MemberInfo::is_self);
   if (self == view.members.end() || HasStopped(*self) || delay_of(*self) > 0) return {};
+  if (MayBeCutOff(view, delays_s)) return {};
   const bool is_first = std::none_of(view.members.begin(), self, [&](const MemberInfo& member) {
     return member.state <= MemberState::kSuspect && delay_of(member) == 0;
   });
@@ -36,7 +39,8 @@ std::vector<std::string> DueToForget(const NodeView& view,
   for (const MemberInfo& member : view.members) {
     const int64_t delay_s = delay_of(member);
     if (delay_s == 0 || !HasStopped(member)) continue;
-    if (now - member.since < Duration::Seconds(delay_s + (is_first ? 0 : kOthersWaitS))) continue;
+    const Instant since = std::max(member.since, cut_off_at);
+    if (now - since < Duration::Seconds(delay_s + (is_first ? 0 : kOthersWaitS))) continue;
     names.push_back(member.name);
   }
   return names;
@@ -45,12 +49,15 @@ std::vector<std::string> DueToForget(const NodeView& view,
 EphemeralReaper::EphemeralReaper(Node* node, Forget forget, LogSink log)
     : node_(node), forget_(std::move(forget)), log_(std::move(log)) {}
 
-std::vector<std::string> EphemeralReaper::Due() const {
+std::vector<std::string> EphemeralReaper::Due() {
   const std::shared_ptr<const NodeView> view = node_->View();
   if (std::ranges::none_of(view->members, HasStopped) || !node_->IsResponsive(kNodePatience)) {
     return {};
   }
-  return DueToForget(*view, EphemeralDelays(*node_), Instant::FromNanos(SteadyNanos()));
+  const std::map<std::string, int64_t> delays_s = EphemeralDelays(*node_);
+  if (MayBeCutOff(*view, delays_s)) cut_off_at_ns_ = SteadyNanos();
+  return DueToForget(*view, delays_s, Instant::FromNanos(SteadyNanos()),
+                     Instant::FromNanos(cut_off_at_ns_));
 }
 
 void EphemeralReaper::Tick() {

@@ -24,8 +24,12 @@ namespace sotto {
 // Only permanent members forget. Members never stop dialing a permanent member, so the two sides of
 // a partition find each other again. The live permanent member with the lowest name goes first, and
 // the others wait a little longer, so that one statement usually suffices.
+//
+// A node that may be cut off forgets nobody. The delays start again at `cut_off_at`, when it last
+// was, so that the hosts on the other side have time to return.
 std::vector<std::string> DueToForget(const NodeView& view,
-                                     const std::map<std::string, int64_t>& delays_s, Instant now);
+                                     const std::map<std::string, int64_t>& delays_s, Instant now,
+                                     Instant cut_off_at = Instant());
 
 class EphemeralReaper {
  public:
@@ -38,12 +42,13 @@ class EphemeralReaper {
   void Tick();
 
  private:
-  std::vector<std::string> Due() const;
+  std::vector<std::string> Due();
   void Work();
 
   Node* const node_;
   const Forget forget_;
   const LogSink log_;
+  std::atomic<int64_t> cut_off_at_ns_{0};
   std::atomic<bool> is_working_{false};
   std::atomic<bool> is_stopping_{false};
   WorkerPool worker_{"sotto-reaper", 1};  // last, so that it stops first

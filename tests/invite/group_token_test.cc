@@ -174,6 +174,8 @@ TEST_F(GroupTest, ReuseBesideAnEarlierReleaseLeavesHalfOfTheEvictions) {
     Host host = Launch(token, name);
     Leave(&host, name);
   }
+  SOTTO_ASSERT_OK(earlier->Leave(kWithin));
+  ASSERT_TRUE(Becomes(*node_, "gw-old", MemberState::kLeft));
   earlier = nullptr;
   SOTTO_ASSERT_OK(Ask(token, "web-1"));
   EXPECT_EQ(node_->Trust()->evictions().size(), 1u);
@@ -337,6 +339,42 @@ TEST_F(GroupTest, AnIssuerRemembersABoundedNumberOfHosts) {
   EXPECT_THAT(copy(), IsOkAndHolds(IsEmpty())) << "all are members";
   hosts.resize(1);
   EXPECT_THAT(copy(), IsOkAndHolds(ElementsAre("web-1", "web-2")));
+}
+
+TEST_F(GroupTest, ACutOffIssuerReusesNoName) {
+  const InviteToken token = Invite({.group = "web", .ephemeral_s = 600});
+  Host host = Launch(token, "web-1");
+  Leave(&host, "web-1");
+  Launch(Invite(), "gw-2");
+  ASSERT_TRUE(Eventually([&] { return node_->View()->standing.isolated; }, kWithin));
+  EXPECT_THAT(Ask(token, "web-1"), HasCode("ISSUER_NOT_SYNCED"));
+  SOTTO_EXPECT_OK(Verify(host.joined));
+  SOTTO_EXPECT_OK(Ask(token, "web-2"));
+  SOTTO_ASSERT_OK(node_->Forget("gw-2"));
+  ASSERT_TRUE(Becomes(*node_, "gw-2", MemberState::kForgotten));
+  SOTTO_EXPECT_OK(Ask(token, "web-1"));
+}
+
+TEST(DueToForget, ACutOffMemberWaitsUnlessItIsTheOnlyPermanentOne) {
+  for (bool Standing::*flag : {&Standing::isolated, &Standing::minority}) {
+    NodeView view;
+    for (const char* name : {"a", "b", "e"}) view.members.emplace_back().name = name;
+    const auto claims = std::make_shared<AliveClaims>();
+    claims->addresses = {*ParseEndpoint("127.0.0.2:7950")};
+    for (MemberInfo& member : view.members) member.claims = claims;
+    view.members[0].is_self = true;
+    view.members[1].state = view.members[2].state = MemberState::kDead;
+    const auto due = [&](int64_t now_s, int64_t cut_off_s) {
+      return DueToForget(view, {{"e", 60}}, Instant() + Duration::Seconds(now_s),
+                         Instant() + Duration::Seconds(cut_off_s));
+    };
+    EXPECT_THAT(due(159, 100), IsEmpty());
+    EXPECT_THAT(due(160, 100), ElementsAre("e"));
+    view.standing.*flag = true;
+    EXPECT_THAT(due(9'000, 0), IsEmpty());
+    view.members[1].state = MemberState::kForgotten;
+    EXPECT_THAT(due(60, 0), ElementsAre("e"));
+  }
 }
 
 TEST(DueToForget, OnlyPermanentMembersForgetAndOnlyEphemeralOnes) {
