@@ -195,6 +195,14 @@ absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Iss
   return lines;
 }
 
+int64_t LongestEphemeralDelay(const ClusterRecord& record) {
+  int64_t longest_s = 0;
+  for (const invite::GroupToken& token : TokensIn(record)) {
+    longest_s = std::max<int64_t>(longest_s, token.ephemeral_s());
+  }
+  return longest_s;
+}
+
 void DescribeGroupTokens(const ClusterRecord& record, std::vector<TokenInfo>* tokens) {
   for (TokenInfo& token : *tokens) {
     const RecordEntry* entry = record.Find(kGroupTokenKind, token.id);

@@ -33,6 +33,9 @@ absl::Status CopyGroupTokens(const Node& node, const Issuer& issuer, const std::
 absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Issuer& issuer,
                                               Invitations& invitations);
 
+// The longest delay of any group token's ephemeral hosts, in seconds. 0: there is none.
+int64_t LongestEphemeralDelay(const ClusterRecord& record);
+
 // Fills in what only the record knows about the group tokens among `tokens`.
 void DescribeGroupTokens(const ClusterRecord& record, std::vector<TokenInfo>* tokens);
 

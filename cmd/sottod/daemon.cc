@@ -363,7 +363,8 @@ void Daemon::ServeMembers() {
   parts_.certificate_keeper->ApplyBy([this] { return backend_->UseRenewed(); });
   issuers_->Begin();
   reaper_ = std::make_unique<EphemeralReaper>(
-      parts_.node.get(), [this](const std::string& name) { return backend_->Forget(name); },
+      parts_.node.get(), parts_.keeper->reconciler().context().roster.Get().gone,
+      [this](const std::string& name) { return backend_->Forget(name); },
       [log = log_](const LogRecord& record) { log->Write(record); });
 }
 

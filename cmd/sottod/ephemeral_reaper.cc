@@ -5,15 +5,18 @@
 #include <memory>
 #include <utility>
 
+#include "cmd/invite/group_tokens.h"
 #include "cmd/invite/name_reuse.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "store/certificates/ephemeral_members.h"
 
 namespace sotto {
 namespace {
 
 constexpr int64_t kOthersWaitS = 30;
+constexpr size_t kDialedMax = 8;
 constexpr std::chrono::milliseconds kNodePatience{200};
 
 bool HasStopped(const MemberInfo& member) {
@@ -46,8 +49,23 @@ std::vector<std::string> DueToForget(const NodeView& view,
   return names;
 }
 
-EphemeralReaper::EphemeralReaper(Node* node, Forget forget, LogSink log)
-    : node_(node), forget_(std::move(forget)), log_(std::move(log)) {}
+std::vector<std::string> DropGonePeers(const std::set<std::string>& gone, PeerBook* book) {
+  std::vector<std::string> addresses;
+  for (const KnownPeer& peer : book->Peers()) {
+    if (!gone.contains(peer.name)) continue;
+    if (addresses.size() < kDialedMax) addresses.push_back(ToString(peer.addresses.front()));
+    book->Remove(peer.name);
+  }
+  return addresses;
+}
+
+EphemeralReaper::EphemeralReaper(Node* node, std::set<std::string> absent, Forget forget,
+                                 LogSink log)
+    : node_(node),
+      started_ns_(SteadyNanos()),
+      absent_(std::move(absent)),
+      forget_(std::move(forget)),
+      log_(std::move(log)) {}
 
 std::vector<std::string> EphemeralReaper::Due() {
   const std::shared_ptr<const NodeView> view = node_->View();
@@ -60,8 +78,15 @@ std::vector<std::string> EphemeralReaper::Due() {
                      Instant::FromNanos(cut_off_at_ns_));
 }
 
+bool EphemeralReaper::AreAbsentDue() const {
+  if (absent_.empty() || !node_->IsResponsive(kNodePatience)) return false;
+  const int64_t delay_s = LongestEphemeralDelay(node_->Trust()->record());
+  const int64_t waited_ns = SteadyNanos() - std::max<int64_t>(started_ns_, cut_off_at_ns_);
+  return delay_s > 0 && waited_ns >= Duration::Seconds(delay_s).nanos();
+}
+
 void EphemeralReaper::Tick() {
-  if (is_working_ || Due().empty()) return;
+  if (is_working_ || (Due().empty() && !AreAbsentDue())) return;
   is_working_ = true;
   if (!worker_.Post([this] { Work(); })) is_working_ = false;
 }
@@ -72,16 +97,33 @@ void EphemeralReaper::Work() {
     const std::shared_ptr<const NodeView> view = node_->View();
     const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
     if (is_stopping_ || member == view->members.end() || !HasStopped(*member)) continue;
-    const absl::Status status = forget_(name);
-    LogRecord record{
-        status.ok() ? LogLevel::kInfo : LogLevel::kWarn, "ephemeral_forgotten", {{"member", name}}};
-    if (!status.ok()) {
-      record.fields.emplace_back("code", ErrorCode(status));
-      record.fields.emplace_back("message", std::string(status.message()));
-    }
-    log_(record);
+    Log(name, forget_(name));
   }
+  if (AreAbsentDue()) ForgetAbsent();
   is_working_ = false;
+}
+
+void EphemeralReaper::ForgetAbsent() {
+  std::map<std::string, int64_t> delays_s = EphemeralDelays(*node_);
+  for (const std::string& name : std::exchange(absent_, {})) {
+    const std::shared_ptr<const NodeView> view = node_->View();
+    const auto self = std::ranges::find_if(view->members, &MemberInfo::is_self);
+    if (is_stopping_ || self == view->members.end() || delays_s[self->name] > 0) return;
+    if (std::ranges::find(view->members, name, &MemberInfo::name) != view->members.end()) continue;
+    const absl::Status status = forget_(name);
+    // It is unknown if it was forgotten before this start.
+    if (ErrorCode(status) != "MEMBER_UNKNOWN") Log(name, status);
+  }
+}
+
+void EphemeralReaper::Log(const std::string& name, const absl::Status& status) const {
+  LogRecord record{
+      status.ok() ? LogLevel::kInfo : LogLevel::kWarn, "ephemeral_forgotten", {{"member", name}}};
+  if (!status.ok()) {
+    record.fields.emplace_back("code", ErrorCode(status));
+    record.fields.emplace_back("message", std::string(status.message()));
+  }
+  log_(record);
 }
 
 }  // namespace sotto

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -16,6 +17,7 @@
 #include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node.h"
+#include "store/peer_book.h"
 
 namespace sotto {
 
@@ -31,11 +33,18 @@ std::vector<std::string> DueToForget(const NodeView& view,
                                      const std::map<std::string, int64_t>& delays_s, Instant now,
                                      Instant cut_off_at = Instant());
 
+// Removes the peers in `gone` from the book, so that a starting node does not wait for them.
+// Returns the addresses of the few that were seen last, which the node should dial once.
+std::vector<std::string> DropGonePeers(const std::set<std::string>& gone, PeerBook* book);
+
 class EphemeralReaper {
  public:
   using Forget = std::function<absl::Status(const std::string& name)>;
 
-  EphemeralReaper(Node* node, Forget forget, LogSink log);
+  // `absent` has the hosts from before this start that the roster does not count. The member table
+  // never lists those that stopped in the meantime, and their own delays are unknown. They are
+  // forgotten after the longest delay of any token.
+  EphemeralReaper(Node* node, std::set<std::string> absent, Forget forget, LogSink log);
   ~EphemeralReaper() { is_stopping_ = true; }
 
   // Call it every few seconds.
@@ -43,9 +52,14 @@ class EphemeralReaper {
 
  private:
   std::vector<std::string> Due();
+  bool AreAbsentDue() const;
   void Work();
+  void ForgetAbsent();
+  void Log(const std::string& name, const absl::Status& status) const;
 
   Node* const node_;
+  const int64_t started_ns_;
+  std::set<std::string> absent_;  // the worker owns it while is_working_ is set
   const Forget forget_;
   const LogSink log_;
   std::atomic<int64_t> cut_off_at_ns_{0};

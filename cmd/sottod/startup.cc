@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/sottod/discovery_keeper.h"
+#include "cmd/sottod/ephemeral_reaper.h"
 #include "cmd/sottod/gift.h"
 #include "cmd/sottod/peer_keeper.h"
 #include "cmd/start_exit.h"
@@ -83,6 +84,17 @@ void UseReachableAddress(const Config& config, const std::vector<KnownPeer>& pee
     if (found != peer.addresses.end()) *contact = ToString(*found);
     return;
   }
+}
+
+// Ephemeral peers may have stopped for good, so they are dialed once and are not contacts.
+// Those that still run keep dialing the permanent members.
+std::vector<std::string> TakeEphemeralPeers(const Config& config, RunningParts* parts) {
+  const std::vector<KnownPeer> book = parts->peers->Peers();
+  std::vector<std::string> addresses =
+      DropGonePeers(parts->keeper->reconciler().context().roster.Get().gone, parts->peers.get());
+  if (parts->peers->left() && !config.gossip.rejoin_after_leave) return {};
+  for (std::string& address : addresses) UseReachableAddress(config, book, &address);
+  return addresses;
 }
 
 // The configured contacts, then peers known before.
@@ -409,6 +421,7 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
   options.name = config.node.name;
   options.bind = config.gossip.bind;
   options.advertise = config.gossip.advertise;
+  const std::vector<std::string> ephemeral = TakeEphemeralPeers(config, &parts);
   options.join = ContactsOf(config, *parts.peers, parts.boot_number, log);
   if (config.discovery.enabled && !parts.from_cache) {
     options.hints = FirstHints(parts.database, config.node.cluster, config.node.name,
@@ -417,6 +430,7 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
       log({LogLevel::kInfo, "hints", {{"addresses", absl::StrJoin(options.hints, ",")}}});
     }
   }
+  options.hints.insert(options.hints.end(), ephemeral.begin(), ephemeral.end());
   options.tags = config.node.tags;
   options.protocol = config.gossip.protocol;
   options.tls = ToMaterial(parts.tls_files);

@@ -25,11 +25,12 @@ bool IsElsewhere(const MemberInfo& member) {
 }
 
 // Rows of others: they share this store, or it is a copy of theirs.
-bool HasOthers(const KeyRows& rows, const NodeView& view) {
+bool HasOthers(const KeyRows& rows, const NodeView& view,
+               const std::function<bool(const std::string&)>& counts) {
   const auto self = std::find_if(view.members.begin(), view.members.end(),
                                  [](const MemberInfo& member) { return member.is_self; });
   return std::any_of(rows.members.begin(), rows.members.end(), [&](const KeyMember& row) {
-    return self != view.members.end() && row.name != self->name;
+    return self != view.members.end() && row.name != self->name && counts(row.name);
   });
 }
 
@@ -116,8 +117,9 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
   }
   // Whoever is in the list was learned from others since this start.
   reached_ = reached_ || !seen.empty();
+  const auto counts = [&](const std::string& name) { return !is_gone || !is_gone(name); };
   has_contacts_ =
-      !options_.known.empty() || HasOthers(rows, view) ||
+      std::ranges::any_of(options_.known, counts) || HasOthers(rows, view, counts) ||
       std::any_of(view.contacts.begin(), view.contacts.end(), [&](const auto& contact) {
         return contact.configured && !contact.is_self && !IsOwnAddress(contact.address, view);
       });

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -375,6 +376,35 @@ TEST(DueToForget, ACutOffMemberWaitsUnlessItIsTheOnlyPermanentOne) {
     view.members[1].state = MemberState::kForgotten;
     EXPECT_THAT(due(60, 0), ElementsAre("e"));
   }
+}
+
+TEST_F(GroupTest, HostsThatStoppedBeforeThisStartAreForgotten) {
+  const Host host = Launch(Invite({.group = "web", .ephemeral_s = 1}), "web-1");
+  std::vector<std::string> forgotten;
+  const auto forget = [&](const std::string& name) {
+    const std::lock_guard lock(mutex_);
+    forgotten.push_back(name);
+    return absl::OkStatus();
+  };
+  {
+    EphemeralReaper reaper(node_.get(), {"web-1", "web-2"}, forget, [](const LogRecord&) {});
+    EXPECT_TRUE(Eventually([&] {
+      reaper.Tick();
+      const std::lock_guard lock(mutex_);
+      return !forgotten.empty();
+    }));
+  }
+  EXPECT_THAT(forgotten, ElementsAre("web-2"));
+}
+
+TEST(DropGonePeers, KeepsThePermanentOnes) {
+  const TempDir folder;
+  PeerBook book(folder.path(), "unit", "gw-1");
+  book.Set({"gw-2", {*ParseEndpoint("127.0.0.2:7950")}, 1});
+  book.Set({"web-1", {*ParseEndpoint("127.0.0.3:7950")}, 1});
+  EXPECT_THAT(DropGonePeers({"web-1", "web-2"}, &book), ElementsAre("127.0.0.3:7950"));
+  EXPECT_TRUE(book.Contains("gw-2"));
+  EXPECT_FALSE(book.Contains("web-1"));
 }
 
 TEST(DueToForget, OnlyPermanentMembersForgetAndOnlyEphemeralOnes) {

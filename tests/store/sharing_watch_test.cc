@@ -86,6 +86,16 @@ TEST_F(KeyCompanyTest, ACopiedRowNamesSomebodyToWaitFor) {
   EXPECT_FALSE(Look().reached);
 }
 
+TEST_F(KeyCompanyTest, AHostThatNoLongerCountsIsNotWaitedFor) {
+  SharingWatch sharing({true, false, folder_.path(), {"web-1"}, {}});
+  Write("web-2");
+  for (const std::string counted : {"", "web-1", "web-2"}) {
+    SOTTO_EXPECT_OK(
+        sharing.Note(view_, rows_, now_, [&](const std::string& name) { return name != counted; }));
+    EXPECT_EQ(sharing.Get().has_contacts, !counted.empty()) << counted;
+  }
+}
+
 TEST_F(KeyCompanyTest, WhoWritesItsRowSharesTheFile) {
   Add("b", kElsewhere);
   Write("b");
