@@ -153,9 +153,20 @@ void Protocol::Condemn(MemberEntry& member, MemberState state, std::vector<std::
     retries_.Remove(member.name);
   }
   ArmRetry();
-  if (!member.told) return;
-  Emit(state == MemberState::kDead ? EventKind::kDied : EventKind::kForgotten, member,
-       std::move(by), std::move(detail));
+  if (member.told) {
+    Emit(state == MemberState::kDead ? EventKind::kDied : EventKind::kForgotten, member,
+         std::move(by), std::move(detail));
+  }
+  if (state != MemberState::kForgotten || !standing_.isolated || !living_.empty()) return;
+  for (const auto& other : members_.rows()) {
+    if (other->listed && other->alive && other->state == MemberState::kDead) return;
+  }
+  // No member is left that could end the isolation.
+  hearing_ = Hearing(now_);
+  health_.Excuse();
+  health_.Improve(now_, /*is_quick=*/true);
+  Arm(TimerKind::kIsolation, now_ + SilenceMax());
+  UpdateIsolated("every unreachable member was forgotten");
 }
 
 void Protocol::EndSuspicion(MemberEntry& member, SuspicionEnd end) {

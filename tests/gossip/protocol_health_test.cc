@@ -98,6 +98,23 @@ TEST(Isolation, IsSaidWithinTenSecondsAndNothingIsSigned) {
   EXPECT_EQ(d.Count(EventKind::kMinority), 1u);
 }
 
+TEST(Isolation, EndsWhenTheLastMemberIsForgotten) {
+  CoreDriver d;
+  d.Meet({"a", "b"});
+  d.RunFor(Duration::Minutes(2));
+  for (const char* name : {"a", "b"}) {
+    EXPECT_TRUE(d.core.standing().isolated);
+    ASSERT_TRUE(d.core.Forget(d.now, name));
+    d.Settle();
+  }
+  d.RunFor(Duration::Minutes(2));
+  EXPECT_FALSE(d.core.standing().isolated);
+  EXPECT_EQ(d.core.standing().health_score, 0);
+  d.Meet({"c"});
+  d.RunFor(Duration::Minutes(2));
+  EXPECT_TRUE(d.core.standing().isolated) << "a later silence is noticed";
+}
+
 TEST(Isolation, SuspicionsRunToTheirMaximum) {
   CoreDriver d;
   d.Meet({"a", "b", "c", "d", "e"});
