@@ -369,6 +369,21 @@ TEST(Commands, ForgetContinuesAfterAnUnknownName) {
   EXPECT_TRUE(Has(result.out, "gw-4 was removed")) << result.out;
 }
 
+TEST(Commands, APartialForgetPrintsOneJsonDocument) {
+  TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/members?all=1", kMembersJson);
+  daemon.Answer("POST /v1/forget", Problem(404, "MEMBER_UNKNOWN", ""), 404);
+  daemon.Answer("POST /v1/forget", Envelope("forget", R"({"name":"gw-4"})"));
+  const RunResult result =
+      RunSotto({"--target", dir.File("s"), "--yes", "-o", "json", "forget", "gw3", "gw-4"});
+  EXPECT_EQ(result.exit, 3);
+  const boost::json::value document = boost::json::parse(result.out);
+  EXPECT_EQ(document.at("complete"), false);
+  EXPECT_EQ(boost::json::serialize(document.at("data").at("failed")),
+            R"([{"name":"gw3","code":"MEMBER_UNKNOWN"}])");
+}
+
 TEST(Busy, IsTriedAgainAndThenExit75) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));

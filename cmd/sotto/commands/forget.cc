@@ -26,12 +26,14 @@ Complaint FailureOf(const absl::Status& status, const std::string& name,
   return complaint;
 }
 
-// One unknown name does not stop the others.
+// One unknown name does not stop the others. Only the first thing that is printed becomes the JSON
+// document, so the result comes before the failures, and it decides the exit code.
 int ForgetEach(Context& context, const ApiClient& client, const std::vector<std::string>& names,
                const std::vector<std::string>& known) {
   std::vector<std::string> done;
+  std::vector<Complaint> failures;
+  boost::json::array failed;
   boost::json::value result;
-  int exit = kExitOk;
   for (const std::string& name : names) {
     const auto envelope = client.Post("/v1/forget", boost::json::object{{"name", name}});
     if (envelope.ok()) {
@@ -39,23 +41,28 @@ int ForgetEach(Context& context, const ApiClient& client, const std::vector<std:
       done.push_back(name);
       continue;
     }
-    exit = context.Fail(FailureOf(envelope.status(), name, known));
-    if (exit == kExitUnreachable) break;
+    const Complaint failure = FailureOf(envelope.status(), name, known);
+    failed.push_back(boost::json::object{{"name", name}, {"code", failure.code}});
+    const bool is_final = failure.exit == kExitUnreachable;
+    failures.insert(is_final ? failures.begin() : failures.end(), failure);
+    if (is_final) break;
   }
-  if (done.empty()) return exit;
   if (boost::json::object* envelope = result.if_object(); envelope && names.size() > 1) {
-    (*envelope)["complete"] = exit == kExitOk;
+    (*envelope)["complete"] = failures.empty();
     (*envelope)["data"] = {{"name", done.front()},
-                           {"names", boost::json::array(done.begin(), done.end())}};
+                           {"names", boost::json::array(done.begin(), done.end())},
+                           {"failed", failed}};
   }
-  const int printed = PrintDone(
-      context, result,
-      JoinWords(done) +
-          (done.size() == 1
-               ? " was removed from the member list. It can return while its certificate is valid."
-               : " were removed from the member list. They can return while their certificates are "
-                 "valid."));
-  return exit == kExitOk ? printed : kExitPartial;
+  const char* const outcome =
+      done.size() == 1
+          ? " was removed from the member list. It can return while its certificate is valid."
+          : " were removed from the member list. They can return while their certificates are "
+            "valid.";
+  const int exit =
+      done.empty() ? failures.front().exit : PrintDone(context, result, JoinWords(done) + outcome);
+  context.out().flush();
+  for (const Complaint& failure : failures) context.Fail(failure);
+  return done.empty() || failures.empty() ? exit : kExitPartial;
 }
 
 int RunForget(Context& context, const std::vector<std::string>& words) {
