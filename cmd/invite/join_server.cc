@@ -138,6 +138,7 @@ struct Applicant {
   int64_t superseded_ms = 0;   // of the name, before the request was checked
   CertificateRef last_issued;  // for the name, by this issuer; may be null
   CertificateRef in_use;       // by the member with the name; may be null
+  std::optional<int64_t> admitted_ago_ms;
 };
 
 }  // namespace
@@ -182,6 +183,8 @@ class JoinServer::Impl {
   absl::Status Supersede(const Issuer& issuer, const Applicant& applicant);
   absl::StatusOr<std::string> Admit(const invite::JoinRequest& request, const std::string& session,
                                     Applicant applicant);
+  void NoteAdmission(const std::string& name);
+  std::optional<int64_t> AdmittedAgoMs(const std::string& name);
   absl::StatusOr<Node*> RunningNode();
   Node* node() {
     const std::lock_guard lock(mutex_);
@@ -200,6 +203,7 @@ class JoinServer::Impl {
   Node* node_ = nullptr;
   int guests_ = 0;  // served or waiting
   std::map<std::string, int> by_address_;
+  std::map<std::string, int64_t> admitted_ns_;  // recent admissions, by the steady clock
   std::set<int> silent_;  // descriptors of guests who have not said yet what they want
   std::condition_variable gone_;
   WorkerPool threads_{"sotto-guests", kThreads};
@@ -360,6 +364,22 @@ void JoinServer::Impl::Serve(int fd) {
   options_.log(record);
 }
 
+void JoinServer::Impl::NoteAdmission(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const int64_t now_ns = SteadyNanos();
+  std::erase_if(admitted_ns_, [&](const auto& admission) {
+    return now_ns - admission.second > Duration::Seconds(kStartWithinS).nanos();
+  });
+  admitted_ns_[name] = now_ns;
+}
+
+std::optional<int64_t> JoinServer::Impl::AdmittedAgoMs(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const auto found = admitted_ns_.find(name);
+  if (found == admitted_ns_.end()) return std::nullopt;
+  return (SteadyNanos() - found->second) / 1'000'000;
+}
+
 // Another issuer may have revoked the token while this one was down.
 absl::Status JoinServer::Impl::CheckSynced(const Invitations::Grant& grant) const {
   if (!grant.is_revocable_elsewhere || grant.created_unix_ms >= started_unix_ms_ ||
@@ -409,6 +429,7 @@ absl::StatusOr<NameReuse> JoinServer::Impl::CheckName(const Applicant& applicant
                     applicant.in_use, std::nullopt,    DownState(name) == MemberState::kDead,
                     UnixMillis()};
     if (member != view->members.end()) facts.state = member->state;
+    facts.admitted_ago_ms = applicant.admitted_ago_ms;
     facts.is_cut_off = MayBeCutOff(*view, EphemeralDelays(*node_));
     SOTTO_ASSIGN_OR_RETURN(const NameReuse reuse, PlanNameReuse(facts, trust->record()));
     if (reuse.is_own) return reuse;
@@ -473,6 +494,7 @@ absl::StatusOr<Applicant> JoinServer::Impl::CheckRequest(const invite::JoinReque
     applicant.previous_key = PublicKeyOf(request.previous_key_proof(), session).value_or("");
   }
   applicant.last_issued = issuer.LastIssued(request.name());
+  applicant.admitted_ago_ms = AdmittedAgoMs(request.name());
   applicant.in_use = node_->MemberCertificates()[request.name()];
   SOTTO_ASSIGN_OR_RETURN(applicant.reuse, CheckName(applicant, issuer));
   applicant.guest.reuses_name = applicant.reuse.is_own;
@@ -543,6 +565,7 @@ absl::StatusOr<std::string> JoinServer::Impl::Admit(const invite::JoinRequest& r
                             applicant.reuse.is_own && !is_repeat};
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
                          issuer.Sign(member, request.certificate_request(), session, admission));
+  NoteAdmission(member.name);
   if (one_at_a_time.owns_lock()) one_at_a_time.unlock();
   SOTTO_RETURN_IF_ERROR(TellMembers(member.name, *certificate));
   return ChainOf(*certificate, issuer);

@@ -11,9 +11,7 @@ namespace sotto {
 namespace {
 
 constexpr size_t kSuccessorBytes = 16;
-// How long a name is reserved for a host that was admitted and has not appeared as a member.
-constexpr int64_t kStartWithinS = 600;
-// An ephemeral host gets its delay instead, but at least this long.
+// An ephemeral host gets its delay instead of kStartWithinS, but at least this long.
 constexpr int64_t kStartWithinMinS = 60;
 
 // The last admission of a name that the issuer knows.
@@ -67,7 +65,10 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
   }
   const int64_t reserved_s =
       ephemeral_s == 0 ? kStartWithinS : std::clamp(ephemeral_s, kStartWithinMinS, kStartWithinS);
-  const int64_t left_s = reserved_s - (facts.now_unix_ms - admitted_ms) / 1'000;
+  int64_t ago_ms = facts.now_unix_ms - admitted_ms;
+  // A clock was ahead. Every later admission of the name is dated after that one, too.
+  if (ago_ms < -reserved_s * 1'000) ago_ms = facts.admitted_ago_ms.value_or(reserved_s * 1'000);
+  const int64_t left_s = reserved_s - ago_ms / 1'000;
   if (is_listed || left_s <= 0) return absl::OkStatus();
   return Taken(absl::StrCat("another host has just joined as ", name,
                             ". If it does not start, the name is free again in ", left_s, " s"));

@@ -21,6 +21,8 @@
 namespace sotto {
 
 inline constexpr std::string_view kSupersededKind = "superseded";
+// How long a name is reserved for a host that was admitted and has not appeared as a member.
+inline constexpr int64_t kStartWithinS = 600;
 
 // The `key_hash` of a guest with this public key.
 std::string KeyHashOf(std::string_view public_key_der);
@@ -40,6 +42,8 @@ struct NameFacts {
   bool is_awaited = false;           // the roster counts a permanent host of this name as dead
   int64_t now_unix_ms = 0;
   bool is_cut_off = false;  // the result of MayBeCutOff
+  // By the steady clock, if this issuer admitted the name in the last kStartWithinS.
+  std::optional<int64_t> admitted_ago_ms = std::nullopt;
 };
 
 struct NameReuse {

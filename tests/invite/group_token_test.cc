@@ -407,6 +407,19 @@ TEST(DropGonePeers, KeepsThePermanentOnes) {
   EXPECT_FALSE(book.Contains("web-1"));
 }
 
+TEST(PlanNameReuse, AnAdmissionDatedInTheFutureReservesTheNameNoLonger) {
+  constexpr int64_t kYearMs = 365 * 86'400'000LL;
+  NameFacts facts;
+  facts.applicant = {"web-1", KeyHashOf("new")};
+  facts.grant.former = Invitations::Guest{"web-1", KeyHashOf("old"), kYearMs};
+  facts.now_unix_ms = 1'000;
+  EXPECT_EQ(PlanNameReuse(facts, {}).value_or(NameReuse()).revoke_until_ms, kYearMs);
+  facts.admitted_ago_ms = 599'000;
+  EXPECT_THAT(PlanNameReuse(facts, {}), HasCode("NAME_TAKEN"));
+  facts.admitted_ago_ms = 600'000;
+  SOTTO_EXPECT_OK(PlanNameReuse(facts, {}));
+}
+
 TEST(DueToForget, OnlyPermanentMembersForgetAndOnlyEphemeralOnes) {
   const std::map<std::string, int64_t> delays = {{"a", 60}, {"d", 60}, {"e", 60}, {"f", 60}};
   const auto due = [&](const std::string& self, int64_t after_s) {
