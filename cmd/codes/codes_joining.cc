@@ -40,8 +40,9 @@ constexpr CodeInfo kPages[] = {
      "reset`."},
     {"INVITATIONS_CORRUPT", "The file that records issued join tokens is corrupt.",
      "A disk fault or an incomplete copy damaged the file.",
-     "Delete the file on the inviting host, then create a new token with `sotto invite`. Earlier "
-     "tokens stop working."},
+     "Delete the file on the inviting host. Group tokens then work again; check them with `sotto "
+     "invite --list`. This host's other tokens stop working, so create new ones with `sotto "
+     "invite`."},
     {"INVITATIONS_FULL", "This node has too many outstanding join tokens.",
      "Each token counts toward the limit until it expires.",
      "Wait for tokens to expire. Use one token for several hosts with `sotto invite --hosts N`."},

@@ -67,6 +67,12 @@ absl::Status SetHostKey(const Issuer& issuer, const std::string& host_key,
   return absl::OkStatus();
 }
 
+void MarkRevoked(invite::GroupToken* token) {
+  token->set_revoked(true);
+  token->clear_encrypted_host_key();  // so that the line fits into one query
+  token->clear_ca();
+}
+
 absl::Status CheckParams(const InviteParams& params) {
   if (IsValidClusterName(params.group) && params.name.empty() && params.valid_s >= 1 &&
       params.valid_s <= kGroupTokenValidMaxS && params.ephemeral_s >= 0 &&
@@ -178,9 +184,7 @@ absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Iss
     const Invitations::GroupCopy& copy = copies[TokenIdOfHash(token.secret_hash())];
     if (token.revoked()) continue;
     if (copy.is_revoked) {
-      token.set_revoked(true);
-      token.clear_encrypted_host_key();  // so that the line fits into one query
-      token.clear_ca();
+      MarkRevoked(&token);
     } else if (has_newest_ca && token.ca() != own_ca && !copy.host_key.empty()) {
       SOTTO_RETURN_IF_ERROR(SetHostKey(issuer, copy.host_key, &token));
       token.set_revision(token.revision() + 1);
@@ -193,6 +197,16 @@ absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Iss
   }
   for (auto& [id, copy] : copies) WipeText(&copy.host_key);
   return lines;
+}
+
+absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const Issuer& issuer,
+                                                 const std::string& id) {
+  for (invite::GroupToken& token : TokensIn(trust.record())) {
+    if (TokenIdOfHash(token.secret_hash()) != id) continue;
+    MarkRevoked(&token);
+    return issuer.SignEntry(trust.cluster(), EntryOf(token));
+  }
+  return "";
 }
 
 int64_t LongestEphemeralDelay(const ClusterRecord& record) {

@@ -32,6 +32,9 @@ absl::Status CopyGroupTokens(const Node& node, const Issuer& issuer, const std::
 // The signed lines that the record lacks: revocations, and host keys encrypted under a new CA.
 absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Issuer& issuer,
                                               Invitations& invitations);
+// The signed line that revokes a token; empty if the record lacks the token. It needs no disk.
+absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const Issuer& issuer,
+                                                 const std::string& id);
 
 // The longest delay of any group token's ephemeral hosts, in seconds. 0: there is none.
 int64_t LongestEphemeralDelay(const ClusterRecord& record);

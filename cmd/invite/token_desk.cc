@@ -99,11 +99,15 @@ absl::StatusOr<InviteToken> TokenDesk::Create(Node& node, const InviteParams& pa
   }
   SOTTO_ASSIGN_OR_RETURN(const std::string line, CreateGroupToken(node, issuer, params, &token));
   SOTTO_RETURN_IF_ERROR(node.MergeRecord(line));
-  SOTTO_RETURN_IF_ERROR(Reconcile(node));
+  absl::Status status = Reconcile(node);
   // An issuer that does not confirm gets the token at its next TLS connection.
-  SOTTO_RETURN_IF_ERROR(ConfirmRecord(node, line).status());
-  SOTTO_RETURN_IF_ERROR(node.View()->record_status);
-  return token;
+  if (status.ok()) status = ConfirmRecord(node, line).status();
+  if (status.ok()) status = node.View()->record_status;
+  if (status.ok()) return token;
+  // The record cannot drop the entry, and nobody will ever have this token.
+  const auto revocation = GroupTokenRevocation(*node.Trust(), issuer, TokenIdOf(token));
+  if (revocation.ok()) PublishLines(node, *revocation).IgnoreError();
+  return status;
 }
 
 absl::StatusOr<std::vector<TokenInfo>> TokenDesk::List(Node& node) {

@@ -420,6 +420,16 @@ TEST(PlanNameReuse, AnAdmissionDatedInTheFutureReservesTheNameNoLonger) {
   SOTTO_EXPECT_OK(PlanNameReuse(facts, {}));
 }
 
+TEST_F(GroupTest, ATokenThatCouldNotBeStoredIsRevoked) {
+  std::filesystem::create_directory(folder_.File("invitations"));
+  EXPECT_FALSE(server_->Invite({.group = "web"}).ok());
+  std::filesystem::remove(folder_.File("invitations"));
+  const auto listed = server_->ListTokens();
+  SOTTO_ASSERT_OK(listed);
+  ASSERT_EQ(listed->size(), 1u);
+  EXPECT_EQ(listed->front().state, "revoked");
+}
+
 TEST(DueToForget, OnlyPermanentMembersForgetAndOnlyEphemeralOnes) {
   const std::map<std::string, int64_t> delays = {{"a", 60}, {"d", 60}, {"e", 60}, {"f", 60}};
   const auto due = [&](const std::string& self, int64_t after_s) {
