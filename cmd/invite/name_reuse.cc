@@ -11,9 +11,7 @@ namespace sotto {
 namespace {
 
 constexpr size_t kSuccessorBytes = 16;
-// How long a name is reserved for a host that was admitted and has not appeared as a member.
-constexpr int64_t kStartWithinS = 600;
-// An ephemeral host gets its delay instead, but at least this long.
+// An ephemeral host gets its delay instead of kStartWithinS, but at least this long.
 constexpr int64_t kStartWithinMinS = 60;
 
 // The last admission of a name that the issuer knows.
@@ -48,6 +46,13 @@ absl::Status Taken(const std::string& message) {
 absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
   const std::string& name = facts.applicant.name;
   const int64_t ephemeral_s = facts.grant.mark.ephemeral_s;
+  if (facts.is_cut_off) {
+    return CodedError(
+        absl::StatusCode::kPermissionDenied, "ISSUER_NOT_SYNCED",
+        absl::StrCat("the issuer is isolated or in the minority, so it cannot tell whether a host "
+                     "named ",
+                     name, " is still running"));
+  }
   const bool is_listed =
       facts.state && facts.in_use != nullptr && AdmittedMs(*facts.in_use) >= admitted_ms;
   if (is_listed ? facts.state == MemberState::kDead : facts.is_awaited) {
@@ -60,7 +65,10 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
   }
   const int64_t reserved_s =
       ephemeral_s == 0 ? kStartWithinS : std::clamp(ephemeral_s, kStartWithinMinS, kStartWithinS);
-  const int64_t left_s = reserved_s - (facts.now_unix_ms - admitted_ms) / 1'000;
+  int64_t ago_ms = facts.now_unix_ms - admitted_ms;
+  // A clock was ahead. Every later admission of the name is dated after that one, too.
+  if (ago_ms < -reserved_s * 1'000) ago_ms = facts.admitted_ago_ms.value_or(reserved_s * 1'000);
+  const int64_t left_s = reserved_s - ago_ms / 1'000;
   if (is_listed || left_s <= 0) return absl::OkStatus();
   return Taken(absl::StrCat("another host has just joined as ", name,
                             ". If it does not start, the name is free again in ", left_s, " s"));
@@ -71,6 +79,18 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
 std::string KeyHashOf(std::string_view public_key_der) {
   const Hash256 hash = Sha256(public_key_der);
   return std::string(hash.bytes.begin(), hash.bytes.end());
+}
+
+bool MayBeCutOff(const NodeView& view, const std::map<std::string, int64_t>& delays_s) {
+  if (!view.standing.isolated && !view.standing.minority) return false;
+  return std::ranges::any_of(view.members, [&](const MemberInfo& member) {
+    const auto delay = delays_s.find(member.name);
+    // An evicted member has no address.
+    const bool has_gone = member.state == MemberState::kLeft ||
+                          member.state == MemberState::kForgotten ||
+                          member.claims->addresses.empty();
+    return !member.is_self && !has_gone && (delay == delays_s.end() || delay->second == 0);
+  });
 }
 
 absl::StatusOr<NameReuse> PlanNameReuse(const NameFacts& facts, const ClusterRecord& record) {
