@@ -13,6 +13,7 @@ constexpr size_t kRemovalsMax = 16;
 }  // namespace
 
 void KeyRemovals::OnAnnounced(KeyId id, std::string_view member) {
+  if (member == context_.options.node) return;
   const std::lock_guard lock(mutex_);
   if (makers_.size() >= kMakersMax) makers_.clear();
   makers_.try_emplace(id, member);
@@ -56,7 +57,8 @@ bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& ta
 
 bool KeyRemovals::ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTable& table) {
   // Only its maker may abandon a key, or any member could keep the cluster from changing its key.
-  if (row->state == KeyState::kPrepared && removal->is_by_maker && !is_in_use) {
+  const bool is_by_maker = removal->is_by_maker && row->actor == kActorMember;
+  if (row->state == KeyState::kPrepared && is_by_maker && !is_in_use) {
     removal->is_abandoned = true;
     // On failure the next step tries again.
     table.Remove({row->generation, {}, kActorMember, context_.sharing.Get().apart}).IgnoreError();
