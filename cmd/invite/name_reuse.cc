@@ -46,13 +46,6 @@ absl::Status Taken(const std::string& message) {
 absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
   const std::string& name = facts.applicant.name;
   const int64_t ephemeral_s = facts.grant.mark.ephemeral_s;
-  if (facts.is_cut_off) {
-    return CodedError(
-        absl::StatusCode::kPermissionDenied, "ISSUER_NOT_SYNCED",
-        absl::StrCat("the issuer is isolated or in the minority, so it cannot tell whether a host "
-                     "named ",
-                     name, " is still running"));
-  }
   const bool is_listed =
       facts.state && facts.in_use != nullptr && AdmittedMs(*facts.in_use) >= admitted_ms;
   if (is_listed ? facts.state == MemberState::kDead : facts.is_awaited) {
@@ -62,6 +55,13 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
         ephemeral_s == 0
             ? ""
             : absl::StrCat(", or wait until it has been down for ", ephemeral_s, " s")));
+  }
+  if (facts.is_cut_off) {
+    return CodedError(
+        absl::StatusCode::kPermissionDenied, "ISSUER_NOT_SYNCED",
+        absl::StrCat("the issuer is isolated or in the minority, so it cannot tell whether a host "
+                     "named ",
+                     name, " is still running"));
   }
   const int64_t reserved_s =
       ephemeral_s == 0 ? kStartWithinS : std::clamp(ephemeral_s, kStartWithinMinS, kStartWithinS);
