@@ -42,22 +42,40 @@ class ByHand : public FilesTest {
     }
     return false;
   }
+  bool AllHoldThePreparedKey() {
+    return lab_->WaitUntil(Seconds(20), [&] {
+      return Keys(1, {"ls"}) == 0 && Said("PREPARED") && Said("3 of 3") && !Said("missing");
+    });
+  }
+  void RemoveItAndActivateAnother() {
+    ASSERT_EQ(Keys(1, {"remove", "2"}), 0) << last_;
+    const std::string id = Generate("next.key");
+    ASSERT_EQ(Import(1, "next.key"), 0) << last_;
+    ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
+      return Keys(1, {"activate", id}) == 0;
+    })) << last_;
+    EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return AllSealWith({0, 1, 2}, id); }));
+  }
 };
 
 // The others had taken it already.
 TEST_P(ByHand, ARemovedKeyMakesRoomForTheNextEverywhere) {
   Generate("odd.key");
   ASSERT_EQ(Import(1, "odd.key"), 0) << last_;
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    return Keys(0, {"ls"}) == 0 && Said("PREPARED") && Said("3 of 3") && !Said("missing");
-  })) << last_;
-  ASSERT_EQ(Keys(1, {"remove", "2"}), 0) << last_;
-  const std::string id = Generate("next.key");
-  ASSERT_EQ(Import(1, "next.key"), 0) << last_;
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-    return Keys(1, {"activate", id}) == 0;
-  })) << last_;
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return AllSealWith({0, 1, 2}, id); }));
+  ASSERT_TRUE(AllHoldThePreparedKey()) << last_;
+  RemoveItAndActivateAnother();
+}
+
+TEST_P(ByHand, AMemberThatHeldTheKeyBeforeItsAnnouncementRemovesItToo) {
+  Generate("odd.key");
+  ASSERT_EQ(Import(1, "odd.key"), 0) << last_;
+  ASSERT_TRUE(AllHoldThePreparedKey()) << last_;
+  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return HasTaken(0); }));
+  lab_->Kill(0);
+  ASSERT_TRUE(lab_->Start(0).ok());
+  ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
+  ASSERT_TRUE(AllHoldThePreparedKey()) << last_;
+  RemoveItAndActivateAnother();
 }
 
 TEST_P(ByHand, TheKeyIsChangedWithOneHostAway) {
