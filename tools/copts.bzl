@@ -24,3 +24,9 @@ SOTTO_CORE_COPTS = SOTTO_COPTS + [
     "-O2",
     "-Wno-restrict",
 ]
+
+# For the shipped programs. GNU ld lacks the option, so only sotto's own .bazelrc turns it on.
+SOTTO_PROGRAM_LINKOPTS = select({
+    "//tools:fold_identical_code": ["-Wl,--gc-sections,--icf=safe"],
+    "//conditions:default": [],
+})
