@@ -104,10 +104,8 @@ bool KeyGossip::OnKeysAsked(uint64_t generation) {
 }
 
 bool KeyGossip::OnKeyTold(KeyId id, std::string_view member) {
-  if (!context_.own_store) return false;
-  // A routine sync can bring the key before its announcement.
+  if (!context_.own_store || context_.agent->ring().Find(id) != nullptr) return false;
   removals_.OnAnnounced(id, member);
-  if (context_.agent->ring().Find(id) != nullptr) return false;
   const std::lock_guard lock(mutex_);
   wanted_id_ = id;
   return true;

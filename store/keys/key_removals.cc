@@ -13,7 +13,6 @@ constexpr size_t kRemovalsMax = 16;
 }  // namespace
 
 void KeyRemovals::OnAnnounced(KeyId id, std::string_view member) {
-  if (member == context_.options.node) return;
   const std::lock_guard lock(mutex_);
   if (makers_.size() >= kMakersMax) makers_.clear();
   makers_.try_emplace(id, member);
@@ -27,7 +26,7 @@ void KeyRemovals::OnRemoved(KeyId id, std::string_view member) {
   if (removals_.size() >= kRemovalsMax) return;
   const auto maker = makers_.find(id);
   const Removal removal{context_.host.SteadyMs() + kValidMs, std::string(member),
-                        maker != makers_.end() && maker->second == member};
+                        maker != makers_.end() && maker->second == member, maker != makers_.end()};
   const auto [held, is_new] = removals_.try_emplace(id, removal);
   if (is_new) context_.host.Wake(KeyWake::kHint);
 }
@@ -57,8 +56,11 @@ bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& ta
 
 bool KeyRemovals::ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTable& table) {
   // Only its maker may abandon a key, or any member could keep the cluster from changing its key.
-  const bool is_by_maker = removal->is_by_maker && row->actor == kActorMember;
-  if (row->state == KeyState::kPrepared && is_by_maker && !is_in_use) {
+  // The maker is unknown after a restart, or if a sync brought the key before its announcement. Then
+  // any member may abandon a key that only an operator would have activated.
+  const bool is_manual = row->actor == kActorMember && !row->automatic;
+  const bool may_abandon = removal->is_maker_known ? removal->is_by_maker : is_manual;
+  if (row->state == KeyState::kPrepared && may_abandon && !is_in_use) {
     removal->is_abandoned = true;
     // On failure the next step tries again.
     table.Remove({row->generation, {}, kActorMember, context_.sharing.Get().apart}).IgnoreError();

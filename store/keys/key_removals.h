@@ -33,6 +33,7 @@ class KeyRemovals {
     int64_t until_ms = 0;
     std::string by;
     bool is_by_maker = false;
+    bool is_maker_known = false;
     bool is_abandoned = false;
   };
   // Returns whether the key is gone.

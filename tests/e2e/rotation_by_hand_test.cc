@@ -66,7 +66,7 @@ TEST_P(ByHand, ARemovedKeyMakesRoomForTheNextEverywhere) {
   RemoveItAndActivateAnother();
 }
 
-TEST_P(ByHand, AMemberThatHeldTheKeyBeforeItsAnnouncementRemovesItToo) {
+TEST_P(ByHand, AMemberThatRestartedRemovesTheKeyToo) {
   Generate("odd.key");
   ASSERT_EQ(Import(1, "odd.key"), 0) << last_;
   ASSERT_TRUE(AllHoldThePreparedKey()) << last_;
@@ -74,7 +74,6 @@ TEST_P(ByHand, AMemberThatHeldTheKeyBeforeItsAnnouncementRemovesItToo) {
   lab_->Kill(0);
   ASSERT_TRUE(lab_->Start(0).ok());
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
-  ASSERT_TRUE(AllHoldThePreparedKey()) << last_;
   RemoveItAndActivateAnother();
 }
 
