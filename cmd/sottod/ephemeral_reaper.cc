@@ -10,13 +10,13 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/node/contacts.h"
 #include "store/certificates/ephemeral_members.h"
 
 namespace sotto {
 namespace {
 
 constexpr int64_t kOthersWaitS = 30;
-constexpr size_t kDialedMax = 8;
 constexpr std::chrono::milliseconds kNodePatience{200};
 
 bool HasStopped(const MemberInfo& member) {
@@ -53,7 +53,7 @@ std::vector<std::string> DropGonePeers(const std::set<std::string>& gone, PeerBo
   std::vector<std::string> addresses;
   for (const KnownPeer& peer : book->Peers()) {
     if (!gone.contains(peer.name)) continue;
-    if (addresses.size() < kDialedMax) addresses.push_back(ToString(peer.addresses.front()));
+    if (addresses.size() < kHintsMax) addresses.push_back(ToString(peer.addresses.front()));
     book->Remove(peer.name);
   }
   return addresses;

@@ -22,6 +22,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/contacts.h"
 #include "store/certificates/effective_ca.h"
 #include "store/certificates/issuer.h"
 #include "store/certificates/renewed_pair.h"
@@ -431,6 +432,7 @@ absl::StatusOr<RunningParts> StartParts(const Config& config, bool accept_rollba
     }
   }
   options.hints.insert(options.hints.end(), ephemeral.begin(), ephemeral.end());
+  if (options.hints.size() > kHintsMax) options.hints.resize(kHintsMax);
   options.tags = config.node.tags;
   options.protocol = config.gossip.protocol;
   options.tls = ToMaterial(parts.tls_files);

@@ -16,6 +16,7 @@
 #include "cmd/invite/name_reuse.h"
 #include "cmd/sottod/ephemeral_reaper.h"
 #include "crypto/ca_rotation.h"
+#include "gossip/node/contacts.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer_list.h"
 #include "tests/invite/join_fixture.h"
@@ -405,6 +406,19 @@ TEST(DropGonePeers, KeepsThePermanentOnes) {
   EXPECT_THAT(DropGonePeers({"web-1", "web-2"}, &book), ElementsAre("127.0.0.3:7950"));
   EXPECT_TRUE(book.Contains("gw-2"));
   EXPECT_FALSE(book.Contains("web-1"));
+}
+
+TEST(DropGonePeers, ReturnsNoMoreAddressesThanANodeTakesAsHints) {
+  const TempDir folder;
+  PeerBook book(folder.path(), "unit", "gw-1");
+  std::set<std::string> gone;
+  for (int i = 1; i <= 9; ++i) {
+    const std::string name = absl::StrCat("web-", i);
+    book.Set({name, {*ParseEndpoint(absl::StrCat("127.0.0.", i, ":7950"))}, 1});
+    gone.insert(name);
+  }
+  EXPECT_EQ(DropGonePeers(gone, &book).size(), kHintsMax);
+  EXPECT_THAT(book.Peers(), IsEmpty());
 }
 
 TEST(PlanNameReuse, AnAdmissionDatedInTheFutureReservesTheNameNoLonger) {
