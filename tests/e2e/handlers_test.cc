@@ -70,7 +70,11 @@ TEST_F(Handlers, RunOncePerUserEventAcrossRestarts) {
   ASSERT_TRUE(send("v1"));
   ASSERT_TRUE(WaitForText(out, "v1\n"));
   lab_->Kill(0);
-  ASSERT_TRUE(lab_->Start(0).ok());
+  // sottod does not see an event that arrives before it has subscribed to its node.
+  lab_->process(1)->Signal(SIGSTOP);
+  EXPECT_TRUE(lab_->Start(0).ok());
+  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] { return shows("sotto.events/1"); }));
+  lab_->process(1)->Signal(SIGCONT);
   ASSERT_TRUE(lab_->WaitUntil(Seconds(60), [&] { return shows("\"replayed\":true"); }));
   ASSERT_TRUE(send("v2"));
   ASSERT_TRUE(WaitForText(out, "v2\n"));
