@@ -159,8 +159,9 @@ TEST_F(GroupTest, AnEphemeralHostWithoutItsPermanentMembersIsInTheMinority) {
 }
 
 TEST_F(GroupTest, AHostWithAnUnknownPreviousKeyCostsNoEviction) {
+  const std::string previous_key = NewKey();
   JoinOptions options;
-  options.previous_key_pem = NewKey();
+  options.previous_key_pem = previous_key;
   SOTTO_ASSERT_OK(AskToJoin(Invite({.group = "web"}), "web-1", NewKey(), kWithin, options));
   EXPECT_EQ(node_->Trust()->evictions().size(), 0u);
 }
