@@ -56,8 +56,8 @@ bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& ta
 
 bool KeyRemovals::ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTable& table) {
   // Only its maker may abandon a key, or any member could keep the cluster from changing its key.
-  // The maker is unknown after a restart, or if a sync brought the key before its announcement. Then
-  // any member may abandon a key that only an operator would have activated.
+  // The maker is unknown after a restart, or if a sync brought the key before its announcement.
+  // Then any member may abandon a key that only an operator would have activated.
   const bool is_manual = row->actor == kActorMember && !row->automatic;
   const bool may_abandon = removal->is_maker_known ? removal->is_by_maker : is_manual;
   if (row->state == KeyState::kPrepared && may_abandon && !is_in_use) {
