@@ -19,7 +19,7 @@ using PingFunction = std::function<absl::StatusOr<PingResult>(const std::string&
                                                               std::chrono::milliseconds timeout)>;
 
 // Answers such requests until `queries` is cleared, which waits for a ping in progress. `ping` runs
-// on a thread of its own, one call at a time, so that it does not delay the node's callbacks.
+// on a dedicated thread, one call at a time, so that it does not delay the node's callbacks.
 void ServeReversePings(PingFunction ping, AgentQueries* queries);
 
 // Blocks. The member waits up to 2 s for its ping, so `timeout` should be longer.

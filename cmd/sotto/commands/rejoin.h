@@ -39,8 +39,8 @@ absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& n
 // This replaces the issuer's own address with the one that answered.
 void UseAnsweringAddress(Joined* joined);
 
-// It only starts sottod, if needed, for a member whose token is the one that it joined with, or is
-// one of its own cluster that cannot be used to rejoin.
+// A member that repeats its original token keeps its files, and sottod is started if needed. The
+// same holds for any other token from the same cluster that does not permit a rejoin.
 // A refusal leaves the files, the daemon and the token as they were. ALREADY_EXISTS HOST_SET_UP:
 // the token is not for rejoining this host. Codes of AskToJoin, host_identity.h and StartHost.
 absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,
