@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 
 namespace sotto {
 
@@ -19,7 +19,7 @@ struct TlsMaterial {
   std::string crl_pem;  // empty: no revocation list
   // Where each comes from, for messages about it; empty: unknown.
   std::string ca_file{}, cert_file{}, key_file{}, crl_file{};
-  // The cluster record, with the evictions: lines of crypto/cluster_record.h. A reload adds to it.
+  // The cluster record, with the evictions: lines of crypto/pki/cluster_record.h. A reload adds to it.
   std::string evicted{};
 };
 
@@ -29,7 +29,7 @@ class CertificateCourier {
 
   // The PKCS#10 request for what is to follow the certificate that the node uses, as DER of at most
   // 1000 bytes; empty: it is not due. `succeeds`: an issuer asks whose authority takes the place of
-  // the one that has signed `used` (crypto/succession.h): so it is due. Called on the node's
+  // the one that has signed `used` (crypto/pki/succession.h): so it is due. Called on the node's
   // strand: returns at once, and calls nothing of the node.
   virtual std::string Request(const Certificate& used, bool succeeds) = 0;
   // A certificate as DER, from whoever says it is an issuer: the courier judges it, and keeps it

@@ -37,7 +37,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/drop_reason.h"
+#include "crypto/frame/drop_reason.h"
 #include "crypto/keyring.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/log.h"
@@ -304,7 +304,7 @@ class Node {
   TlsMaterial Tls() const;
   // The CAs, revocations and cluster record in use. Never null.
   TrustStoreRef Trust() const;
-  // Adds signed lines (crypto/cluster_record.h) to this node's record, which applies them at once
+  // Adds signed lines (crypto/pki/cluster_record.h) to this node's record, which applies them at once
   // and stores them soon. Members get them at their next TLS connection with this node.
   // INVALID_ARGUMENT RECORD_INVALID: no trusted CA signed one of the lines.
   absl::Status MergeRecord(std::string_view lines);

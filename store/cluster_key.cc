@@ -13,14 +13,14 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/base64.h"
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 #include "crypto/secret_bytes.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
-#include "store/secret_text.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_text.h"
 
 namespace sotto {
 namespace {

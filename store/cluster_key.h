@@ -2,7 +2,7 @@
 //
 // `ClusterEncryptionKey:<cluster>` wins over `ClusterEncryptionKey`, so that several clusters can
 // share one database. The value is strict base64 of 16, 24 or 32 bytes, or that key wrapped under a
-// key-encryption key (crypto/envelope.h); nothing else is ever tried, cut to length or hashed into
+// key-encryption key (crypto/kek/envelope.h); nothing else is ever tried, cut to length or hashed into
 // shape. A node that has a KEK takes no plain value unless it is told to, since whoever can write
 // the database must not choose the key; what it writes is wrapped. Threads: no state; all calls
 // block on the database.
@@ -18,7 +18,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/kek.h"
+#include "crypto/kek/kek.h"
 #include "crypto/keyring.h"
 #include "store/systems_table.h"
 

@@ -22,7 +22,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "store/database.h"
+#include "store/sql/database.h"
 
 namespace sotto {
 

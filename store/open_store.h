@@ -16,8 +16,8 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "store/database.h"
-#include "store/store_url.h"
+#include "store/sql/database.h"
+#include "store/sql/store_url.h"
 #include "store/systems_table.h"
 
 namespace sotto {

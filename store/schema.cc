@@ -8,7 +8,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/sql_internal.h"
+#include "store/sql/sql_internal.h"
 
 namespace sotto {
 namespace {

@@ -19,8 +19,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "store/database.h"
-#include "store/sql.h"
+#include "store/sql/database.h"
+#include "store/sql/sql.h"
 
 namespace sotto {
 

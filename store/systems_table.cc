@@ -6,8 +6,8 @@
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
-#include "store/sql_internal.h"
+#include "store/files/file_rules.h"
+#include "store/sql/sql_internal.h"
 
 namespace sotto {
 namespace {

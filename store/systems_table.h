@@ -18,7 +18,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "store/database.h"
+#include "store/sql/database.h"
 #include "store/systems_rows.h"
 
 namespace sotto {

@@ -29,7 +29,7 @@ CAPITALS = re.compile(r'"([A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+)"')
 # CodedError(kind, "CODE", …) and Complaint{exit, "CODE", …}: there a word without an underscore
 # counts too.
 GIVEN = re.compile(r'(?:CodedError|Complaint)\s*[({][^"{}();]*"([A-Z][A-Z0-9_]*)"')
-WORD_SWITCHES = (("crypto/drop_reason.cc", "DropReason"),
+WORD_SWITCHES = (("crypto/frame/drop_reason.cc", "DropReason"),
                  ("gossip/protocol/event.cc", "EventKind"))
 WORD = re.compile(r'"([a-z][a-z_]*)"')
 PAGE = re.compile(r'^\s*\{\s*"([A-Za-z0-9_]+)",', re.M)

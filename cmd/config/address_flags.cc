@@ -9,7 +9,7 @@
 #include <cstring>
 #include <span>
 
-#include "store/descriptor.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto {
 namespace {

@@ -8,9 +8,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "crypto/certificate.h"
-#include "crypto/pem_text.h"
-#include "crypto/validity.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/pem_text.h"
+#include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {

@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/config/config.h"
 #include "store/cluster_key.h"
-#include "store/kek_source.h"
+#include "store/files/kek_source.h"
 #include "store/open_store.h"
 
 namespace sotto {
@@ -36,7 +36,7 @@ struct CheckOptions {
 std::vector<ConfigFinding> CheckConfig(const ConfigResult& loaded,
                                        const CheckOptions& options = {});
 
-// The four files of [sync.tls], read under the rules of store/file_rules.h.
+// The four files of [sync.tls], read under the rules of store/files/file_rules.h.
 struct TlsFiles {
   std::string ca_pem, cert_pem, key_pem, crl_pem;
   std::string configured;  // the fingerprint of the configured certificate: renewed_pair.h
@@ -57,7 +57,7 @@ std::optional<uid_t> ServiceOwner(const Config& config);
 // What to do where the store is not made yet: a line for the user of the settings in `file`.
 std::string CreateStoreFix(const std::string& file);
 
-// What `encryption` says, for store/kek_source.h and store/cluster_key.h. `also_owner` as in
+// What `encryption` says, for store/files/kek_source.h and store/cluster_key.h. `also_owner` as in
 // FileRules.
 KekSettings KekSettingsOf(const Config& config, std::optional<uid_t> also_owner = std::nullopt);
 KeyPolicy KeyPolicyOf(const Config& config, KekRingRef keks);

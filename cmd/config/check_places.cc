@@ -11,18 +11,18 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/config/address.h"
+#include "cmd/config/admin_folder.h"
 #include "cmd/config/automatic_bind.h"
 #include "cmd/config/http_bind.h"
+#include "cmd/config/log_file.h"
 #include "cmd/config/service_user.h"
 #include "cmd/http/http_listener.h"
-#include "cmd/sottod/admin_folder.h"
-#include "cmd/sottod/log_file.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/url_text.h"
 #include "gossip/network/udp_transport.h"
 #include "store/cluster_key.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

@@ -23,11 +23,11 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/member.h"
 #include "gossip/node/contacts.h"
-#include "store/file_rules.h"
-#include "store/kek_source.h"
-#include "store/secret_source.h"
-#include "store/state_folder.h"
-#include "store/store_url.h"
+#include "store/files/file_rules.h"
+#include "store/files/kek_source.h"
+#include "store/files/secret_source.h"
+#include "store/files/state_folder.h"
+#include "store/sql/store_url.h"
 
 extern char** environ;
 

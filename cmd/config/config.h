@@ -50,7 +50,7 @@ struct Config {
   struct Encryption {
     bool allow_weak_key = false;
     bool allow_hex_looking_key = false;
-    std::string kek;         // a source as store/kek_source.h has them; empty: none
+    std::string kek;         // a source as store/files/kek_source.h has them; empty: none
     std::string kek_active;  // a file's name; empty: the only one
     bool accept_plain_update = false;
   };

@@ -21,7 +21,7 @@
 #include "gossip/base/edit_distance.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/said.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

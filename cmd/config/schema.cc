@@ -13,10 +13,10 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "cmd/text/number.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
+#include "gossip/base/number.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {

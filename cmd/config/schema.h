@@ -12,7 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/config/config.h"
-#include "cmd/text/duration.h"  // IWYU pragma: export
+#include "gossip/base/duration.h"  // IWYU pragma: export
 
 namespace sotto {
 

@@ -14,7 +14,7 @@
 #include "cmd/config/toml_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

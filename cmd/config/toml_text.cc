@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "cmd/config/unquoted.h"
-#include "crypto/utf16.h"
+#include "gossip/base/utf16.h"
 
 namespace sotto {
 namespace {

@@ -26,7 +26,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/demo/process.h"
 #include "cmd/demo/relay.h"
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 
 namespace sotto {
 

@@ -11,7 +11,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "store/open_store.h"
 
 namespace sotto {

@@ -7,8 +7,8 @@
 #include <optional>
 #include <ostream>
 
-#include "cmd/sotto/commands/check.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/diagnose/check.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/output/text.h"

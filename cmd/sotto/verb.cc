@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "cmd/sotto/output/text.h"
-#include "cmd/text/duration.h"
-#include "cmd/text/number.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/number.h"
 
 namespace sotto::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_replace.h"
 #include "cmd/config/address.h"
 #include "cmd/config/service_user.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 

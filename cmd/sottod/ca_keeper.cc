@@ -7,13 +7,13 @@
 #include <utility>
 
 #include "cmd/config/check_config.h"
-#include "crypto/ca_rotation.h"
-#include "crypto/removal.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "store/keys/local_server.h"
 
 namespace sotto {

@@ -5,8 +5,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "crypto/ca_rotation.h"
-#include "crypto/succession.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {

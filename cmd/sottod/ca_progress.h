@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sottod/admin_backend.h"
+#include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/ca_admin.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 
 namespace sotto {
 

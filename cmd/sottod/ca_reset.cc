@@ -5,13 +5,13 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "cmd/config/check_config.h"
-#include "crypto/ca_rotation.h"
-#include "crypto/validity.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/effective_ca.h"
 #include "store/cluster_key.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

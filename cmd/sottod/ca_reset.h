@@ -9,10 +9,10 @@
 
 #include "absl/status/status.h"
 #include "cmd/config/config.h"
-#include "cmd/invite/join_server.h"
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "gossip/node.h"
 #include "store/certificates/staged_ca.h"
+#include "store/enroll/join_server.h"
 #include "store/keys/key_keeper.h"
 
 namespace sotto {

@@ -7,8 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "crypto/ca_rotation.h"
-#include "crypto/succession.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/succession.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"

@@ -16,7 +16,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/sottod/ca_admin.h"
 #include "cmd/sottod/ca_progress.h"
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "gossip/node.h"
 #include "store/certificates/staged_ca.h"
 

@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/config/check_config.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 
 namespace sotto {
 

@@ -8,7 +8,7 @@
 #define SOTTO_CMD_SOTTOD_DAEMON_H_
 
 #include "cmd/config/config.h"
-#include "cmd/sottod/log.h"
+#include "cmd/sottod/log/log.h"
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
 

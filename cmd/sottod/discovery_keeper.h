@@ -24,8 +24,8 @@
 #include "gossip/base/log.h"
 #include "gossip/base/member.h"
 #include "gossip/node.h"
-#include "store/database.h"
 #include "store/discovery.h"
+#include "store/sql/database.h"
 
 namespace sotto {
 

@@ -5,13 +5,13 @@
 #include <memory>
 #include <utility>
 
-#include "cmd/invite/group_tokens.h"
-#include "cmd/invite/name_reuse.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
 #include "store/certificates/ephemeral_members.h"
+#include "store/enroll/group_tokens.h"
+#include "store/enroll/name_reuse.h"
 
 namespace sotto {
 namespace {

@@ -17,7 +17,7 @@
 #include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node.h"
-#include "store/peer_book.h"
+#include "store/files/peer_book.h"
 
 namespace sotto {
 

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/sottod/token_revocation.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "store/certificates/ephemeral_members.h"

@@ -13,13 +13,13 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/invite/join_server.h"
-#include "cmd/sottod/admin_backend.h"
+#include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/agent_queries.h"
 #include "cmd/sottod/self_eviction.h"
 #include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node.h"
+#include "store/enroll/join_server.h"
 
 namespace sotto {
 

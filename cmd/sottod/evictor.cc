@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/certificate.h"
-#include "crypto/removal.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "cmd/sottod/admin_backend.h"
+#include "cmd/sottod/admin/admin_backend.h"
 #include "gossip/node.h"
 #include "store/keys/key_keeper.h"
 

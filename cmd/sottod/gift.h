@@ -4,7 +4,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/config/config.h"
-#include "cmd/invite/cluster_gift.h"
+#include "store/enroll/cluster_gift.h"
 #include "store/keys/key_agent.h"
 
 namespace sotto {

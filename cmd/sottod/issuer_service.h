@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/sottod/admin_backend.h"
+#include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/agent_queries.h"
 #include "cmd/sottod/ca_key_exchange.h"
 #include "gossip/base/log.h"

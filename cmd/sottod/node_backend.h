@@ -15,18 +15,18 @@
 #include <vector>
 
 #include "cmd/config/own_address.h"
-#include "cmd/sottod/admin_backend.h"
+#include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/ca_keeper.h"
 #include "cmd/sottod/discovery_keeper.h"
-#include "cmd/sottod/handler_runner.h"
+#include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/issuer_service.h"
 #include "cmd/sottod/key_operations.h"
-#include "cmd/sottod/log.h"
+#include "cmd/sottod/log/log.h"
 #include "cmd/sottod/peer_keeper.h"
 #include "cmd/sottod/reload.h"
 #include "cmd/sottod/startup.h"
 #include "store/certificates/certificate_keeper.h"
-#include "store/kek_source.h"
+#include "store/files/kek_source.h"
 #include "store/keys/key_cache_keeper.h"
 #include "store/keys/key_keeper.h"
 

@@ -1,4 +1,4 @@
-// Keeps the book of known peers (store/peer_book.h) in step with what the node sees, off the
+// Keeps the book of known peers (store/files/peer_book.h) in step with what the node sees, off the
 // node's strand.
 //
 // Threads: any. Note and BeginLeave never wait for the disk. A thread of its own writes what is
@@ -21,7 +21,7 @@
 #include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node.h"
-#include "store/peer_book.h"
+#include "store/files/peer_book.h"
 
 namespace sotto {
 

@@ -15,7 +15,7 @@
 #include <system_error>
 #include <utility>
 
-#include "cmd/sottod/outbox.h"
+#include "cmd/sottod/log/outbox.h"
 #include "crypto/secret_bytes.h"
 
 namespace sotto {

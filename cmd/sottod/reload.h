@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/config.h"
-#include "cmd/sottod/admin_backend.h"
+#include "cmd/sottod/admin/admin_backend.h"
 
 namespace sotto {
 

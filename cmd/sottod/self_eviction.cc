@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
-#include "store/checked_file.h"
+#include "store/files/checked_file.h"
 
 namespace sotto {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/text/escape.h"
+#include "gossip/base/escape.h"
 
 namespace sotto {
 

@@ -13,8 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/invite/join_server.h"
 #include "gossip/node.h"
+#include "store/enroll/join_server.h"
 
 namespace sotto {
 

@@ -14,9 +14,9 @@
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
-#include "store/secret_source.h"
-#include "store/secret_text.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_source.h"
+#include "store/files/secret_text.h"
 
 namespace sotto {
 namespace {

@@ -11,12 +11,12 @@
 #include "absl/strings/str_split.h"
 #include "cmd/config/http_bind.h"
 #include "cmd/config/toml_text.h"
-#include "cmd/text/duration.h"
 #include "cmd/web/accounts.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

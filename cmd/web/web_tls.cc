@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/certificate_internal.h"
-#include "crypto/pem_text.h"
+#include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/pem_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
-#include "store/secret_source.h"
-#include "store/secret_text.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_source.h"
+#include "store/files/secret_text.h"
 
 namespace sotto {
 namespace {

@@ -14,7 +14,7 @@ class context;
 namespace sotto {
 
 // TLS 1.2 with forward secrecy and AEAD alone, or 1.3. Each source is a path, or "file:", "env:" or
-// "credential:" (store/secret_source.h). WEB_TLS_INVALID, and the codes of ReadSecretSource.
+// "credential:" (store/files/secret_source.h). WEB_TLS_INVALID, and the codes of ReadSecretSource.
 absl::StatusOr<std::shared_ptr<boost::asio::ssl::context>> MakeWebTls(
     const std::string& certificate, const std::string& key);
 

@@ -12,7 +12,7 @@
 #include <cstdint>
 #include <span>
 
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "gossip/base/member.h"
 
 namespace sotto {

@@ -20,7 +20,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/keyring.h"
-#include "crypto/tls_context.h"
+#include "crypto/pki/tls_context.h"
 #include "gossip/base/log.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/node.h"

@@ -7,7 +7,7 @@
 #include <boost/asio/detached.hpp>
 #include <utility>
 
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"

@@ -31,9 +31,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/certificate.h"
-#include "crypto/frame_codec.h"
-#include "crypto/tls_context.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/tls_context.h"
 #include "gossip/base/boot_id_hash.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/node.h"

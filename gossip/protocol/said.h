@@ -37,7 +37,7 @@ inline constexpr uint64_t kLamportEnd = uint64_t{1} << 62;
 inline constexpr std::string_view kInternalPrefix = "_sotto/";
 // Asked of every member's shell, not of its protocol. KeyCourier answers the first, whose payload
 // is a generation, decimal; CertificateCourier the next two: an issuer asks for requests, and
-// brings the certificate that is the payload. The last brings lines of crypto/cluster_record.h.
+// brings the certificate that is the payload. The last brings lines of crypto/pki/cluster_record.h.
 inline constexpr std::string_view kKeysQueryName = "_sotto/keys";
 inline constexpr std::string_view kCertificateDueQueryName = "_sotto/certificate-due";
 inline constexpr std::string_view kCertificateQueryName = "_sotto/certificate";

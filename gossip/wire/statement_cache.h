@@ -24,8 +24,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/certificate.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/protocol/statement.h"
 #include "gossip/wire/statement_codec.h"
 #include "gossip/wire/verified_store.h"

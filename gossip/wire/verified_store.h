@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/member.h"
 #include "gossip/protocol/statement.h"
 

@@ -24,7 +24,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "crypto/keyring.h"
 #include "gossip/base/member.h"
 #include "gossip/protocol/action.h"

@@ -14,9 +14,9 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
-#include "crypto/secret_transfer.h"
+#include "crypto/kek/secret_transfer.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 
 namespace sotto {
 

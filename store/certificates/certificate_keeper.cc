@@ -5,15 +5,15 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "crypto/succession.h"
-#include "crypto/validity.h"
+#include "crypto/pki/succession.h"
+#include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/renewal_rules.h"
 #include "store/certificates/renewed_pair.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

@@ -13,8 +13,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/log.h"
 #include "gossip/certificate_courier.h"
 

@@ -8,12 +8,12 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
-#include "store/checked_file.h"
-#include "store/file_rules.h"
+#include "store/files/checked_file.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 
 namespace sotto {
 

@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "store/certificates/issuer_list.h"
 
 namespace sotto {

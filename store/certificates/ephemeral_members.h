@@ -13,7 +13,7 @@
 
 namespace sotto {
 
-// The kind of the record entries that hold group tokens (cmd/invite/group_tokens.h).
+// The kind of the record entries that hold group tokens (store/enroll/group_tokens.h).
 inline constexpr std::string_view kGroupTokenKind = "token";
 
 // For each member whose certificate the node has, itself included: the seconds after which it is

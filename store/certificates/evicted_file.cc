@@ -4,8 +4,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
-#include "store/checked_file.h"
-#include "store/file_rules.h"
+#include "store/files/checked_file.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -16,7 +16,7 @@ constexpr size_t kBytesMax = 16 << 20;
 
 std::string PathIn(const std::string& state_dir) { return state_dir + "/evicted"; }
 
-// A second copy of the entries that replace CAs (crypto/ca_rotation.h). The loss of one file must
+// A second copy of the entries that replace CAs (crypto/pki/ca_rotation.h). The loss of one file must
 // neither make a retired CA trusted again nor leave the node without the CA of its certificate.
 std::string CaCopyIn(const std::string& state_dir) { return state_dir + "/ca-history"; }
 

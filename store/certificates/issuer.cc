@@ -10,13 +10,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/certificate_request.h"
+#include "crypto/pki/certificate_request.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/renewal_rules.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 

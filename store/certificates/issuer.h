@@ -14,8 +14,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 
 namespace sotto {
 
@@ -84,7 +84,7 @@ class Issuer {
                                        const Certificate& present, std::string_view request) const;
 
   // The line that throws this member out, who was let in no later than `admitted_ms`, whatever this
-  // host's clock says (crypto/eviction.h). Codes of SignEviction.
+  // host's clock says (crypto/pki/eviction.h). Codes of SignEviction.
   absl::StatusOr<std::string> Evict(const CertificateIdentity& member, int64_t admitted_ms) const;
 
   // … of all admissions up to just that moment.

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "crypto/removal.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer_list.h"
 

@@ -5,7 +5,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "store/checked_file.h"
+#include "store/files/checked_file.h"
 
 namespace sotto {
 namespace {

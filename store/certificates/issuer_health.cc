@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "crypto/succession.h"
-#include "crypto/validity.h"
+#include "crypto/pki/succession.h"
+#include "crypto/pki/validity.h"
 
 namespace sotto {
 namespace {

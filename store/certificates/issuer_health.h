@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/member.h"
 #include "store/certificates/issuer_list.h"
 

@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/certificate.h"
-#include "crypto/cluster_record.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/cluster_record.h"
 
 namespace sotto {
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/eviction.h"
-#include "crypto/succession.h"
+#include "crypto/pki/eviction.h"
+#include "crypto/pki/succession.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"

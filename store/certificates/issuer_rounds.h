@@ -16,7 +16,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node.h"

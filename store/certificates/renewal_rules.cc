@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "crypto/validity.h"
+#include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {

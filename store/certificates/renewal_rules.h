@@ -9,7 +9,7 @@
 #include <cstdint>
 
 #include "absl/status/status.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 
 namespace sotto {
 

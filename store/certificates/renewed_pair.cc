@@ -6,13 +6,13 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "crypto/certificate.h"
-#include "crypto/validity.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
-#include "store/crc32.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 
 namespace sotto {
 

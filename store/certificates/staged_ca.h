@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 
 namespace sotto {
 

@@ -5,9 +5,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
-#include "store/crc32.h"
+#include "gossip/base/crc32.h"
 
 namespace sotto::internal {
 namespace {

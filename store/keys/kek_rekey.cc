@@ -5,13 +5,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_text.h"
 #include "store/keys/kek_backup_internal.h"
 #include "store/schema.h"
-#include "store/secret_text.h"
 #include "store/systems_rows.h"
 
 namespace sotto {

@@ -29,12 +29,12 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/kek.h"
+#include "crypto/kek/kek.h"
 #include "crypto/keyring.h"
 #include "store/cluster_key.h"
-#include "store/database.h"
 #include "store/keys/key_rows.h"
-#include "store/sql.h"
+#include "store/sql/database.h"
+#include "store/sql/sql.h"
 
 namespace sotto {
 

@@ -7,8 +7,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
-#include "store/database.h"
-#include "store/kek_source.h"
+#include "store/files/kek_source.h"
 #include "store/keys/key_agent.h"
 #include "store/keys/key_keeper.h"
 #include "store/keys/key_lineage.h"
@@ -16,6 +15,7 @@
 #include "store/keys/local_server.h"
 #include "store/open_store.h"
 #include "store/schema.h"
+#include "store/sql/database.h"
 #include "store/systems_table.h"
 
 namespace sotto {

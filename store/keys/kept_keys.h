@@ -12,8 +12,8 @@
 #include "absl/status/statusor.h"
 #include "crypto/keyring.h"
 #include "gossip/key_courier.h"
+#include "store/files/node_state.h"
 #include "store/keys/rotation_plan.h"
-#include "store/node_state.h"
 
 namespace sotto {
 

@@ -9,13 +9,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "crypto/envelope.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/key_courier.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

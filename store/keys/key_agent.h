@@ -30,7 +30,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/kek.h"
+#include "crypto/kek/kek.h"
 #include "crypto/keyring.h"
 #include "gossip/key_courier.h"
 #include "store/cluster_key.h"

@@ -12,7 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

@@ -11,13 +11,13 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "crypto/base64.h"
-#include "crypto/envelope.h"
-#include "crypto/kek_box.h"
+#include "crypto/kek/envelope.h"
+#include "crypto/kek/kek_box.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
-#include "store/crc32.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

@@ -2,7 +2,7 @@
 // (`store.when_down = "cached"`).
 //
 // One small text file, key.cache, replaced whole: a head in clear (cluster, node, KEK id), the
-// sealed part, a checksum. The sealed part is a box of crypto/kek_box.h under the active KEK, bound
+// sealed part, a checksum. The sealed part is a box of crypto/kek/kek_box.h under the active KEK, bound
 // to cluster, node and KEK id; it holds when it was written, and each key with its generation and
 // state, wrapped once more as it would stand in a row. Written only where a KEK is configured: with
 // plain keys, a copy beside the database would be the key itself, in one more file that nobody
@@ -18,7 +18,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/kek.h"
+#include "crypto/kek/kek.h"
 #include "crypto/keyring.h"
 #include "store/keys/key_rows.h"
 

@@ -10,7 +10,7 @@
 #include <mutex>
 #include <string>
 
-#include "crypto/kek.h"
+#include "crypto/kek/kek.h"
 #include "gossip/base/log.h"
 #include "store/keys/key_agent.h"
 #include "store/keys/key_cache.h"

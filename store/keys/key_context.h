@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "store/files/node_state.h"
 #include "store/keys/key_agent.h"
 #include "store/keys/key_cache_keeper.h"
 #include "store/keys/key_host.h"
@@ -20,7 +21,6 @@
 #include "store/keys/roster.h"
 #include "store/keys/rotation_plan.h"
 #include "store/keys/sharing_watch.h"
-#include "store/node_state.h"
 
 namespace sotto {
 

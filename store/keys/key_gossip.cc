@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "crypto/removal.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 

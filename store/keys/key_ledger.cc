@@ -10,11 +10,11 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "crypto/base64.h"
-#include "crypto/removal.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "store/certificates/evicted_file.h"
-#include "store/checked_file.h"
-#include "store/file_rules.h"
+#include "store/files/checked_file.h"
+#include "store/files/file_rules.h"
 #include "store/keys/roster.h"
 
 namespace sotto {

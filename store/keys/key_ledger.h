@@ -21,10 +21,10 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "crypto/cluster_record.h"
+#include "crypto/pki/cluster_record.h"
+#include "store/files/node_state.h"
 #include "store/keys/key_agent.h"
 #include "store/keys/key_marks.h"
-#include "store/node_state.h"
 
 namespace sotto {
 

@@ -11,9 +11,9 @@
 #include "crypto/base64.h"
 #include "crypto/hkdf.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
-#include "store/crc32.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {

@@ -20,7 +20,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/kek.h"
+#include "crypto/kek/kek.h"
 #include "crypto/keyring.h"
 
 namespace sotto {

@@ -18,7 +18,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/keyring.h"
 #include "store/cluster_key.h"
-#include "store/database.h"
+#include "store/sql/database.h"
 
 namespace sotto {
 

@@ -7,11 +7,11 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "store/systems_rows.h"
 
 namespace sotto {

@@ -45,8 +45,8 @@
 #include "absl/status/statusor.h"
 #include "crypto/keyring.h"
 #include "store/cluster_key.h"
-#include "store/database.h"
 #include "store/keys/key_rows.h"
+#include "store/sql/database.h"
 
 namespace sotto {
 

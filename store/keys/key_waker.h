@@ -12,7 +12,7 @@
 #include <memory>
 #include <string>
 
-#include "store/database.h"
+#include "store/sql/database.h"
 
 namespace sotto {
 

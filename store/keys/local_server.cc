@@ -6,7 +6,7 @@
 #include "absl/status/statusor.h"
 #include "gossip/base/endpoint_text.h"
 #include "store/cluster_key.h"
-#include "store/store_url.h"
+#include "store/sql/store_url.h"
 
 namespace sotto {
 

@@ -1,7 +1,7 @@
 #include "store/keys/passed_key.h"
 
 #include "absl/strings/str_cat.h"
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "crypto/eviction.h"
+#include "crypto/pki/eviction.h"
 #include "gossip/node.h"
 
 namespace sotto {

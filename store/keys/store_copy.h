@@ -31,8 +31,8 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "store/database.h"
-#include "store/sql.h"
+#include "store/sql/database.h"
+#include "store/sql/sql.h"
 
 namespace sotto {
 

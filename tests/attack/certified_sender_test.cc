@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "crypto/frame_codec.h"
-#include "crypto/tls_context.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/pki/tls_context.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/protocol/user_events.h"
 #include "gossip/wire/wire.h"

@@ -11,10 +11,10 @@
 #include <ctime>
 #include <random>
 
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "crypto/keyring.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/wire/statement_codec.h"
 #include "gossip/wire/wire.h"
 #include "store/cluster_key.h"

@@ -12,11 +12,11 @@
 #include <string>
 
 #include "cmd/config/check_places.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "store/cluster_key.h"
-#include "store/kek_source.h"
+#include "store/files/kek_source.h"
+#include "store/files/node_state.h"
 #include "store/keys/key_table.h"
-#include "store/node_state.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "tests/support/other_user.h"

@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {

@@ -1,5 +1,5 @@
 // Text of others where it is shown, logged, and read by programs.
-#include "cmd/text/escape.h"
+#include "gossip/base/escape.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What leaves the host in a bundle for others.
-#include "cmd/sotto/commands/redact.h"
+#include "cmd/sotto/commands/diagnose/redact.h"
 
 #include "gtest/gtest.h"
 

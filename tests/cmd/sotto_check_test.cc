@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "absl/strings/str_replace.h"
-#include "crypto/validity.h"
+#include "crypto/pki/validity.h"
 #include "tests/cmd/fake_daemon.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"

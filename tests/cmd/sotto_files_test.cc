@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 #include "tests/cmd/fake_daemon.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"

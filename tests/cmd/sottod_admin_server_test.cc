@@ -13,8 +13,8 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/sottod/admin_routes.h"
-#include "cmd/sottod/admin_server.h"
+#include "cmd/sottod/admin/admin_routes.h"
+#include "cmd/sottod/admin/admin_server.h"
 #include "tests/cmd/api_schema.h"
 #include "tests/cmd/fake_backend.h"
 #include "tests/support/status_matchers.h"

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "cmd/codes/codes.h"
-#include "cmd/sottod/api_json.h"
-#include "cmd/sottod/api_keys_json.h"
-#include "cmd/sottod/api_request.h"
-#include "cmd/sottod/health.h"
+#include "cmd/sottod/admin/api_json.h"
+#include "cmd/sottod/admin/api_keys_json.h"
+#include "cmd/sottod/admin/api_request.h"
+#include "cmd/sottod/admin/health.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/cmd/api_schema.h"
 #include "tests/cmd/fake_backend.h"

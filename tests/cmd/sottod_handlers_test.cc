@@ -23,9 +23,9 @@
 #include <vector>
 
 #include "cmd/config/handlers.h"
-#include "cmd/sottod/handled_events.h"
-#include "cmd/sottod/handler_process.h"
-#include "cmd/sottod/handler_runner.h"
+#include "cmd/sottod/handlers/handled_events.h"
+#include "cmd/sottod/handlers/handler_process.h"
+#include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/reverse_ping.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"

@@ -12,7 +12,7 @@
 
 #include "cmd/codes/codes.h"
 #include "cmd/sottod/advice.h"
-#include "cmd/sottod/log.h"
+#include "cmd/sottod/log/log.h"
 #include "cmd/sottod/text.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-#include "cmd/sottod/metrics.h"
+#include "cmd/sottod/admin/metrics.h"
 #include "tests/cmd/fake_backend.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"

@@ -13,8 +13,8 @@
 #include <string>
 #include <thread>
 
-#include "cmd/sottod/log_file.h"
-#include "cmd/sottod/outbox.h"
+#include "cmd/config/log_file.h"
+#include "cmd/sottod/log/outbox.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

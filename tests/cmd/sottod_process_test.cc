@@ -19,7 +19,7 @@
 #include <thread>
 #include <vector>
 
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "tests/cmd/api_schema.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

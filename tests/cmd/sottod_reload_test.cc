@@ -12,7 +12,7 @@
 #include "cmd/sottod/reload.h"
 #include "cmd/sottod/startup.h"
 #include "gossip/base/coded_error.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cmd/sottod/self_eviction.h"
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -5,8 +5,8 @@
 #include <limits>
 #include <string>
 
-#include "cmd/text/duration.h"
-#include "cmd/text/number.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/number.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

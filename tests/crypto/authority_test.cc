@@ -1,11 +1,11 @@
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 
 #include <gtest/gtest.h>
 #include <openssl/x509v3.h>
 
 #include <set>
 
-#include "crypto/certificate_internal.h"
+#include "crypto/pki/certificate_internal.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"

@@ -1,12 +1,12 @@
-#include "crypto/ca_rotation.h"
+#include "crypto/pki/ca_rotation.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "crypto/removal.h"
-#include "crypto/validity.h"
+#include "crypto/pki/removal.h"
+#include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/test_pki.h"
 

@@ -1,11 +1,11 @@
 // Requests for certificates, and what an authority signs for them: for whose key, and for how long.
-#include "crypto/certificate_request.h"
+#include "crypto/pki/certificate_request.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"

@@ -1,4 +1,4 @@
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 
 #include <gtest/gtest.h>
 

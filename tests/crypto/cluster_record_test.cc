@@ -1,4 +1,4 @@
-#include "crypto/cluster_record.h"
+#include "crypto/pki/cluster_record.h"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/test_pki.h"
 

@@ -1,6 +1,6 @@
 // Wrapped keys: known answers of an independent program (tests/vectors/make_envelope_vectors.py),
 // and every way in which a value can be wrong.
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 
 #include <gtest/gtest.h>
 

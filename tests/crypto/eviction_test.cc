@@ -1,12 +1,12 @@
-#include "crypto/eviction.h"
+#include "crypto/pki/eviction.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

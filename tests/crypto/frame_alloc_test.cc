@@ -9,7 +9,7 @@
 #include <new>
 #include <vector>
 
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "tests/crypto/frame_world.h"
 
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "crypto/frame_codec.h"
-#include "crypto/frame_header.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/frame/frame_header.h"
 #include "crypto/hkdf.h"
 #include "crypto/openssl_internal.h"
 #include "tests/crypto/frame_world.h"

@@ -1,4 +1,4 @@
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <tuple>
 
-#include "crypto/frame_header.h"
+#include "crypto/frame/frame_header.h"
 #include "gossip/base/coded_error.h"
 #include "tests/crypto/frame_world.h"
 

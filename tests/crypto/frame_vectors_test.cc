@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "crypto/frame_codec.h"
-#include "crypto/frame_header.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/frame/frame_header.h"
 #include "crypto/hkdf.h"
 #include "crypto/openssl_internal.h"
 #include "tests/crypto/frame_world.h"

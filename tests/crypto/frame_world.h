@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "crypto/keyring.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/member.h"

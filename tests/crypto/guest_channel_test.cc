@@ -1,5 +1,5 @@
 // Two ends that know nothing of each other but a fingerprint, and what goes wrong between them.
-#include "crypto/guest_channel.h"
+#include "crypto/pki/guest_channel.h"
 
 #include <gtest/gtest.h>
 #include <sys/socket.h>

@@ -1,4 +1,4 @@
-#include "crypto/kek.h"
+#include "crypto/kek/kek.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "crypto/base64.h"
-#include "crypto/kek_box.h"
+#include "crypto/kek/kek_box.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

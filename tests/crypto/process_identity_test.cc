@@ -4,7 +4,7 @@
 #include <thread>
 #include <vector>
 
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

@@ -1,4 +1,4 @@
-#include "crypto/replay_window.h"
+#include "crypto/frame/replay_window.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "gossip/base/coded_error.h"
 #include "tests/crypto/frame_world.h"
 

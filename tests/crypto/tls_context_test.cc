@@ -1,4 +1,4 @@
-#include "crypto/tls_context.h"
+#include "crypto/pki/tls_context.h"
 
 #include <gtest/gtest.h>
 #include <openssl/err.h>

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "crypto/tls_context.h"
+#include "crypto/pki/tls_context.h"
 #include "gossip/base/coded_error.h"
 #include "tests/crypto/tls_fixture.h"
 #include "tests/support/status_matchers.h"

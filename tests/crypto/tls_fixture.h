@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "crypto/certificate_internal.h"
 #include "crypto/openssl_internal.h"
-#include "crypto/tls_context.h"
+#include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/tls_context.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

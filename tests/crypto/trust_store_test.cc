@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

@@ -1,4 +1,4 @@
-#include "crypto/validity.h"
+#include "crypto/pki/validity.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

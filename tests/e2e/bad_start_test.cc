@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "crypto/base64.h"
-#include "crypto/envelope.h"
-#include "crypto/kek.h"
+#include "crypto/kek/envelope.h"
+#include "crypto/kek/kek.h"
 #include "crypto/keyring.h"
 #include "crypto/secret_bytes.h"
 #include "tests/support/daemon_cluster.h"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "tests/e2e/own_files.h"
 
 namespace sotto {

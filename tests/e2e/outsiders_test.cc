@@ -8,7 +8,7 @@
 
 #include <ctime>
 
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "store/cluster_key.h"
 #include "store/open_store.h"
 #include "tests/support/daemon_cluster.h"

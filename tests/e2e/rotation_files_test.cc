@@ -13,7 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/node.h"
-#include "store/node_files.h"
+#include "store/agent/node_files.h"
 #include "tests/e2e/own_files.h"
 #include "tests/support/host_network.h"
 

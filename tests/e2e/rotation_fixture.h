@@ -14,7 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
-#include "store/sql.h"
+#include "store/sql/sql.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/database_server.h"
 #include "tests/support/raw_sqlite.h"

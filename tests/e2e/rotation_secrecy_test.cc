@@ -19,7 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "store/kek_source.h"
+#include "store/files/kek_source.h"
 #include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "tests/support/daemon_cluster.h"

@@ -18,9 +18,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/process.h"
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "store/cluster_key.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "store/open_store.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/frame_codec.h"
-#include "crypto/frame_header.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/frame/frame_header.h"
 #include "crypto/keyring.h"
 #include "gossip/base/check.h"
 

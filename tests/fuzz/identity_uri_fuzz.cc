@@ -2,7 +2,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "crypto/base64.h"
-#include "crypto/envelope.h"
-#include "crypto/kek.h"
+#include "crypto/kek/envelope.h"
+#include "crypto/kek/kek.h"
 #include "crypto/secret_bytes.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"

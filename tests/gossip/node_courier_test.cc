@@ -22,8 +22,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/frame_codec.h"
-#include "crypto/tls_context.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/pki/tls_context.h"
 #include "gossip/key_courier.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/node/ask_and_wait.h"

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/node.h"
 

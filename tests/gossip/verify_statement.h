@@ -6,7 +6,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/wire/statement_codec.h"
 
 namespace sotto {

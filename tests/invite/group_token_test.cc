@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/invite/name_reuse.h"
 #include "cmd/sottod/ephemeral_reaper.h"
-#include "crypto/ca_rotation.h"
+#include "crypto/pki/ca_rotation.h"
 #include "gossip/node/contacts.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer_list.h"
+#include "store/enroll/name_reuse.h"
 #include "tests/invite/join_fixture.h"
 
 namespace sotto {

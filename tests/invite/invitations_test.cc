@@ -1,5 +1,5 @@
 // Who may come in with which token, how often and until when, and what of it lies on the disk.
-#include "cmd/invite/invitations.h"
+#include "store/enroll/invitations.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,12 +11,12 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/invite/admission_entries.h"
-#include "cmd/invite/invite.pb.h"
-#include "crypto/guest_channel.h"
+#include "crypto/pki/guest_channel.h"
 #include "crypto/sha256.h"
 #include "gossip/base/endpoint_text.h"
-#include "store/file_rules.h"
+#include "store/enroll/admission_entries.h"
+#include "store/enroll/invite.pb.h"
+#include "store/files/file_rules.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"
 #include "tests/support/secret_search.h"

@@ -1,5 +1,5 @@
 // The token's spelling: what was made is read again, and what a paste has damaged is not.
-#include "cmd/invite/token.h"
+#include "store/enroll/token.h"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/base64.h"
-#include "crypto/removal.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto::rotation_sim {

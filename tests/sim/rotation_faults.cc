@@ -4,7 +4,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "tests/sim/rotation_actions.h"
 #include "tests/sim/rotation_checks.h"
 #include "tests/sim/rotation_network.h"

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "crypto/removal.h"
+#include "crypto/pki/removal.h"
 #include "tests/sim/rotation_network.h"
 
 namespace sotto::rotation_sim {

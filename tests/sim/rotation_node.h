@@ -15,8 +15,8 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/cluster_record.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/pki/cluster_record.h"
 #include "gossip/node/record_writer.h"
 #include "store/keys/key_reconciler.h"
 #include "tests/sim/rotation_world.h"

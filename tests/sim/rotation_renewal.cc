@@ -1,6 +1,6 @@
 #include "tests/sim/rotation_renewal.h"
 
-#include "crypto/validity.h"
+#include "crypto/pki/validity.h"
 #include "store/certificates/renewal_rules.h"
 
 namespace sotto::rotation_sim {

@@ -12,10 +12,10 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/rng.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "store/open_store.h"
 #include "store/schema.h"
-#include "store/sqlite_sql.h"
+#include "store/sql/sqlite_sql.h"
 
 namespace sotto::rotation_sim {
 namespace {

@@ -10,8 +10,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "store/database.h"
-#include "store/sql.h"
+#include "store/sql/database.h"
+#include "store/sql/sql.h"
 
 namespace sotto::rotation_sim {
 

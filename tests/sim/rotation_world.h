@@ -14,9 +14,9 @@
 #include <string>
 #include <vector>
 
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
 #include "crypto/keyring.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/protocol/rng.h"
 #include "store/cluster_key.h"
 #include "store/keys/rotation_plan.h"

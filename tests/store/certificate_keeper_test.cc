@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "crypto/validity.h"
+#include "crypto/pki/validity.h"
 #include "store/certificates/renewed_pair.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

@@ -1,5 +1,5 @@
 // The database clients: found once, or told as missing.
-#include "store/client_library.h"
+#include "store/sql/client_library.h"
 
 #include <gtest/gtest.h>
 
@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "gossip/base/coded_error.h"
-#include "store/libmariadb.h"
-#include "store/libpq.h"
+#include "store/sql/libmariadb.h"
+#include "store/sql/libpq.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

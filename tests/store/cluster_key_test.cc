@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "crypto/base64.h"
-#include "crypto/envelope.h"
-#include "crypto/kek.h"
+#include "crypto/kek/envelope.h"
+#include "crypto/kek/kek.h"
 #include "gossip/base/coded_error.h"
 #include "store/open_store.h"
 #include "store/systems_rows.h"

@@ -1,5 +1,5 @@
 // What Database does with connections, before no real database.
-#include "store/database.h"
+#include "store/sql/database.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 
 #include <gtest/gtest.h>
 #include <linux/posix_acl.h>

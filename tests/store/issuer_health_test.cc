@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "crypto/removal.h"
+#include "crypto/pki/removal.h"
 #include "store/certificates/issuer_announcement.h"
 #include "store/certificates/issuer_files.h"
 #include "tests/support/status_matchers.h"

@@ -16,13 +16,13 @@
 #include <thread>
 #include <vector>
 
-#include "crypto/certificate_request.h"
-#include "crypto/eviction.h"
-#include "crypto/succession.h"
+#include "crypto/pki/certificate_request.h"
+#include "crypto/pki/eviction.h"
+#include "crypto/pki/succession.h"
 #include "store/certificates/certificate_keeper.h"
 #include "store/certificates/issuer.h"
 #include "store/certificates/renewed_pair.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "gossip/base/clock.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

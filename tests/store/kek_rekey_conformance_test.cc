@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "store/cluster_key.h"
 #include "store/keys/kek_backup_internal.h"

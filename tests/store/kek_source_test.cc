@@ -1,4 +1,4 @@
-#include "store/kek_source.h"
+#include "store/files/kek_source.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "gossip/base/coded_error.h"
-#include "store/crc32.h"
+#include "gossip/base/crc32.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

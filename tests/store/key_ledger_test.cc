@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/authority.h"
-#include "crypto/removal.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "store/certificates/evicted_file.h"
 #include "store/keys/key_query.h"

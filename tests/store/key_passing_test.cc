@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "store/keys/key_agent.h"
 #include "store/keys/key_lineage.h"

@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "store/cluster_key.h"
 #include "store/keys/key_table.h"

@@ -1,5 +1,5 @@
 // From a node's folder to its options, and what stands in the way.
-#include "store/node_files.h"
+#include "store/agent/node_files.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -13,13 +13,13 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "crypto/authority.h"
-#include "crypto/envelope.h"
+#include "crypto/kek/envelope.h"
+#include "crypto/pki/authority.h"
 #include "store/cluster_key.h"
-#include "store/file_rules.h"
-#include "store/kek_source.h"
+#include "store/files/file_rules.h"
+#include "store/files/kek_source.h"
+#include "store/files/node_state.h"
 #include "store/keys/key_table.h"
-#include "store/node_state.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "tests/gossip/node_fixture.h"

@@ -1,4 +1,4 @@
-#include "store/node_state.h"
+#include "store/files/node_state.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-#include "store/peer_book.h"
+#include "store/files/peer_book.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "crypto/authority.h"
-#include "crypto/validity.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/validity.h"
 #include "store/certificates/renewed_pair.h"
 #include "tests/support/status_matchers.h"
 

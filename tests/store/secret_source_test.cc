@@ -1,4 +1,4 @@
-#include "store/secret_source.h"
+#include "store/files/secret_source.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

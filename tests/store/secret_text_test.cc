@@ -1,4 +1,4 @@
-#include "store/secret_text.h"
+#include "store/files/secret_text.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "absl/strings/escaping.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"

@@ -1,4 +1,4 @@
-#include "store/server_list.h"
+#include "store/sql/server_list.h"
 
 #include <gtest/gtest.h>
 

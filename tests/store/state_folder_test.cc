@@ -1,4 +1,4 @@
-#include "store/state_folder.h"
+#include "store/files/state_folder.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -7,7 +7,7 @@
 #include <fstream>
 #include <string>
 
-#include "store/node_state.h"
+#include "store/files/node_state.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -1,4 +1,4 @@
-#include "store/store_url.h"
+#include "store/sql/store_url.h"
 
 #include <gtest/gtest.h>
 #include <pwd.h>

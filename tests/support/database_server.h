@@ -17,7 +17,7 @@
 
 #include "cmd/demo/process.h"
 #include "store/open_store.h"
-#include "store/sql.h"
+#include "store/sql/sql.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"
 

@@ -6,8 +6,8 @@
 #include <ctime>
 #include <utility>
 
-#include "crypto/certificate_internal.h"
 #include "crypto/openssl_internal.h"
+#include "crypto/pki/certificate_internal.h"
 #include "gossip/base/check.h"
 
 namespace sotto {

@@ -9,13 +9,13 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
-#include "crypto/tls_context.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/tls_context.h"
 
 namespace sotto {
 
-// A certificate beyond what crypto/authority.h makes. Signed by `issuer`, or by itself if that is
+// A certificate beyond what crypto/pki/authority.h makes. Signed by `issuer`, or by itself if that is
 // null.
 struct OddCertificate {
   const PemPair* issuer = nullptr;

@@ -9,7 +9,7 @@
 #include <utility>
 #include <variant>
 
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 

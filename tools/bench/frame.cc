@@ -21,9 +21,9 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
-#include "crypto/authority.h"
-#include "crypto/certificate.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/kek.h"
+#include "crypto/kek/kek.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -19,7 +19,7 @@
 #include "store/keys/key_table.h"
 #include "store/keys/rotation_plan.h"
 #include "store/open_store.h"
-#include "store/sqlite_sql.h"
+#include "store/sql/sqlite_sql.h"
 #include "store/systems_table.h"
 #include "tools/bench/loss.h"
 

@@ -6,7 +6,7 @@
 #include <atomic>
 #include <memory>
 
-#include "store/sql.h"
+#include "store/sql/sql.h"
 
 namespace sotto::bench {
 

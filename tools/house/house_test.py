@@ -100,9 +100,9 @@ class Headers(unittest.TestCase):
 class Includes(unittest.TestCase):
     def test_openssl_stays_in_its_files(self):
         line = "#include <openssl/evp.h>\n"
-        self.assertEqual(messages("crypto/frame_codec.cc", line), [])
+        self.assertEqual(messages("crypto/frame/frame_codec.cc", line), [])
         self.assertTrue(messages("gossip/node.cc", line))
-        self.assertTrue(messages("crypto/frame_codec.h", header("crypto/frame_codec.h", line)))
+        self.assertTrue(messages("crypto/frame/frame_codec.h", header("crypto/frame/frame_codec.h", line)))
         path = "crypto/openssl_internal.h"
         self.assertEqual(messages(path, header(path, line)), [])
 
@@ -158,7 +158,7 @@ class Rooms(unittest.TestCase):
             self.assertEqual(_includes(name, path.replace(".cc", ".h")), [], (name, path))
 
     def test_tests_may_include_all(self):
-        self.assertEqual(_includes("tests/a.cc", "cmd/sottod/log.h"), [])
+        self.assertEqual(_includes("tests/a.cc", "cmd/sottod/log/log.h"), [])
         self.assertEqual(_includes("gossip/testing/a.cc", "gossip/node.h"), [])
 
 

@@ -19,8 +19,8 @@
 #include "cmd/config/reference.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/commands.h"
-#include "cmd/sotto/commands/host_setup.h"
 #include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
@@ -29,9 +29,9 @@
 #include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
+#include "store/files/state_folder.h"
 #include "store/open_store.h"
-#include "store/state_folder.h"
 
 namespace sotto::cli {
 namespace {

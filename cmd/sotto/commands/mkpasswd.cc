@@ -17,8 +17,8 @@
 #include "cmd/web/accounts.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
-#include "store/secret_text.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_text.h"
 
 namespace sotto::cli {
 namespace {

@@ -26,9 +26,9 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
-#include "store/sqlite_snapshot.h"
-#include "store/store_url.h"
+#include "store/files/file_rules.h"
+#include "store/sql/sqlite_snapshot.h"
+#include "store/sql/store_url.h"
 
 namespace sotto::cli {
 namespace {

@@ -17,11 +17,11 @@
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
 #include "gossip/base/status_macros.h"
-#include "store/descriptor.h"
-#include "store/file_rules.h"
-#include "store/node_state.h"
-#include "store/state_folder.h"
+#include "store/files/file_rules.h"
+#include "store/files/node_state.h"
+#include "store/files/state_folder.h"
 
 namespace sotto::cli {
 namespace {
@@ -40,7 +40,7 @@ bool IsOneOf(std::string_view name, const auto& names) {
   return std::find(std::begin(names), std::end(names), name) != std::end(names);
 }
 
-// The first line of a file from store/checked_file.h, such as "sotto-roster 1".
+// The first line of a file from store/files/checked_file.h, such as "sotto-roster 1".
 bool HasStateHeader(std::string_view content) {
   const std::string_view line = content.substr(0, content.find('\n'));
   const size_t space = line.find_first_not_of("abcdefghijklmnopqrstuvwxyz-");

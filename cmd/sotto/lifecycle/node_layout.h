@@ -12,8 +12,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/config/config.h"
-#include "cmd/sotto/commands/host_daemon.h"
-#include "cmd/sotto/commands/host_setup.h"
+#include "cmd/sotto/commands/setup/host_daemon.h"
+#include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/context.h"
 
 namespace sotto::cli {

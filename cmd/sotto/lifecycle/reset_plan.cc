@@ -7,16 +7,16 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
-#include "cmd/sotto/commands/unfinished_writes.h"
+#include "cmd/sotto/commands/setup/unfinished_writes.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_text.h"
 #include "store/keys/key_table.h"
 #include "store/open_store.h"
-#include "store/secret_text.h"
-#include "store/store_url.h"
+#include "store/sql/store_url.h"
 
 namespace sotto::cli {
 namespace {

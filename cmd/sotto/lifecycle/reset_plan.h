@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/config/config.h"
-#include "cmd/sotto/commands/host_setup.h"
+#include "cmd/sotto/commands/setup/host_setup.h"
 
 namespace sotto::cli {
 

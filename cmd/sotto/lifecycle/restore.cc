@@ -13,7 +13,7 @@
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
-#include "cmd/sotto/commands/unfinished_writes.h"
+#include "cmd/sotto/commands/setup/unfinished_writes.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
@@ -25,9 +25,9 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
-#include "store/file_rules.h"
-#include "store/node_state.h"
-#include "store/store_url.h"
+#include "store/files/file_rules.h"
+#include "store/files/node_state.h"
+#include "store/sql/store_url.h"
 
 namespace sotto::cli {
 namespace {

@@ -12,13 +12,13 @@
 #include "cmd/config/schema.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/file_rules.h"
-#include "store/node_state.h"
-#include "store/secret_text.h"
-#include "store/sqlite_snapshot.h"
+#include "store/files/file_rules.h"
+#include "store/files/node_state.h"
+#include "store/files/secret_text.h"
+#include "store/sql/sqlite_snapshot.h"
 
 namespace sotto::cli {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/config/config.h"
-#include "cmd/sotto/commands/host_setup.h"
+#include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/lifecycle/archive.h"
 
 namespace sotto::cli {

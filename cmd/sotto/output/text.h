@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/text/escape.h"
+#include "gossip/base/escape.h"
 
 namespace sotto::cli {
 

@@ -4,7 +4,7 @@
 
 #include <cwchar>
 
-#include "cmd/text/escape.h"
+#include "gossip/base/escape.h"
 
 namespace sotto::cli {
 namespace {

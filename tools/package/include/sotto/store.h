@@ -3,10 +3,10 @@
 #ifndef SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_
 #define SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_
 
+#include "store/agent/node_files.h"
 #include "store/cluster_key.h"
-#include "store/file_rules.h"
-#include "store/node_files.h"
-#include "store/node_state.h"
+#include "store/files/file_rules.h"
+#include "store/files/node_state.h"
 #include "store/open_store.h"
 
 #endif  // SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_

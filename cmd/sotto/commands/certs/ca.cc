@@ -1,0 +1,391 @@
+// sotto ca: shows the cluster's CA and replaces it. The daemons do the work; this command writes
+// the recovery file and shows the progress.
+#include <pwd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <chrono>
+#include <map>
+#include <memory>
+#include <ostream>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+using Clock = std::chrono::steady_clock;
+
+constexpr double kCallTimeoutS = 30;
+constexpr double kWaitS = 300;
+constexpr std::chrono::milliseconds kPoll{200};
+// A condition that only the operator can end is reported once it has lasted this long.
+// That is longer than the daemon waits before it retries a failed step.
+constexpr std::chrono::seconds kStuckAfter{7};
+
+struct Flags {
+  std::string recovery;
+  std::vector<std::string> lock_out;
+  bool compromised = false, restart = false;
+};
+
+struct RecoveryFile {
+  std::string path;  // empty: this command has written none
+  std::string fingerprint;
+};
+
+std::string Short(const std::string& fingerprint) { return fingerprint.substr(0, 8); }
+
+std::string NewestOf(const json::value& data) {
+  const json::array& cas = ArrayOf(Member(data, "cas"));
+  return cas.empty() ? "" : TextOf(Member(cas.front(), "fingerprint"));
+}
+
+std::vector<std::string> HostsAt(const json::value& data, std::string_view step) {
+  std::vector<std::string> names;
+  for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
+    if (TextOf(Member(host, "step")) == step) names.push_back(TextOf(Member(host, "name")));
+  }
+  return names;
+}
+
+std::string StepText(const json::value& host) {
+  static constexpr std::pair<std::string_view, const char*> kTexts[] = {
+      {"renewing", "waiting for a new certificate"},
+      {"storing", "has not confirmed the change yet"},
+      {"needs_key", "waiting for the new CA key"},
+      {"earlier_release", "runs an earlier release"},
+      {"down", "down"},
+      {"locked_out", "down, locked out"},
+      {"must_rejoin", "must rejoin with a token"}};
+  const std::string step = TextOf(Member(host, "step"));
+  for (const auto& [name, text] : kTexts) {
+    if (name == step) return text;
+  }
+  const std::string ca = TextOf(Member(host, "ca"));
+  return ca.empty() ? "has a certificate of an intermediate CA"
+                    : "has a certificate of CA " + Short(ca);
+}
+
+absl::StatusOr<ApiClient> ClientOf(const Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(kCallTimeoutS);
+  return client;
+}
+
+// ---- status -------------------------------------------------------------------------------------
+
+void PrintStatus(const json::value& data, std::ostream& out) {
+  const std::string phase = TextOf(Member(data, "phase"));
+  for (const json::value& ca : ArrayOf(Member(data, "cas"))) {
+    const std::string fingerprint = TextOf(Member(ca, "fingerprint"));
+    const bool is_newest = fingerprint == NewestOf(data);
+    out << "CA " << Short(fingerprint) << "  expires "
+        << TextOf(Member(ca, "not_after")).substr(0, 10) << (is_newest ? "  current" : "  old")
+        << (is_newest && TrueOf(Member(data, "has_key")) ? ", this host has its key" : "") << '\n';
+  }
+  out << (phase == "stable"      ? "No rotation is in progress.\n"
+          : phase == "rejoining" ? "The CA was replaced after a compromise.\n"
+                                 : "A rotation is in progress.\n");
+  size_t width = 0;
+  for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
+    width = std::max(width, TextOf(Member(host, "name")).size());
+  }
+  for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
+    std::string name = TextOf(Member(host, "name"));
+    name.resize(width, ' ');
+    out << "  " << name << "  " << StepText(host) << '\n';
+  }
+  const std::string problem = TextOf(Member(data, "problem"));
+  if (!problem.empty()) out << "This host cannot continue: " << problem << '\n';
+}
+
+int RunStatus(Context& context) {
+  const auto client = ClientOf(context);
+  if (!client.ok()) return context.Fail(client.status());
+  const auto envelope = client->Get("/v1/ca");
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  return PrintOne(context, *envelope,
+                  [&](std::ostream& out) { PrintStatus(Member(*envelope, "data"), out); });
+}
+
+// ---- the recovery file --------------------------------------------------------------------------
+
+// The directory that `sotto init` uses: that of the configuration, or home for the service.
+std::string RecoveryDirectory(const Context& context) {
+  const std::string config = context.ConfigPath();
+  if (config != kDefaultConfigPath) return FolderOf(config);
+  const passwd* user = getpwuid(geteuid());
+  return user != nullptr ? user->pw_dir : ".";
+}
+
+// Never overwrites a file: the old recovery file is needed until the rotation has finished.
+absl::StatusOr<RecoveryFile> WriteRecovery(const Context& context, const json::value& answer,
+                                           const std::string& cluster, const std::string& path) {
+  RecoveryFile file{path, TextOf(Member(Member(answer, "data"), "fingerprint"))};
+  if (path.empty()) {
+    file.path =
+        RecoveryDirectory(context) + "/" + cluster + "-" + Short(file.fingerprint) + ".recovery";
+  }
+  std::string text = TextOf(Member(Member(answer, "data"), "recovery"));
+  const absl::Cleanup wipe = [&text] { WipeText(&text); };
+  const absl::Status written = AtomicCreate(file.path, text, 0600);
+  if (written.ok()) return file;
+  const absl::StatusOr<SecretBytes> there =
+      ReadSecretFile(file.path, {.also_owner = FolderOwner(FolderOf(file.path))});
+  if (there.ok() && std::ranges::equal(text, there->view())) return file;
+  return WithLine(WithContext(written, "the recovery file"), "do",
+                  "name a new file in a writable directory with --recovery FILE");
+}
+
+absl::StatusOr<RecoveryFile> ExportRecovery(const Context& context, const ApiClient& client,
+                                            const std::string& path) {
+  SOTTO_ASSIGN_OR_RETURN(const json::value status, client.Get("/v1/ca"));
+  SOTTO_ASSIGN_OR_RETURN(const json::value answer, client.Post("/v1/ca/recovery", json::object()));
+  return WriteRecovery(context, answer, TextOf(Member(Member(status, "data"), "cluster")), path);
+}
+
+std::string RecoveryLine(const std::string& path) {
+  return "The recovery file " + path + " contains the CA key. Move it off this host.";
+}
+
+int RunExport(Context& context, const Flags& flags) {
+  const auto client = ClientOf(context);
+  if (!client.ok()) return context.Fail(client.status());
+  const auto file = ExportRecovery(context, *client, flags.recovery);
+  if (!file.ok()) return context.Fail(file.status());
+  return PrintDone(context,
+                   LocalEnvelope("sotto.ca_export/1",
+                                 {{"fingerprint", file->fingerprint}, {"recovery", file->path}}),
+                   RecoveryLine(file->path));
+}
+
+// ---- rotate -------------------------------------------------------------------------------------
+
+// Starts a replacement, or joins the one that is in progress.
+absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client, const Flags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const json::value status, client.Get("/v1/ca"));
+  const json::value& data = Member(status, "data");
+  const std::string phase = TextOf(Member(data, "phase"));
+  json::object order{{"lock_out", json::array(flags.lock_out.begin(), flags.lock_out.end())}};
+  if (flags.compromised && phase == "rejoining" && !flags.restart) {
+    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
+                               "this host has already replaced the CA, and hosts are rejoining"),
+                    "do", "see sotto ca status. If the new CA was stolen too, add --restart");
+  }
+  const bool is_open = phase == "rotating" || phase == "retiring";
+  if (flags.compromised ? phase == "resetting" : is_open && !flags.restart) {
+    context.Note("Continuing the rotation that is in progress.");
+    SOTTO_RETURN_IF_ERROR(client.Post("/v1/ca/rotate", order).status());
+    return RecoveryFile();
+  }
+  SOTTO_ASSIGN_OR_RETURN(
+      const json::value prepared,
+      client.Post("/v1/ca/prepare", json::object{{"compromised", flags.compromised}}));
+  SOTTO_ASSIGN_OR_RETURN(
+      const RecoveryFile file,
+      WriteRecovery(context, prepared, TextOf(Member(data, "cluster")), flags.recovery));
+  order["fingerprint"] = file.fingerprint;
+  const absl::Status started = client.Post("/v1/ca/rotate", order).status();
+  if (started.ok()) {
+    context.Note("Created CA " + Short(file.fingerprint) + " and its recovery file " + file.path);
+    return file;
+  }
+  // Without an answer, the daemon may have started the rotation.
+  const std::string code = ErrorCode(started);
+  if (!code.starts_with("DAEMON_") && code != "API_BAD_ANSWER") unlink(file.path.c_str());
+  return started;
+}
+
+// Whether only the operator can bring the rotation further.
+bool IsStuck(const json::value& data) {
+  if (!TextOf(Member(data, "problem")).empty() || !HostsAt(data, "earlier_release").empty()) {
+    return true;
+  }
+  if (TextOf(Member(data, "phase")) == "resetting") return false;
+  return !HostsAt(data, "down").empty() && HostsAt(data, "renewing").empty() &&
+         HostsAt(data, "storing").empty() && HostsAt(data, "needs_key").empty();
+}
+
+bool IsFinished(const json::value& data) {
+  const std::string phase = TextOf(Member(data, "phase"));
+  return phase == "stable" || phase == "rejoining";
+}
+
+// The status once the rotation has finished or is stuck, or at the timeout.
+absl::StatusOr<json::value> Follow(Context& context, const ApiClient& client) {
+  const auto deadline = Clock::now() + std::chrono::duration<double>(context.TimeoutOr(kWaitS));
+  Clock::time_point moving = Clock::now();
+  std::map<std::string, std::string> shown;
+  while (true) {
+    absl::StatusOr<json::value> envelope = client.Get("/v1/ca");
+    if (!envelope.ok()) {
+      return WithLine(envelope.status(), "state",
+                      "the daemon continues the rotation when it runs; see sotto ca status");
+    }
+    const json::value& data = Member(*envelope, "data");
+    const std::string phase = TextOf(Member(data, "phase"));
+    for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
+      const std::string name = TextOf(Member(host, "name")), text = StepText(host);
+      const bool is_brief = TextOf(Member(host, "step")) == "storing";
+      if (phase == "resetting" || phase == "rejoining" || is_brief) continue;
+      if (std::exchange(shown[name], text) != text) context.Note(name + ": " + text);
+    }
+    if (!IsStuck(data)) moving = Clock::now();
+    if (IsFinished(data) || Clock::now() > deadline || Clock::now() > moving + kStuckAfter) {
+      return envelope;
+    }
+    std::this_thread::sleep_for(kPoll);
+  }
+}
+
+Complaint Unfinished(const json::value& data) {
+  std::vector<std::string> waits;
+  for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
+    const std::string step = TextOf(Member(host, "step"));
+    if (step == "done" || step == "locked_out") continue;
+    waits.push_back(TextOf(Member(host, "name")) + " (" + StepText(host) + ")");
+  }
+  const std::string problem = TextOf(Member(data, "problem"));
+  Complaint complaint{kExitPartial, problem.empty() ? "CA_ROTATION_PENDING" : "CA_ROTATION_FAILED",
+                      "the CA rotation has not finished"};
+  complaint.Add("why", !problem.empty() ? problem
+                       : waits.empty()  ? "no issuer has retired the old CA yet"
+                                        : "it waits for " + JoinWords(waits));
+  complaint.Add("state", "the daemons continue without this command; see sotto ca status");
+  const std::vector<std::string> down = HostsAt(data, "down");
+  if (!problem.empty()) return complaint.Add("do", "fix the cause on this host");
+  if (!down.empty()) {
+    complaint.Add("do", "start " + JoinWords(down) + ", or: sotto ca rotate" +
+                            RepeatFlag("--yes-lock-out", down));
+  }
+  if (down.size() < waits.size()) complaint.Add("do", "run sotto doctor on the live hosts above");
+  if (!TrueOf(Member(data, "has_key"))) {
+    complaint.Add("do", "if the new CA's key is lost, on an issuer: sotto ca rotate --restart");
+  }
+  return complaint;
+}
+
+void PrintAfterCompromise(const json::value& data, std::ostream& out) {
+  out << "This host has a new CA and a new cluster key. It rejects the old ones and all tokens.\n";
+  const std::vector<std::string> hosts = HostsAt(data, "must_rejoin");
+  if (TrueOf(Member(data, "shared_store"))) {
+    out << "The thief can read the new cluster key in the shared database. Change the database "
+           "password,\nblock the stolen host there, and then run: sotto keys rotate --now "
+           "--yes-lock-out NAME\n";
+  }
+  if (TrueOf(Member(data, "kek"))) out << "The thief has the KEK. Replace it: sotto kek --help\n";
+  if (hosts.empty()) return;
+  out << "These hosts still trust the old CA: " << JoinWords(hosts) << ".\n"
+      << "  For each host that you trust: sotto invite NAME here, and there: sotto join TOKEN "
+         "--new-ca\n"
+      << "  For a stolen host: sotto evict NAME\n";
+}
+
+int PrintFinished(Context& context, json::value envelope, const Flags& flags,
+                  const RecoveryFile& file) {
+  json::value& data = envelope.as_object()["data"];
+  data.as_object()["recovery"] = file.path.empty() ? json::value() : json::value(file.path);
+  return PrintOne(context, envelope, [&](std::ostream& out) {
+    if (flags.compromised) {
+      PrintAfterCompromise(data, out);
+    } else {
+      out << "CA " << Short(NewestOf(data)) << " has replaced the old CA on all live members.\n";
+    }
+    for (const std::string& name : flags.lock_out) {
+      const std::vector<std::string> done = HostsAt(data, "done");
+      if (std::find(done.begin(), done.end(), name) != done.end()) continue;
+      out << name << " is locked out. To bring it back: sotto invite " << name << '\n';
+    }
+    out << (file.path.empty() ? "If you have no recovery file of this CA, run: sotto ca export"
+                              : RecoveryLine(file.path))
+        << "\nOlder recovery files no longer work.\n";
+  });
+}
+
+int RunRotate(Context& context, const Flags& flags) {
+  if (flags.compromised && !flags.lock_out.empty()) {
+    return context.Fail(
+        Complaint{kExitUsage, "USAGE",
+                  "--compromised locks out every other host, so it does not take --yes-lock-out"});
+  }
+  const auto client = ClientOf(context);
+  if (!client.ok()) return context.Fail(client.status());
+  if (flags.compromised &&
+      !context.Confirm("This host will treat every other host as dead until it rejoins, and will "
+                       "run its event handlers for them. Continue?")) {
+    return context.Fail(context.NotConfirmed());
+  }
+  absl::StatusOr<RecoveryFile> file = Begin(context, *client, flags);
+  if (!file.ok()) return context.Fail(file.status());
+  const absl::StatusOr<json::value> envelope = Follow(context, *client);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  const json::value& data = Member(*envelope, "data");
+  if (!file->path.empty() && file->fingerprint != NewestOf(data) &&
+      TextOf(Member(data, "phase")) != "resetting") {
+    context.Note("Another rotation has won, so " + file->path + " is obsolete and was removed.");
+    unlink(file->path.c_str());
+    file->path.clear();
+  }
+  if (!IsFinished(data)) return context.Fail(Unfinished(data));
+  if (file->path.empty() && (!file->fingerprint.empty() || !flags.recovery.empty())) {
+    file = ExportRecovery(context, *client, flags.recovery);
+    if (!file.ok()) return context.Fail(WithLine(file.status(), "state", "the CA was replaced"));
+  }
+  return PrintFinished(context, *envelope, flags, *file);
+}
+
+}  // namespace
+
+void AddCa(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  const std::string recovery_help =
+      "The recovery file to create (default: CLUSTER-ID.recovery, in the directory of the --config "
+      "file, or else in your "
+      "home directory)";
+  Verb ca = root.Sub("ca", "Show or replace the cluster's CA");
+  ca.Example("sotto ca", "The same as sotto ca status").Run([&context] {
+    return RunStatus(context);
+  });
+  ca.Sub("status", "Show the trusted CAs and each host's progress in a rotation")
+      .Example("sotto ca status", "Show which hosts a rotation waits for")
+      .Run([&context] { return RunStatus(context); });
+  ca.Sub("rotate", "Replace the CA and every member's certificate")
+      .Text("--recovery", &flags->recovery, "FILE", recovery_help)
+      .List("--yes-lock-out", &flags->lock_out, "NAME",
+            "Do not wait for the host NAME if it is down. It must then rejoin with a token")
+      .Switch("--restart", &flags->restart,
+              "Start again with another new CA instead of continuing the CA rotation in progress")
+      .Switch("--compromised", &flags->compromised,
+              "The CA key was stolen: replace the CA and the cluster key on this host. Every other "
+              "host must then rejoin")
+      .Example("sotto ca rotate", "On an issuer: replace the CA without downtime")
+      .Example("sotto ca rotate --yes-lock-out gw-3", "Finish without a host that stays down")
+      .Example("sotto ca rotate --compromised", "After a theft; every other host then rejoins")
+      .Run([&context, flags] { return RunRotate(context, *flags); });
+  ca.Sub("export", "Write a recovery file with the CA key of this issuer")
+      .Text("--recovery", &flags->recovery, "FILE", recovery_help)
+      .Example("sotto ca export --recovery edge.recovery", "Replace a lost or obsolete file")
+      .Run([&context, flags] { return RunExport(context, *flags); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,153 @@
+// The authority in a folder: made, read, and what it has issued found again.
+#include <dirent.h>
+
+#include <algorithm>
+#include <boost/json/object.hpp>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "cmd/sotto/commands/certs/certs.h"
+#include "cmd/sotto/commands/keys/store_target.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/member.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_text.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+constexpr int64_t kDayS = 86'400;
+
+absl::Status MustNotExist(const std::string& path) {
+  if (!FileExists(path)) return absl::OkStatus();
+  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+                             path + " already exists; nothing was changed"),
+                  "do", "to create another CA, choose another directory with --dir PATH");
+}
+
+absl::Status CreateCa(const CertsFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
+  const std::string stem = flags.dir + "/ca";
+  SOTTO_RETURN_IF_ERROR(MustNotExist(stem + ".key"));
+  SOTTO_RETURN_IF_ERROR(MustNotExist(stem + ".crt"));
+  SOTTO_RETURN_IF_ERROR(MakeFolders(flags.dir, 0755));
+  WipedPair authority;
+  SOTTO_ASSIGN_OR_RETURN(
+      authority.pair,
+      CreateAuthority(flags.cluster, flags.KeyKind(), NowUnixMs() / 1000, flags.ca_days * kDayS));
+  // The key first: a certificate without its key would look finished.
+  SOTTO_RETURN_IF_ERROR(AtomicCreate(stem + ".key", authority.pair.key_pem, 0600));
+  return AtomicCreate(stem + ".crt", authority.pair.certificate_pem, 0644);
+}
+
+// The cluster that a CA is for: the O of its subject.
+absl::StatusOr<std::string> ClusterOf(const Certificate& ca) {
+  const std::string subject = ca.SubjectText();
+  for (size_t at = 0; at < subject.size();) {
+    const size_t end = std::min(subject.find(',', at), subject.size());
+    if (subject.compare(at, 2, "O=") == 0) {
+      std::string cluster = subject.substr(at + 2, end - at - 2);
+      if (IsValidClusterName(cluster)) return cluster;
+    }
+    at = end + 1;
+  }
+  return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE",
+                    "the CA's subject \"" + subject + "\" does not contain a cluster name");
+}
+
+std::vector<std::string> FilesOf(DIR* folder, const std::string& path, const std::string& prefix) {
+  std::vector<std::string> files;
+  while (const dirent* entry = folder != nullptr ? readdir(folder) : nullptr) {
+    const std::string name = entry->d_name;
+    if (name.size() > 4 && name.ends_with(".crt") && name.starts_with(prefix)) {
+      files.push_back(path + "/" + name);
+    }
+  }
+  std::sort(files.begin(), files.end());
+  return files;
+}
+
+using Folder = std::unique_ptr<DIR, decltype([](DIR* folder) { closedir(folder); })>;
+
+}  // namespace
+
+WipedPair::~WipedPair() { WipeText(&pair.key_pem); }
+
+int RunCreateCa(Context& context, const CertsFlags& flags) {
+  if (flags.cluster.empty()) {
+    Complaint complaint{kExitUsage, "USAGE", "\"sotto certs ca create\" needs --cluster NAME", {}};
+    return context.Fail(complaint.Add("do", "sotto certs ca create --cluster edge-prod"));
+  }
+  const absl::Status status = CreateCa(flags);
+  if (!status.ok()) return context.Fail(status);
+  const std::string stem = flags.dir + "/ca";
+  const json::value envelope = LocalEnvelope(
+      "sotto.ca/1",
+      {{"cluster", flags.cluster}, {"certificate", stem + ".crt"}, {"key", stem + ".key"}});
+  const int exit = PrintDone(context, envelope, "wrote " + stem + ".crt and " + stem + ".key");
+  context.Note(
+      "Next, run `sotto certs issue NAME...`. Keep ca.key secret: anyone who has it can add "
+      "members.");
+  return exit;
+}
+
+absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
+  const std::string stem = dir + "/ca";
+  const auto certificate = ReadPemFile(stem + ".crt");
+  if (!certificate.ok()) {
+    return WithLine(
+        WithLine(certificate.status(), "do", "give the directory of your CA with --dir PATH"), "do",
+        "for a new cluster: sotto certs ca create --cluster NAME --dir " + ShellQuote(dir));
+  }
+  FileRules rules;
+  rules.also_owner = FolderOwner(dir);
+  const absl::StatusOr<SecretBytes> key = ReadSecretText(stem + ".key", SecretForm::kPem, rules);
+  if (!key.ok()) {
+    if (ErrorCode(key.status()) != "FILE_MISSING") return key.status();
+    return WithLine(
+        key.status(), "do",
+        "run this on the host that has the CA key, and give its directory with --dir PATH");
+  }
+  authority->pem.pair.certificate_pem = *certificate;
+  authority->pem.pair.key_pem.assign(key->view().begin(), key->view().end());
+  SOTTO_ASSIGN_OR_RETURN(authority->certificate, Certificate::FromPem(*certificate));
+  SOTTO_ASSIGN_OR_RETURN(authority->cluster, ClusterOf(*authority->certificate));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir) {
+  const Folder folder(opendir(dir.c_str()));
+  if (folder == nullptr) {
+    return WithLine(
+        CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+                   "the directory " + dir + " does not exist, or this user cannot read it"),
+        "do", "sotto certs ls --dir PATH");
+  }
+  return FilesOf(folder.get(), dir, "");
+}
+
+std::vector<std::string> FormerCertificates(const std::string& dir, const std::string& name) {
+  const std::string path = dir + "/former";
+  const Folder folder(opendir(path.c_str()));
+  std::vector<std::string> files = FilesOf(folder.get(), path, name + "-");
+  // NAME-SERIAL.crt: what begins alike may be another node's, gw-1's beside gw's.
+  std::erase_if(files, [&](const std::string& file) {
+    const std::string_view serial = std::string_view(file).substr(
+        path.size() + name.size() + 2, file.size() - path.size() - name.size() - 6);
+    return !std::all_of(serial.begin(), serial.end(), absl::ascii_isxdigit);
+  });
+  return files;
+}
+
+}  // namespace sotto::cli

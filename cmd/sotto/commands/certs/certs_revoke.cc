@@ -1,0 +1,211 @@
+// sotto certs revoke: the authority's revocation list, which keeps what it had.
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <filesystem>
+#include <ostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/certs/certs.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "crypto/pki/succession.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/certificates/issuer.h"
+#include "store/files/file_rules.h"
+#include "store/files/revocation_file.h"
+#include "store/files/secret_text.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+constexpr int64_t kDayS = 86'400;
+// The authority's own serials have 32. A shorter text is rather a name with a slip in it.
+constexpr size_t kSerialCharsMin = 16;
+
+struct Revoked {
+  std::string subject;  // empty: only the serial is known
+  std::string serial;
+};
+
+// "3F:0A:…" and "3f0a…"; empty for what is no serial.
+std::string SerialOf(std::string text) {
+  const bool is_marked = text.starts_with("0x");
+  if (is_marked) text.erase(0, 2);
+  std::erase(text, ':');
+  const bool is_hex = std::all_of(text.begin(), text.end(), [](char c) {
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
+  });
+  return is_hex && (is_marked || text.size() >= kSerialCharsMin) ? text : "";
+}
+
+absl::Status AddFile(const std::string& path, const Authority& authority, const TrustStore& trust,
+                     std::vector<Revoked>* revoked) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(path));
+  const auto certificate = Certificate::FromPem(pem);
+  if (!certificate.ok()) return WithContext(certificate.status(), path);
+  const auto identity = (*certificate)->Identity();
+  if (!identity.ok()) return WithContext(identity.status(), path);
+  const auto verdict = trust.Verify(**certificate, {}, identity->role, kAnyTime);
+  if (!verdict.ok()) {
+    return WithLine(WithContext(verdict.status(), path), "why",
+                    "only the CA that issued a certificate can revoke it, and this CA is " +
+                        authority.certificate->SubjectText());
+  }
+  revoked->push_back({ToUri(*identity), (*certificate)->SerialHex()});
+  return absl::OkStatus();
+}
+
+// The certificates that members use now. An issuer may have renewed them without leaving a copy in
+// this directory. Null: this host has no daemon of this cluster that answers.
+json::value CertificatesInUse(const Context& context, const Authority& authority) {
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  const bool is_member = config.ok() && config->node.cluster == authority.cluster;
+  if (!is_member && context.flags().target.empty()) return nullptr;
+  const auto client = context.Client();
+  const auto answer = client.ok() ? client->Get("/v1/certs/members") : client.status();
+  return answer.ok() ? Member(*answer, "data") : nullptr;
+}
+
+// Adds the certificate that member `name` uses. False: that is unknown, or of another CA.
+bool AddInUse(const std::string& name, const json::value& in_use, const Authority& authority,
+              std::vector<Revoked>* revoked) {
+  const std::string subject = ToUri({authority.cluster, CertificateRole::kNode, name});
+  // With several CAs, the daemon appends the start of the signer's fingerprint.
+  const std::string signer = authority.certificate->SubjectText();
+  const std::string mark =
+      absl::BytesToHexString(AuthorityName(*authority.certificate).substr(0, 4));
+  for (const json::value& row : ArrayOf(in_use)) {
+    if (TextOf(Member(row, "subject")) != subject) continue;
+    const std::string issuer = TextOf(Member(row, "issuer"));
+    if (issuer != signer && issuer != signer + " " + mark) return false;
+    const std::string serial = TextOf(Member(row, "serial"));
+    const auto is_same = [&](const Revoked& one) { return one.serial == serial; };
+    if (std::none_of(revoked->begin(), revoked->end(), is_same))
+      revoked->push_back({subject, serial});
+    return true;
+  }
+  return false;
+}
+
+// Everything that `word` stands for.
+absl::Status Resolve(const std::string& word, const CertsFlags& flags, const Authority& authority,
+                     const TrustStore& trust, std::vector<Revoked>* revoked) {
+  std::error_code ignored;
+  if (word.find('/') != std::string::npos) return AddFile(word, authority, trust, revoked);
+  std::vector<std::string> files = FormerCertificates(flags.dir, word);
+  const std::string own = flags.dir + "/" + word + ".crt";
+  if (word != "ca" && FileExists(own)) files.push_back(own);
+  if (files.empty() && std::filesystem::is_regular_file(word, ignored)) files.push_back(word);
+  for (const std::string& file : files) {
+    SOTTO_RETURN_IF_ERROR(AddFile(file, authority, trust, revoked));
+  }
+  if (!files.empty()) return absl::OkStatus();
+  if (const std::string serial = SerialOf(word); !serial.empty()) {
+    revoked->push_back({"", serial});
+    return absl::OkStatus();
+  }
+  return WithLine(CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+                             "there is no certificate of \"" + word + "\" in " + flags.dir),
+                  "do",
+                  "list the certificates with `sotto certs ls --dir " + ShellQuote(flags.dir) +
+                      "`, or give a serial number from `sotto certs -o wide`");
+}
+
+// Writes the new list, and returns its text.
+absl::StatusOr<std::string> WriteList(const CertsFlags& flags, const Authority& authority,
+                                      const std::vector<Revoked>& revoked) {
+  const std::string path = flags.dir + "/ca.crl";
+  std::string former;
+  if (FileExists(path)) {
+    SOTTO_ASSIGN_OR_RETURN(former, ReadRevocationFile(path));
+    if (former.empty()) former = "\n";  // refused: what it revoked is lost
+  }
+  const int64_t now = NowUnixMs() / 1000;
+  const int64_t valid_s = flags.list_days > 0 ? flags.list_days * kDayS
+                                              : authority.certificate->not_after_unix_s() - now;
+  std::vector<std::string> serials;
+  for (const Revoked& one : revoked) serials.push_back(one.serial);
+  const absl::StatusOr<std::string> list =
+      CreateRevocationList(authority.pem.pair, serials, now, valid_s, former);
+  if (!list.ok()) {
+    return WithLine(WithContext(list.status(), path), "do",
+                    "restore ca.crl from a node; a new list would lose the earlier revocations");
+  }
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(path, *list, 0644));
+  return list;
+}
+
+json::value Envelope(const CertsFlags& flags, const std::vector<Revoked>& revoked,
+                     const RevocationListInfo& list) {
+  json::array rows;
+  for (const Revoked& one : revoked) {
+    rows.push_back({{"subject", one.subject}, {"serial", one.serial}});
+  }
+  return LocalEnvelope("sotto.revoked/1",
+                       json::object{{"list", flags.dir + "/ca.crl"},
+                                    {"number", list.number},
+                                    {"revoked_in_all", list.revoked},
+                                    {"next_update", FormatUtc(list.next_update_unix_s * 1000)},
+                                    {"revoked", std::move(rows)}});
+}
+
+}  // namespace
+
+int RunRevoke(Context& context, const CertsFlags& flags) {
+  const AuthorityLock lock(flags.dir);
+  Authority authority;
+  const absl::Status loaded = LoadAuthority(flags.dir, &authority);
+  if (!loaded.ok()) return context.Fail(loaded);
+  const std::string& ca_pem = authority.pem.pair.certificate_pem;
+  const auto trust = TrustStore::Create(ca_pem, "", authority.cluster, 1);
+  if (!trust.ok()) return context.Fail(trust.status());
+  std::vector<Revoked> revoked;
+  std::vector<std::string> unchecked;
+  const json::value in_use = flags.names.empty() ? nullptr : CertificatesInUse(context, authority);
+  for (const std::string& word : flags.names) {
+    const absl::Status found = Resolve(word, flags, authority, **trust, &revoked);
+    const bool is_in_use = AddInUse(word, in_use, authority, &revoked);
+    if (!found.ok() && !(is_in_use && absl::IsNotFound(found))) return context.Fail(found);
+    const bool is_node =
+        !revoked.empty() &&
+        revoked.back().subject == ToUri({authority.cluster, CertificateRole::kNode, word});
+    if (is_node && !is_in_use) unchecked.push_back(word);
+  }
+  const auto list = WriteList(flags, authority, revoked);
+  if (!list.ok()) return context.Fail(list.status());
+  const auto read = TrustStore::Create(ca_pem, *list, authority.cluster, 1);
+  if (!read.ok()) return context.Fail(read.status());
+  const RevocationListInfo info = (*read)->RevocationLists().front();
+  const int exit = PrintOne(context, Envelope(flags, revoked, info), [&](std::ostream& out) {
+    for (const Revoked& one : revoked) {
+      out << Escape("revoked " + (one.subject.empty() ? "" : one.subject + ", ") + "serial " +
+                    one.serial)
+          << '\n';
+    }
+    out << Escape("wrote " + flags.dir + "/ca.crl: " + Plural(info.revoked, "certificate") +
+                  " revoked in total; renew the list by " + FormatDay(info.next_update_unix_s))
+        << '\n';
+  });
+  for (const std::string& name : unchecked) {
+    context.Note("Warning: no daemon confirmed that " + name +
+                 " still uses one of these certificates. If an issuer has renewed it, " + name +
+                 " stays a member. `sotto evict " + name + "` revokes all its certificates.");
+  }
+  context.Note(
+      "Next, copy ca.crl to every node, set sync.tls.crl to it, and run `systemctl reload sottod`. "
+      "A revoked host still knows the cluster key, so then run `sotto keys rotate`.");
+  return exit;
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,195 @@
+// sotto issuer: gives a member the CA key.
+#include "store/certificates/issuer.h"
+
+#include <boost/json/object.hpp>
+#include <istream>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "cmd/config/check_config.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/certs/certs.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/certificates/effective_ca.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_text.h"
+
+namespace sotto::cli {
+namespace {
+
+struct Flags {
+  std::string name, dir = "ca", recovery;
+  bool replace = false;
+};
+
+// The daemon waits for up to five answers of 3 s each.
+constexpr double kTransferTimeoutS = 30;
+
+// The recovery file as PEM. "-" is standard input.
+absl::StatusOr<SecretBytes> ReadRecovery(Context& context, const std::string& path) {
+  if (path != "-") {
+    return ReadSecretText(path, SecretForm::kPem, {.also_owner = FolderOwner(FolderOf(path))});
+  }
+  if (context.streams().in_is_terminal) {
+    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+                               "refusing to read a key from a terminal, where it would be visible"),
+                    "do", "Pass the file with --recovery FILE, or pipe it to --recovery -.");
+  }
+  SecretBytes typed(kSecretFileBytesMax + 1);
+  context.in().read(reinterpret_cast<char*>(typed.mutable_view().data()),
+                    static_cast<std::streamsize>(typed.size()));
+  const auto size = static_cast<size_t>(context.in().gcount());
+  if (size > kSecretFileBytesMax) {
+    return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+                      "standard input is too long for a recovery file");
+  }
+  return MeantSecret(typed.view().first(size), SecretForm::kPem);
+}
+
+// Sorts the PEM blocks into keys and certificates, in any order. Text between blocks is dropped.
+void SplitRecovery(std::string_view text, PemPair* pair) {
+  constexpr std::string_view kBegin = "-----BEGIN ", kEnd = "-----END ", kDashes = "-----";
+  pair->key_pem.reserve(text.size() * 2);  // no reallocation, which would leave a copy of the key
+  for (size_t begin = text.find(kBegin); begin != std::string_view::npos;) {
+    const size_t next = text.find(kBegin, begin + kBegin.size());
+    std::string_view block = text.substr(begin, next - begin);
+    const size_t end = block.find(kEnd);
+    const size_t last =
+        end == std::string_view::npos ? end : block.find(kDashes, end + kEnd.size());
+    if (last != std::string_view::npos) block = block.substr(0, last + kDashes.size());
+    const bool is_key = block.substr(0, block.find(kDashes, kBegin.size())).ends_with("KEY");
+    (is_key ? pair->key_pem : pair->certificate_pem).append(block).append("\n");
+    begin = next;
+  }
+}
+
+// The authority's two files, or the one of `sotto init`, which holds both.
+absl::Status ReadAuthority(Context& context, const Flags& flags, Authority* authority) {
+  if (flags.recovery.empty()) return LoadAuthority(flags.dir, authority);
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadRecovery(context, flags.recovery));
+  PemPair& pair = authority->pem.pair;
+  SplitRecovery({reinterpret_cast<const char*>(bytes.view().data()), bytes.size()}, &pair);
+  const absl::Status status = Credentials::FromPem(pair.certificate_pem, pair.key_pem).status();
+  if (status.ok()) return status;
+  return WithLine(WithContext(status, flags.recovery == "-" ? "standard input" : flags.recovery),
+                  "do",
+                  "Use a complete copy of the recovery file. It contains the CA certificate and "
+                  "the CA key.");
+}
+
+// Members must accept what the CA will sign.
+absl::Status CheckForCluster(const Config& config, const Authority& authority) {
+  // The daemon's CAs can differ from the configured file.
+  absl::StatusOr<TlsFiles> used = ReadTlsFiles(config, ServiceOwner(config));
+  if (used.ok()) WipeText(&used->key_pem);
+  const absl::StatusOr<std::string> trusted = used.ok() ? used->ca_pem : ReadPemFile(config.tls.ca);
+  if (!trusted.ok()) return WithContext(trusted.status(), "sync.tls.ca");
+  const absl::Status status =
+      CheckTrustedAuthority(authority.pem.pair.certificate_pem,
+                            EffectiveCaPem(config.node.state_dir, config.node.cluster, *trusted));
+  if (status.ok()) return status;
+  return WithLine(
+      WithLine(status, "do",
+               "if the CA was replaced, use the newest recovery file, or run sotto issuer add " +
+                   config.node.name + " on an issuer"),
+      "do",
+      "if this is a new CA, first add it to " + config.tls.ca + " on every host and reload them");
+}
+
+absl::Status Install(Context& context, const Config& config, const Flags& flags) {
+  Authority authority;
+  SOTTO_RETURN_IF_ERROR(ReadAuthority(context, flags, &authority));
+  SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));
+  const std::string folder = AuthorityFolderIn(config.node.state_dir);
+  if (FileExists(folder + "/ca.key") && !flags.replace) {
+    return WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+                                        folder + " already contains a CA key; nothing was changed"),
+                             "do", "sotto certs ls --dir " + ShellQuote(folder)),
+                    "do", "to overwrite it, run the same command with --replace");
+  }
+  return InstallAuthority(config.node.state_dir, authority.pem.pair);
+}
+
+absl::StatusOr<boost::json::value> PostIssuer(Context& context, const std::string& name) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  if (context.flags().timeout_s <= 0) client.set_timeout_s(kTransferTimeoutS);
+  return client.Post("/v1/issuers", boost::json::object{{"name", name}});
+}
+
+int RunAddThisNode(Context& context, const Flags& flags) {
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  if (!config.ok()) return context.Fail(config.status());
+  const absl::Status status = Install(context, *config, flags);
+  if (!status.ok()) return context.Fail(status);
+  // This only saves a few seconds: the daemon also finds the key without being asked.
+  ApiClient(config->admin.socket, 5)
+      .Post("/v1/issuers", boost::json::object{{"name", config->node.name}})
+      .status()
+      .IgnoreError();
+  const std::string folder = AuthorityFolderIn(config->node.state_dir);
+  const int exit =
+      PrintDone(context, LocalEnvelope("sotto.issuer/1", {{"folder", folder}}),
+                "This node is now an issuer: it renews certificates and can invite hosts.");
+  context.Note("The CA key is in " + folder + ". Anyone who can read it can add members.");
+  return exit;
+}
+
+int RunAddMember(Context& context, const Flags& flags) {
+  if (!flags.recovery.empty() || flags.dir != Flags().dir) {
+    Complaint complaint{
+        kExitUsage, "USAGE", "NAME cannot be combined with --recovery or --ca-dir", {}};
+    return context.Fail(
+        complaint.Add("do", "on an issuer: sotto issuer add " + ShellQuote(flags.name))
+            .Add("do", "to install a CA key from a file on this node, omit NAME"));
+  }
+  const auto envelope = PostIssuer(context, flags.name);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  if (TrueOf(Member(*envelope, "complete"))) {
+    return PrintDone(context, *envelope,
+                     flags.name +
+                         " is an issuer: it has the CA key, renews certificates and can "
+                         "invite hosts.");
+  }
+  PrintDone(context, *envelope,
+            flags.name + " does not have the CA key yet. " +
+                TextOf(Member(Member(*envelope, "data"), "waiting_for")) + ".");
+  context.Note(
+      "The request is recorded, and the daemons will finish it. Check with `sotto certs`.");
+  return kExitPartial;
+}
+
+}  // namespace
+
+void AddIssuerVerbs(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  Verb issuer = root.Sub("issuer", "Manage the members that hold the CA key");
+  issuer.Example("sotto issuer add gw-2", "On an issuer: make gw-2 a second issuer");
+  issuer.Sub("add", "Give a member the CA key, so that it can renew certificates, invite and evict")
+      .Word("NAME", &flags->name, false,
+            "Member to send this node's CA key to. Without NAME, this node reads the CA key from "
+            "--ca-dir or --recovery")
+      .Text("--ca-dir", &flags->dir, "DIR", "Directory with ca.crt and ca.key (default: ca)")
+      .Text("--recovery", &flags->recovery, "FILE",
+            "Read the CA from the recovery file of `sotto init` (- for standard input)")
+      .Switch("--replace", &flags->replace, "Overwrite the CA key that this node already has")
+      .Example("sotto issuer add gw-2", "On an issuer: make gw-2 a second issuer")
+      .Example("sotto issuer add --recovery edge.recovery",
+               "Restore an issuer after losing the last one")
+      .Example("sotto issuer add --ca-dir ca", "Turn on automatic renewal with your own CA")
+      .Run([&context, flags] {
+        return flags->name.empty() ? RunAddThisNode(context, *flags)
+                                   : RunAddMember(context, *flags);
+      });
+}
+
+}  // namespace sotto::cli

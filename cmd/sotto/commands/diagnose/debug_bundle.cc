@@ -1,0 +1,269 @@
+// sotto debug bundle: what somebody who helps from afar would ask for, in one file without secrets.
+#include <sys/stat.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <memory>
+#include <sstream>
+#include <string>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "cmd/config/config.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/diagnose/redact.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/members/payload.h"
+#include "cmd/sotto/commands/run_program.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "cmd/version.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+// Of one file; of a log the end.
+constexpr size_t kFileBytesMax = size_t{4} << 20;
+
+struct Answer {
+  const char* file;
+  const char* path;
+};
+constexpr Answer kAnswers[] = {
+    {"status.json", "/v1/status"},
+    {"members.json", "/v1/members?all=1"},
+    {"events.json", "/v1/events?limit=10000"},
+    {"reach.json", "/v1/reach?timeout_s=3"},
+    {"keys.json", "/v1/keys/status?ask=1"},
+    {"key-history.json", "/v1/keys/history?limit=200"},
+    {"certificates.json", "/v1/certs"},
+    {"members-certificates.json", "/v1/certs/members"},
+};
+
+// A folder of this user's that is gone with this.
+class Folder {
+ public:
+  Folder() {
+    char path[] = "/tmp/sotto-bundle.XXXXXX";
+    if (mkdtemp(path) != nullptr) path_ = path;
+  }
+  ~Folder() {
+    std::error_code ignored;
+    if (!path_.empty()) std::filesystem::remove_all(path_, ignored);
+  }
+  Folder(const Folder&) = delete;
+  Folder& operator=(const Folder&) = delete;
+  const std::string& path() const { return path_; }
+
+ private:
+  std::string path_;
+};
+
+class Bundle {
+ public:
+  explicit Bundle(std::string folder) : folder_(std::move(folder)) {}
+
+  // Without what looks like a key, a token or a password.
+  void Add(const std::string& name, std::string text) {
+    const size_t whole = text.size();
+    if (text.size() > kFileBytesMax) text = text.substr(text.size() - kFileBytesMax);
+    const Redacted redacted = Redact(text);
+    Write(name, redacted.text);
+    files_.push_back({{"file", name},
+                      {"bytes", redacted.text.size()},
+                      {"left_out_bytes", whole - text.size()},
+                      {"redacted", redacted.count}});
+  }
+  void Write(const std::string& name, const std::string& text) {
+    std::ofstream file(folder_ + "/" + name, std::ios::binary);
+    file << text << std::flush;
+    is_complete_ = is_complete_ && file.good();
+  }
+  const json::array& files() const { return files_; }
+  bool is_complete() const { return is_complete_; }
+
+ private:
+  const std::string folder_;
+  json::array files_;
+  bool is_complete_ = true;
+};
+
+std::string ConfigText(const ConfigResult& loaded) {
+  std::string text;
+  for (const ConfigValue& value : loaded.values) {
+    // Arguments of handlers may be anything: of a list the program alone.
+    const bool is_list = value.key.starts_with("handler") && value.value.starts_with('[');
+    const size_t comma = is_list ? value.value.find(',') : std::string::npos;
+    text += value.key + " = " + value.value.substr(0, comma) +
+            (comma == std::string::npos ? "" : ", … ]") + "\n";
+  }
+  for (const ConfigFinding& finding : loaded.findings) {
+    text += "# " + finding.where + ": " + finding.message + "\n";
+  }
+  return text;
+}
+
+std::string EndOf(const std::string& path) {
+  std::ifstream file(path, std::ios::binary | std::ios::ate);
+  const auto size = static_cast<int64_t>(file.tellg());
+  if (size < 0) return path + " cannot be read by this user\n";
+  file.seekg(std::max<int64_t>(0, size - static_cast<int64_t>(kFileBytesMax)));
+  // A line without its beginning cannot be redacted reliably.
+  if (std::string partial; file.tellg() > 0) std::getline(file, partial);
+  std::ostringstream text;
+  text << file.rdbuf();
+  return text.str();
+}
+
+// Of log.file, or of the journal.
+std::string LogText(const Config& config, const std::string& folder) {
+  if (!config.log.file.empty()) return EndOf(config.log.file);
+  // Where `sotto init --dir` has started it.
+  const std::string beside = config.node.state_dir + "/sottod.log";
+  if (std::filesystem::exists(beside)) return EndOf(beside);
+  const std::string journal = folder + "/journal";
+  const int asked =
+      RunProgram({"journalctl", "--unit=sottod", "--lines=20000", "--no-pager"}, journal);
+  const std::string text =
+      asked == 0 ? EndOf(journal)
+                 : "No log was found: log.file is not set, and journalctl is missing or failed.\n";
+  std::error_code ignored;
+  std::filesystem::remove(journal, ignored);
+  return text;
+}
+
+// An application's own bytes could be anything.
+void DropPayloads(json::value* events) {
+  json::value* const data =
+      events->is_object() ? events->get_object().if_contains("data") : nullptr;
+  if (data == nullptr || !data->is_array()) return;
+  for (json::value& event : data->get_array()) {
+    if (!event.is_object() || !event.get_object().contains("payload_base64")) continue;
+    const size_t bytes = PayloadOf(event).size();
+    event.get_object().erase("payload");
+    event.get_object().erase("payload_base64");
+    event.get_object()["payload_bytes"] = bytes;
+  }
+}
+
+std::string SummaryText(const json::value& status, const json::array& files) {
+  utsname system{};
+  uname(&system);
+  const json::value& data = Member(status, "data");
+  std::string text = "sotto " + BuildVersion() + " on " + system.sysname + " " + system.release +
+                     "\n" + TextOf(Member(data, "cluster")) + ", seen from " +
+                     TextOf(Member(data, "node")) + ": " + TextOf(Member(data, "health")) + "\n\n";
+  for (const auto& [state, count] : ObjectOf(Member(data, "members"))) {
+    if (CountOf(count) > 0)
+      text += std::to_string(CountOf(count)) + " " + std::string(state) + "\n";
+  }
+  for (const json::value& note : ArrayOf(Member(data, "notes"))) {
+    text += TextOf(Member(note, "level")) + " " + TextOf(Member(note, "code")) + ": " +
+            TextOf(Member(note, "text")) + "\n";
+  }
+  text += "\nFiles:\n";
+  for (const json::value& file : files) text += "  " + TextOf(Member(file, "file")) + "\n";
+  return text;
+}
+
+// The name of the archive's only directory: "sotto-bundle-NODE-DATE".
+std::string BundleName(const json::value& status) {
+  std::string node = TextOf(Member(status, "observer"));
+  std::replace_if(
+      node.begin(), node.end(),
+      [](unsigned char c) { return !absl::ascii_isalnum(c) && c != '.' && c != '-'; }, '_');
+  return "sotto-bundle-" + (node.empty() ? "" : node + "-") + FormatUtc(NowUnixMs()).substr(0, 10);
+}
+
+// Writes the directory "files" in `temporary` to the archive `out`, under the name `name`.
+bool Pack(const std::string& temporary, const std::string& name, const std::string& out) {
+  std::error_code error;
+  std::filesystem::rename(temporary + "/files", temporary + "/" + name, error);
+  if (error) return false;
+  // tar reads "a:b" as HOST:FILE unless a slash comes before the colon.
+  const bool looks_remote = out.find(':') < out.find('/');
+  const mode_t before = umask(077);
+  const int exit =
+      RunProgram({"tar", "-C", temporary, "-czf", looks_remote ? "./" + out : out, name});
+  umask(before);
+  return exit == 0;
+}
+
+int Collect(Context& context, std::string out) {
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  const Folder folder;
+  if (folder.path().empty() || mkdir((folder.path() + "/files").c_str(), 0700) != 0) {
+    return context.Fail(CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
+                                   "cannot create a temporary directory in /tmp"));
+  }
+  Bundle bundle(folder.path() + "/files");
+  json::value status;
+  for (const Answer& answer : kAnswers) {
+    auto got = client->Get(answer.path);
+    if (got.ok()) DropPayloads(&*got);
+    // A node that does not answer is what one wants to know, too.
+    bundle.Add(answer.file, got.ok() ? JsonPretty(*got) : std::string(got.status().message()));
+    if (got.ok() && status.is_null()) status = *got;
+  }
+  const ConfigResult loaded = LoadConfigured(context);
+  bundle.Add("configuration.txt", ConfigText(loaded));
+  bundle.Add("log.txt", WithoutHandlerOutput(LogText(loaded.config, folder.path())));
+  bundle.Add("SUMMARY.txt", SummaryText(status, bundle.files()));
+  bundle.Write("MANIFEST.json", JsonPretty(bundle.files()) + "\n");
+  if (!bundle.is_complete()) {
+    return context.Fail(CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
+                                   "cannot write temporary files in /tmp, which may be full"));
+  }
+
+  const std::string name = BundleName(status);
+  if (out.empty()) out = name + ".tar.gz";
+  if (!Pack(folder.path(), name, out)) {
+    return context.Fail(
+        CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE", "cannot write " + out));
+  }
+  std::error_code ignored;
+  const uint64_t bytes = std::filesystem::file_size(out, ignored);
+  return PrintDone(
+      context,
+      LocalEnvelope("sotto.bundle/1",
+                    {{"file", out}, {"bytes", bytes}, {"contents", bundle.files()}}),
+      out + " (" + std::to_string(bytes / 1'024 + 1) +
+          " KB) contains member names, addresses and the log. Event payloads and anything that "
+          "looks like a key, token or password were removed. Start with SUMMARY.txt. To list the "
+          "files: tar tzf " +
+          ShellQuote(out));
+}
+
+}  // namespace
+
+void AddDebug(Verb& root) {
+  Context& context = root.context();
+  const auto out = std::make_shared<std::string>();
+  Verb debug =
+      root.Sub("debug", "Collect diagnostic data for a bug report")
+          .Example("sotto debug bundle", "Write a diagnostic archive to the current directory");
+  Verb verb = debug.Sub("bundle", "Write this node's status, configuration and log to an archive")
+                  .Details(
+                      "Keys, tokens, passwords and event payloads are removed. The contents are at "
+                      "most 40 MB "
+                      "before compression.");
+  verb.Text("--out", out.get(), "FILE",
+            "File to write (default: sotto-bundle-NODE-DATE.tar.gz in the current directory)")
+      .Example("sotto debug bundle", "Write the archive to the current directory")
+      .Run([&context, out] { return Collect(context, *out); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,52 @@
+#include "cmd/sotto/commands/keys/keys_cut_off.h"
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/rotation/key_calls.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr size_t kNamesMax = 8;
+
+bool Has(const KeyHolder& member, const KeyStatus& status, const std::string& id) {
+  if (member.held_id == id || member.sealing_id == id) return true;
+  // An older daemon tells numbers alone.
+  return status.next.id == id && member.held.value_or(0) >= status.next.generation;
+}
+
+}  // namespace
+
+std::vector<std::string> CutOffBy(const Context& context, const StoreTarget& target,
+                                  const std::string& id) {
+  const auto is_of_target = [&](const absl::StatusOr<KeyStatus>& status) {
+    return status.ok() && status->cluster == target.cluster &&
+           WholeStoreUrl(status->store_url) == target.url;
+  };
+  const auto look = [](absl::StatusOr<ApiClient> client) -> absl::StatusOr<KeyStatus> {
+    if (!client.ok()) return client.status();
+    return ApiKeyCalls(*std::move(client)).Look(/*ask=*/true);
+  };
+  absl::StatusOr<KeyStatus> status = look(context.Client());
+  // --target or its variable may name another node than the one whose store this is.
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  if (!is_of_target(status) && config.ok()) status = look(ApiClient(config->admin.socket, 5));
+  if (!is_of_target(status) || status->active.id == id) return {};
+  std::vector<std::string> names;
+  for (const KeyHolder& member : status->members) {
+    const bool is_self = member.name == status->observer;
+    const bool is_lost = member.living && !is_self && !member.in_store;
+    if (is_lost && !Has(member, *status, id)) names.push_back(member.name);
+  }
+  return names;
+}
+
+std::string CutOffText(const std::vector<std::string>& names, const std::string& id) {
+  const std::string who =
+      names.size() > kNamesMax ? Plural(names.size(), "live member") : JoinWords(names);
+  return "this host cannot communicate with " + who + ", which " +
+         (names.size() == 1 ? "does" : "do") + " not have key " + id;
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,421 @@
+// sotto keys generate, import, export: making a key, and carrying one from host to host in a file.
+// No verb takes a key as a word, and none prints one.
+#include <boost/json/object.hpp>
+#include <chrono>
+#include <istream>
+#include <memory>
+#include <optional>
+#include <ostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cmd/sotto/commands/keys/keys.h"
+#include "cmd/sotto/commands/keys/keys_cut_off.h"
+#include "cmd/sotto/commands/keys/store_target.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/cluster_key.h"
+#include "store/files/file_rules.h"
+#include "store/files/node_state.h"
+#include "store/keys/key_table.h"
+#include "store/open_store.h"
+#include "store/schema.h"
+#include "store/sql/store_url.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+struct Flags {
+  std::string to, from;
+  StoreFlags store;
+  std::string bits = "256";
+  bool prepared = false;
+  bool replace = false;
+};
+
+// So long a node still opens what was sealed with the key that it gives up.
+constexpr int64_t kOldKeyStaysMs = int64_t{24} * 3'600'000;
+
+// A text that is overwritten when it goes.
+struct SecretText {
+  std::string text;
+  SecretText() = default;
+  SecretText(const SecretText&) = delete;
+  SecretText& operator=(const SecretText&) = delete;
+  ~SecretText() { WipeText(&text); }
+};
+
+// A new file with the text and a line end; no copy of it is left behind by growing.
+absl::Status WriteKeyFile(const std::string& path, const SecretText& secret) {
+  SecretText line;
+  line.text.reserve(secret.text.size() + 1);
+  line.text.append(secret.text).append("\n");
+  return AtomicCreate(path, line.text, 0600);
+}
+
+absl::StatusOr<ClusterKeyRef> GenerateTo(const Flags& flags, const std::string& cluster) {
+  const size_t bytes = flags.bits == "128" ? 16 : flags.bits == "192" ? 24 : 32;
+  // Chance makes a text that could be taken for hex, or bytes that look weak, about never; drawing
+  // again costs nothing.
+  for (int attempt = 0;; ++attempt) {
+    SecretText secret;
+    SOTTO_ASSIGN_OR_RETURN(secret.text, GenerateKeyText(bytes));
+    auto key = ParseClusterKeyText(secret.text, cluster, KeyPolicy{});
+    if (!key.ok() && attempt < 8) continue;
+    SOTTO_RETURN_IF_ERROR(key.status());
+    SOTTO_RETURN_IF_ERROR(WriteKeyFile(flags.to, secret));
+    return key;
+  }
+}
+
+// Of `verb`, which wants a new file for a key.
+int FailWithoutFile(Context& context, const std::string& verb) {
+  Complaint complaint{kExitUsage, "USAGE", "\"sotto keys " + verb + "\" needs --to FILE", {}};
+  complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
+  return context.Fail(complaint.Add("do", "sotto keys " + verb + " --to cluster.key"));
+}
+
+int GenerateKey(Context& context, const Flags& flags) {
+  if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "generate");
+  const auto cluster =
+      ClusterOf(context, flags.store.cluster, "the key's fingerprint depends on the cluster name");
+  if (!cluster.ok()) return context.Fail(cluster.status());
+  const auto key = GenerateTo(flags, *cluster);
+  if (!key.ok()) return context.Fail(key.status());
+  const std::string id = ToString((*key)->id());
+  const json::value envelope =
+      LocalEnvelope("sotto.key/1", {{"id", id},
+                                    {"algorithm", std::string(ToString((*key)->algorithm()))},
+                                    {"cluster", *cluster},
+                                    {"file", flags.to}});
+  const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
+  context.Note("Wrote a key for cluster " + *cluster + " to " + flags.to +
+               " (mode 0600). For a new cluster, run this on each host: sotto keys import --from " +
+               ShellQuote(flags.to) + ". For a running cluster, add --prepared.");
+  return exit;
+}
+
+// The text of --from: a file under the rules for secrets, or standard input.
+absl::Status ReadKeyText(Context& context, const std::string& from, SecretText* secret) {
+  if (from != "-") {
+    FileRules rules;
+    rules.also_owner = FolderOwner(FolderOf(from));
+    SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadSecretFile(from, rules));
+    secret->text.assign(bytes.view().begin(), bytes.view().end());
+    return absl::OkStatus();
+  }
+  if (context.streams().in_is_terminal) {
+    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+                               "refusing to read a key from a terminal, where it would be visible"),
+                    "do", "Pass the key with --from FILE, or pipe it to --from -.");
+  }
+  secret->text.resize(4096);
+  context.in().read(secret->text.data(), static_cast<std::streamsize>(secret->text.size()));
+  // Wiped by WipeText only as far as it is long; the rest was never written.
+  secret->text.resize(static_cast<size_t>(context.in().gcount()));
+  return absl::OkStatus();
+}
+
+// As sottod at its start: the folder of the node's state is made where its database may be.
+absl::Status MakeStoreFolder(const Context& context, const StoreTarget& target) {
+  const absl::StatusOr<std::string> path = SqlitePath(target.url);
+  if (!target.options.create || !path.ok() || FileExists(*path)) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+  const bool is_there =
+      WholeStoreUrl("sqlite:" + config.node.state_dir) == "sqlite:" + FolderOf(*path);
+  return is_there ? MakeFolders(config.node.state_dir, 0700) : absl::OkStatus();
+}
+
+// A host with a store of its own, in which nodes have used a key already.
+struct UsedStore {
+  std::shared_ptr<Database> database;
+  std::unique_ptr<KeyTable> table;
+  KeyRows rows;
+};
+
+// Null where no node has used the store yet, or it has no tables of sotto's.
+absl::StatusOr<std::unique_ptr<UsedStore>> OpenUsed(const StoreTarget& target) {
+  auto used = std::make_unique<UsedStore>();
+  SOTTO_ASSIGN_OR_RETURN(used->database, OpenDatabase(target.url, target.options));
+  used->table = std::make_unique<KeyTable>(used->database, target.cluster);
+  absl::StatusOr<KeyRows> rows = used->table->Read();
+  if (ErrorCode(rows.status()) == "DB_TABLE_MISSING") return nullptr;
+  SOTTO_RETURN_IF_ERROR(rows.status());
+  if (rows->keys.empty()) return nullptr;
+  used->rows = *std::move(rows);
+  return used;
+}
+
+// What the node of this configuration remembers of removed keys. Null where no node ran here yet.
+absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+  if (!FileExists(config.node.state_dir + "/node.state")) return nullptr;
+  auto state = NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name);
+  if (ErrorCode(state.status()) != "STATE_IN_USE") return state;
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",
+                             "this key was removed from this host earlier, and the running sottod "
+                             "would keep rejecting it"),
+                  "do", "Stop sottod, run this command again, then start sottod.");
+}
+
+// The host gives up its own key for that of the others.
+absl::StatusOr<StoredKey> ReplaceKey(Context& context, const Flags& flags, UsedStore& store,
+                                     const ClusterKeyRef& key, const StoreTarget& target) {
+  const KeyRow* same = store.rows.Find(key->id());
+  const bool was_removed = same != nullptr && same->state == KeyState::kRemoved;
+  std::unique_ptr<NodeState> memory;
+  if (was_removed && flags.store.store.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(memory, OpenMemory(context));
+  }
+  SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared replaced,
+                         store.table->Replace(target.policy, {key, kOldKeyStaysMs, LocalActor()}));
+  if (memory != nullptr) SOTTO_RETURN_IF_ERROR(memory->AcceptRollbackTo(replaced.generation));
+  const std::optional<KekId> kek = target.policy.keks == nullptr
+                                       ? std::nullopt
+                                       : std::optional(target.policy.keks->active()->id());
+  return StoredKey{key, store.rows.row, !replaced.resumed, kek};
+}
+
+// Before a key is given up that living members use: they would not understand this host any more.
+// Whoever has `deleted` its row has decided already, and is only told.
+absl::Status ConsentToReplace(Context& context, const Flags& flags, const StoreTarget& target,
+                              const std::string& id, bool deleted) {
+  const std::vector<std::string> names = CutOffBy(context, target, id);
+  if (names.empty()) return absl::OkStatus();
+  const std::string text = CutOffText(names, id);
+  if (!deleted && !context.Confirm("With the new key, " + text + ". Replace this host's key?")) {
+    const Complaint refused = context.NotConfirmed();
+    absl::Status status =
+        CodedError(absl::StatusCode::kFailedPrecondition, refused.code, refused.message);
+    status = WithLine(std::move(status), "why", "With the new key, " + text);
+    status = WithLine(
+        std::move(status), "do",
+        "To change the key of the whole cluster, run `sotto keys import --prepared --from " +
+            ShellQuote(flags.from) + "` on each host. Then run: sotto keys activate " + id);
+    return WithLine(std::move(status), "do", "If the other members have the wrong key, add --yes.");
+  }
+  context.Note(text +
+               ". To give it to them, run there: sotto keys import --replace --from FILE. To undo "
+               "this change, run `sotto keys export --to FILE` on one of them, then run here: "
+               "sotto keys import --replace --from FILE");
+  return absl::OkStatus();
+}
+
+absl::StatusOr<StoredKey> Import(Context& context, const Flags& flags, const StoreTarget& target) {
+  SecretText secret;
+  SOTTO_RETURN_IF_ERROR(ReadKeyText(context, flags.from, &secret));
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
+                         ParseClusterKeyText(secret.text, target.cluster, target.policy));
+  SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<SystemsTable> table,
+                         OpenSystemsTable(target.url, target.options));
+  SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<UsedStore> used, OpenUsed(target));
+  const bool is_file = used != nullptr && used->database->dialect() == SqlDialect::kSqlite;
+  if (flags.replace && used != nullptr && !is_file) {
+    return WithLine(
+        CodedError(absl::StatusCode::kFailedPrecondition, "KEY_EXISTS",
+                   "--replace does not work on a database server, where all members share the key"),
+        "do",
+        "Run `sotto keys import --prepared --from " + ShellQuote(flags.from) +
+            "`, then `sotto keys activate` with the key's fingerprint.");
+  }
+  // Who has deleted the row of a host wants this key there, as with --replace.
+  const bool is_deleted = is_file && ErrorCode(used->rows.row_status) == "KEY_MISSING";
+  if (is_file && (flags.replace || is_deleted)) {
+    SOTTO_RETURN_IF_ERROR(
+        ConsentToReplace(context, flags, target, ToString(key->id()), !flags.replace));
+    return ReplaceKey(context, flags, *used, key, target);
+  }
+  return ImportClusterKey(*table, key, target.policy, flags.replace);
+}
+
+// The next key of a running cluster whose hosts share no database: it lies beside the
+// one in use until `sotto keys activate`.
+absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const Flags& flags,
+                                                  const StoreTarget& target) {
+  SecretText secret;
+  SOTTO_RETURN_IF_ERROR(ReadKeyText(context, flags.from, &secret));
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
+                         ParseClusterKeyText(secret.text, target.cluster, target.policy));
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database,
+                         OpenDatabase(target.url, target.options));
+  SOTTO_RETURN_IF_ERROR(CheckStore(*database, target.options.create));
+  SOTTO_RETURN_IF_ERROR(
+      EnsureSchema(*database, std::chrono::steady_clock::now() + target.options.deadline));
+  KeyTable table(database, target.cluster);
+  const std::string actor = LocalActor();
+  SOTTO_RETURN_IF_ERROR(table.Adopt(target.policy, actor));
+  return table.Prepare(target.policy, {.key = key, .actor = actor});
+}
+
+// The end of an import: nothing needs the file here any more.
+void TellToRemove(Context& context, const Flags& flags, const std::string& until) {
+  if (flags.from == "-") return;
+  context.Note("The file still contains the key. Once " + until + ", delete it: shred -u " +
+               ShellQuote(flags.from));
+}
+
+int ImportKeyPrepared(Context& context, const Flags& flags, const StoreTarget& target) {
+  const auto prepared = ImportPrepared(context, flags, target);
+  if (!prepared.ok()) return context.Fail(prepared.status());
+  const std::string id = ToString(prepared->id);
+  const std::string generation = std::to_string(prepared->generation);
+  const json::value envelope = LocalEnvelope("sotto.key/1", {{"id", id},
+                                                             {"generation", prepared->generation},
+                                                             {"state", "prepared"},
+                                                             {"cluster", target.cluster},
+                                                             {"store", target.shown},
+                                                             {"created", !prepared->resumed}});
+  const int exit = PrintDone(context, envelope,
+                             "Key " + id + (prepared->resumed ? " was already" : " is") +
+                                 " PREPARED in " + target.shown + " as generation " + generation);
+  context.Note(
+      "When every host has imported the key, run this on one of them: sotto keys activate " + id +
+      " (on this host you can also use: sotto keys activate " + generation + ")");
+  TellToRemove(context, flags, "every host has imported it, including hosts that are down");
+  return exit;
+}
+
+int ImportKey(Context& context, const Flags& flags) {
+  if (flags.from.empty()) {
+    Complaint complaint{
+        kExitUsage, "USAGE", "\"sotto keys import\" needs --from FILE, or --from -", {}};
+    return context.Fail(complaint.Add("do", "sotto keys import --from cluster.key"));
+  }
+  const auto target = StoreTargetOf(context, flags.store);
+  if (!target.ok()) return context.Fail(target.status());
+  const absl::Status made = MakeStoreFolder(context, *target);
+  if (!made.ok()) return context.Fail(made);
+  if (flags.prepared) return ImportKeyPrepared(context, flags, *target);
+  const auto stored = Import(context, flags, *target);
+  if (ErrorCode(stored.status()) == "KEY_EXISTS" && !flags.replace) {
+    return context.Fail(
+        WithLine(stored.status(), "do",
+                 "To change the key of a running cluster: sotto keys import --from " +
+                     ShellQuote(flags.from) +
+                     " --prepared. Use --replace only if this host has the wrong key. It "
+                     "disconnects this host from all members that use its current key."));
+  }
+  if (!stored.ok()) return context.Fail(stored.status());
+  const std::string id = ToString(stored->key->id());
+  const json::value envelope = LocalEnvelope(
+      "sotto.key/1",
+      {{"id", id},
+       {"algorithm", std::string(ToString(stored->key->algorithm()))},
+       {"cluster", target->cluster},
+       {"store", target->shown},
+       {"row", stored->row},
+       {"kek", stored->kek ? json::value(ToString(*stored->kek)) : json::value(nullptr)},
+       {"created", stored->created}});
+  const int exit =
+      PrintDone(context, envelope,
+                "Key " + id + (stored->created ? " is now stored" : " was already stored") +
+                    " in " + target->shown + ", row " + stored->row +
+                    (stored->kek ? ", encrypted with KEK " + ToString(*stored->kek) : ""));
+  TellToRemove(context, flags, "no other host needs it");
+  return exit;
+}
+
+// The key that the node seals with: the ACTIVE one, or the row's where no node has used it yet.
+absl::StatusOr<ClusterKeyRef> KeyInUse(const StoreTarget& target) {
+  KeyPolicy policy = target.policy;
+  policy.accept_plain = true;
+  SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<SystemsTable> systems,
+                         OpenSystemsTable(target.url, target.options));
+  SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<UsedStore> used, OpenUsed(target));
+  const KeyRow* active = used == nullptr ? nullptr : used->rows.active();
+  if (active != nullptr) return KeyOfRow(*active, target.cluster, policy);
+  SOTTO_ASSIGN_OR_RETURN(const StoredKey stored, LoadClusterKey(*systems, target.cluster, policy));
+  return stored.key;
+}
+
+int ExportKey(Context& context, const Flags& flags) {
+  if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "export");
+  auto target = StoreTargetOf(context, flags.store);
+  if (!target.ok()) return context.Fail(target.status());
+  target->options.create = false;
+  const auto key = KeyInUse(*target);
+  if (!key.ok()) return context.Fail(key.status());
+  SecretText secret;
+  auto text = KeyRowText(**key, KeyPolicy{});
+  if (!text.ok()) return context.Fail(text.status());
+  secret.text = *std::move(text);
+  const absl::Status written = WriteKeyFile(flags.to, secret);
+  if (!written.ok()) return context.Fail(written);
+  const std::string id = ToString((*key)->id());
+  const json::value envelope =
+      LocalEnvelope("sotto.key/1", {{"id", id},
+                                    {"algorithm", std::string(ToString((*key)->algorithm()))},
+                                    {"cluster", target->cluster},
+                                    {"file", flags.to}});
+  const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
+  context.Note("Wrote the key of cluster " + target->cluster + " to " + flags.to +
+               " (mode 0600). On the new host, run: sotto keys import --from FILE. Then delete the "
+               "file on both hosts: shred -u " +
+               ShellQuote(flags.to));
+  return exit;
+}
+
+void AddStoreFlags(Verb& verb, Flags* flags) {
+  verb.Text("--store", &flags->store.store, "URL",
+            "Database URL (default: store.url in the configuration)")
+      .Text("--password-file", &flags->store.password_file, "FILE",
+            "File with the database password (mode 0600)")
+      .Text("--cluster", &flags->store.cluster, "NAME",
+            "Name of the cluster (default: node.cluster in the configuration)");
+}
+
+}  // namespace
+
+void AddKeysFiles(Verb& keys) {
+  Context& context = keys.context();
+  const auto flags = std::make_shared<Flags>();
+  keys.Sub("generate", "Write a new cluster key to a file and print its fingerprint")
+      .Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)")
+      .Choice("--bits", &flags->bits, {"128", "192", "256"},
+              "AES key length in bits (default: 256)")
+      .Text("--cluster", &flags->store.cluster, "NAME",
+            "Name of the cluster (default: node.cluster in the configuration)")
+      .Example("sotto keys generate --to cluster.key --cluster edge-prod",
+               "Create a key and print its fingerprint, such as 9f3c-21aa")
+      .Run([&context, flags] { return GenerateKey(context, *flags); });
+  Verb bring = keys.Sub("import", "Store a cluster key from a file in the database")
+                   .Details("An existing key is not overwritten unless you pass --replace.");
+  bring.Text("--from", &flags->from, "FILE",
+             "File that contains the key; - reads standard input (required)");
+  AddStoreFlags(bring, flags.get());
+  bring
+      .Text("--kek", &flags->store.kek, "SOURCE",
+            "Source of the key-encryption key that encrypts the stored key (default: "
+            "encryption.kek in the configuration)")
+      .Switch("--prepared", &flags->prepared,
+              "Add the key as the next key and keep the active one; use this to rotate manually "
+              "when each host has its own database")
+      .Switch("--replace", &flags->replace,
+              "Replace this host's key with the one that the other members use")
+      .Example("sotto keys import --from cluster.key",
+               "Store the key in the database that /etc/sotto/sottod.toml configures")
+      .Example("sotto keys import --from cluster.key --replace",
+               "Fix the error KEY_MISMATCH on this host")
+      .Run([&context, flags] { return ImportKey(context, *flags); });
+  Verb copy =
+      keys.Sub("export", "Write the active cluster key to a file, to import on another host");
+  copy.Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)");
+  AddStoreFlags(copy, flags.get());
+  copy.Text("--kek", &flags->store.kek, "SOURCE",
+            "Source of the key-encryption key that decrypts the stored key (default: "
+            "encryption.kek in the configuration)")
+      .Example("sotto keys export --to cluster.key",
+               "Write the key to cluster.key and print its fingerprint")
+      .Run([&context, flags] { return ExportKey(context, *flags); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,217 @@
+// sotto keys rotate: the whole rotation, watched; and what it would do.
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <memory>
+#include <ostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/keys/keys.h"
+#include "cmd/sotto/commands/keys/real_pause.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/rotation/rotation.h"
+#include "cmd/sotto/rotation/rotation_text.h"
+#include "cmd/sotto/rotation/rotation_view.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+constexpr double kTimeoutS = 60;
+
+struct Flags {
+  std::vector<std::string> skip;
+  std::vector<std::string> lock_out;
+  std::string retire_after;
+  bool now = false;
+  bool dry_run = false;
+};
+
+std::vector<std::string> NamesOf(const RotationProgress& progress, NodeProgress::Kind kind) {
+  std::vector<std::string> names;
+  for (const NodeProgress* node : progress.Of(kind)) names.push_back(node->member.name);
+  return names;
+}
+
+json::array ArrayFrom(const std::vector<std::string>& names) {
+  json::array out;
+  for (const std::string& name : names) out.emplace_back(name);
+  return out;
+}
+
+// What stands in the way already, as far as it can be told without trying.
+std::string ObstacleOf(const KeyStatus& status) {
+  if (!status.store_ok) return status.store_code;
+  return status.blocked_code;
+}
+
+// What --now would do in step 4, given the hosts that would not get the new key.
+std::string DestroyText(const KeyStatus& status, const RotationOrder& order,
+                        std::vector<std::string> lacking) {
+  if (!status.security) {
+    return "remove generation " + std::to_string(status.active.generation) + " immediately";
+  }
+  std::erase_if(lacking, [&](const std::string& name) {
+    return std::find(order.lock_out.begin(), order.lock_out.end(), name) != order.lock_out.end();
+  });
+  if (lacking.empty()) return "destroy all older keys";
+  return "keep the older keys, because destroying them would lock out " + JoinWords(lacking) +
+         " (see --yes-lock-out)";
+}
+
+int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
+  const auto status = calls.Look(/*ask=*/true);
+  if (!status.ok()) return context.Fail(status.status());
+  const bool destroys = order.now && status->security;
+  const bool resumes = status->next.generation != 0 && !destroys;
+  const uint64_t generation =
+      resumes ? status->next.generation
+              : std::max(status->active.generation, status->next.generation) + 1;
+  const RotationProgress progress = ProgressOf(*status, Step::kSpread, generation, order.skip);
+  const std::vector<std::string> absent = NamesOf(progress, NodeProgress::Kind::kAbsent);
+  const std::vector<std::string> waiting = NamesOf(progress, NodeProgress::Kind::kWaiting);
+  const std::vector<std::string> skipped = NamesOf(progress, NodeProgress::Kind::kSkipped);
+  std::vector<std::string> lacking = absent;
+  lacking.insert(lacking.end(), skipped.begin(), skipped.end());
+  const std::string obstacle = ObstacleOf(*status);
+  const int64_t grace = order.now ? 0 : order.retire_after_s.value_or(status->retire_after_s);
+  const json::value envelope = LocalEnvelope(
+      "sotto.key_rotation_plan/1",
+      json::object{{"cluster", status->cluster},
+                   {"resumes", resumes},
+                   {"from", status->active.generation},
+                   {"to", generation},
+                   {"waits_for", ArrayFrom(waiting)},
+                   {"skipped", ArrayFrom(skipped)},
+                   {"absent", ArrayFrom(absent)},
+                   {"retire_after_s", grace},
+                   {"removes", order.now},
+                   {"obstacle", obstacle.empty() ? json::value(nullptr) : json::value(obstacle)}});
+  return PrintOne(context, envelope, [&](std::ostream& out) {
+    const std::string to = "generation " + std::to_string(generation);
+    const std::string from = "generation " + std::to_string(status->active.generation);
+    const auto line = [&](Step step, const std::string& text) {
+      std::string head = " " + NumberText(step) + " " + std::string(NameOf(step));
+      head.resize(15, ' ');
+      out << head << Escape(text) << '\n';
+    };
+    out << Escape("Dry run. Rotating the key of " + status->cluster + " would:") << '\n';
+    line(Step::kPrepare,
+         resumes ? "continue with " + KeyText(status->next) + ", which is already PREPARED"
+                 : "store a new key as " + to);
+    std::string spread = "wait until " + Plural(progress.living, "live member") +
+                         (progress.living == 1 ? " has it" : " have it");
+    if (progress.living_reached > 0) {
+      spread += " (" + std::to_string(progress.living_reached) + " so far)";
+    }
+    if (!order.skip.empty()) spread += "; skipped: " + JoinWords(order.skip);
+    if (!absent.empty()) spread += "; down: " + JoinWords(absent);
+    line(Step::kSpread, spread);
+    line(Step::kActivate, "make all members encrypt with " + to);
+    line(Step::kRetire, order.now ? DestroyText(*status, order, lacking)
+                        : grace == 0
+                            ? "remove " + from + " as soon as no member needs it"
+                            : "accept " + from + " for " +
+                                  HumanDuration(static_cast<double>(grace)) + ", then remove it");
+    if (!obstacle.empty()) out << Escape("Currently blocked by: " + obstacle) << '\n';
+  });
+}
+
+RotationRecord Watch(Context& context, KeyCalls& calls, const RotationOrder& order) {
+  RealPause pause;
+  const std::unique_ptr<RotationView> view = MakeRotationView(context);
+  return Rotation(&calls, &pause, view.get(), order).Run();
+}
+
+int Finish(Context& context, const RotationRecord& record, const RotationOrder& order) {
+  if (record.end != RotationEnd::kDone) return context.Fail(RotationComplaint(record, order));
+  return PrintDone(context, LocalEnvelope("sotto.key_rotation/1", RotationJson(record)),
+                   DoneText(record));
+}
+
+int RunRotate(Context& context, const Flags& flags) {
+  const auto retire_after = ParseRetireAfter(flags.retire_after);
+  if (!retire_after.ok()) return context.Fail(retire_after.status());
+  absl::Status named = CheckMemberWords(flags.skip);
+  named.Update(CheckMemberWords(flags.lock_out));
+  if (!named.ok()) return context.Fail(named);
+  if (flags.now && retire_after->value_or(0) != 0) {
+    Complaint complaint{kExitUsage, "USAGE", "--now cannot be combined with --retire-after", {}};
+    return context.Fail(complaint.Add("do", "sotto keys rotate --now"));
+  }
+  if (!flags.now && !flags.lock_out.empty()) {
+    Complaint complaint{kExitUsage, "USAGE", "--yes-lock-out needs --now", {}};
+    return context.Fail(complaint.Add("why", "A rotation without --now locks out no host"));
+  }
+  RotationOrder order;
+  order.skip = flags.skip;
+  order.timeout_s = context.TimeoutOr(kTimeoutS);
+  order.retire_after_s = flags.now ? std::optional<int64_t>(0) : *retire_after;
+  order.now = flags.now;
+  order.lock_out = flags.lock_out;
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  ApiKeyCalls calls(*std::move(client));
+  if (flags.dry_run) return DryRun(context, calls, order);
+  return Finish(context, Watch(context, calls, order), order);
+}
+
+}  // namespace
+
+int RotateToNewKey(Context& context) {
+  // Each member that learns of the eviction late can cause one more round.
+  constexpr int kRoundsMax = 5;
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  ApiKeyCalls calls(*std::move(client));
+  RotationOrder order;
+  order.timeout_s = context.TimeoutOr(kTimeoutS);
+  order.after_eviction = true;
+  for (int round = 1;; ++round) {
+    const RotationRecord record = Watch(context, calls, order);
+    // An older daemon resumes a key from before the eviction, which the evicted host may have.
+    const bool is_old_key = record.resumed && !record.automatic && round == 1;
+    const bool is_exposed = is_old_key || !record.security.exposed.empty();
+    if (record.end != RotationEnd::kDone || !is_exposed) return Finish(context, record, order);
+    if (round < kRoundsMax) continue;
+    Complaint complaint{kExitPartial,
+                        "KEY_EXPOSED",
+                        "the evicted host may know the cluster key that is still in use on " +
+                            JoinWords(record.security.exposed),
+                        {}};
+    return context.Fail(complaint.Add("do", "run `sotto keys status` to see the progress"));
+  }
+}
+
+void AddKeysRotate(Verb& keys) {
+  Context& context = keys.context();
+  const auto flags = std::make_shared<Flags>();
+  keys.Sub("rotate", "Change the cluster key while the cluster runs")
+      .List("--skip", &flags->skip, "MEMBER",
+            "Switch to the new key without waiting for MEMBER to receive it; can be repeated")
+      .Text("--retire-after", &flags->retire_after, "TIME",
+            "How long nodes still accept the old key (default: rotation.retire_after)")
+      .Switch("--now", &flags->now,
+              "Use after a key leak: also destroy all older keys on every member")
+      // Consent must not come from the environment.
+      .ListOfWords("--yes-lock-out", &flags->lock_out, "MEMBER",
+                   "With --now, continue although MEMBER is down and will be locked out of the "
+                   "cluster; can be repeated")
+      .Switch("--dry-run", &flags->dry_run, "Show what would happen, and change nothing")
+      .Example("sotto keys rotate", "Exits 0 once every live member uses the new key")
+      .Example("sotto keys rotate --timeout 5m",
+               "Wait up to 5 minutes for each step (default: 60s)")
+      .Example("sotto keys rotate --skip gw-3", "Continue without gw-3")
+      .Example("sotto keys rotate --now", "Respond to a leaked key")
+      .Run([&context, flags] { return RunRotate(context, *flags); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,313 @@
+// sotto keys prepare, activate, remove: the steps of a rotation, one by one.
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <charconv>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/keys/keys.h"
+#include "cmd/sotto/commands/members/member_list.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/rotation/key_calls.h"
+#include "cmd/sotto/rotation/rotation.h"
+#include "cmd/sotto/rotation/rotation_text.h"
+#include "crypto/keyring.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+constexpr double kStepTimeoutS = 15;  // the daemon waits 5 s for its database, more than once
+constexpr size_t kNamesMax = 4;
+
+struct Flags {
+  std::string key, retire_after;
+  std::vector<std::string> skip, lock_out;
+};
+
+absl::Status UsageError(const std::string& text, const std::string& advice) {
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", text), "do", advice);
+}
+
+absl::StatusOr<ApiClient> StepClient(const Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(kStepTimeoutS));
+  return client;
+}
+
+int RunPrepare(Context& context) {
+  const auto client = StepClient(context);
+  if (!client.ok()) return context.Fail(client.status());
+  const auto envelope = client->Post("/v1/keys/prepare", json::object());
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  const json::value& data = Member(*envelope, "data");
+  const KeyName key{CountOf(Member(data, "generation")), TextOf(Member(data, "id"))};
+  const std::string kek = TextOf(Member(data, "kek"));
+  const int exit = PrintDone(
+      context, *envelope,
+      KeyText(key) + (TrueOf(Member(data, "resumed")) ? " is already PREPARED" : " is PREPARED") +
+          (kek.empty() ? "" : ", encrypted with KEK " + kek));
+  context.Note("Next, run `sotto keys status --wait`, then `sotto keys activate " +
+               std::to_string(key.generation) + "`.");
+  return exit;
+}
+
+// The number here of a key that the user names by its number, or by its fingerprint, which is the
+// same in every store.
+absl::StatusOr<uint64_t> FindGeneration(const ApiClient& client, const std::string& word) {
+  std::string id = word;
+  for (char& c : id) c = c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
+  if (!ParseKeyId(id)) return ParseGeneration(word);
+  SOTTO_ASSIGN_OR_RETURN(const json::value envelope, client.Get("/v1/keys?removed=1"));
+  std::vector<uint64_t> found;
+  for (const json::value& row : ArrayOf(Member(envelope, "data"))) {
+    if (TextOf(Member(row, "id")) == id) found.push_back(CountOf(Member(row, "generation")));
+  }
+  if (found.size() == 1) return found[0];
+  if (found.empty()) {
+    return WithLine(
+        CodedError(absl::StatusCode::kNotFound, "KEY_UNKNOWN",
+                   "this node's database has no key " + id),
+        "do",
+        "list the keys with `sotto keys ls`, or add this key with `sotto keys import --prepared "
+        "--from FILE`");
+  }
+  std::vector<std::string> numbers;
+  for (const uint64_t generation : found) numbers.push_back(std::to_string(generation));
+  return UsageError(id + " is the fingerprint of generations " + JoinWords(numbers),
+                    "give the generation number instead. `sotto keys ls --removed` lists all keys");
+}
+
+std::vector<KeyHolder> MembersWhere(const ApiClient& client,
+                                    const std::function<bool(const KeyHolder&)>& where) {
+  const auto envelope = client.Get("/v1/keys/status");
+  if (!envelope.ok()) return {};
+  std::vector<KeyHolder> members = ReadKeyStatus(*envelope).members;
+  std::erase_if(members, [&](const KeyHolder& member) { return !where(member); });
+  return members;
+}
+
+std::vector<std::string> NamesOf(const std::vector<KeyHolder>& members) {
+  std::vector<std::string> names;
+  for (const KeyHolder& member : members) names.push_back(member.name);
+  return names;
+}
+
+// Members that the last look gives a reason for, for the lines of a refusal; none where there is no
+// answer, or too many to name.
+std::vector<std::string> NamesWhere(const ApiClient& client,
+                                    const std::function<bool(const KeyHolder&)>& where) {
+  std::vector<std::string> names = NamesOf(MembersWhere(client, where));
+  if (names.size() > kNamesMax) names.clear();
+  return names;
+}
+
+// "gw-2 and gw-3"; where they are many, how many.
+std::string Who(const std::vector<std::string>& names) {
+  return names.size() > kNamesMax ? Plural(names.size(), "member") : JoinWords(names);
+}
+
+void ReplaceDo(Complaint* complaint, const std::vector<std::string>& lines) {
+  std::erase_if(complaint->lines, [](const auto& line) { return line.first == "do"; });
+  for (const std::string& line : lines) complaint->Add("do", line);
+}
+
+// Who lacks the key, and has another store.
+void TellWhoLacksIt(Context& context, const ApiClient& client, uint64_t generation) {
+  std::vector<std::string> names;
+  for (const KeyHolder& member : MembersWhere(client, IsKnown)) {
+    const bool may_import = !member.in_store && (!member.living || member.answered);
+    if (!may_import || member.held.value_or(0) >= generation) continue;
+    names.push_back(member.name + " (" + (member.state.empty() ? "down" : member.state) + ")");
+  }
+  if (names.empty()) return;
+  const bool is_one = names.size() == 1;
+  context.Note(JoinWords(names) + (is_one ? " lacks" : " lack") +
+               " the key. A host gets it from any member when it reconnects.");
+  context.Note(
+      "A host that runs an earlier release may need a copy. Run `sotto keys export --to FILE` "
+      "here, then `sotto keys import --prepared --from FILE` on that host.");
+}
+
+int ActivateRefused(Context& context, const ApiClient& client, const Flags& flags,
+                    uint64_t generation, const absl::Status& status) {
+  Complaint complaint = ComplaintOf(status);
+  if (complaint.code == "KEY_NOT_SPREAD") {
+    const std::vector<KeyHolder> members = MembersWhere(client, [&](const KeyHolder& member) {
+      return member.living && member.held.value_or(0) < generation;
+    });
+    // With a separate database, a member of an earlier release gets the key only from a file.
+    std::vector<KeyHolder> apart = members;
+    std::erase_if(apart, [](const auto& member) { return member.in_store || !member.answered; });
+    if (!apart.empty()) {
+      ReplaceDo(&complaint,
+                {"run `sotto keys status --wait`, then run this command again",
+                 "if the key does not arrive, run `sotto keys import --prepared --from FILE` on " +
+                     Who(NamesOf(apart))});
+      return context.Fail(complaint);
+    }
+    std::vector<std::string> lacking = NamesOf(members);
+    if (lacking.size() > kNamesMax) lacking.clear();
+    std::vector<std::string> lines = {
+        "run `sotto keys status --wait`, then run this command again"};
+    if (!lacking.empty()) {
+      for (const std::string& name : flags.skip) {
+        if (std::find(lacking.begin(), lacking.end(), name) == lacking.end()) {
+          lacking.push_back(name);
+        }
+      }
+      lines.push_back("or skip those members: sotto keys activate " + std::to_string(generation) +
+                      RepeatFlag("--skip", lacking));
+    }
+    ReplaceDo(&complaint, lines);
+  }
+  return context.Fail(complaint);
+}
+
+int RunActivate(Context& context, const Flags& flags) {
+  const auto retire_after = ParseRetireAfter(flags.retire_after);
+  if (!retire_after.ok()) return context.Fail(retire_after.status());
+  const absl::Status named = CheckMemberWords(flags.skip);
+  if (!named.ok()) return context.Fail(named);
+  const auto client = StepClient(context);
+  if (!client.ok()) return context.Fail(client.status());
+  const auto generation = FindGeneration(*client, flags.key);
+  if (!generation.ok()) return context.Fail(generation.status());
+  const auto envelope =
+      client->Post("/v1/keys/activate", ActivateBody(*generation, flags.skip, *retire_after));
+  if (!envelope.ok()) {
+    return ActivateRefused(context, *client, flags, *generation, envelope.status());
+  }
+  const int exit =
+      PrintDone(context, *envelope,
+                "generation " + std::to_string(*generation) +
+                    " is ACTIVE. Each member encrypts with it as soon as it is notified.");
+  TellWhoLacksIt(context, *client, *generation);
+  context.Note("Run `sotto keys status --wait` to wait until all live members use it.");
+  return exit;
+}
+
+int RemoveRefused(Context& context, const ApiClient& client, const Flags& flags,
+                  uint64_t generation, const absl::Status& status) {
+  Complaint complaint = ComplaintOf(status);
+  if (complaint.code == "KEY_STILL_NEEDED") {
+    const std::vector<std::string> needy = NamesWhere(client, [&](const KeyHolder& member) {
+      return NeedsKey(member, generation) && std::find(flags.lock_out.begin(), flags.lock_out.end(),
+                                                       member.name) == flags.lock_out.end();
+    });
+    if (!needy.empty()) {
+      std::vector<std::string> all = flags.lock_out;
+      all.insert(all.end(), needy.begin(), needy.end());
+      std::vector<std::string> forget;
+      for (const std::string& name : needy) {
+        forget.push_back("`sotto forget " + ShellQuote(name) + "`");
+      }
+      ReplaceDo(&complaint,
+                {"start or repair " + JoinWords(needy) + ", then run this command again",
+                 "or forget a host that will not return: " + JoinWords(forget, ", "),
+                 "or lock out " + JoinWords(needy) + " by adding `" +
+                     RepeatFlag("--yes-lock-out", all).substr(1) + "`"});
+    }
+  }
+  return context.Fail(complaint);
+}
+
+int RunRemove(Context& context, const Flags& flags) {
+  const absl::Status named = CheckMemberWords(flags.lock_out);
+  if (!named.ok()) return context.Fail(named);
+  const auto client = StepClient(context);
+  if (!client.ok()) return context.Fail(client.status());
+  const auto generation = FindGeneration(*client, flags.key);
+  if (!generation.ok()) return context.Fail(generation.status());
+  json::object body{{"generation", *generation}};
+  json::array names;
+  for (const std::string& name : flags.lock_out) names.emplace_back(name);
+  if (!names.empty()) body["lock_out"] = std::move(names);
+  const auto envelope = client->Post("/v1/keys/remove", body);
+  if (!envelope.ok()) {
+    return RemoveRefused(context, *client, flags, *generation, envelope.status());
+  }
+  return PrintDone(
+      context, *envelope,
+      "generation " + std::to_string(*generation) + " is REMOVED and cannot be used again");
+}
+
+}  // namespace
+
+absl::StatusOr<uint64_t> ParseGeneration(const std::string& word) {
+  uint64_t generation = 0;
+  const char* end = word.data() + word.size();
+  const auto [rest, error] = std::from_chars(word.data(), end, generation);
+  if (error == std::errc() && rest == end && generation > 0 && generation <= INT64_MAX) {
+    return generation;
+  }
+  return UsageError("GEN must be a generation number or a fingerprint, got \"" + word + "\"",
+                    "run `sotto keys ls` to see both");
+}
+
+absl::StatusOr<std::optional<int64_t>> ParseRetireAfter(const std::string& text) {
+  if (text.empty()) return std::nullopt;
+  // Here, who writes 1 means a day.
+  const absl::StatusOr<Duration> time = ParseDuration(text, BareNumber::kRefused);
+  if (time.ok() && *time <= Duration::Hours(3650 * 24))
+    return (*time + Duration::Millis(500)).seconds();
+  const std::string why = time.ok() ? "expected at most 3650d, got \"" + text + "\""
+                                    : std::string(time.status().message());
+  return UsageError("--retire-after: " + why, "sotto keys rotate --retire-after 24h");
+}
+
+absl::Status CheckMemberWords(const std::vector<std::string>& names) {
+  for (const std::string& name : names) SOTTO_RETURN_IF_ERROR(CheckMemberWord(name));
+  return absl::OkStatus();
+}
+
+void AddKeysPrepare(Verb& keys) {
+  Context& context = keys.context();
+  keys.Sub("prepare", "Store a new key without activating it (step 1 of a manual rotation)")
+      .Example("sotto keys prepare", "Members accept the new key, but do not encrypt with it yet")
+      .Run([&context] { return RunPrepare(context); });
+}
+
+void AddKeysActivate(Verb& keys) {
+  Context& context = keys.context();
+  const auto flags = std::make_shared<Flags>();
+  keys.Sub("activate", "Make all members encrypt with a prepared key (step 3 of a manual rotation)")
+      .Word("GEN", &flags->key, true,
+            "The key's generation number or fingerprint, as `sotto keys ls` shows them")
+      .List("--skip", &flags->skip, "MEMBER",
+            "Activate the key even if this live member lacks it (repeatable)")
+      .Text("--retire-after", &flags->retire_after, "TIME",
+            "How long nodes still accept the old key. With 0, they remove it as soon as no member "
+            "needs it (default: rotation.retire_after)")
+      .Example("sotto keys activate 13", "Refused while a live member lacks generation 13")
+      .Example("sotto keys activate 9f3c-21aa",
+               "Name the key by its fingerprint, which is the same on every host")
+      .Run([&context, flags] { return RunActivate(context, *flags); });
+}
+
+void AddKeysRemove(Verb& keys) {
+  Context& context = keys.context();
+  const auto flags = std::make_shared<Flags>();
+  keys.Sub("remove", "Destroy a retired key on every member, or abandon a prepared key")
+      .Word("GEN", &flags->key, true,
+            "The key's generation number or fingerprint, as `sotto keys ls` shows them")
+      // Consent must not come from the environment.
+      .ListOfWords("--yes-lock-out", &flags->lock_out, "MEMBER",
+                   "Remove the key even if MEMBER still needs it and is locked out. Repeat the "
+                   "option for each member")
+      .Example("sotto keys remove 12", "Refused while a known host may still need generation 12")
+      .Run([&context, flags] { return RunRemove(context, *flags); });
+}
+
+}  // namespace sotto::cli

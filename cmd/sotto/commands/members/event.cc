@@ -1,0 +1,62 @@
+// sotto event: says something to every member.
+#include <boost/json/object.hpp>
+#include <memory>
+#include <string>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/members/payload.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto::cli {
+namespace {
+
+struct Flags {
+  std::string name;
+  std::string payload;
+  std::string file;
+  bool no_coalesce = false;
+};
+
+int RunEvent(Context& context, const Flags& flags) {
+  const auto payload = ReadPayload(context, flags.payload, flags.file);
+  if (!payload.ok()) return context.Fail(payload.status());
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  boost::json::object body{{"name", flags.name}, {"coalesce", !flags.no_coalesce}};
+  AddPayloadTo(*payload, &body);
+  const auto envelope = client->Post("/v1/event", body);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  return PrintDone(context, *envelope,
+                   TextOf(Member(*envelope, "observer")) +
+                       " sent an event to all members: " + flags.name +
+                       (payload->empty() ? "" : ", " + Plural(payload->size(), "byte")));
+}
+
+}  // namespace
+
+void AddEvent(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  Verb verb =
+      root.Sub("event", "Send a user event to all members")
+          .Details("Each member runs its matching handlers and shows the event in `sotto watch`.");
+  verb.Word("NAME", &flags->name, true, "Name of the event, such as deploy or cache/flush")
+      .Word("PAYLOAD", &flags->payload, false,
+            "Data to send, up to about 1 KiB; - reads standard input")
+      .Text("--file", &flags->file, "FILE", "Read the payload from FILE")
+      .Switch("--no-coalesce", &flags->no_coalesce,
+              "Deliver this event even if a newer one has the same name (default: the newest may "
+              "replace older ones)")
+      .Example("sotto event deploy v7",
+               "Run the \"user_event:deploy\" handlers on every member, with the payload v7")
+      .Example("sotto event config --file new.json", "Send a file as the payload")
+      .Example("date | sotto event tick -", "Read the payload from standard input")
+      .Run([&context, flags] { return RunEvent(context, *flags); });
+}
+
+}  // namespace sotto::cli

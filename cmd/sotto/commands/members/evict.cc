@@ -1,0 +1,270 @@
+// sotto evict: revokes a host's certificates, and waits until the cluster has changed its key.
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/certs/certs.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/keys/keys.h"
+#include "cmd/sotto/commands/keys/real_pause.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/members/member_list.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/rotation/key_calls.h"
+#include "cmd/sotto/verb.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/removal.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+constexpr double kTimeoutS = 60;
+constexpr double kCallTimeoutS = 20;
+constexpr double kCheckEveryS = 0.5;
+
+struct Flags {
+  std::string name, ca_dir;
+  bool keep_key = false;
+  bool forgotten = false;
+  bool access_removed = false;
+};
+
+struct Question {
+  std::string text;
+  bool is_member = false;
+  std::string near;  // a member with a similar name; or empty
+};
+
+absl::StatusOr<Question> QuestionFor(const ApiClient& client, const std::string& name) {
+  SOTTO_ASSIGN_OR_RETURN(const json::value members, client.Get("/v1/members?all=1"));
+  std::vector<std::string> names;
+  for (const json::value& row : ArrayOf(Member(members, "data"))) {
+    names.push_back(TextOf(Member(row, "name")));
+    if (names.back() != name) continue;
+    return Question{name + " is " + TextOf(Member(row, "state")) +
+                        ". Evicting it revokes its certificates permanently. Continue?",
+                    true, ""};
+  }
+  const std::string near = Nearest(name, names);
+  return Question{"There is no member named " + name +
+                      (near.empty() ? "" : " (did you mean \"" + near + "\"?)") +
+                      ". Revoke all certificates with that name anyway?",
+                  false, near};
+}
+
+// A script gets an error for an unknown name, which may be a typing error. A person is asked.
+absl::Status Unknown(const std::string& name, const std::string& near) {
+  absl::Status status = CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+                                   "there is no member named " + name + "; nothing was changed");
+  if (!near.empty()) status = WithLine(status, "do", "did you mean " + near + "?");
+  return WithLine(
+      status, "do",
+      "to evict a host that is no longer listed: sotto evict " + name + " --forgotten --yes");
+}
+
+// The lines for the cluster record, signed with a CA directory that the operator keeps.
+absl::StatusOr<std::string> SignWith(const Flags& flags, const KeyStatus& keys) {
+  Authority authority;
+  SOTTO_RETURN_IF_ERROR(LoadAuthority(flags.ca_dir, &authority));
+  SOTTO_ASSIGN_OR_RETURN(
+      const CredentialsRef pair,
+      Credentials::FromPem(authority.pem.pair.certificate_pem, authority.pem.pair.key_pem));
+  const int64_t now_ms = NowUnixMs();
+  std::string lines;
+  if (!flags.access_removed) {
+    SOTTO_ASSIGN_OR_RETURN(lines, SignEviction(*pair, authority.cluster, flags.name, now_ms));
+  }
+  // An entry without an order would replace one that ordered a key change.
+  if (!keys.security || flags.keep_key) return lines;
+  const KeyHolder* member = keys.Find(flags.name);
+  const bool shares_store =
+      member != nullptr ? member->in_store : !keys.store_url.starts_with("sqlite:");
+  // With --access-removed, the entry applies to whichever eviction of the name the members have.
+  const Removal removal{flags.name, flags.access_removed ? 1 : now_ms, now_ms,
+                        shares_store && !flags.access_removed};
+  RecordEntry entry = EntryFor(removal, ClusterRecord());
+  entry.version = now_ms;
+  SOTTO_ASSIGN_OR_RETURN(const std::string line, SignRecordEntry(*pair, authority.cluster, entry));
+  return lines + line;
+}
+
+absl::StatusOr<json::value> Order(const ApiClient& client, const Flags& flags, bool* can_check) {
+  SOTTO_ASSIGN_OR_RETURN(const json::value status, client.Get("/v1/keys/status"));
+  const KeyStatus keys = ReadKeyStatus(status);
+  *can_check = keys.security.has_value();
+  json::object body{{"name", flags.name}};
+  if (*can_check) body["rekey"] = !flags.keep_key;
+  if (flags.access_removed) body["access_removed"] = true;
+  if (!flags.ca_dir.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(body["line"], SignWith(flags, keys));
+  }
+  return client.Post("/v1/evict", body);
+}
+
+// The members in `field` of the answer that run this version, and so can still confirm.
+std::vector<std::string> Awaited(const json::value& data, std::string_view field) {
+  const std::vector<std::string> earlier = TextsOf(Member(data, "earlier_release"));
+  std::vector<std::string> names = TextsOf(Member(data, field));
+  std::erase_if(names, [&](const std::string& name) {
+    return std::find(earlier.begin(), earlier.end(), name) != earlier.end();
+  });
+  return names;
+}
+
+// Asks again until every live member has stored the eviction, or the time is up.
+json::value AwaitMembers(Context& context, const ApiClient& client, const std::string& name,
+                         json::value envelope) {
+  RealPause pause;
+  const double deadline = pause.Now() + context.TimeoutOr(kTimeoutS);
+  for (int round = 0; pause.Now() < deadline; ++round) {
+    const json::value& data = Member(envelope, "data");
+    // A member of an earlier release gets a few chances, since it may be only slow.
+    const bool is_done = Awaited(data, "unheard").empty() &&
+                         Awaited(data, "issuers_pending").empty() &&
+                         (round >= 2 || ArrayOf(Member(data, "unheard")).empty());
+    if (is_done || !pause.Sleep(kCheckEveryS)) break;
+    auto again = client.Post("/v1/evict", json::object{{"name", name}, {"check", true}});
+    if (again.ok()) envelope = *std::move(again);
+  }
+  return envelope;
+}
+
+void NoteWhatIsLeft(Context& context, const std::string& name, const json::value& data) {
+  const auto note = [&](std::string_view field, const std::string& before,
+                        const std::string& after) {
+    const std::vector<std::string> names = TextsOf(Member(data, field));
+    if (!names.empty()) context.Note(before + JoinWords(names) + after);
+  };
+  note("down", "Down: ", ". A host that is down learns of the eviction when it reconnects.");
+  note("earlier_release", "Running an earlier release: ",
+       ". Such a member cannot report a key that it shared with " + name +
+           " during a partition. If one is an issuer, run `sotto invite --end` on it to revoke its "
+           "tokens.");
+  if (NumberOf(Member(data, "ended_invitations")).value_or(0) > 0) {
+    context.Note("Revoked the join token that " + name +
+                 " used. Run `sotto invite` for a new one.");
+  }
+  note("admitted_hosts", "The same token also admitted ", ". Check that you trust those hosts.");
+  if (TrueOf(Member(data, "admitted_hosts_truncated"))) {
+    context.Note("That list is incomplete. Each issuer logs all the hosts as `tokens_revoked`.");
+  }
+  for (const std::string& setting : TextsOf(Member(data, "still_knows"))) {
+    context.Note(name + " still knows the " +
+                 (setting == "store.password" ? "database password" : "key-encryption key") + " (" +
+                 setting + "). Change it.");
+  }
+  if (TrueOf(Member(data, "has_store_access"))) {
+    context.Note(name + " may still read new keys from the shared database. Remove its access, " +
+                 "then run `sotto evict " + name + " --access-removed`.");
+  }
+  if (TrueOf(Member(data, "was_issuer"))) {
+    context.Note(name + " was an issuer and still has the CA private key, so it can admit hosts. " +
+                 "If you do not trust it, run `sotto ca rotate --compromised`.");
+  }
+}
+
+Complaint UnconfirmedComplaint(const Flags& flags, const json::value& data, bool is_automatic) {
+  const std::vector<std::string> unheard = TextsOf(Member(data, "unheard"));
+  Complaint complaint{kExitPartial,
+                      "EVICTION_UNCONFIRMED",
+                      JoinWords(unheard.empty() ? Awaited(data, "issuers_pending") : unheard) +
+                          " did not confirm the eviction of " + flags.name,
+                      {}};
+  if (const auto full = TextsOf(Member(data, "unwritable")); !full.empty()) {
+    complaint.Add("what", JoinWords(full) + " blocked " + flags.name +
+                              " but cannot save the eviction. Check the disk there");
+  }
+  if (Awaited(data, "unheard").size() < unheard.size()) {
+    complaint.Add("do",
+                  "upgrade the members that run an earlier release, or add the certificate to "
+                  "their sync.tls.crl with `sotto certs revoke " +
+                      flags.name + "`");
+  }
+  std::string state = "The eviction is recorded";
+  if (is_automatic) {
+    state += flags.keep_key ? ". The members finish it without this command"
+                            : ". The members finish it and change the key without this command";
+  }
+  complaint.Add("state", state);
+  return complaint.Add("do", "run `sotto status` on those members");
+}
+
+int RunEvict(Context& context, const Flags& flags) {
+  const absl::Status named = CheckMemberWord(flags.name);
+  if (!named.ok()) return context.Fail(named);
+  if (flags.access_removed && flags.keep_key) {
+    return context.Fail(
+        Complaint{kExitUsage, "USAGE", "--access-removed cannot be combined with --keep-key", {}});
+  }
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  if (!flags.access_removed) {
+    const auto question = QuestionFor(*client, flags.name);
+    if (!question.ok()) return context.Fail(question.status());
+    if (!question->is_member && context.flags().yes && !flags.forgotten) {
+      return context.Fail(Unknown(flags.name, question->near));
+    }
+    if (!context.Confirm(question->text)) return context.Fail(context.NotConfirmed());
+  }
+  client->set_timeout_s(kCallTimeoutS);
+  bool can_check = false;
+  auto envelope = Order(*client, flags, &can_check);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  if (can_check) *envelope = AwaitMembers(context, *client, flags.name, *envelope);
+  const json::value& data = Member(*envelope, "data");
+  const size_t confirmed = ArrayOf(Member(data, "refused_by")).size();
+  const size_t live = confirmed + ArrayOf(Member(data, "unheard")).size();
+  int exit =
+      PrintDone(context, *envelope,
+                (flags.access_removed ? "Recorded that " + flags.name + " has no database access"
+                                      : "Evicted " + flags.name) +
+                    ". " + std::to_string(confirmed) + " of " + Plural(live, "live member") +
+                    " confirmed it.");
+  if (!flags.access_removed) NoteWhatIsLeft(context, flags.name, data);
+  // A member of this version that has not confirmed would hold up the key change too.
+  const bool may_rotate = !flags.keep_key && (!can_check || Awaited(data, "unheard").empty());
+  if (exit == kExitOk && may_rotate) exit = RotateToNewKey(context);
+  const bool is_confirmed = confirmed == live && Awaited(data, "issuers_pending").empty();
+  if (is_confirmed) return exit;
+  const int partial = context.Fail(UnconfirmedComplaint(flags, data, can_check));
+  return exit == kExitOk ? partial : exit;
+}
+
+}  // namespace
+
+void AddEvict(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  Verb evict = root.Sub("evict", "Remove a host permanently, and change the cluster key");
+  evict
+      .Word("MEMBER", &flags->name, true,
+            "Name of the host to evict. A new host can use the name afterwards")
+      .Text(
+          "--ca-dir", &flags->ca_dir, "DIR",
+          "Sign the eviction with the CA in this directory, if this node does not hold the CA key")
+      .Switch("--keep-key", &flags->keep_key, "Do not change the cluster key")
+      .Switch("--forgotten", &flags->forgotten,
+              "With --yes, evict MEMBER even if it is no longer in the member list")
+      .Example("sotto evict gw-6", "Exits 0 once every live member rejects gw-6 and uses a new key")
+      .Example("sotto evict gw-6 --access-removed",
+               "Run this after you revoke gw-6's database access")
+      .Run([&context, flags] { return RunEvict(context, *flags); });
+  // Not Verb::Switch, which would also read this statement from the environment.
+  evict.app()->add_flag("--access-removed", flags->access_removed,
+                        "Record that the evicted host can no longer read the shared database, and "
+                        "change the key again");
+}
+
+}  // namespace sotto::cli

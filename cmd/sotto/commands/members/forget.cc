@@ -1,0 +1,107 @@
+// sotto forget: strike a member that is gone for good.
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/members/member_list.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+
+namespace sotto::cli {
+namespace {
+
+Complaint FailureOf(const absl::Status& status, const std::string& name,
+                    const std::vector<std::string>& known) {
+  Complaint complaint = ComplaintOf(status);
+  const std::string near = complaint.code == "MEMBER_UNKNOWN" ? Nearest(name, known) : "";
+  if (!near.empty()) complaint.Add("what", "did you mean \"" + near + "\"?");
+  return complaint;
+}
+
+// One unknown name does not stop the others. Only the first thing that is printed becomes the JSON
+// document, so the result comes before the failures, and it decides the exit code.
+int ForgetEach(Context& context, const ApiClient& client, const std::vector<std::string>& names,
+               const std::vector<std::string>& known) {
+  std::vector<std::string> done;
+  std::vector<Complaint> failures;
+  boost::json::array failed;
+  boost::json::value result;
+  for (const std::string& name : names) {
+    const auto envelope = client.Post("/v1/forget", boost::json::object{{"name", name}});
+    if (envelope.ok()) {
+      if (done.empty()) result = *envelope;
+      done.push_back(name);
+      continue;
+    }
+    const Complaint failure = FailureOf(envelope.status(), name, known);
+    failed.push_back(boost::json::object{{"name", name}, {"code", failure.code}});
+    const bool is_final = failure.exit == kExitUnreachable;
+    failures.insert(is_final ? failures.begin() : failures.end(), failure);
+    if (is_final) break;
+  }
+  if (boost::json::object* envelope = result.if_object(); envelope && names.size() > 1) {
+    (*envelope)["complete"] = failures.empty();
+    (*envelope)["data"] = {{"name", done.front()},
+                           {"names", boost::json::array(done.begin(), done.end())},
+                           {"failed", failed}};
+  }
+  const char* const outcome =
+      done.size() == 1
+          ? " was removed from the member list. It can return while its certificate is valid."
+          : " were removed from the member list. They can return while their certificates are "
+            "valid.";
+  const int exit =
+      done.empty() ? failures.front().exit : PrintDone(context, result, JoinWords(done) + outcome);
+  context.out().flush();
+  for (const Complaint& failure : failures) context.Fail(failure);
+  return done.empty() || failures.empty() ? exit : kExitPartial;
+}
+
+int RunForget(Context& context, const std::vector<std::string>& words) {
+  std::vector<std::string> names;
+  for (const std::string& word : words) {
+    const absl::Status named = CheckMemberWord(word);
+    if (!named.ok()) return context.Fail(named);
+    if (std::ranges::find(names, word) == names.end()) names.push_back(word);
+  }
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  const auto members = client->Get("/v1/members?all=1");
+  if (!members.ok()) return context.Fail(members.status());
+  std::vector<std::string> known, alive;
+  for (const boost::json::value& row : ArrayOf(Member(*members, "data"))) {
+    known.push_back(TextOf(Member(row, "name")));
+    const bool is_named = std::ranges::find(names, known.back()) != names.end();
+    if (is_named && TextOf(Member(row, "state")) == "alive") alive.push_back(known.back());
+  }
+  const std::string question =
+      JoinWords(alive) +
+      (alive.size() == 1
+           ? " is alive, so it will reappear in the member list. Forget it anyway?"
+           : " are alive, so they will reappear in the member list. Forget them anyway?");
+  if (!alive.empty() && !context.Confirm(question)) return context.Fail(context.NotConfirmed());
+  return ForgetEach(context, *client, names, known);
+}
+
+}  // namespace
+
+void AddForget(Verb& root) {
+  Context& context = root.context();
+  const auto names = std::make_shared<std::vector<std::string>>();
+  Verb verb = root.Sub("forget", "Remove a permanently stopped member from the member list")
+                  .Details("The member can still rejoin. To prevent that, use `sotto evict`.");
+  verb.Words("MEMBER", names.get(), 1, 0, "Names of the members")
+      .Example("sotto forget gw-6", "Remove gw-6 from the member list on every node")
+      .Example("sotto forget web-1 web-2 web-3", "Remove several members")
+      .Run([&context, names] { return RunForget(context, *names); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,193 @@
+// sotto members: who is in the cluster as this node sees it; once, or live.
+#include <boost/json/array.hpp>
+#include <boost/json/parse.hpp>
+#include <chrono>
+#include <memory>
+#include <ostream>
+#include <string>
+#include <vector>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/members/event_text.h"
+#include "cmd/sotto/commands/members/member_list.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/follow.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+using Clock = std::chrono::steady_clock;
+
+struct Flags {
+  bool watch = false;
+  bool all = false;
+  std::string columns;
+  std::vector<std::string> filters;
+  std::string name;
+  bool end_with_daemon = false;
+};
+
+absl::StatusOr<json::value> FetchMembers(const ApiClient& client, const Flags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(json::value envelope,
+                         client.Get(flags.all ? "/v1/members?all=1" : "/v1/members"));
+  SOTTO_RETURN_IF_ERROR(FilterMembers(flags.filters, &envelope));
+  return envelope;
+}
+
+// A name that nobody has: the nearest one that somebody has.
+absl::Status WithNearest(const ApiClient& client, const std::string& name, absl::Status status) {
+  if (ErrorCode(status) != "MEMBER_UNKNOWN") return status;
+  const auto envelope = client.Get("/v1/members?all=1");
+  if (!envelope.ok()) return status;
+  std::vector<std::string> names;
+  for (const json::value& row : ArrayOf(Member(*envelope, "data"))) {
+    names.push_back(TextOf(Member(row, "name")));
+  }
+  const std::string near = Nearest(name, names);
+  return near.empty() ? status : WithLine(status, "what", "did you mean \"" + near + "\"?");
+}
+
+int ShowMember(Context& context, const Flags& flags) {
+  const absl::Status named = CheckMemberWord(flags.name);
+  if (!named.ok()) return context.Fail(named);
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  const auto envelope = client->Get("/v1/members/" + PathSegment(flags.name));
+  if (!envelope.ok()) return context.Fail(WithNearest(*client, flags.name, envelope.status()));
+  return PrintOne(context, *envelope,
+                  [&](std::ostream& out) { PrintMember(Member(*envelope, "data"), out); });
+}
+
+// Live: the table drawn anew on a terminal; elsewhere one line for each change; with JSON the whole
+// answer on one line after each change.
+class Watch {
+ public:
+  Watch(Context& context, const ApiClient& client, const Flags& flags)
+      : context_(context), client_(client), flags_(flags) {
+    const Format format = context.format();
+    json_ = format == Format::kJson || format == Format::kJsonl;
+    live_ = !json_ && context.streams().out_is_terminal && format != Format::kTsv;
+  }
+
+  int Run() {
+    ApiClient::StreamHandler handler;
+    handler.on_event = [this](const StreamEvent& event) { return OnEvent(event); };
+    handler.on_tick = [this] { return OnTick(); };
+    const FollowOptions options{.end_with_daemon = flags_.end_with_daemon};
+    const absl::Status status = Follow(context_, client_, options, handler);
+    if (!failure_.ok()) return context_.Fail(failure_);
+    return status.ok() ? exit_ : context_.Fail(status);
+  }
+
+ private:
+  bool OnEvent(const StreamEvent& event) {
+    if (event.event == "snapshot" || event.event == "resync") return Draw();
+    if (live_ || json_) {
+      // A burst of changes is drawn once, at its end.
+      dirty_ = true;
+      return Clock::now() - drawn_ < std::chrono::milliseconds(200) || Draw();
+    }
+    boost::system::error_code error;
+    const json::value change = json::parse(event.data, error);
+    if (error) return true;
+    context_.out() << EventLine(change) << '\n';
+    context_.out().flush();
+    return static_cast<bool>(context_.out());
+  }
+
+  bool OnTick() {
+    // Ages grow although nothing changes.
+    const bool stale = live_ && Clock::now() - drawn_ > std::chrono::seconds(1);
+    return !(dirty_ || stale) || Draw();
+  }
+
+  bool Draw() {
+    dirty_ = false;
+    drawn_ = Clock::now();
+    const auto envelope = FetchMembers(client_, flags_);
+    if (MayPass(envelope.status())) {  // then the stream ends as well, or a later look succeeds
+      dirty_ = true;
+      return true;
+    }
+    if (!envelope.ok()) {
+      failure_ = envelope.status();
+      return false;
+    }
+    if (json_) {
+      context_.out() << JsonLine(*envelope) << '\n';
+    } else {
+      if (live_) context_.out() << "\x1b[H\x1b[2J";
+      exit_ = PrintList(context_, *envelope, MembersView(*envelope, flags_.columns));
+      if (exit_ == kExitUsage) return false;
+    }
+    context_.out().flush();
+    return static_cast<bool>(context_.out());
+  }
+
+  Context& context_;
+  const ApiClient& client_;
+  const Flags& flags_;
+  bool json_ = false;
+  bool live_ = false;
+  bool dirty_ = false;
+  Clock::time_point drawn_;
+  int exit_ = kExitOk;
+  absl::Status failure_;
+};
+
+int ListMembers(Context& context, const Flags& flags) {
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  if (flags.watch) return Watch(context, *client, flags).Run();
+  const auto envelope = FetchMembers(*client, flags);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  return PrintList(context, *envelope, MembersView(*envelope, flags.columns));
+}
+
+void AddListFlags(Verb& verb, Flags* flags) {
+  verb.Switch("-w,--watch", &flags->watch, "Keep running and show changes as they happen")
+      .Switch("--all", &flags->all,
+              "Also list members that were removed with sotto forget, or have been gone for a long "
+              "time")
+      .List("--filter", &flags->filters, "KEY=VALUE",
+            "List only matching members, such as state=dead, name=gw-1 or tag.role=gateway; can be "
+            "repeated")
+      .Text("--columns", &flags->columns, "A,B",
+            "Columns to show, in order, such as node,address,state");
+  AddEndWithDaemon(verb, &flags->end_with_daemon);
+}
+
+}  // namespace
+
+void AddMembers(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  Verb verb = root.Sub("members", "List the cluster's members as this node sees them");
+  const auto list = [&context, flags] { return ListMembers(context, *flags); };
+  AddListFlags(verb, flags.get());
+  verb.Example("sotto members -w", "Show the member list and keep it up to date")
+      .Example("sotto members --filter state=suspect,dead", "List only suspect and dead members")
+      .Example("sotto members -o tsv --columns node,state",
+               "Print names and states as tab-separated values")
+      .Run(list);
+  Verb ls = verb.Sub("ls", "List the members (same as `sotto members`)");
+  AddListFlags(ls, flags.get());
+  ls.Example("sotto members ls -o wide",
+             "Also show each member's incarnation, boot ID and certificate")
+      .Run(list);
+  Verb show = verb.Sub("show", "Show the details of one member");
+  show.Word("MEMBER", &flags->name, true, "Name of the member")
+      .Example("sotto members show gw-3",
+               "Show the addresses, tags and certificate of gw-3, and which members suspected it")
+      .Run([&context, flags] { return ShowMember(context, *flags); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,232 @@
+// sotto ping: round trips to one member, measured now; sotto rtt: estimates without a probe.
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/value.hpp>
+#include <chrono>
+#include <memory>
+#include <numeric>
+#include <ostream>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/members/member_list.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+struct PingFlags {
+  std::string name;
+  int64_t count = 1;
+  double interval_s = 1;
+};
+
+struct RttFlags {
+  std::string a, b;
+};
+
+// The answers over one transport.
+struct Trips {
+  std::vector<double> seconds;
+  void Add(const json::value& value) {
+    if (const auto number = NumberOf(value)) seconds.push_back(*number);
+  }
+  double Min() const { return *std::min_element(seconds.begin(), seconds.end()); }
+  double Max() const { return *std::max_element(seconds.begin(), seconds.end()); }
+  double Mean() const {
+    const double sum = std::accumulate(seconds.begin(), seconds.end(), 0.0);
+    // What rounding adds must not lead out of the range.
+    return std::clamp(sum / static_cast<double>(seconds.size()), Min(), Max());
+  }
+  std::string Text(int64_t asked) const {
+    if (seconds.empty()) return "no answer";
+    return std::to_string(seconds.size()) + " of " + std::to_string(asked) + ", " +
+           HumanDuration(Min()) + " to " + HumanDuration(Max()) + ", mean " + HumanDuration(Mean());
+  }
+  json::object Json() const {
+    const bool none = seconds.empty();
+    return {{"answered", seconds.size()},
+            {"min_s", none ? json::value(nullptr) : json::value(Min())},
+            {"mean_s", none ? json::value(nullptr) : json::value(Mean())},
+            {"max_s", none ? json::value(nullptr) : json::value(Max())}};
+  }
+};
+
+// What -o json says of more than one: a single document, complete if each answer was.
+class Series {
+ public:
+  void Add(const json::value& envelope) {
+    const json::value& data = Member(envelope, "data");
+    pings_.push_back(
+        json::object{{"udp_s", Member(data, "udp_s")}, {"tcp_s", Member(data, "tcp_s")}});
+    complete_ = complete_ && TrueOf(Member(envelope, "complete"));
+    observer_ = Member(envelope, "observer");
+    as_of_ = Member(envelope, "as_of");
+  }
+  bool empty() const { return pings_.empty(); }
+  json::value Envelope(const std::string& name, const Trips& udp, const Trips& tcp,
+                       int64_t asked) const {
+    json::object envelope = LocalEnvelope("sotto.ping_series/1", {{"name", name},
+                                                                  {"sent", pings_.size()},
+                                                                  {"udp", udp.Json()},
+                                                                  {"tcp", tcp.Json()},
+                                                                  {"pings", pings_}});
+    envelope["observer"] = observer_;
+    envelope["as_of"] = as_of_;
+    envelope["complete"] = complete_ && pings_.size() == static_cast<size_t>(asked);
+    return envelope;
+  }
+
+ private:
+  json::array pings_;
+  json::value observer_, as_of_;
+  bool complete_ = true;
+};
+
+std::string TripText(const json::value& value) {
+  const auto seconds = NumberOf(value);
+  return seconds ? HumanDuration(*seconds) : "no answer";
+}
+
+int JudgePing(Context& context, const PingFlags& flags, const Trips& udp, const Trips& tcp) {
+  const auto all = static_cast<size_t>(flags.count);
+  if (udp.seconds.size() == all && tcp.seconds.size() == all) return kExitOk;
+  if (!udp.seconds.empty() || !tcp.seconds.empty()) {
+    context.Note(udp.seconds.empty()
+                     ? "note: only TCP pings were answered. Check whether a firewall blocks UDP."
+                 : tcp.seconds.empty()
+                     ? "note: only UDP pings were answered. Check whether a firewall blocks TCP."
+                     : "note: some pings were not answered");
+    return kExitPartial;
+  }
+  Complaint complaint{
+      kExitDeadline, "PING_UNANSWERED", flags.name + " did not answer over UDP or TCP", {}};
+  return context.Fail(
+      complaint.Add("do", "Run `sotto members show " + flags.name +
+                              "` to see its state, and `sotto reach` to find blocked links."));
+}
+
+void PrintPing(Context& context, const PingFlags& flags, const json::value& envelope) {
+  const json::value& data = Member(envelope, "data");
+  switch (context.format()) {
+    case Format::kJson:
+      context.out() << JsonPretty(envelope) << '\n';
+      break;
+    case Format::kJsonl:
+      context.out() << JsonLine(data) << '\n';
+      break;
+    case Format::kTsv:
+      context.out() << EscapeTsv(flags.name) << '\t' << PlainOf(Member(data, "udp_s")) << '\t'
+                    << PlainOf(Member(data, "tcp_s")) << '\n';
+      break;
+    case Format::kTable:
+    case Format::kWide:
+      context.out() << Escape(flags.name) << "  udp " << TripText(Member(data, "udp_s")) << "  tcp "
+                    << TripText(Member(data, "tcp_s")) << '\n';
+      break;
+  }
+  context.out().flush();
+}
+
+int RunPing(Context& context, const PingFlags& flags) {
+  const absl::Status named = CheckMemberWord(flags.name);
+  if (!named.ok()) return context.Fail(named);
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  const double timeout_s = std::min(context.TimeoutOr(2), 60.0);
+  client->set_timeout_s(timeout_s + 3);
+  const std::string path =
+      "/v1/ping/" + PathSegment(flags.name) + "?timeout_s=" + std::to_string(timeout_s);
+  const bool one_document = context.format() == Format::kJson && flags.count > 1;
+  Trips udp, tcp;
+  Series series;
+  absl::Status failed;
+  for (int64_t i = 0; i < flags.count && failed.ok(); ++i) {
+    if (i > 0) std::this_thread::sleep_for(std::chrono::duration<double>(flags.interval_s));
+    const auto envelope = client->Get(path);
+    failed = envelope.status();
+    if (!failed.ok()) continue;
+    udp.Add(Member(Member(*envelope, "data"), "udp_s"));
+    tcp.Add(Member(Member(*envelope, "data"), "tcp_s"));
+    if (one_document) {
+      series.Add(*envelope);
+      continue;
+    }
+    PrintPing(context, flags, *envelope);
+    if (!context.out()) return kExitFailed;
+  }
+  // What was answered before a failure is told all the same.
+  if (one_document && !series.empty()) {
+    context.out() << JsonPretty(series.Envelope(flags.name, udp, tcp, flags.count)) << '\n';
+    context.out().flush();
+    if (!context.out()) return kExitFailed;
+  }
+  if (!failed.ok()) return context.Fail(failed);
+  const bool for_people = context.format() == Format::kTable || context.format() == Format::kWide;
+  if (flags.count > 1 && for_people) {
+    context.out() << "udp " << udp.Text(flags.count) << "; tcp " << tcp.Text(flags.count) << '\n';
+  }
+  return JudgePing(context, flags, udp, tcp);
+}
+
+int RunRtt(Context& context, const RttFlags& flags) {
+  for (const std::string& name : {flags.a, flags.b}) {
+    const absl::Status named = name.empty() ? absl::OkStatus() : CheckMemberWord(name);
+    if (!named.ok()) return context.Fail(named);
+  }
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  std::string path = "/v1/rtt?a=" + PathSegment(flags.a);
+  if (!flags.b.empty()) path += "&b=" + PathSegment(flags.b);
+  const auto envelope = client->Get(path);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  const json::value& data = Member(*envelope, "data");
+  return PrintOne(context, *envelope, [&](std::ostream& out) {
+    out << Escape(TextOf(Member(data, "a"))) << " to " << Escape(TextOf(Member(data, "b")))
+        << ": about " << TripText(Member(data, "rtt_s")) << " round trip, estimated by "
+        << Escape(TextOf(Member(*envelope, "observer"))) << '\n';
+  });
+}
+
+}  // namespace
+
+void AddPing(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<PingFlags>();
+  Verb verb = root.Sub("ping", "Measure the round-trip time to a member over UDP and TCP")
+                  .Details(
+                      "The exit status is 0 if every ping was answered, 3 if only some were, and 6 "
+                      "if none was.");
+  verb.Word("MEMBER", &flags->name, true, "Name of the member")
+      .Number("-c,--count", &flags->count, 1, 1'000'000, "N",
+              "Number of pings to send (default: 1)")
+      .Seconds("--interval", &flags->interval_s, "Time between pings (default: 1s)")
+      .Example("sotto ping gw-2", "Ping gw-2 once over each protocol")
+      .Example("sotto ping gw-2 -c 5", "Send five pings and show the minimum, maximum and mean")
+      .Run([&context, flags] { return RunPing(context, *flags); });
+}
+
+void AddRtt(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<RttFlags>();
+  Verb verb =
+      root.Sub("rtt", "Estimate the round-trip time between two members")
+          .Details("The estimate comes from earlier measurements. This command sends no ping.");
+  verb.Word("MEMBER", &flags->a, true, "Name of the first member")
+      .Word("OTHER", &flags->b, false, "Name of the second member (default: this node)")
+      .Example("sotto rtt gw-2", "Estimate the round-trip time between gw-2 and this node")
+      .Example("sotto rtt gw-2 gw-3", "Estimate the round-trip time between gw-2 and gw-3")
+      .Run([&context, flags] { return RunRtt(context, *flags); });
+}
+
+}  // namespace sotto::cli

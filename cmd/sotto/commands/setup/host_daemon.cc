@@ -1,0 +1,119 @@
+#include "cmd/sotto/commands/setup/host_daemon.h"
+
+#include <signal.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <fstream>
+#include <thread>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/run_program.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
+#include "store/files/node_state.h"
+
+namespace sotto::cli {
+namespace {
+
+// sottod needs at most 10 s to leave and exit.
+constexpr std::chrono::seconds kStopWithin{20};
+constexpr double kAskWithinS = 2;
+
+// The kernel's answer is valid in this PID namespace, and does not need a responsive daemon.
+pid_t ListenerOf(const std::string& socket_path) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  socket_path.copy(address.sun_path, sizeof(address.sun_path) - 1);
+  const Descriptor fd(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  ucred peer{};
+  socklen_t size = sizeof(peer);
+  const bool is_known =
+      fd.ok() && connect(fd.get(), reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0 &&
+      getsockopt(fd.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
+  return is_known ? peer.pid : 0;
+}
+
+std::vector<std::string> ReadProc(pid_t pid, const char* name, char separator) {
+  std::ifstream file(absl::StrCat("/proc/", pid, "/", name));
+  std::vector<std::string> items;
+  for (std::string item; std::getline(file, item, separator);) items.push_back(item);
+  return items;
+}
+
+// A daemon that was merely started from within a service is not that service's main process.
+std::string UnitOf(pid_t pid) {
+  const std::vector<std::string> environment = ReadProc(pid, "environ", '\0');
+  const std::string mark = absl::StrCat("SYSTEMD_EXEC_PID=", pid);
+  if (std::find(environment.begin(), environment.end(), mark) == environment.end()) return {};
+  for (const std::string& line : ReadProc(pid, "cgroup", '\n')) {
+    if (line.find("/system.slice/") == std::string::npos || !line.ends_with(".service")) continue;
+    return line.substr(line.rfind('/') + 1);
+  }
+  return {};
+}
+
+std::vector<std::string> SetFlagsOf(pid_t pid) {
+  const std::vector<std::string> words = ReadProc(pid, "cmdline", '\0');
+  std::vector<std::string> sets;
+  for (size_t i = 1; i < words.size(); ++i) {
+    if (words[i - 1] == "--set") sets.push_back(words[i]);
+    if (words[i].starts_with("--set=")) sets.push_back(words[i].substr(words[i].find('=') + 1));
+  }
+  return sets;
+}
+
+// A process that has exited has no command line, even while its parent has not collected it.
+bool IsRunning(pid_t pid) { return pid > 0 && !ReadProc(pid, "cmdline", '\0').empty(); }
+
+}  // namespace
+
+HostDaemon FindDaemon(const Config& config) {
+  const pid_t pid = ListenerOf(config.admin.socket);
+  if (pid <= 0) return {};
+  const ApiClient client(config.admin.socket, kAskWithinS);
+  const absl::StatusOr<boost::json::value> status = client.Get("/v1/status");
+  // Another node on this machine may use the same default socket.
+  const bool is_ours =
+      status.ok() ? TextOf(Member(Member(*status, "data"), "node")) == config.node.name &&
+                        TextOf(Member(Member(*status, "data"), "cluster")) == config.node.cluster
+                  : NodeState::IsInUse(config.node.state_dir);
+  if (!is_ours) return {};
+  HostDaemon daemon{pid, UnitOf(pid), SetFlagsOf(pid)};
+  if (!status.ok() || TextOf(Member(Member(*status, "data"), "health")) == "critical")
+    return daemon;
+  const boost::json::value members = client.Get("/v1/members").value_or(nullptr);
+  for (const boost::json::value& member : ArrayOf(Member(members, "data"))) {
+    const bool is_other = TextOf(Member(member, "name")) != config.node.name;
+    daemon.has_peers = daemon.has_peers || (is_other && TextOf(Member(member, "state")) == "alive");
+  }
+  return daemon;
+}
+
+absl::Status StopDaemon(const Config& config, const HostDaemon& daemon) {
+  if (!daemon.unit.empty()) RunProgram({"systemctl", "stop", daemon.unit});
+  // A daemon that is already exiting has closed its socket, so it has no known process id.
+  bool may_stop = true;
+  if (IsRunning(daemon.pid)) {
+    may_stop = kill(daemon.pid, SIGTERM) == 0 || errno == ESRCH;
+    kill(daemon.pid, SIGCONT);
+  }
+  const auto end = std::chrono::steady_clock::now() + kStopWithin;
+  while (IsRunning(daemon.pid) || NodeState::IsInUse(config.node.state_dir)) {
+    if (!may_stop || std::chrono::steady_clock::now() >= end) {
+      return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+                                 "cannot stop the sottod that uses " + config.node.state_dir),
+                      "do", "Stop sottod, then run the same command again with --no-start.");
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,291 @@
+#include "cmd/sotto/commands/setup/host_setup.h"
+
+#include <fcntl.h>
+#include <pwd.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <chrono>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "cmd/config/check_config.h"
+#include "cmd/config/finding_text.h"
+#include "cmd/config/own_address.h"
+#include "cmd/demo/demo.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/run_program.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/text.h"
+#include "crypto/pki/certificate_request.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/member.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+#include "store/files/secret_text.h"
+#include "store/open_store.h"
+#include "store/sql/store_url.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr std::chrono::seconds kStartWithin{20};
+constexpr char kPackageFolder[] = "/etc/sotto";
+constexpr char kPackageState[] = "/var/lib/sotto";
+
+absl::Status NotInstalled(std::string_view why) {
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED", why), "do",
+                  "Install the sotto package, or add --dir DIR to run without it.");
+}
+
+std::string SottodBesideUs() {
+  std::string path;
+  return FindSottod(&path).ok() ? path : "sottod";
+}
+
+// The owner of an existing node's state directory, if root runs this command for another user.
+const passwd* ServiceUserOf(const HostPlace& place) {
+  const uid_t owner = place.keeps_config ? FolderOwner(place.state_dir).value_or(0) : 0;
+  return owner == 0 ? nullptr : getpwuid(owner);
+}
+
+// What starts sottod without a service manager: for the package's node as its own user.
+std::vector<std::string> StartLine(const HostPlace& place) {
+  std::vector<std::string> words;
+  if (place.is_service && geteuid() == 0) {
+    RunProgram({"install", "-d", "-o", "sotto", "-g", "sotto", "-m", "0750", "/run/sotto"});
+    words = {"setpriv", "--reuid=sotto", "--regid=sotto", "--init-groups"};
+  } else if (const passwd* user = ServiceUserOf(place)) {
+    words = {"setpriv", "--reuid=" + std::to_string(user->pw_uid),
+             "--regid=" + std::to_string(user->pw_gid), "--init-groups"};
+  }
+  words.insert(words.end(), {SottodBesideUs(), "--config", place.config});
+  for (const std::string& set : place.sets) words.insert(words.end(), {"--set", set});
+  return words;
+}
+
+std::string LogOf(const HostPlace& place) { return place.state_dir + "/sottod.log"; }
+
+// Its process id. It goes on when this command has ended.
+absl::StatusOr<pid_t> Detach(const HostPlace& place) {
+  const std::string log = LogOf(place);
+  posix_spawn_file_actions_t files;
+  posix_spawnattr_t how;
+  posix_spawn_file_actions_init(&files);
+  posix_spawnattr_init(&how);
+  posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
+  posix_spawn_file_actions_addopen(&files, 1, log.c_str(),
+                                   O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW, 0600);
+  posix_spawn_file_actions_adddup2(&files, 1, 2);
+  posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSID);
+  std::vector<std::string> words = StartLine(place);
+  std::vector<char*> argv;
+  for (std::string& word : words) argv.push_back(word.data());
+  argv.push_back(nullptr);
+  pid_t pid = 0;
+  const int failed = posix_spawnp(&pid, argv[0], &files, &how, argv.data(), environ);
+  posix_spawn_file_actions_destroy(&files);
+  posix_spawnattr_destroy(&how);
+  if (failed == 0) return pid;
+  return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+                    "cannot start " + words[0] + ": " + std::strerror(failed));
+}
+
+// What a log says last of an error; else its last line.
+std::string LastError(const std::string& path) {
+  std::ifstream file(path);
+  std::string line, last, error;
+  while (std::getline(file, line)) {
+    const bool is_error =
+        absl::StartsWithIgnoreCase(line, "error ") || line.find("\"error\"") != std::string::npos;
+    if (is_error) error = line;
+    last = line;
+  }
+  return error.empty() ? last : error;
+}
+
+// The last error that the unit has logged since then. Empty if the journal has no entry.
+std::string JournalError(const std::string& unit, int64_t since_unix_s) {
+  std::string folder = "/tmp/sotto-journal-XXXXXX";
+  if (mkdtemp(folder.data()) == nullptr) return {};
+  const std::string file = folder + "/lines";
+  RunProgram({"journalctl", "--sync"}, file);
+  RunProgram({"journalctl", "--quiet", "--no-pager", "--output=cat", "--lines=200", "--unit", unit,
+              "--since=@" + std::to_string(since_unix_s)},
+             file);
+  std::string line = LastError(file);
+  std::error_code ignored;
+  std::filesystem::remove_all(folder, ignored);
+  return line;
+}
+
+absl::Status StartUnit(const HostPlace& place) {
+  const int64_t began_unix_s = UnixSeconds();
+  const int exit = place.keeps_config
+                       ? RunProgram({"systemctl", "start", "--quiet", place.unit})
+                       : RunProgram({"systemctl", "enable", "--now", "--quiet", place.unit});
+  if (exit == 0) return absl::OkStatus();
+  const std::string why = JournalError(place.unit, began_unix_s);
+  if (!place.keeps_config) {
+    RunProgram({"systemctl", "disable", "--now", "--quiet", place.unit});
+    std::filesystem::remove(place.config);
+  }
+  absl::Status failed = CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+                                   "systemd could not start " + place.unit);
+  failed = WithLine(std::move(failed), "why", why.empty() ? "The journal has no entry." : why);
+  return WithLine(std::move(failed), "do",
+                  "Fix the cause, then run the same command again. Full log: journalctl -u " +
+                      place.unit + " -n 20");
+}
+
+}  // namespace
+
+bool HasSystemd() { return FileExists("/run/systemd/system"); }
+
+absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
+  HostPlace place;
+  if (dir.empty()) {
+    place = {std::string(kDefaultConfigPath), kPackageFolder, kPackageState, "", true};
+    if (HasSystemd()) place.unit = "sottod";
+    for (const char* folder : {kPackageFolder, kPackageState}) {
+      if (!FileExists(folder)) return NotInstalled(std::string(folder) + " does not exist");
+      if (access(folder, W_OK) != 0) {
+        const int error = errno;
+        const std::string message =
+            std::string("cannot write to ") + folder + ": " + std::strerror(error);
+        return CodedError(absl::StatusCode::kFailedPrecondition,
+                          error == EACCES ? "NEEDS_ROOT" : "FOLDER_UNWRITABLE", message);
+      }
+    }
+  } else {
+    std::error_code error;
+    const std::string whole = std::filesystem::absolute(dir, error).lexically_normal().string();
+    place = {whole + "/sottod.toml", whole, whole + "/state", whole + "/admin.sock", false};
+    SOTTO_RETURN_IF_ERROR(MakeFolders(whole, 0700));
+  }
+  if (!FileExists(place.config)) return place;
+  const std::string start = StartCommand(place);
+  return WithLine(
+      WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
+                                   place.config + " already exists, and nothing was changed"),
+                        "do", "Check the node: " + ToolFor(place) + " status"),
+               "do", "If it is not running: " + start),
+      "do",
+      "To run another node on this host, add --dir DIR. To start over: sotto reset" +
+          (dir.empty() ? "" : " --dir " + ShellQuote(dir)));
+}
+
+absl::StatusOr<std::string> OwnName() {
+  std::array<char, 256> host{};
+  if (gethostname(host.data(), host.size() - 1) == 0 && IsValidMemberName(host.data())) {
+    return std::string(host.data());
+  }
+  return WithLine(
+      CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+                 "the hostname \"" + std::string(host.data()) + "\" is not a valid node name"),
+      "do", "Choose a name with --name, for example --name gw-1.");
+}
+
+absl::StatusOr<std::string> KeyOnDisk(const HostPlace& place) {
+  const std::string path = place.Pki("node.key");
+  if (FileExists(path)) {
+    FileRules rules;
+    rules.also_owner = FolderOwner(FolderOf(path));
+    SOTTO_ASSIGN_OR_RETURN(const SecretBytes key, ReadSecretText(path, SecretForm::kPem, rules));
+    return std::string(key.view().begin(), key.view().end());
+  }
+  SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(path), 0700));
+  SOTTO_ASSIGN_OR_RETURN(std::string key, CreatePrivateKey(SigningKeyKind::kP256));
+  SOTTO_RETURN_IF_ERROR(AtomicCreate(path, key, 0600));
+  return key;
+}
+
+absl::Status WriteFirstConfig(const FirstConfig& first, const std::string& path,
+                              bool create_store) {
+  const DefaultConfigParams& params = first.params;
+  SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(path), 0755));
+  if (create_store) {
+    const std::string url =
+        params.store_url.empty() ? "sqlite:" + params.state_dir + "/sotto.db" : params.store_url;
+    SOTTO_ASSIGN_OR_RETURN(const StoreUrl parsed, ParseStoreUrl(url));
+    SOTTO_RETURN_IF_ERROR(MakeFolders(params.state_dir, 0700));
+    StoreOptions options;
+    options.create = true;
+    std::string holder = params.password_file;  // of what may belong to the service's user
+    if (!holder.empty()) options.password = "file:" + holder;
+    if (parsed.dialect == SqlDialect::kSqlite) {
+      holder = parsed.path;
+      SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(holder), 0700));
+    }
+    options.also_owner = FolderOwner(FolderOf(holder));
+    SOTTO_RETURN_IF_ERROR(OpenSystemsTable(url, options).status());
+  }
+  return AtomicCreate(path, FirstConfigText(first), 0644);
+}
+
+absl::Status CheckFirstConfig(const FirstConfig& first, const std::string& path) {
+  ConfigResult loaded = LoadConfigText(FirstConfigText(first), path);
+  if (loaded.ok()) ChooseAddresses(&loaded, LookAtThisHost());
+  CheckOptions options;
+  options.open_store = false;
+  for (const ConfigFinding& finding : WorstFirst(CheckConfig(loaded, options))) {
+    if (finding.level != FindingLevel::kError) break;
+    absl::Status status =
+        CodedError(absl::StatusCode::kFailedPrecondition, finding.code, finding.message);
+    return finding.fix.empty() ? status : WithLine(std::move(status), "do", finding.fix);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status StartHost(Context& context, const HostPlace& place) {
+  pid_t child = 0;  // without systemd
+  if (!place.unit.empty()) {
+    SOTTO_RETURN_IF_ERROR(StartUnit(place));
+  } else {
+    SOTTO_ASSIGN_OR_RETURN(child, Detach(place));
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string socket, place.socket.empty()
+                                                       ? context.SocketPath()
+                                                       : absl::StatusOr<std::string>(place.socket));
+  const auto end = std::chrono::steady_clock::now() + kStartWithin;
+  bool has_ended = false;
+  while (!has_ended && std::chrono::steady_clock::now() < end) {
+    if (ApiClient(socket, 1).Get("/v1/version").ok()) return absl::OkStatus();
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    has_ended = child != 0 && waitpid(child, nullptr, WNOHANG) == child;
+  }
+  if (has_ended && !place.keeps_config) std::filesystem::remove(place.config);
+  const std::string log = LogOf(place);
+  absl::Status failed = CodedError(
+      absl::StatusCode::kUnavailable, "START_FAILED",
+      has_ended ? "sottod exited during startup" : "sottod does not respond on " + socket);
+  if (FileExists(log)) failed = WithLine(std::move(failed), "why", LastError(log));
+  if (has_ended)
+    return WithLine(std::move(failed), "do", "Fix the cause, then run the same command again.");
+  return WithLine(std::move(failed), "do",
+                  "sotto --config " + ShellQuote(place.config) + " config check");
+}
+
+std::string StartCommand(const HostPlace& place) {
+  if (place.unit.empty()) return "sottod --config " + ShellQuote(place.config);
+  return (place.keeps_config ? "systemctl start " : "systemctl enable --now ") + place.unit;
+}
+
+std::string ToolFor(const HostPlace& place) {
+  return place.is_service ? "sotto" : "sotto --target unix:" + ShellQuote(place.socket);
+}
+
+}  // namespace sotto::cli

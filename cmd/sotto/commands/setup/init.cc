@@ -1,0 +1,341 @@
+// sotto init: founds a cluster on this host, and says how others join.
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/json/object.hpp>
+#include <filesystem>
+#include <memory>
+#include <ostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "cmd/config/automatic_bind.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/certs/certs.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/keys/store_target.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/setup/host_options.h"
+#include "cmd/sotto/commands/setup/host_repeat.h"
+#include "cmd/sotto/commands/setup/host_setup.h"
+#include "cmd/sotto/commands/setup/invitation.h"
+#include "cmd/sotto/commands/setup/unfinished_writes.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate_request.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/certificates/issuer.h"
+#include "store/files/file_rules.h"
+#include "store/keys/key_table.h"
+#include "store/open_store.h"
+#include "store/sql/store_url.h"
+
+namespace sotto::cli {
+namespace {
+
+struct Flags : HostOptions {
+  std::string cluster, recovery, store_url, profile;
+  int64_t hosts = 8;
+};
+
+struct Founded {
+  HostPlace place;
+  std::string name, recovery, address_choice;
+};
+
+SetupRequest RequestOf(const Flags& flags) {
+  return {"init", flags, flags.store_url, flags.profile};
+}
+
+// One that was left here may be all that its members have.
+absl::Status CheckAuthorityOf(const std::string& cluster, const std::string& folder) {
+  Authority authority;
+  SOTTO_RETURN_IF_ERROR(LoadAuthority(folder, &authority));
+  if (authority.cluster == cluster) return absl::OkStatus();
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CERT_OTHER_CLUSTER",
+                             folder + " contains the CA of another cluster, " + authority.cluster),
+                  "do",
+                  "If that cluster no longer needs it: mv " + ShellQuote(folder) + " " +
+                      ShellQuote(folder + "-" + authority.cluster));
+}
+
+// The authority below the state folder, as an issuer has it. One of an earlier try stays.
+absl::Status MakeAuthority(const HostPlace& place, const std::string& cluster) {
+  const std::string folder = AuthorityFolderIn(place.state_dir);
+  if (FileExists(folder + "/ca.crt")) return CheckAuthorityOf(cluster, folder);
+  SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
+  SOTTO_ASSIGN_OR_RETURN(PemPair pair,
+                         CreateAuthority(cluster, SigningKeyKind::kP256, NowUnixMs() / 1000));
+  absl::Status written = AtomicWrite(folder + "/ca.key", pair.key_pem, 0600);
+  WipeText(&pair.key_pem);
+  if (written.ok()) written = AtomicWrite(folder + "/ca.crt", pair.certificate_pem, 0644);
+  return written;
+}
+
+absl::Status MakeCertificate(const HostPlace& place, const std::string& cluster,
+                             const std::string& name) {
+  SOTTO_ASSIGN_OR_RETURN(std::string key, KeyOnDisk(place));
+  const absl::StatusOr<std::string> request = CreateCertificateRequest(key);
+  WipeText(&key);
+  SOTTO_RETURN_IF_ERROR(request.status());
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer,
+                         Issuer::Open(place.state_dir, FolderOwner(place.state_dir)));
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
+                         issuer.Sign({cluster, CertificateRole::kNode, name}, *request));
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(place.Pki("node.crt"), ToPem(*certificate), 0644));
+  return AtomicWrite(place.Pki("ca.crt"), issuer.authority().certificate_pem, 0644);
+}
+
+// The authority once more, for the day on which this host's disk is gone.
+absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const Flags& flags) {
+  std::string path = flags.recovery;
+  if (path.empty()) path = RecoveryDirectory(place) + "/" + flags.cluster + ".recovery";
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer,
+                         Issuer::Open(place.state_dir, FolderOwner(place.state_dir)));
+  std::string text = issuer.authority().certificate_pem + issuer.authority().key_pem;
+  const absl::Cleanup wipe = [&text] { WipeText(&text); };
+  const absl::Status written = AtomicCreate(path, text, 0600);
+  if (written.ok()) return path;
+  if (ErrorCode(written) != "FILE_EXISTS") return written;
+  const absl::StatusOr<SecretBytes> there = ReadSecretFile(path, FileRules());
+  const bool is_same = there.ok() && std::equal(text.begin(), text.end(), there->view().begin(),
+                                                there->view().end());
+  if (is_same) return path;
+  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+                             path + " already exists and may belong to another cluster"),
+                  "do", "Choose another path with --recovery FILE.");
+}
+
+// A relative SQLite path would mean another file in the configuration than on the command line.
+absl::StatusOr<std::string> StoreUrlOf(const Flags& flags) {
+  if (flags.store_url.empty()) return "";
+  const absl::StatusOr<StoreUrl> url = ParseStoreUrl(flags.store_url);
+  if (!url.ok()) return WithContext(url.status(), "--store");
+  if (url->dialect != SqlDialect::kSqlite) return flags.store_url;
+  std::error_code ignored;
+  return "sqlite:" + std::filesystem::absolute(url->path, ignored).string();
+}
+
+void RemoveFiles(const std::vector<std::string>& paths) {
+  for (const std::string& path : paths) unlink(path.c_str());
+}
+
+// A killed `init` may have left a copy of a private key in a temporary file.
+void RemoveUnfinishedWrites(const HostPlace& place, const Flags& flags) {
+  RemoveFiles(UnfinishedSetupWrites(place));
+  if (!flags.recovery.empty()) RemoveFiles(UnfinishedWritesOf(flags.recovery));
+  if (place.keeps_config) return;  // sottod may be writing to the state directory
+  for (const char* file : {"/ca.key", "/ca.crt"}) {
+    RemoveFiles(UnfinishedWritesOf(AuthorityFolderIn(place.state_dir) + file));
+  }
+  RemoveFiles(UnfinishedWritesOf(place.state_dir + "/setup"));
+}
+
+// A second CA on the database of an existing cluster would share that cluster's key.
+absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster,
+                              const std::string& url, const std::string& password_file) {
+  const bool has_run_as_issuer = FileExists(AuthorityFolderIn(place.state_dir) + "/ca.crt") &&
+                                 FileExists(place.state_dir + "/node.state");
+  const absl::StatusOr<std::string> file = SqlitePath(url);
+  if (url.empty() || has_run_as_issuer || (file.ok() && !FileExists(*file)))
+    return absl::OkStatus();
+  StoreOptions options;
+  SetPasswordFile(password_file, &options);
+  SetFileOwner(url, &options);
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenDatabase(url, options));
+  const absl::StatusOr<KeyRows> rows = KeyTable(database, cluster).Read();
+  if (ErrorCode(rows.status()) == "DB_TABLE_MISSING") return absl::OkStatus();
+  if (!rows.ok() || rows->members.empty()) return rows.status();
+  absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, "STORE_NOT_EMPTY",
+                                   "cluster " + cluster + " already uses " + RedactStoreUrl(url));
+  status = WithLine(std::move(status), "why",
+                    "The database lists the member " + rows->members.front().name +
+                        ". `sotto init` would create a second CA that shares the cluster key.");
+  status = WithLine(std::move(status), "do",
+                    "To add this host, run `sotto invite` on an issuer and `sotto join` here.");
+  return WithLine(std::move(status), "do",
+                  "If that cluster no longer exists, delete its rows from ClusterMembers, or use "
+                  "another database.");
+}
+
+absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string name,
+                         flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
+  SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
+  SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
+  const AuthorityLock one_command_at_a_time(place.folder);
+  SOTTO_RETURN_IF_ERROR(PlaceFor(flags.dir).status());  // another init may have held the lock
+  RemoveUnfinishedWrites(place, flags);
+  SOTTO_ASSIGN_OR_RETURN(FirstConfig first, SettingsOf(flags, place));
+  SOTTO_ASSIGN_OR_RETURN(first.params.store_url, StoreUrlOf(flags));
+  SOTTO_RETURN_IF_ERROR(CheckBind(first, flags.no_start));
+  StorePassword password;
+  SOTTO_RETURN_IF_ERROR(password.Read(flags, place));
+  SOTTO_RETURN_IF_ERROR(password.Install());
+  SOTTO_RETURN_IF_ERROR(
+      CheckStoreUnused(place, flags.cluster, first.params.store_url, password.path()));
+  SOTTO_RETURN_IF_ERROR(MakeFolders(place.state_dir, 0700));
+  const std::string authority = AuthorityFolderIn(place.state_dir);
+  // What comes to nothing leaves no authority, which the next try might not want.
+  absl::Cleanup undo = [&authority, is_new = !FileExists(authority)] {
+    std::error_code ignored;
+    if (is_new) std::filesystem::remove_all(authority, ignored);
+  };
+  SOTTO_RETURN_IF_ERROR(MakeAuthority(place, flags.cluster));
+  SOTTO_RETURN_IF_ERROR(MakeCertificate(place, flags.cluster, name));
+  first.params.cluster = flags.cluster;
+  first.params.name = name;
+  first.params.password_file = password.path();
+  if (!flags.profile.empty()) first.params.profile = flags.profile;
+  if (first.bind.empty()) first.bind = AutomaticBind(LookAtThisHost(), std::nullopt);
+  const ConfigResult checked = LoadConfigText(FirstConfigText(first), place.config);
+  if (!checked.ok()) return checked.status();
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
+  SOTTO_ASSIGN_OR_RETURN(const std::string recovery, WriteRecovery(place, flags));
+  std::move(undo).Cancel();  // the recovery file is worth something from here on
+  SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
+  SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
+  return Founded{place, name, recovery,
+                 flags.bind.empty() ? AddressChoiceText(first.bind, place) : ""};
+}
+
+// What keeps `sotto init` from being a repeat of the command that has set this host up.
+std::vector<std::string> InitDifferences(const ConfiguredHost& host, const Flags& flags) {
+  const Config& config = host.config;
+  if (flags.cluster != config.node.cluster) {
+    return {"The command names cluster " + flags.cluster + "."};
+  }
+  // Release de741cc did not record the setup.
+  const bool is_founder = WasSetUpBy(config, RequestOf(flags)) ||
+                          (config.gossip.join.empty() &&
+                           FileExists(AuthorityFolderIn(config.node.state_dir) + "/ca.crt"));
+  if (!is_founder) return {"This host did not create the cluster with `sotto init`."};
+  return Differences(host, RequestOf(flags));
+}
+
+// It creates no token and no recovery file.
+int RepeatInit(Context& context, const Flags& flags, const std::string& config_path) {
+  const AuthorityLock one_command_at_a_time(FolderOf(config_path));
+  const absl::StatusOr<ConfiguredHost> host = FindConfiguredHost(config_path);
+  if (!host.ok()) return context.Fail(host.status());
+  const std::vector<std::string> differences = InitDifferences(*host, flags);
+  if (!differences.empty()) return context.Fail(SetUpDifferently(*host, differences));
+  RemoveUnfinishedWrites(host->place, flags);
+  const absl::StatusOr<bool> is_started = Resume(context, *host, flags);
+  if (!is_started.ok()) return context.Fail(is_started.status());
+  const std::string& name = host->config.node.name;
+  const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
+                                                                     {"node", name},
+                                                                     {"address", nullptr},
+                                                                     {"recovery", nullptr},
+                                                                     {"token", nullptr},
+                                                                     {"changed", *is_started}});
+  return PrintOne(context, envelope, [&](std::ostream& out) {
+    out << "This host has already created cluster " << flags.cluster << " as " << name
+        << (*is_started ? ". Started sottod." : ". Nothing was changed.")
+        << "\nTo create a token for other hosts, run:\n  " << ToolFor(host->place) << " invite\n";
+  });
+}
+
+std::string FoundedLine(const Flags& flags, const std::string& name) {
+  return "Created cluster " + flags.cluster + ". This host is " + name;
+}
+
+std::string RecoveryLine(const std::string& recovery) {
+  return recovery +
+         " contains the CA private key.\n"
+         "Move it to safe storage; you need it if this host is lost.\n";
+}
+
+int PrintNotStarted(Context& context, const Flags& flags, const Founded& founded) {
+  const HostPlace& place = founded.place;
+  const std::string &name = founded.name, &recovery = founded.recovery;
+  const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
+                                                                     {"node", name},
+                                                                     {"address", nullptr},
+                                                                     {"recovery", recovery},
+                                                                     {"token", nullptr},
+                                                                     {"changed", true}});
+  return PrintOne(context, envelope, [&](std::ostream& out) {
+    out << FoundedLine(flags, name) << ". Start it with:\n  " << StartCommand(place) << '\n'
+        << founded.address_choice << RecoveryLine(recovery)
+        << "When the node is running, create a token for other hosts:\n  " << ToolFor(place)
+        << " invite --hosts " << flags.hosts << '\n';
+  });
+}
+
+int RunInit(Context& context, const Flags& flags) {
+  IgnoreOtherConfig(context, flags);
+  const std::string config =
+      flags.dir.empty() ? std::string(kDefaultConfigPath) : flags.dir + "/sottod.toml";
+  if (FileExists(config)) {
+    std::error_code ignored;
+    return RepeatInit(context, flags,
+                      std::filesystem::absolute(config, ignored).lexically_normal());
+  }
+  const absl::StatusOr<Founded> founded = Found(context, flags);
+  if (!founded.ok()) return context.Fail(founded.status());
+  if (flags.no_start) return PrintNotStarted(context, flags, *founded);
+  const std::string &name = founded->name, &recovery = founded->recovery;
+  if (!founded->place.socket.empty()) context.flags().target = "unix:" + founded->place.socket;
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  const auto status = client->Get("/v1/status");
+  if (!status.ok()) return context.Fail(status.status());
+  const auto invited = client->Post("/v1/invite", InviteBody(flags.hosts, 3'600, ""));
+  if (!invited.ok()) return context.Fail(invited.status());
+  const boost::json::value& node = Member(*status, "data");
+  const std::string token = TextOf(Member(Member(*invited, "data"), "token"));
+  std::string address;
+  for (const boost::json::value& one : ArrayOf(Member(node, "advertised"))) {
+    address += (address.empty() ? "" : ", ") + TextOf(one);
+  }
+  const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
+                                                                     {"node", name},
+                                                                     {"address", address},
+                                                                     {"recovery", recovery},
+                                                                     {"token", token},
+                                                                     {"changed", true}});
+  return PrintOne(context, envelope, [&](std::ostream& out) {
+    out << FoundedLine(flags, name) << " at " << address << " (UDP and TCP).\n"
+        << founded->address_choice << RecoveryLine(recovery)
+        << "Run this on each other host. The token is valid for " << Plural(flags.hosts, "host")
+        << " and 1 hour. Keep it secret.\n"
+        << "  " << JoinLine(token) << '\n';
+  });
+}
+
+}  // namespace
+
+void AddInit(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  Verb verb = root.Sub("init", "Create a cluster on this host and print a join token");
+  verb.Word("CLUSTER", &flags->cluster, true,
+            "Name of the cluster; it appears in every certificate");
+  AddHostOptions(verb, flags.get(), "the address of the default route");
+  verb.Text("--store", &flags->store_url, "URL",
+            "Database for the cluster key, such as postgres://user@host/database (default: an "
+            "SQLite file on each host)")
+      .Choice("--profile", &flags->profile, {"local", "lan", "wan"},
+              "Timer settings for the type of network (default: lan)")
+      .Number("--hosts", &flags->hosts, 1, 1'000, "N",
+              "Number of hosts that can join with the first token (default: 8)")
+      .Text("--recovery", &flags->recovery, "FILE",
+            "Where to write a copy of the CA private key (default: CLUSTER.recovery in your home "
+            "directory, or in DIR)")
+      .Example("sotto init edge", "Create the cluster edge, as root with the package installed")
+      .Example("sotto init edge --dir a --name a --bind 127.0.0.1:7950",
+               "Create a test cluster without root")
+      .Run([&context, flags] { return RunInit(context, *flags); });
+}
+
+}  // namespace sotto::cli

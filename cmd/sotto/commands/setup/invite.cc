@@ -1,0 +1,249 @@
+// sotto invite: creates, lists and revokes join tokens.
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <cmath>
+#include <memory>
+#include <ostream>
+#include <string>
+#include <vector>
+
+#include "cmd/config/address.h"
+#include "cmd/config/config.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/setup/invitation.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/status_macros.h"
+#include "store/enroll/token.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+constexpr int64_t kDayS = 86'400;
+
+struct Flags {
+  std::string name, group, valid, revoke;
+  int64_t hosts = 0;  // 0: not given
+  double ephemeral_s = 0;
+  std::vector<std::string> addresses;
+  bool list = false, end = false, revoke_all = false;
+};
+
+absl::Status Usage(const std::string& message) {
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message), "do",
+                  "sotto invite --help");
+}
+
+absl::StatusOr<int64_t> ValidSeconds(const Flags& flags) {
+  if (flags.valid.empty()) {
+    if (flags.group.empty()) return 3'600;
+    return Usage("--group needs --valid, such as --valid 365d");
+  }
+  const absl::StatusOr<Duration> time = ParseDuration(flags.valid, BareNumber::kSeconds);
+  if (!time.ok()) return Usage("--valid: " + std::string(time.status().message()));
+  const auto seconds = static_cast<int64_t>(std::ceil(ToSeconds(*time)));
+  if (seconds >= 1 && seconds <= (flags.group.empty() ? 7 : 36'500) * kDayS) return seconds;
+  return Usage("--valid: expected a duration above 0 and at most 7d, or 36500d with --group");
+}
+
+// Sends the newer fields only when they are used, so that an older daemon accepts the rest.
+absl::StatusOr<json::object> BodyOf(const Flags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const int64_t valid_s, ValidSeconds(flags));
+  json::object body = InviteBody(flags.hosts == 0 ? 1 : flags.hosts, valid_s, flags.name);
+  if (!flags.group.empty()) {
+    if (flags.hosts != 0 || !flags.name.empty()) {
+      return Usage("a group token admits any number of hosts, so it takes no --hosts and no NAME");
+    }
+    body.erase("uses");
+    body["group"] = flags.group;
+  }
+  if (flags.ephemeral_s > 0) {
+    if (flags.group.empty()) return Usage("--ephemeral needs --group");
+    body["ephemeral_s"] = static_cast<int64_t>(std::ceil(flags.ephemeral_s));
+  }
+  json::array addresses;
+  for (const std::string& text : flags.addresses) {
+    SOTTO_ASSIGN_OR_RETURN(const ConfigAddress address, ParseConfigAddress(text, kDefaultPort));
+    addresses.emplace_back(ToString(address));
+  }
+  if (!addresses.empty()) body["addresses"] = addresses;
+  return body;
+}
+
+int Create(Context& context, const Flags& flags) {
+  const absl::StatusOr<json::object> body = BodyOf(flags);
+  if (!body.ok()) return context.Fail(body.status());
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  const auto envelope = client->Post("/v1/invite", *body);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  const json::value& data = Member(*envelope, "data");
+  const int exit = PrintOne(context, *envelope, [&](std::ostream& out) {
+    out << JoinLine(TextOf(Member(data, "token"))) << '\n';
+  });
+  const std::string lifetime = HumanDuration(NumberOf(body->at("valid_s")).value_or(0));
+  if (!flags.group.empty()) {
+    context.Note("Run this on each host of the group " + flags.group + ". The token is valid for " +
+                 lifetime +
+                 " at every issuer. Keep it secret. To revoke it: sotto invite --revoke " +
+                 TextOf(Member(data, "id")));
+    return exit;
+  }
+  const uint64_t count = CountOf(body->at("uses"));
+  const std::string hosts = count == 1 ? "the new host" : "each new host";
+  context.Note("Run this on " + (flags.name.empty() ? hosts : flags.name) +
+               ". The token is valid for " + Plural(count, "host") + " and " + lifetime +
+               ". Keep it secret.");
+  return exit;
+}
+
+Field Column(const std::string& title, const std::string& key, bool wide = false) {
+  Field field;
+  field.name = title;
+  field.raw = [key](const json::value& row) { return PlainOf(Member(row, key)); };
+  field.text = [raw = field.raw](const json::value& row) {
+    return raw(row).empty() ? "-" : raw(row);
+  };
+  field.wide = wide;
+  return field;
+}
+
+int List(Context& context, const ApiClient& client) {
+  const auto envelope = client.Get("/v1/invite/tokens");
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  Field ephemeral = Column("EPHEMERAL", "ephemeral_s");
+  ephemeral.text = [](const json::value& row) {
+    const auto seconds = NumberOf(Member(row, "ephemeral_s"));
+    return seconds ? HumanDuration(*seconds) : "-";
+  };
+  ListView view;
+  view.fields = {Column("ID", "id"),
+                 Column("STATE", "state"),
+                 Column("GROUP", "group"),
+                 Column("NAME", "name"),
+                 Column("HOSTS", "hosts"),
+                 Column("LIMIT", "uses"),
+                 ephemeral,
+                 Column("EXPIRES", "expires"),
+                 Column("CREATED", "created", true),
+                 Column("ISSUER", "created_by", true),
+                 Column("ADDRESS", "address", true)};
+  view.empty = "This issuer has no join tokens.";
+  return PrintList(context, *envelope, view);
+}
+
+int Revoke(Context& context, const ApiClient& client, const std::string& text) {
+  const absl::StatusOr<InviteToken> token = ParseToken(text);
+  const std::string id = token.ok() ? TokenIdOf(*token) : text;
+  if (id.size() != kTokenIdDigits) {
+    return context.Fail(Usage("--revoke: expected a token, or an id from `sotto invite --list`"));
+  }
+  const auto envelope = client.Post("/v1/invite/revoke", json::object{{"id", id}});
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  std::vector<std::string> issuers;
+  for (const json::value& name : ArrayOf(Member(Member(*envelope, "data"), "unconfirmed"))) {
+    issuers.push_back(TextOf(name));
+  }
+  const int exit =
+      PrintDone(context, *envelope, "Revoked the token " + id + ". Its hosts remain members.");
+  if (issuers.empty()) return exit;
+  context.Note(
+      "Not confirmed by " + JoinWords(issuers) +
+      ". An issuer can accept the token until it reconnects. Run the command again to check.");
+  return kExitPartial;
+}
+
+// A daemon that cannot list tokens is of an earlier release or no issuer, and has no group tokens.
+std::vector<std::string> ValidGroupTokens(const ApiClient& client) {
+  const json::value envelope = client.Get("/v1/invite/tokens").value_or(json::value());
+  std::vector<std::string> ids;
+  for (const json::value& row : ArrayOf(Member(envelope, "data"))) {
+    if (TextOf(Member(row, "state")) != "valid" || TextOf(Member(row, "group")).empty()) continue;
+    ids.push_back(TextOf(Member(row, "id")));
+  }
+  return ids;
+}
+
+// Notes each revoked group token that another issuer may still accept. True if there is none.
+bool ConfirmRevoked(Context& context, const ApiClient& client,
+                    const std::vector<std::string>& ids) {
+  bool is_confirmed = true;
+  for (const std::string& id : ids) {
+    const auto envelope = client.Post("/v1/invite/revoke", json::object{{"id", id}});
+    if (envelope.ok() && ArrayOf(Member(Member(*envelope, "data"), "unconfirmed")).empty())
+      continue;
+    is_confirmed = false;
+    context.Note("Another issuer may still accept the group token " + id +
+                 ". To check: sotto invite --revoke " + id);
+  }
+  return is_confirmed;
+}
+
+int RevokeAll(Context& context, const ApiClient& client) {
+  const std::vector<std::string> group_tokens = ValidGroupTokens(client);
+  auto envelope = client.Post("/v1/invite/end", json::object());
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  const bool is_confirmed = ConfirmRevoked(context, client, group_tokens);
+  if (!is_confirmed && envelope->is_object()) envelope->as_object()["complete"] = false;
+  const auto ended = NumberOf(Member(Member(*envelope, "data"), "ended")).value_or(0);
+  const int exit =
+      PrintDone(context, *envelope,
+                "Revoked " + Plural(static_cast<size_t>(ended), "join token") +
+                    (is_confirmed ? ". No token from this host is valid any more." : "."));
+  return is_confirmed ? exit : kExitPartial;
+}
+
+int RunInvite(Context& context, const Flags& flags) {
+  const bool revoke_all = flags.end || flags.revoke_all;
+  const int actions = (flags.list ? 1 : 0) + (revoke_all ? 1 : 0) + (flags.revoke.empty() ? 0 : 1);
+  if (actions == 0) return Create(context, flags);
+  if (actions > 1 || !flags.group.empty()) {
+    return context.Fail(Usage("use only one of --group, --list, --revoke and --revoke-all"));
+  }
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  if (flags.list) return List(context, *client);
+  return revoke_all ? RevokeAll(context, *client) : Revoke(context, *client, flags.revoke);
+}
+
+}  // namespace
+
+void AddInvite(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  root.Sub("invite", "Create a token that lets a host join or rejoin the cluster")
+      .Word("NAME", &flags->name, false,
+            "Restrict the token to this node name; it can replace or rejoin an existing member")
+      .Number("--hosts", &flags->hosts, 1, 1'000, "N",
+              "Number of hosts that can use the token (default: 1)")
+      .Text("--valid", &flags->valid, "TIME",
+            "Lifetime of the token, at most 7d, or 36500d with --group (default: 1h)")
+      .Text("--group", &flags->group, "GROUP",
+            "Create a token for autoscaling: any number of hosts can use it at any issuer")
+      .Seconds("--ephemeral", &flags->ephemeral_s,
+               "With --group: forget a host this long after it dies or leaves, at most 1d")
+      .List("--issuer-address", &flags->addresses, "ADDR",
+            "DNS name or IP address where hosts find an issuer (default: the advertised address)")
+      .Switch("--list", &flags->list, "List this issuer's tokens and all group tokens")
+      .Text("--revoke", &flags->revoke, "ID", "Revoke one token")
+      .Switch("--revoke-all", &flags->revoke_all,
+              "Revoke this issuer's tokens and all group tokens")
+      .Switch("--end", &flags->end, "Same as --revoke-all")
+      .Example("sotto invite", "Print the command to run on a new host")
+      .Example("sotto invite --hosts 20 --valid 1d", "Create one token for 20 hosts")
+      .Example("sotto invite gw-2", "Let gw-2 rejoin, or replace it with a new host")
+      .Example("sotto invite --group web --valid 365d --ephemeral 10m",
+               "Create an autoscaling token")
+      .Example("sotto invite --revoke-all", "Revoke the tokens after one has leaked")
+      .Run([&context, flags] { return RunInvite(context, *flags); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,84 @@
+// sotto join: joins a cluster with a token, or gives a running node more contacts.
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/config/address.h"
+#include "cmd/config/config.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/setup/join_host.h"
+#include "cmd/sotto/commands/setup/token_text.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+
+namespace sotto::cli {
+namespace {
+
+int RunJoin(Context& context, const std::vector<std::string>& contacts) {
+  boost::json::array list;
+  for (const std::string& contact : contacts) {
+    const auto address = ParseConfigAddress(contact, kDefaultPort);
+    if (!address.ok()) return context.Fail(address.status());
+    list.emplace_back(ToString(*address));
+  }
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  // The daemon's own deadline lies before ours, so that it can say why nobody answered.
+  const double deadline = context.TimeoutOr(10);
+  client->set_timeout_s(deadline);
+  const boost::json::object body{{"contacts", std::move(list)},
+                                 {"timeout_s", std::min(deadline * 0.8, 60.0)}};
+  const auto envelope = client->Post("/v1/join", body);
+  if (!envelope.ok()) {
+    Complaint complaint = ComplaintOf(envelope.status());
+    if (complaint.code == "JOIN_FAILED")
+      complaint.Add("state", "sottod keeps trying these addresses until it restarts.");
+    return context.Fail(complaint);
+  }
+  const uint64_t answered = CountOf(Member(Member(*envelope, "data"), "answered"));
+  return PrintDone(context, *envelope,
+                   TextOf(Member(*envelope, "observer")) + ": " + Plural(answered, "contact") +
+                       " of " + std::to_string(contacts.size()) + " answered");
+}
+
+struct Flags : JoinHostFlags {
+  std::vector<std::string> words;
+  std::string token_file;
+};
+
+int Run(Context& context, const Flags& flags) {
+  const auto token = ReadToken(context, flags.words, flags.token_file);
+  if (!token.ok()) return context.Fail(token.status());
+  return token->has_value() ? RunJoinHost(context, **token, flags) : RunJoin(context, flags.words);
+}
+
+}  // namespace
+
+void AddJoin(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<Flags>();
+  Verb verb = root.Sub("join", "Join or rejoin a cluster with a token, or contact more members");
+  verb.Details(
+          "Without an argument, the token comes from --token-file, the variable SOTTO_TOKEN or "
+          "standard input, in that order. Repeating a join that succeeded changes nothing.")
+      .Words("TOKEN|ADDR", &flags->words, 0, 0,
+             "A token from `sotto init` or `sotto invite`, - for standard input, or host:port "
+             "addresses for the running node to contact (default port: 7950)")
+      .Text("--token-file", &flags->token_file, "FILE", "Read the token from this file");
+  AddHostOptions(verb, flags.get(), "the address that reaches the inviting host");
+  verb.Switch("--new-ca", &flags->new_ca,
+              "Rejoin a cluster with the same name whose CA this host does not know")
+      .Example("sotto join sotto1-…", "Join a new host, or rejoin an existing one, as root")
+      .Example("sotto join --token-file token --tag role=gateway", "Join from a script")
+      .Example("sotto join sotto1-… --new-ca", "Rejoin after a compromised CA was replaced")
+      .Example("sotto join gw-2.internal:7950", "Make the running node contact a member")
+      .Run([&context, flags] { return Run(context, *flags); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,249 @@
+#include "cmd/sotto/commands/setup/join_host.h"
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <chrono>
+#include <csignal>
+#include <ostream>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "cmd/config/automatic_bind.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/setup/host_identity.h"
+#include "cmd/sotto/commands/setup/host_repeat.h"
+#include "cmd/sotto/commands/setup/host_setup.h"
+#include "cmd/sotto/commands/setup/rejoin.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "store/certificates/issuer.h"
+#include "store/enroll/join_client.h"
+#include "store/enroll/token.h"
+#include "store/files/file_rules.h"
+#include "store/files/node_state.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr std::chrono::seconds kAskWithin{20};
+constexpr std::chrono::seconds kMeetWithin{30};
+
+absl::Status NeedsPassword(const std::string& url) {
+  return WithLine(
+      WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "STORE_PASSWORD_MISSING",
+                          "this cluster uses the database " + url + ", which needs a password"),
+               "state", "This host is not configured yet. The token is still valid for it."),
+      "do", "Run the same command with --password-file FILE (mode 0600).");
+}
+
+// Completes the settings of the options with the issuer's answer.
+FirstConfig WithAnswer(FirstConfig first, const Joined& joined) {
+  DefaultConfigParams& params = first.params;
+  params.has_crl = !joined.revoked_pem.empty();
+  if (joined.uses_kek) params.kek = "file:" + params.folder + "/kek";
+  params.cluster = joined.cluster;
+  if (first.bind.empty()) first.bind = AutomaticBind(LookAtThisHost(), joined.own);
+  // A seed of an IP version that the node does not listen on would only cause warnings.
+  const auto is_ipv6 = [](const std::string& address) { return address.starts_with('['); };
+  for (const std::string& contact : joined.contacts) {
+    const bool is_usable =
+        is_ipv6(contact) != IsV4(joined.found_at) ||
+        std::any_of(first.bind.begin(), first.bind.end(),
+                    [&](const std::string& bound) { return is_ipv6(bound) == is_ipv6(contact); });
+    if (is_usable) params.join.push_back(contact);
+  }
+  params.store_url = joined.gift.store_url;
+  if (params.store_url.empty()) params.password_file.clear();
+  if (!joined.gift.profile.empty()) params.profile = joined.gift.profile;
+  return first;
+}
+
+absl::StatusOr<Config> ConfigOf(const FirstConfig& first, const HostPlace& place) {
+  ConfigResult checked = LoadConfigText(FirstConfigText(first), place.config);
+  if (!checked.ok()) return checked.status();
+  return std::move(checked.config);
+}
+
+// The configuration is written last, because it marks the host as set up.
+absl::Status WriteHost(const HostPlace& place, const SetupRequest& request,
+                       const FirstConfig& first, const Joined& joined, const std::string& key_pem) {
+  if (!joined.gift.store_url.empty() && first.params.password_file.empty()) {
+    return NeedsPassword(joined.gift.store_url);
+  }
+  SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(first, place));
+  SOTTO_RETURN_IF_ERROR(InstallIdentity(config, joined, key_pem));
+  if (!request.options.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
+  SOTTO_RETURN_IF_ERROR(RecordSetup(config, request));
+  return WriteFirstConfig(first, place.config, /*create_store=*/false);
+}
+
+// A node has run here, and only its configuration is gone. Its keys are replaced only by those of
+// the same cluster.
+absl::Status CheckFormerNode(const HostPlace& place, const JoinHostFlags& flags,
+                             const FirstConfig& first, const Joined& offer) {
+  SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(WithAnswer(first, offer), place));
+  SOTTO_RETURN_IF_ERROR(CheckInstallable(config, offer));
+  return CheckSameCluster(config, offer, flags.new_ca);
+}
+
+// The node's key may have been revoked, so a new key is tried first. The node's key helps only if
+// it has used this token before.
+absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
+                           const std::string& name, PendingKey* key, bool check_only) {
+  const JoinOptions options{.check_only = check_only};
+  absl::StatusOr<Joined> joined = AskWithKey(token, name, key, options);
+  const std::string code = ErrorCode(joined.status());
+  if ((code != "TOKEN_USED_UP" && code != "NAME_TAKEN") || !FileExists(place.Pki("node.key"))) {
+    return joined;
+  }
+  SOTTO_ASSIGN_OR_RETURN(std::string node_key, KeyOnDisk(place));
+  const absl::Cleanup wipe = [&node_key] { WipeText(&node_key); };
+  absl::StatusOr<Joined> repeated = AskToJoin(token, name, node_key, kAskWithin, options);
+  if (!repeated.ok()) return joined;
+  SOTTO_RETURN_IF_ERROR(key->Replace(node_key));
+  return repeated;
+}
+
+absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
+                                const JoinHostFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
+  SOTTO_ASSIGN_OR_RETURN(const std::string name,
+                         flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
+  const AuthorityLock one_join_at_a_time(place.folder);
+  SOTTO_RETURN_IF_ERROR(PlaceFor(flags.dir).status());  // another join may have held the lock
+  if (NodeState::IsInUse(place.state_dir)) {
+    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+                               "a running sottod uses " + place.state_dir),
+                    "do", "Stop sottod, then run the same command again.");
+  }
+  // Bad options must not use up the token.
+  SOTTO_ASSIGN_OR_RETURN(FirstConfig first, SettingsOf(flags, place));
+  SOTTO_RETURN_IF_ERROR(CheckBind(first, flags.no_start));
+  StorePassword password;
+  SOTTO_RETURN_IF_ERROR(password.Read(flags, place));
+  first.params.name = name;
+  first.params.password_file = password.path();
+  PendingKey key(place.Pki("node.key"));
+  SOTTO_RETURN_IF_ERROR(key.Open());
+  if (FileExists(place.state_dir + "/node.state")) {
+    SOTTO_ASSIGN_OR_RETURN(Joined offer, Ask(token, place, name, &key, /*check_only=*/true));
+    WipeGift(&offer);
+    SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, first, offer));
+  }
+  SOTTO_ASSIGN_OR_RETURN(Joined joined, Ask(token, place, name, &key, /*check_only=*/false));
+  UseAnsweringAddress(&joined);
+  first = WithAnswer(std::move(first), joined);
+  const bool uses_password = !first.params.password_file.empty();
+  if (!uses_password && !flags.password_file.empty()) {
+    context.Note(
+        "--password-file is not used: the issuer's database is an SQLite file or a server on its "
+        "loopback address or socket. This host keeps the cluster key in its own SQLite file.");
+  }
+  absl::Status written = uses_password ? password.Install() : absl::OkStatus();
+  if (written.ok()) written = WriteHost(place, {ToString(token), flags}, first, joined, key.pem());
+  WipeGift(&joined);
+  SOTTO_RETURN_IF_ERROR(written);
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
+  key.Remove();
+  JoinedHost host{place, name, std::move(joined)};
+  if (flags.bind.empty()) host.address_choice = AddressChoiceText(first.bind, place);
+  return host;
+}
+
+// The living members, once this node has met another one, and nobody who has been heard since holds
+// another table. Others are heard one by one, for as many seconds as there are.
+absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost& host) {
+  if (!host.place.socket.empty()) context.flags().target = "unix:" + host.place.socket;
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  if (host.is_rejoin && host.joined.contact_names.empty()) {
+    // An issuer of release de741cc sends no names for the peers file. The daemon keeps trying.
+    const boost::json::array contacts(host.joined.contacts.begin(), host.joined.contacts.end());
+    client.Post("/v1/join", boost::json::object{{"contacts", contacts}, {"timeout_s", 1}})
+        .IgnoreError();
+  }
+  const auto end = std::chrono::steady_clock::now() + kMeetWithin;
+  while (std::chrono::steady_clock::now() < end) {
+    const auto status = client.Get("/v1/status");
+    const auto members = client.Get("/v1/members");
+    if (status.ok() && members.ok()) {
+      std::vector<std::string> alive;
+      for (const boost::json::value& member : ArrayOf(Member(*members, "data"))) {
+        if (TextOf(Member(member, "state")) == "alive") {
+          alive.push_back(TextOf(Member(member, "name")));
+        }
+      }
+      const boost::json::value& views = Member(Member(*status, "data"), "views");
+      const uint64_t agree = CountOf(Member(views, "agree"));
+      if (alive.size() > 1 && agree > 0 && agree == CountOf(Member(views, "known"))) return alive;
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  return WithLine(CodedError(absl::StatusCode::kUnavailable, "JOIN_UNANSWERED",
+                             "sottod is running, but it has not reached any other member yet"),
+                  "do",
+                  "Open the gossip port (default: 7950) for UDP and TCP, then run `sotto status`.");
+}
+
+std::string DoneLine(const JoinedHost& host) {
+  const std::string where = host.joined.cluster + " as " + host.name;
+  if (host.has_left) {
+    return "This host joined cluster " + where +
+           " and later left it. Nothing was changed. To bring the node back, run: " +
+           StartCommand(host.place);
+  }
+  if (host.is_repeat) {
+    return "This host has already joined cluster " + where +
+           (host.is_changed ? ". Started sottod." : ". Nothing was changed.");
+  }
+  return (host.is_rejoin ? "Rejoined cluster " : "Joined cluster ") + where + " through " +
+         ToString(host.joined.found_at) + ".";
+}
+
+}  // namespace
+
+int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags) {
+  std::signal(SIGPIPE, SIG_IGN);  // the other end may go while we speak
+  const std::string config = ExistingConfig(context, flags);
+  if (config.empty()) IgnoreOtherConfig(context, flags);
+  const absl::StatusOr<JoinedHost> host =
+      config.empty() ? Join(context, token, flags) : Rejoin(context, config, token, flags);
+  if (!host.ok()) return context.Fail(host.status());
+  const bool is_stopped = flags.no_start || host->has_left;
+  const absl::StatusOr<std::vector<std::string>> members =
+      is_stopped ? std::vector<std::string>() : Meet(context, *host);
+  if (!members.ok()) return context.Fail(members.status());
+  const Joined& joined = host->joined;
+  boost::json::value found_at;
+  if (!host->is_repeat) found_at = ToString(joined.found_at);
+  const boost::json::value envelope = LocalEnvelope(
+      "sotto.joined/1", {{"cluster", joined.cluster},
+                         {"node", host->name},
+                         {"found_at", found_at},
+                         {"changed", host->is_changed},
+                         {"rejoined", host->is_rejoin},
+                         {"left", host->has_left},
+                         {"members", boost::json::array(members->begin(), members->end())}});
+  return PrintOne(context, envelope, [&](std::ostream& out) {
+    if (flags.no_start && context.flags().quiet) return;
+    out << Escape(DoneLine(*host));
+    if (flags.no_start && !host->is_repeat) {
+      out << " Start the node with: " << Escape(StartCommand(host->place));
+    }
+    out << '\n' << host->address_choice;
+    if (is_stopped) return;
+    out << "Members:";
+    for (const std::string& member : *members) out << ' ' << member;
+    out << '\n';
+  });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,259 @@
+#include "cmd/sotto/commands/setup/rejoin.h"
+
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/setup/host_daemon.h"
+#include "cmd/sotto/commands/setup/host_repeat.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "store/certificates/issuer.h"
+#include "store/files/file_rules.h"
+#include "store/files/peer_book.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr std::chrono::seconds kAskWithin{20};
+
+using Host = ConfiguredHost;
+
+absl::Status AlreadySetUp(const Host& host, const std::string& why) {
+  const std::string& name = host.config.node.name;
+  absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
+                                   "this host is already configured as " + name + " in " +
+                                       host.place.config + ", and nothing was changed");
+  status = WithLine(std::move(status), "why", why);
+  status = WithLine(std::move(status), "do", "Check the node: " + ToolFor(host.place) + " status");
+  status = WithLine(std::move(status), "do",
+                    "To rejoin, use a new token from `sotto invite " + name + "` on an issuer.");
+  status = WithLine(std::move(status), "do",
+                    "To start over: sotto reset --config " + ShellQuote(host.place.config));
+  return WithLine(std::move(status), "do", "To run another node on this host, add --dir DIR.");
+}
+
+// Scripts expect HOST_SET_UP for a token that is meant for new hosts.
+absl::Status Explain(const Host& host, const absl::Status& refusal) {
+  const std::string code = ErrorCode(refusal);
+  const bool is_for_a_new_host = code == "TOKEN_USED_UP" || code == "NAME_TAKEN";
+  if (!is_for_a_new_host && !host.daemon.has_peers) return refusal;
+  return AlreadySetUp(host, "The token cannot be used to rejoin: " +
+                                std::string(refusal.message()) + " (" + code + ").");
+}
+
+// A lost state directory gets the owner that sottod runs as.
+absl::Status MakeStateDirectory(const Host& host) {
+  const std::string& path = host.config.node.state_dir;
+  if (FileExists(path)) return absl::OkStatus();
+  SOTTO_RETURN_IF_ERROR(MakeFolders(path, 0700));
+  struct stat owner {};
+  const passwd* service = host.place.is_service ? getpwnam("sotto") : nullptr;
+  if (service != nullptr) {
+    owner.st_uid = service->pw_uid;
+    owner.st_gid = service->pw_gid;
+  } else if (stat(host.config.tls.key.c_str(), &owner) != 0) {
+    return absl::OkStatus();
+  }
+  if (geteuid() != 0 || owner.st_uid == 0) return absl::OkStatus();
+  if (lchown(path.c_str(), owner.st_uid, owner.st_gid) == 0) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
+                    "cannot set the owner of " + path);
+}
+
+// A token does not name its CA. But a refusal comes from the token's issuer, so the token is for
+// this cluster if a member has the issuer's address.
+bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Status& refusal) {
+  const std::string code = ErrorCode(refusal);
+  if (code != "NAME_TAKEN" && code != "TOKEN_USED_UP" && code != "TOKEN_ENDED" &&
+      code != "TOKEN_UNKNOWN") {
+    return false;
+  }
+  std::vector<std::string> known;
+  if (host.daemon.pid == 0) known = host.config.gossip.join;
+  if (host.daemon.has_peers) {
+    const boost::json::value members =
+        ApiClient(host.config.admin.socket, 2).Get("/v1/members").value_or(nullptr);
+    for (const boost::json::value& member : ArrayOf(Member(members, "data"))) {
+      if (TextOf(Member(member, "state")) != "alive") continue;
+      for (const boost::json::value& address : ArrayOf(Member(member, "addresses"))) {
+        known.push_back(TextOf(address));
+      }
+    }
+  }
+  std::vector<std::string> issuer = token.dns_names;
+  for (const Endpoint& address : token.addresses) issuer.push_back(ToString(address));
+  return std::find_first_of(known.begin(), known.end(), issuer.begin(), issuer.end()) !=
+         known.end();
+}
+
+// Everything that can refuse the rejoin, before the daemon stops and the token is used. `refusal`
+// gets the issuer's own answer.
+absl::StatusOr<Joined> Check(const Host& host, const InviteToken& token, const JoinHostFlags& flags,
+                             PendingKey* key, const std::string& previous_key,
+                             absl::Status* refusal) {
+  absl::StatusOr<Joined> offer = AskWithKey(token, host.config.node.name, key,
+                                            {.check_only = true, .previous_key_pem = previous_key});
+  *refusal = offer.status();
+  absl::Status status = offer.ok() ? CheckSameCluster(host.config, *offer, flags.new_ca)
+                                   : Explain(host, offer.status());
+  if (status.ok()) status = MakeStateDirectory(host);
+  if (status.ok()) status = CheckInstallable(host.config, *offer);
+  if (status.ok()) return offer;
+  // An issuer of release de741cc may have admitted the key, which the next attempt then needs.
+  const bool is_unused = offer.ok() ? offer->is_check : absl::IsPermissionDenied(offer.status());
+  if (is_unused && key->is_new()) key->Remove();
+  return status;
+}
+
+absl::StatusOr<Joined> StopAndAsk(Context& context, const Host& host, const InviteToken& token,
+                                  PendingKey* key, const std::string& previous_key) {
+  HostDaemon daemon = host.daemon;
+  daemon.unit = host.place.unit;
+  if (daemon.pid != 0) context.Note("Stopping sottod.");
+  SOTTO_RETURN_IF_ERROR(StopDaemon(host.config, daemon));
+  absl::StatusOr<Joined> joined =
+      AskWithKey(token, host.config.node.name, key, {.previous_key_pem = previous_key});
+  if (joined.ok() || daemon.pid == 0) return joined;
+  const bool is_back = StartHost(context, host.place).ok();
+  return WithLine(joined.status(), "state",
+                  is_back ? "sottod was restarted with its former files." : "sottod is stopped.");
+}
+
+void NoteUnusedSettings(Context& context, const Host& host, const SetupRequest& request,
+                        const Joined& joined) {
+  if (!joined.revoked_pem.empty() && host.config.tls.crl.empty()) {
+    context.Note("The cluster uses a revocation list, but sync.tls.crl is not set on this host.");
+  }
+  for (const std::string& difference : Differences(host, request)) {
+    context.Note(difference + " A rejoin keeps the configuration, so the option has no effect.");
+  }
+}
+
+// Whether the host needs a new certificate and key, even though it has joined before.
+bool NeedsRejoin(const Host& host) {
+  const Config& config = host.config;
+  for (const std::string& path : {config.tls.key, config.tls.cert, config.tls.ca}) {
+    if (!FileExists(path)) return true;
+  }
+  if (FileExists(config.node.state_dir + "/rejoin-unfinished")) return true;
+  if (host.daemon.pid == 0 || host.daemon.has_peers) return false;
+  const boost::json::value status =
+      ApiClient(config.admin.socket, 2).Get("/v1/status").value_or(nullptr);
+  const boost::json::array& notes = ArrayOf(Member(Member(status, "data"), "notes"));
+  return std::any_of(notes.begin(), notes.end(), [](const boost::json::value& note) {
+    const std::string code = TextOf(Member(note, "code"));
+    return code == "EVICTED" || code == "KEY_MISMATCH";
+  });
+}
+
+// Whether the host can take part in its cluster with the files that it has.
+bool IsMember(const Host& host) {
+  if (NeedsRejoin(host)) return false;
+  return host.daemon.has_peers ||
+         (!FileExists(host.config.node.state_dir + "/revoked") && HasValidCertificate(host.config));
+}
+
+bool HasLeft(const Host& host) {
+  const Config::Node& node = host.config.node;
+  if (FileExists(node.state_dir + "/left")) return true;
+  // Release de741cc records a leave only in the peers file.
+  return host.daemon.pid == 0 && !host.config.gossip.rejoin_after_leave &&
+         PeerBook(node.state_dir, node.cluster, node.name).left();
+}
+
+absl::StatusOr<JoinedHost> Repeat(Context& context, const Host& host, const SetupRequest& request) {
+  const std::vector<std::string> differences = Differences(host, request);
+  if (!differences.empty()) return SetUpDifferently(host, differences);
+  JoinedHost same{host.place, host.config.node.name, {}};
+  same.joined.cluster = host.config.node.cluster;
+  same.is_repeat = true;
+  same.has_left = HasLeft(host);
+  same.is_changed = false;
+  if (same.has_left) return same;
+  SOTTO_ASSIGN_OR_RETURN(same.is_changed, Resume(context, host, request.options));
+  PendingKey(host.config.tls.key).Remove();  // left by a join whose start failed
+  return same;
+}
+
+}  // namespace
+
+std::string ExistingConfig(const Context& context, const JoinHostFlags& flags) {
+  const std::string path = flags.dir.empty() ? context.ConfigPath() : flags.dir + "/sottod.toml";
+  std::error_code ignored;
+  return FileExists(path) ? std::filesystem::absolute(path, ignored).lexically_normal().string()
+                          : "";
+}
+
+absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
+                                  PendingKey* key, const JoinOptions& options) {
+  absl::StatusOr<Joined> joined = AskToJoin(token, name, key->pem(), kAskWithin, options);
+  if (ErrorCode(joined.status()) != "CERT_REVOKED" || key->is_new()) return joined;
+  SOTTO_RETURN_IF_ERROR(key->Replace());
+  return AskToJoin(token, name, key->pem(), kAskWithin, options);
+}
+
+void UseAnsweringAddress(Joined* joined) {
+  if (joined->contacts.empty()) return;
+  const absl::StatusOr<Endpoint> issuer = ParseEndpoint(joined->contacts.front());
+  if (issuer.ok() && IsV4(*issuer) != IsV4(joined->found_at)) {
+    joined->contacts.front() = ToString(joined->found_at);
+  }
+}
+
+absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,
+                                  const InviteToken& token, const JoinHostFlags& flags) {
+  const AuthorityLock one_join_at_a_time(FolderOf(config_path));
+  SOTTO_ASSIGN_OR_RETURN(const Host host, FindConfiguredHost(config_path));
+  const Config& config = host.config;
+  const SetupRequest request{ToString(token), flags};
+  if (WasSetUpBy(config, request) && (HasLeft(host) ? IsMember(host) : !NeedsRejoin(host))) {
+    return Repeat(context, host, request);
+  }
+  if (!flags.name.empty() && flags.name != config.node.name) {
+    return AlreadySetUp(host,
+                        "A host keeps its name when it rejoins, but --name is " + flags.name + ".");
+  }
+  PendingKey key(config.tls.key);
+  SOTTO_RETURN_IF_ERROR(key.Open());
+  std::string previous_key = PreviousKey(config);
+  const absl::Cleanup wipe_key = [&previous_key] { WipeText(&previous_key); };
+  absl::Status refusal;
+  absl::StatusOr<Joined> offer = Check(host, token, flags, &key, previous_key, &refusal);
+  if (IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
+    context.Note(
+        "The token was not used. To get a new certificate, use a new token from `sotto invite " +
+        config.node.name + "`.");
+    return Repeat(context, host, request);
+  }
+  SOTTO_ASSIGN_OR_RETURN(Joined joined, std::move(offer));
+  WipeGift(&joined);
+  SOTTO_ASSIGN_OR_RETURN(joined, StopAndAsk(context, host, token, &key, previous_key));
+  UseAnsweringAddress(&joined);
+  const absl::Status installed = InstallIdentity(config, joined, key.pem());
+  WipeGift(&joined);
+  if (!installed.ok()) {
+    return WithLine(
+        WithLine(installed, "state", "sottod is stopped, and the rejoin is incomplete."), "do",
+        "Fix the cause, then run the same command again.");
+  }
+  NoteUnusedSettings(context, host, request, joined);
+  SOTTO_RETURN_IF_ERROR(RecordSetup(config, request));
+  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, host.place));
+  key.Remove();
+  return JoinedHost{host.place, config.node.name, std::move(joined), /*is_rejoin=*/true};
+}
+
+}  // namespace sotto::cli

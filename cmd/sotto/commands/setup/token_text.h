@@ -1,0 +1,34 @@
+// Finds the join token in the arguments of `sotto join`, a file, standard input or SOTTO_TOKEN.
+//
+// No error quotes the input. Threads: none; reading blocks.
+#ifndef SOTTO_CMD_SOTTO_COMMANDS_SETUP_TOKEN_TEXT_H_
+#define SOTTO_CMD_SOTTO_COMMANDS_SETUP_TOKEN_TEXT_H_
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cmd/sotto/context.h"
+#include "store/enroll/token.h"
+
+namespace sotto::cli {
+
+// The text may be UTF-16, and may wrap, quote or surround the token. The token's checksum shows
+// where it ends. TOKEN_INVALID: no token, or several different ones. TOKEN_INCOMPLETE.
+absl::StatusOr<InviteToken> FindToken(std::string_view text);
+
+// Nothing if the words are addresses. It removes SOTTO_TOKEN from the environment, which sottod and
+// its handlers would inherit. Codes of FindToken and ReadInputFile; USAGE if there is no input.
+absl::StatusOr<std::optional<InviteToken>> ReadToken(Context& context,
+                                                     const std::vector<std::string>& words,
+                                                     const std::string& token_file);
+
+// Reads a small file or a pipe that the user named. The caller wipes the result.
+// FILE_MISSING, FILE_UNREADABLE, FILE_TOO_LONG.
+absl::StatusOr<std::string> ReadInputFile(const std::string& path);
+
+}  // namespace sotto::cli
+
+#endif  // SOTTO_CMD_SOTTO_COMMANDS_SETUP_TOKEN_TEXT_H_

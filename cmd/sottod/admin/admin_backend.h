@@ -1,0 +1,204 @@
+// What the admin server asks of the daemon: views of its state, and commands.
+//
+// The seam between HTTP and the running node: the daemon implements it over Node; tests use a
+// double. Threads: every method may be called from several threads at once. Look() and Tags() never
+// block; Snapshot() may wait for the node, a second or two; the commands up to their timeout.
+#ifndef SOTTO_CMD_SOTTOD_ADMIN_ADMIN_BACKEND_H_
+#define SOTTO_CMD_SOTTOD_ADMIN_ADMIN_BACKEND_H_
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/sottod/certificate_summary.h"
+#include "cmd/sottod/handlers/handler_runner.h"
+#include "cmd/sottod/key_admin.h"
+#include "cmd/sottod/reach_findings.h"
+#include "crypto/keyring.h"
+#include "gossip/base/time.h"
+#include "gossip/node.h"
+#include "gossip/protocol/case_book.h"
+#include "gossip/protocol/said.h"
+#include "gossip/protocol/statement.h"
+#include "store/enroll/invitations.h"
+
+namespace sotto {
+
+// What a member signs with.
+struct MemberCertificate {
+  std::string member;
+  MemberState state = MemberState::kAlive;
+  bool is_self = false;
+  CertificateSummary certificate;
+  int64_t renewal_unix_s = 0;  // from when on the member asks for the next one
+  std::string ca_key = "no";   // whether it is an issuer: "yes", "pending" or "no"
+};
+
+struct IssuerOutcome {
+  bool is_done = false;
+  std::string waiting_for;  // why the member does not have the CA key yet
+};
+
+// The Systems table as it was found at the last read.
+struct StoreSummary {
+  std::string url;  // without a password
+  bool ok = true;
+  std::string code;  // empty while ok
+  std::string message;
+  std::optional<double> last_read_s_ago;
+  std::optional<double> read_ms;
+};
+
+struct KeySummary {
+  KeyId id;
+  AeadAlgorithm algorithm = AeadAlgorithm::kAes256Gcm;
+  uint64_t generation = 0;
+  std::string kek;  // the id of the KEK that wraps it in the store; empty: it lies there plain
+};
+
+enum class NoteLevel : uint8_t { kNote, kYellow, kRed };
+
+// One finding about this node's health.
+struct HealthNote {
+  std::string code;
+  NoteLevel level = NoteLevel::kNote;
+  std::string text;
+};
+
+// All that the API shows of one moment.
+struct DaemonSnapshot {
+  std::string cluster;
+  std::string node;
+  std::string version;
+  int pid = 0;
+  double up_s = 0;
+  int64_t unix_ms = 0;
+  Instant now;  // on the clock of the view's instants
+  std::shared_ptr<const NodeView> view;
+  NodeStats stats;
+  std::vector<Refusal> refusals;
+  StoreSummary store;
+  std::vector<KeySummary> keys;  // in the order of installation
+  std::vector<CertificateSummary> certificates;
+  std::vector<HandlerStats> handlers;     // in the order of the configuration
+  std::vector<Unmet> unmet;               // each is also one of the notes below
+  std::vector<HealthNote> lasting_notes;  // found at start
+  std::optional<double> key_trouble_s_ago;
+  std::vector<std::string> flapping;  // members that die and return again and again
+  bool is_first_node = false;         // it has the CA key and knew no peer when it started
+  // How long the gone are shown.
+  Duration show_dead = Duration::Hours(72);
+  Duration show_left = Duration::Hours(24);
+};
+
+// Answer of a reload, by configuration key.
+struct ReloadSummary {
+  std::vector<std::string> applied;
+  std::vector<std::string> unchanged;
+  std::vector<std::string> needs_restart;
+};
+
+// What Node::SendEvent takes.
+struct EventParams {
+  std::string name;
+  std::string payload;
+  bool coalesce = true;
+};
+
+// Whom to throw out for good, and the line by which (crypto/pki/eviction.h); empty: this node is to
+// sign one.
+struct EvictOrder {
+  std::string name;
+  std::string line;             // may be followed by the line of a removal (crypto/pki/removal.h)
+  bool rekey = false;           // the members replace every key that the host may have
+  bool access_removed = false;  // evict nobody: the host can no longer read the shared database
+  bool check = false;           // evict nobody: ask the members again about an earlier eviction
+};
+
+struct EvictOutcome {
+  std::vector<std::string> refused_by;  // living members, this one included
+  std::vector<std::string> unheard;     // living ones that did not say so
+  size_t ended_invitations = 0;         // of this node, by which it had come in
+  // Settings whose secrets it has, as all members do.
+  std::vector<std::string> still_knows;
+  std::vector<std::string> unwritable;       // of `unheard`: refuse the host, but cannot store that
+  std::vector<std::string> down;             // known hosts that are not live
+  std::vector<std::string> earlier_release;  // live members that run one
+  bool was_issuer = false;                   // the host has the key of a trusted CA
+  bool has_store_access = false;             // it may still read the shared database
+  std::vector<std::string> admitted_hosts;   // other hosts that its join tokens admitted
+  std::vector<std::string> issuers_pending;  // issuers that have not confirmed revoking the tokens
+  bool admitted_hosts_truncated = false;
+};
+
+class CaAdmin;
+
+class AdminBackend {
+ public:
+  virtual ~AdminBackend() = default;
+
+  // All but what has to be asked of the node's strand: counters, refusals.
+  virtual DaemonSnapshot Look() const = 0;
+  virtual DaemonSnapshot Snapshot() const = 0;
+  virtual std::vector<Tag> Tags() const = 0;
+
+  // How many contacts answered; UNAVAILABLE JOIN_FAILED.
+  virtual absl::StatusOr<int> Join(const std::vector<std::string>& contacts,
+                                   std::chrono::milliseconds timeout) = 0;
+  // True if the goodbye was heard. The daemon ends once the answer is out.
+  virtual absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) = 0;
+  virtual absl::Status Forget(std::string_view name) = 0;
+  // The codes of evictor.h.
+  virtual absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order) = 0;
+  // The tags as they now are; keys of `unset` go first.
+  virtual absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
+                                                      const std::vector<std::string>& unset) = 0;
+  virtual absl::StatusOr<ReloadSummary> Reload() = 0;
+
+  // Says something to every member. The codes of Node::SendEvent.
+  virtual absl::Status SendEvent(const EventParams& params) = 0;
+  // Begins to ask. The callbacks come on any thread; on_end once and last, unless the daemon ends
+  // first. The codes of Node::Query.
+  virtual absl::Status Query(const QueryParams& params, QueryReplyCallback on_reply,
+                             QueryEndCallback on_end) = 0;
+  // MEMBER_UNKNOWN, MEMBER_IS_SELF.
+  virtual absl::StatusOr<PingResult> Ping(std::string_view member,
+                                          std::chrono::milliseconds timeout) = 0;
+  // Asks `member` to ping this node. The codes of reverse_ping.h.
+  virtual absl::StatusOr<PingResult> ReversePing(std::string_view member,
+                                                 std::chrono::milliseconds timeout) = 0;
+  // MEMBER_UNKNOWN, RTT_UNKNOWN.
+  virtual absl::StatusOr<Duration> Rtt(std::string_view a, std::string_view b) = 0;
+  virtual absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) = 0;
+  // Oldest first; empty for a member that nobody has suspected, or that is not known.
+  virtual std::vector<SuspicionCase> Cases(std::string_view member) = 0;
+  // Sorted by name.
+  virtual std::vector<MemberCertificate> MemberCertificates() = 0;
+  // Makes a member an issuer. The codes of IssuerService::Add.
+  virtual absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) = 0;
+  // A token for further hosts. The codes of JoinServer::Invite.
+  virtual absl::StatusOr<std::string> Invite(const InviteParams& params) = 0;
+  // Ends all invitations that are open here; how many there were.
+  virtual absl::StatusOr<size_t> EndInvitations() = 0;
+  // The codes of TokenDesk::List and TokenDesk::Revoke.
+  virtual absl::StatusOr<std::vector<TokenInfo>> ListTokens() = 0;
+  virtual absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) = 0;
+  virtual KeyAdmin& keys() = 0;
+  // Null: this backend does not manage a CA.
+  virtual CaAdmin* ca() { return nullptr; }
+  // A command that came in over the socket and how it ended, for the log.
+  virtual void Audit(std::string_view call, int64_t uid, int64_t pid,
+                     const absl::Status& outcome) = 0;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_ADMIN_ADMIN_BACKEND_H_

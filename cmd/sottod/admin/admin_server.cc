@@ -1,0 +1,345 @@
+#include "cmd/sottod/admin/admin_server.h"
+
+#include <unistd.h>
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/sottod/admin/admin_routes.h"
+#include "cmd/sottod/admin/admin_socket.h"
+#include "cmd/sottod/admin/api_json.h"
+#include "cmd/sottod/admin/monitor_handler.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/worker_pool.h"
+
+namespace sotto {
+namespace {
+
+constexpr size_t kCommandThreads = 4;
+constexpr size_t kEventsAtOnce = 256;
+// Who only reads has no use for more.
+constexpr HttpLimits kMonitorLimits{.streams_max = 0, .body_bytes_max = 1024};
+// Who only looks gets who hears whom as it was told lately: each question asks all members.
+constexpr std::chrono::seconds kReachKept{10};
+// Answers of queries that a slow client has not taken yet; beyond, it is cut off.
+constexpr size_t kQueryBacklogBytesMax = size_t{4} << 20;
+
+HttpResponse NoThread() {
+  return Problem(503, "API_BUSY", "sottod cannot start another thread: a system limit was reached");
+}
+
+// The ring's events for one client: a snapshot, then each change.
+class EventStream final : public HttpStream {
+ public:
+  // Counts itself in `clients`.
+  EventStream(const EventRing& ring, const AdminBackend& backend, std::optional<uint64_t> since,
+              std::atomic<size_t>* clients)
+      : ring_(ring), backend_(backend), since_(since), clients_(clients) {
+    ++*clients_;
+  }
+  ~EventStream() override { --*clients_; }
+
+  std::string Take() override {
+    if (!begun_) return Begin();
+    const uint64_t now = ring_.next_seq();
+    const EventRing::Page page = ring_.Read(next_event_, kEventsAtOnce);
+    if (page.gap) {
+      const std::string resync = Resync(next_event_);
+      next_event_ = now;
+      return resync + Snapshot();
+    }
+    std::string out;
+    for (const RingEvent& event : page.events) {
+      absl::StrAppend(&out, "event: event\nid: ", event.seq, "\ndata: ", EventJson(event), "\n\n");
+    }
+    next_event_ = page.next;
+    return out;
+  }
+  State state() const override { return State::kOpen; }
+
+ private:
+  std::string Begin() {
+    begun_ = true;
+    const uint64_t now = ring_.next_seq();
+    const bool gap = since_ && ring_.Read(*since_, 0).gap;
+    next_event_ = gap ? now : since_.value_or(now);
+    return absl::StrCat(gap ? Resync(*since_) : "", Snapshot());
+  }
+  static std::string Resync(uint64_t since) {
+    return absl::StrCat("event: resync\ndata: {\"since\":", since, "}\n\n");
+  }
+  // The picture is taken after the number up to which it holds at least: a change in between is
+  // told twice rather than never.
+  std::string Snapshot() const {
+    return absl::StrCat("event: snapshot\nid: ", next_event_ - 1,
+                        "\ndata: ", MembersJson(backend_.Look(), false), "\n\n");
+  }
+
+  const EventRing& ring_;
+  const AdminBackend& backend_;
+  const std::optional<uint64_t> since_;
+  std::atomic<size_t>* const clients_;
+  bool begun_ = false;
+  uint64_t next_event_ = 1;
+};
+
+// A query's answer, which comes in pieces.
+class QueryStream final : public HttpStream {
+ public:
+  void Add(const std::string& piece) { pieces_ += piece; }
+  void End(const std::string& piece) {
+    Add(piece);
+    is_over_ = true;
+  }
+
+  std::string Take() override { return std::exchange(pieces_, {}); }
+  State state() const override {
+    if (pieces_.size() > kQueryBacklogBytesMax) return State::kBroken;
+    return is_over_ ? State::kOver : State::kOpen;
+  }
+
+ private:
+  std::string pieces_;
+  bool is_over_ = false;
+};
+
+}  // namespace
+
+class AdminServer::Impl final : public HttpHandler {
+ public:
+  // Who comes by the door for looking.
+  class Viewers final : public HttpHandler {
+   public:
+    explicit Viewers(Impl* server) : server_(server) {}
+    void Handle(HttpRequest request, std::shared_ptr<HttpCall> call) override {
+      server_->Serve(std::move(request), std::move(call), /*only_looks=*/true);
+    }
+    HttpResponse Refusal(int http_status, std::string_view code,
+                         std::string_view message) override {
+      return Problem(http_status, code, message);
+    }
+
+   private:
+    Impl* const server_;
+  };
+
+  Impl(Options options, AdminBackend* backend, EventRing* events,
+       std::unique_ptr<AdminSocket> socket)
+      : options_(std::move(options)),
+        backend_(backend),
+        events_(events),
+        socket_(std::move(socket)),
+        group_(socket_->group()) {
+    http_.Listen(socket_->TakeListener(), options_, this);
+    if (options_.view_socket != nullptr) {
+      http_.Listen(options_.view_socket->TakeListener(), options_, &viewers_);
+    }
+    if (options_.monitor_listener >= 0) {
+      http_.Listen(options_.monitor_listener, kMonitorLimits, &monitor_);
+    }
+    events_->SetListener([this] { http_.WakeStreams(); });
+  }
+
+  ~Impl() override {
+    Stop(std::chrono::milliseconds(0));
+    pool_.Join();
+    looks_.Join();
+  }
+
+  bool Stop(std::chrono::milliseconds grace) {
+    events_->SetListener(nullptr);
+    http_.Stop(grace);
+    socket_.reset();
+    options_.view_socket.reset();
+    return running_ == 0;
+  }
+
+ private:
+  using Call = std::shared_ptr<HttpCall>;
+
+  // HttpHandler
+  void Handle(HttpRequest http, Call call) override {
+    Serve(std::move(http), std::move(call), /*only_looks=*/false);
+  }
+  HttpResponse Refusal(int http_status, std::string_view code, std::string_view message) override {
+    return Problem(http_status, code, message);
+  }
+
+  void Serve(HttpRequest http, Call call, bool only_looks);
+  void Show(ApiRequest request, Call call);
+  // `after` is called on the server's thread, ahead of the answer; may be null.
+  using After = std::function<void(const HttpResponse& reply)>;
+  void RunOn(WorkerPool& pool, ApiRequest request, Call call, After after = nullptr);
+  void RunQuery(QueryParams params, const ApiRequest& request, Call call);
+
+  Options options_;
+  AdminBackend* const backend_;
+  EventRing* const events_;
+  std::unique_ptr<AdminSocket> socket_;
+  const uid_t own_uid_ = geteuid();
+  const std::optional<gid_t> group_;
+  Viewers viewers_{this};
+  bool is_showing_ = false;  // a viewer's question runs on the commands' threads
+  HttpResponse reach_;       // … the last one of who hears whom, and when it was answered
+  std::chrono::steady_clock::time_point reached_;
+
+  size_t commands_ = 0;             // the server's thread's: running or waiting
+  std::atomic<size_t> running_{0};  // on the pools
+  std::atomic<size_t> watch_clients_{0};
+  // Before the pools, which bring their answers here.
+  HttpServer http_;
+  WorkerPool pool_{"sotto-commands", kCommandThreads};
+  // Of its own: commands that wait must not hide the status.
+  WorkerPool looks_{"sotto-looks", 1};
+  MonitorHandler monitor_{backend_, options_.monitor_hosts, &watch_clients_, &looks_, http_.loop()};
+};
+
+void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
+  const absl::StatusOr<PeerCredentials> peer = ReadPeerCredentials(call->socket());
+  if (!peer.ok()) return;
+  ApiRequest request{std::move(http.method), std::move(http.target), std::move(http.body),
+                     peer->uid, peer->pid};
+  const std::optional<gid_t> group = only_looks ? options_.view_socket->group() : group_;
+  const bool may_ask = MayAdminister(*peer, own_uid_, group);
+  if (!may_ask || (only_looks && !IsLook(request))) {
+    const absl::Status refusal = CodedError(
+        absl::StatusCode::kPermissionDenied, "NOT_PERMITTED",
+        may_ask ? "admin.view_socket is read-only: it accepts no changes and no queries to other "
+                  "members"
+                : absl::StrCat(
+                      "user ", peer->uid,
+                      " is not root, not the user that runs sottod, and not in the group set in ",
+                      only_looks ? "admin.view_group" : "admin.group"));
+    backend_->Audit("admin", peer->uid, peer->pid, refusal);
+    HttpResponse reply = Problem(refusal, options_.real_values);
+    reply.close = true;
+    return call->Answer(reply);
+  }
+  const auto refuse_stream = [&call] {
+    call->Answer(Problem(503, "API_BUSY", "too many event streams are open"));
+  };
+  if (const auto stream = AsStreamRequest(request, http.last_event_id); stream && !http.is_head) {
+    if (!stream->status.ok()) return call->Answer(Problem(stream->status));
+    if (!call->ReserveStream()) return refuse_stream();
+    return call->Stream(
+        std::make_shared<EventStream>(*events_, *backend_, stream->since, &watch_clients_));
+  }
+  if (auto query = AsQueryCall(request)) {
+    if (!query->status.ok()) {
+      backend_->Audit("/v1/query", peer->uid, peer->pid, query->status);
+      return call->Answer(Problem(query->status));
+    }
+    if (!call->ReserveStream()) return refuse_stream();
+    return RunQuery(std::move(query->order), request, std::move(call));
+  }
+  if (only_looks) return Show(std::move(request), std::move(call));
+  switch (PaceOf(request)) {
+    case Pace::kAtOnce:
+      return call->Answer(AnswerRequest(request, *backend_, *events_, options_.real_values));
+    case Pace::kSlowLook:
+      return RunOn(looks_, std::move(request), std::move(call));
+    case Pace::kCommand:
+      break;
+  }
+  if (commands_ >= options_.commands_max) {
+    return call->Answer(Problem(503, "API_BUSY", "sottod is busy: too many commands are waiting"));
+  }
+  ++commands_;
+  RunOn(pool_, std::move(request), std::move(call), [this](const HttpResponse&) { --commands_; });
+}
+
+// However many look, they take one of the commands' threads at most.
+void AdminServer::Impl::Show(ApiRequest request, Call call) {
+  if (PaceOf(request) == Pace::kAtOnce) {
+    return call->Answer(AnswerRequest(request, *backend_, *events_, options_.real_values));
+  }
+  if (PaceOf(request) == Pace::kSlowLook) {
+    return RunOn(looks_, std::move(request), std::move(call));
+  }
+  const bool is_reach = request.target.starts_with("/v1/reach");
+  const auto now = std::chrono::steady_clock::now();
+  if (is_reach && !reach_.body.empty() && (is_showing_ || now - reached_ < kReachKept)) {
+    return call->Answer(reach_);
+  }
+  if (is_showing_) {
+    return call->Answer(Problem(
+        503, "API_BUSY", "another request on the read-only socket is in progress; try again"));
+  }
+  is_showing_ = true;
+  if (is_reach) request.target = "/v1/reach?timeout_s=2";
+  RunOn(pool_, std::move(request), std::move(call), [this, is_reach](const HttpResponse& reply) {
+    is_showing_ = false;
+    if (!is_reach || reply.http_status != 200) return;
+    reach_ = reply;
+    reached_ = std::chrono::steady_clock::now();
+  });
+}
+
+void AdminServer::Impl::RunOn(WorkerPool& pool, ApiRequest request, Call call, After after) {
+  ++running_;
+  // The call goes back to the server's thread with the answer, so that its connection ends there.
+  const bool is_taken = pool.Post([this, request = std::move(request), call, after]() mutable {
+    HttpResponse reply = AnswerRequest(request, *backend_, *events_, options_.real_values);
+    --running_;
+    http_.loop()->Post(
+        [call = std::move(call), reply = std::move(reply), after = std::move(after)] {
+          if (after) after(reply);
+          call->Answer(reply);
+        });
+  });
+  if (is_taken) return;
+  --running_;
+  const HttpResponse busy = NoThread();
+  if (after) after(busy);
+  call->Answer(busy);
+}
+
+void AdminServer::Impl::RunQuery(QueryParams params, const ApiRequest& request, Call call) {
+  ++running_;
+  const bool is_taken = pool_.Post([this, params = std::move(params), uid = request.peer_uid,
+                                    pid = request.peer_pid, call]() mutable {
+    const auto pieces = std::make_shared<QueryStream>();
+    // The callbacks may outlive server and backend: what they bring is looked at on the server's
+    // thread, as long as there is one.
+    const std::shared_ptr<HttpLoop> loop = http_.loop();
+    const std::weak_ptr<QueryStream> weak = pieces;
+    const absl::Status status = backend_->Query(
+        params,
+        [this, loop, weak](const QueryReply& reply) {
+          loop->Post([this, weak, piece = QueryReplyEvent(reply)] {
+            if (const auto stream = weak.lock()) stream->Add(piece);
+            http_.WakeStreams();
+          });
+        },
+        [this, loop, weak, params](const QuerySummary& outcome) {
+          loop->Post([this, weak, params, outcome] {
+            const auto stream = weak.lock();
+            if (stream != nullptr) stream->End(QueryEndEvent(*backend_, params, outcome));
+            http_.WakeStreams();
+          });
+        });
+    backend_->Audit("/v1/query", uid, pid, status);
+    --running_;
+    loop->Post([this, call = std::move(call), pieces, status] {
+      if (status.ok()) return call->Stream(pieces);
+      call->Answer(Problem(status, options_.real_values));
+    });
+  });
+  if (is_taken) return;
+  --running_;
+  call->Answer(NoThread());
+}
+
+AdminServer::AdminServer(Options options, std::unique_ptr<AdminSocket> socket,
+                         AdminBackend* backend, EventRing* events)
+    : impl_(std::make_unique<Impl>(std::move(options), backend, events, std::move(socket))) {}
+
+AdminServer::~AdminServer() = default;
+
+bool AdminServer::Stop(std::chrono::milliseconds grace) { return impl_->Stop(grace); }
+
+}  // namespace sotto

@@ -1,0 +1,56 @@
+// The admin API on its socket: permissions, which thread answers, and the event streams. HTTP is
+// cmd/http's, what the calls mean is in admin_routes.h. Its threads serve monitoring, too.
+//
+// Threads: one for all connections, which never blocks; one for status, four for commands. Made and
+// stopped by one thread.
+// Ownership: backend and events are borrowed and outlive the server.
+// Invariant: memory is bounded, whatever clients do: beside HTTP's limits, commands waiting and
+// what a slow client has not taken of a query's answer.
+#ifndef SOTTO_CMD_SOTTOD_ADMIN_ADMIN_SERVER_H_
+#define SOTTO_CMD_SOTTOD_ADMIN_ADMIN_SERVER_H_
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/http/http_server.h"
+#include "cmd/sottod/admin/admin_backend.h"
+#include "cmd/sottod/admin/admin_socket.h"
+#include "cmd/sottod/advice.h"
+#include "cmd/sottod/event_ring.h"
+
+namespace sotto {
+
+class AdminServer {
+ public:
+  struct Options : HttpLimits {
+    size_t commands_max = 16;  // running or waiting
+    // For monitor_handler.h: a listening socket, taken over, or -1; and the names that lead there.
+    int monitor_listener = -1;
+    std::vector<std::string> monitor_hosts;
+    RealValues real_values;                    // this node's, for the advice in an error
+    std::shared_ptr<AdminSocket> view_socket;  // where one can only look; may be null
+  };
+
+  // Begins to accept on `socket`, which others may have connected to before.
+  AdminServer(Options options, std::unique_ptr<AdminSocket> socket, AdminBackend* backend,
+              EventRing* events);
+  // Stops, and waits for commands that still run.
+  ~AdminServer();
+  AdminServer(const AdminServer&) = delete;
+  AdminServer& operator=(const AdminServer&) = delete;
+
+  // Accepts nobody any more, lets answers that are under way go out for up to `grace`, then cuts
+  // all. False if a command still runs.
+  bool Stop(std::chrono::milliseconds grace);
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_ADMIN_ADMIN_SERVER_H_

@@ -1,0 +1,40 @@
+// Why frames are refused.
+#ifndef SOTTO_CRYPTO_FRAME_DROP_REASON_H_
+#define SOTTO_CRYPTO_FRAME_DROP_REASON_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+namespace sotto {
+
+// Why a frame, or what it carried, was refused. One counter each.
+enum class DropReason : uint8_t {
+  kNone = 0,
+  kTooShort,
+  kTooLong,
+  kBadVersion,
+  kAlgorithmMismatch,
+  kOwnFrame,
+  kUnknownKey,
+  kUnknownBoot,
+  kSessionOld,
+  kBadCounter,
+  kBadTag,
+  kReplayDuplicate,
+  kReplayOld,
+  kDecode,
+  kSemantic,
+  kBadSignature,
+  kUnknownCertificate,
+  kRateLimited,
+};
+inline constexpr size_t kDropReasons = 18;
+
+// "too_short", "replay_duplicate", …: the enumerator in snake case, the label of metrics and
+// logs; "none" for kNone.
+std::string_view ToString(DropReason reason);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CRYPTO_FRAME_DROP_REASON_H_

@@ -1,0 +1,162 @@
+#include "crypto/pki/ca_rotation.h"
+
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <memory>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "crypto/openssl_internal.h"
+#include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/certificate_request_internal.h"
+#include "crypto/pki/succession.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+constexpr char kNew[] = "ca-new";
+constexpr char kRetired[] = "ca-retired";
+constexpr char kCross[] = "ca-cross";
+constexpr char kLockOut[] = "ca-lock-out";
+
+using ExtensionPtr = std::unique_ptr<X509_EXTENSION, internal::OpenSslFree<X509_EXTENSION_free>>;
+
+// The subject and key of `successor`, issued by `ca`. The CAs of a cluster have the same subject,
+// so the result is self-issued and does not count against the path length of 0 (RFC 5280, 6.1.4).
+absl::StatusOr<std::string> CrossSign(const Credentials& ca, const Certificate& successor) {
+  X509* const issuer = ca.certificate()->native().x509.get();
+  EVP_PKEY* const key = ca.native().key.get();
+  const internal::X509Ptr cross(X509_dup(successor.native().x509.get()));
+  if (!cross) return internal::MakeFailed("out of memory");
+  X509_EXTENSION_free(X509_delete_ext(
+      cross.get(), X509_get_ext_by_NID(cross.get(), NID_authority_key_identifier, -1)));
+  X509V3_CTX context;
+  X509V3_set_ctx(&context, issuer, cross.get(), nullptr, nullptr, 0);
+  const ExtensionPtr key_id(
+      X509V3_EXT_conf_nid(nullptr, &context, NID_authority_key_identifier, "keyid,issuer"));
+  const bool is_signed = key_id && X509_add_ext(cross.get(), key_id.get(), -1) == 1 &&
+                         X509_set_issuer_name(cross.get(), X509_get_subject_name(issuer)) == 1 &&
+                         X509_sign(cross.get(), key, internal::DigestFor(key)) > 0;
+  const int size = is_signed ? i2d_X509(cross.get(), nullptr) : 0;
+  if (size <= 0) return internal::MakeFailed("the new CA could not be cross-signed");
+  std::string der(static_cast<size_t>(size), '\0');
+  auto* out = reinterpret_cast<uint8_t*>(der.data());
+  i2d_X509(cross.get(), &out);
+  return der;
+}
+
+}  // namespace
+
+std::string CaFingerprint(const Certificate& ca) {
+  return absl::BytesToHexString(AuthorityName(ca));
+}
+
+CertificateRef FindCa(const TrustStore& trust, std::string_view fingerprint) {
+  for (const CertificateRef& ca : trust.authorities()) {
+    if (CaFingerprint(*ca) == fingerprint) return ca;
+  }
+  return nullptr;
+}
+
+CertificateRef NewestCa(const TrustStore& trust) {
+  const std::vector<CertificateRef>& cas = trust.authorities();
+  return *std::find_if(cas.begin(), cas.end(),
+                       [&](const CertificateRef& ca) { return IsYoungest(*ca, cas); });
+}
+
+bool IsRotatingCa(const TrustStore& trust) {
+  const RecordEntry* entry = trust.record().Find(kNew, CaFingerprint(*NewestCa(trust)));
+  if (entry == nullptr) return false;
+  return std::any_of(
+      trust.authorities().begin(), trust.authorities().end(),
+      [&](const CertificateRef& ca) { return entry->value.starts_with(CaFingerprint(*ca)); });
+}
+
+bool IsLockedOut(const TrustStore& trust, std::string_view member) {
+  const RecordEntry* entry = trust.record().Find(kLockOut, member);
+  return entry != nullptr && entry->value == CaFingerprint(*NewestCa(trust));
+}
+
+absl::StatusOr<PemPair> CreateSuccessor(const TrustStore& trust, int64_t now_unix_s) {
+  if (trust.record().Entries(kRetired).size() + trust.authorities().size() >=
+      ClusterRecord::kEntriesPerKindMax) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
+                      "the cluster's list of current and former CAs is full. Use sotto ca rotate "
+                      "--compromised, which starts a new list");
+  }
+  const CertificateRef newest = NewestCa(trust);
+  const int64_t created = newest->not_before_unix_s() + 1 + kBackdateS;
+  const SigningKeyKind kind =
+      newest->KeyText() == "ED25519" ? SigningKeyKind::kEd25519 : SigningKeyKind::kP256;
+  return CreateAuthority(trust.cluster(), kind, created,
+                         std::max<int64_t>(now_unix_s - created, 0) + kAuthorityValidS);
+}
+
+absl::StatusOr<std::string> SignSuccession(const Credentials& ca, const TrustStore& trust,
+                                           const Certificate& successor) {
+  const std::string subject = CaFingerprint(successor);
+  SOTTO_ASSIGN_OR_RETURN(
+      const std::string introduced,
+      SignRecordEntry(ca, trust.cluster(),
+                      {kNew, subject, 1, CaFingerprint(*ca.certificate()) + successor.der()}));
+  SOTTO_ASSIGN_OR_RETURN(const std::string der, CrossSign(ca, successor));
+  SOTTO_ASSIGN_OR_RETURN(const std::string cross,
+                         SignRecordEntry(ca, trust.cluster(), {kCross, subject, 1, der}));
+  return introduced + cross;
+}
+
+absl::StatusOr<std::string> SignRecordAgain(const Credentials& ca, const TrustStore& trust) {
+  const ClusterRecord& record = trust.record();
+  const std::string text = record.Text();
+  ClusterRecord done;
+  done.Merge(text, trust.cluster(), std::vector{ca.certificate()});
+  std::string lines;
+  for (const std::string& name : record.evictions().Names()) {
+    if (done.evictions().UntilMs(name) != 0) continue;
+    SOTTO_ASSIGN_OR_RETURN(const std::string line, SignEviction(ca, trust.cluster(), name,
+                                                                record.evictions().UntilMs(name)));
+    lines += line;
+  }
+  for (const absl::string_view line : absl::StrSplit(text, '\n', absl::SkipEmpty())) {
+    if (line.front() != '+') continue;
+    const std::vector<std::string> words = absl::StrSplit(line.substr(1), ' ');
+    const std::string& kind = words[0];
+    const bool is_of_old_ca =
+        kind == kNew || kind == kRetired || kind == kCross || kind == "issuer";
+    if (is_of_old_ca || done.Find(kind, words[1]) != nullptr) continue;
+    SOTTO_ASSIGN_OR_RETURN(const std::string again,
+                           SignRecordEntry(ca, trust.cluster(), *record.Find(kind, words[1])));
+    lines += again;
+  }
+  return lines;
+}
+
+absl::StatusOr<std::string> SignLockOut(const Credentials& ca, const TrustStore& trust,
+                                        const std::string& member) {
+  const CertificateRef newest = NewestCa(trust);
+  const int64_t version = std::max<int64_t>(newest->not_before_unix_s(), 1);
+  const RecordEntry* former = trust.record().Find(kLockOut, member);
+  return SignRecordEntry(ca, trust.cluster(),
+                         {kLockOut, member, std::max(version, former ? former->version + 1 : 0),
+                          CaFingerprint(*newest)});
+}
+
+absl::StatusOr<std::string> SignRetirement(const Credentials& ca, const TrustStore& trust) {
+  const std::string signer = CaFingerprint(*ca.certificate());
+  std::string lines;
+  for (const CertificateRef& old : trust.authorities()) {
+    if (CaFingerprint(*old) == signer) continue;
+    SOTTO_ASSIGN_OR_RETURN(
+        const std::string line,
+        SignRecordEntry(ca, trust.cluster(), {kRetired, CaFingerprint(*old), 1, signer}));
+    lines += line;
+  }
+  return lines;
+}
+
+}  // namespace sotto

@@ -1,0 +1,89 @@
+// What lies behind Certificate, TrustStore and Credentials. For crypto/'s .cc files and test
+// helpers.
+#ifndef SOTTO_CRYPTO_PKI_CERTIFICATE_INTERNAL_H_
+#define SOTTO_CRYPTO_PKI_CERTIFICATE_INTERNAL_H_
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "crypto/openssl_internal.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/revocation_internal.h"
+
+namespace sotto {
+
+struct Certificate::Native {
+  internal::X509Ptr x509;
+};
+
+struct TrustStore::Native {
+  internal::X509StorePtr store;
+  internal::RevocationLists revoked;
+  // The bundle has an intermediate without the root above it, which then is where a chain ends.
+  bool has_anchor_below_root = false;
+};
+
+struct Credentials::Native {
+  internal::EvpPkeyPtr key;
+};
+
+namespace internal {
+
+struct FreeX509Stack {
+  void operator()(STACK_OF(X509) * stack) const { sk_X509_free(stack); }
+};
+// A stack that owns itself and none of the certificates in it.
+using X509StackView = std::unique_ptr<STACK_OF(X509), FreeX509Stack>;
+
+// The longest chain that is looked at: leaf, three intermediates and the root (see kVerifyDepth).
+inline constexpr int kChainMax = 8;
+inline constexpr int kVerifyDepth = 4;
+inline constexpr int kSecurityLevel = 2;  // 112 bits: RSA 2048, no SHA-1
+
+// A refusal, with what OpenSSL is to tell the other end by its alert (an X509_V_ERR_).
+struct Refusal {
+  absl::Status status;
+  int x509_error = X509_V_OK;
+};
+
+// TrustStore::Verify on OpenSSL's objects; `untrusted` may be null. `*refusal` is set on failure.
+absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* leaf,
+                                               STACK_OF(X509) * untrusted, CertificateRole role,
+                                               int64_t now_unix_s, int64_t grace_s,
+                                               Refusal* refusal);
+
+// The one sotto URI of a certificate: CERT_NO_IDENTITY.
+absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509);
+
+// The private key of a PEM text; never asks for a passphrase. KEY_FILE_UNREADABLE.
+absl::StatusOr<EvpPkeyPtr> PrivateKeyFromPem(std::string_view pem);
+// Shares `x509` or another object of the same bytes. Null if it has more than
+// Certificate::kDerBytesMax.
+CertificateRef CertificateOf(X509* x509);
+
+absl::StatusOr<int64_t> UnixTime(const ASN1_TIME* time);
+std::string NameText(const X509_NAME* name);
+
+// A serial number that tells when the host was let in: this mark, that moment in milliseconds, and
+// random bytes.
+inline constexpr std::array<uint8_t, 4> kAdmissionMark = {'s', 'o', 't', '1'};
+inline constexpr size_t kAdmissionBytes = 6;
+inline constexpr size_t kAdmissionSerialBytes = 20;
+// 0: it does not tell.
+int64_t AdmittedMsOf(const X509* x509);
+
+// "EC P-256", "ED25519", "RSA 2048".
+std::string KeyTextOf(EVP_PKEY* key);
+bool IsP256(EVP_PKEY* key);
+bool IsEd25519(EVP_PKEY* key);
+
+}  // namespace internal
+}  // namespace sotto
+
+#endif  // SOTTO_CRYPTO_PKI_CERTIFICATE_INTERNAL_H_

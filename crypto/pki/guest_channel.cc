@@ -1,0 +1,210 @@
+#include "crypto/pki/guest_channel.h"
+
+#include <fcntl.h>
+#include <openssl/ssl.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "crypto/openssl_internal.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/certificate_internal.h"
+#include "crypto/sha256.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/guest.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+using internal::OpenSslFree;
+using SslCtxPtr = std::unique_ptr<SSL_CTX, OpenSslFree<SSL_CTX_free>>;
+using SslPtr = std::unique_ptr<SSL, OpenSslFree<SSL_free>>;
+
+constexpr size_t kLengthBytes = 4;
+constexpr size_t kSessionBytes = 32;
+constexpr std::string_view kSessionLabel = "EXPERIMENTAL sotto/1 join";
+
+absl::Status Cut(std::string_view why) {
+  ERR_clear_error();
+  return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", why);
+}
+
+absl::StatusOr<std::array<uint8_t, 16>> FingerprintOf(X509* x509) {
+  uint8_t* der = nullptr;
+  const int size = x509 == nullptr ? 0 : i2d_X509_PUBKEY(X509_get_X509_PUBKEY(x509), &der);
+  if (size <= 0) return Cut("the peer presented no public key");
+  const Hash256 hash =
+      Sha256(std::string_view(reinterpret_cast<const char*>(der), static_cast<size_t>(size)));
+  OPENSSL_free(der);
+  std::array<uint8_t, 16> half{};
+  std::copy_n(hash.bytes.begin(), half.size(), half.begin());
+  return half;
+}
+
+}  // namespace
+
+struct GuestChannel::Tls {
+  explicit Tls(int taken) : fd(taken) { fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK); }
+  const int fd;
+  SslCtxPtr context;
+  SslPtr ssl;
+  ~Tls() {
+    ssl = nullptr;
+    close(fd);
+  }
+};
+
+GuestChannel::GuestChannel(std::unique_ptr<Tls> tls, Clock::time_point deadline)
+    : tls_(std::move(tls)), deadline_(deadline) {}
+
+GuestChannel::~GuestChannel() = default;
+
+template <typename Call>
+absl::Status GuestChannel::Drive(const Call& call) {
+  while (true) {
+    ERR_clear_error();
+    const int result = call();
+    if (result > 0) return absl::OkStatus();
+    const int error = SSL_get_error(tls_->ssl.get(), result);
+    if (ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_TLSV1_ALERT_INTERNAL_ERROR) {
+      ERR_clear_error();
+      return CodedError(absl::StatusCode::kUnavailable, "JOIN_BUSY",
+                        "too many hosts are joining at the same time");
+    }
+    if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE) {
+      return Cut("the connection failed: " + internal::DrainOpenSslErrors());
+    }
+    const auto left =
+        std::chrono::duration_cast<std::chrono::milliseconds>(deadline_ - Clock::now()).count();
+    pollfd ready{tls_->fd, static_cast<short>(error == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT), 0};
+    const int polled = left <= 0 ? 0 : poll(&ready, 1, static_cast<int>(left));
+    if (polled < 0 && errno == EINTR) continue;
+    if (polled <= 0) {
+      return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
+                        "the peer did not respond in time");
+    }
+  }
+}
+
+absl::Status GuestChannel::Begin(bool is_host) {
+  SSL* ssl = tls_->ssl.get();
+  SOTTO_RETURN_IF_ERROR(Drive([&] { return is_host ? SSL_accept(ssl) : SSL_connect(ssl); }));
+  std::string secret(kSessionBytes, '\0');
+  if (SSL_export_keying_material(ssl, reinterpret_cast<uint8_t*>(secret.data()), secret.size(),
+                                 kSessionLabel.data(), kSessionLabel.size(), nullptr, 0, 0) != 1) {
+    return Cut("cannot derive a secret from the TLS session");
+  }
+  session_ = absl::BytesToHexString(secret);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Accept(int fd, const PemPair& host_key,
+                                                                   Clock::time_point deadline) {
+  auto tls = std::make_unique<Tls>(fd);
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef shown,
+                         Certificate::FromPem(host_key.certificate_pem));
+  SOTTO_ASSIGN_OR_RETURN(const internal::EvpPkeyPtr key,
+                         internal::PrivateKeyFromPem(host_key.key_pem));
+  tls->context.reset(SSL_CTX_new(TLS_server_method()));
+  SSL_CTX* context = tls->context.get();
+  if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1 ||
+      SSL_CTX_set_num_tickets(context, 0) != 1 ||
+      SSL_CTX_use_certificate(context, shown->native().x509.get()) != 1 ||
+      SSL_CTX_use_PrivateKey(context, key.get()) != 1) {
+    return Cut("cannot set up TLS for joining hosts: " + internal::DrainOpenSslErrors());
+  }
+  tls->ssl.reset(SSL_new(context));
+  if (!tls->ssl || SSL_set_fd(tls->ssl.get(), fd) != 1) {
+    return Cut("cannot set up TLS for joining hosts");
+  }
+  std::unique_ptr<GuestChannel> channel(new GuestChannel(std::move(tls), deadline));
+  SOTTO_RETURN_IF_ERROR(channel->Begin(/*is_host=*/true));
+  return channel;
+}
+
+absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Connect(
+    int fd, const std::array<uint8_t, 16>& host_key, Clock::time_point deadline,
+    std::string_view selector) {
+  auto tls = std::make_unique<Tls>(fd);
+  const std::string first = static_cast<char>(kGuestPreface) + std::string(selector);
+  if (write(fd, first.data(), first.size()) != std::ssize(first)) {
+    return Cut("the connection failed");
+  }
+  tls->context.reset(SSL_CTX_new(TLS_client_method()));
+  SSL_CTX* context = tls->context.get();
+  if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) {
+    return Cut("cannot set up TLS: " + internal::DrainOpenSslErrors());
+  }
+  // The key is judged below; names, dates and issuer of its certificate mean nothing.
+  SSL_CTX_set_verify(context, SSL_VERIFY_NONE, nullptr);
+  tls->ssl.reset(SSL_new(context));
+  if (!tls->ssl || SSL_set_fd(tls->ssl.get(), fd) != 1) return Cut("cannot set up TLS");
+  std::unique_ptr<GuestChannel> channel(new GuestChannel(std::move(tls), deadline));
+  SOTTO_RETURN_IF_ERROR(channel->Begin(/*is_host=*/false));
+  SOTTO_ASSIGN_OR_RETURN(const auto shown,
+                         FingerprintOf(SSL_get0_peer_certificate(channel->tls_->ssl.get())));
+  if (shown != host_key) {
+    return CodedError(absl::StatusCode::kPermissionDenied, "GUEST_WRONG_HOST",
+                      "the host at this address is not the one that issued the join token");
+  }
+  return channel;
+}
+
+void GuestChannel::TurnAway(int fd) {
+  // The fatal TLS alert internal_error, which costs no cryptography.
+  constexpr std::array<uint8_t, 7> kAlert = {0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x50};
+  // Closing with unread data would send a reset, which can overtake the alert.
+  std::array<char, 4'096> unread{};
+  recv(fd, unread.data(), unread.size(), MSG_DONTWAIT);
+  send(fd, kAlert.data(), kAlert.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  close(fd);
+}
+
+absl::Status GuestChannel::Write(std::string_view message) {
+  std::string framed(kLengthBytes, '\0');
+  for (size_t i = 0; i < kLengthBytes; ++i) {
+    framed[i] = static_cast<char>(message.size() >> (8 * (kLengthBytes - 1 - i)));
+  }
+  framed += message;
+  size_t written = 0;
+  // Without partial writes OpenSSL takes it whole.
+  const absl::Status status =
+      Drive([&] { return SSL_write_ex(tls_->ssl.get(), framed.data(), framed.size(), &written); });
+  OPENSSL_cleanse(framed.data(), framed.size());
+  return status;
+}
+
+absl::StatusOr<std::string> GuestChannel::Read(size_t bytes_max) {
+  const auto fill = [this](std::string& text) {
+    for (size_t have = 0; have < text.size();) {
+      size_t got = 0;
+      SOTTO_RETURN_IF_ERROR(Drive([&] {
+        return SSL_read_ex(tls_->ssl.get(), text.data() + have, text.size() - have, &got);
+      }));
+      have += got;
+    }
+    return absl::OkStatus();
+  };
+  std::string head(kLengthBytes, '\0');
+  SOTTO_RETURN_IF_ERROR(fill(head));
+  size_t size = 0;
+  for (const char c : head) size = size << 8 | static_cast<uint8_t>(c);
+  if (size > bytes_max) return Cut("the peer sent a message that exceeds the size limit");
+  std::string message(size, '\0');
+  SOTTO_RETURN_IF_ERROR(fill(message));
+  return message;
+}
+
+absl::StatusOr<std::array<uint8_t, 16>> HostKeyOf(const PemPair& host_key) {
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef shown,
+                         Certificate::FromPem(host_key.certificate_pem));
+  return FingerprintOf(shown->native().x509.get());
+}
+
+}  // namespace sotto

@@ -1,0 +1,45 @@
+#include "crypto/pki/issuer_pool.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sotto {
+
+void IssuerPool::Add(X509* authority) {
+  const std::lock_guard lock(mutex_);
+  const bool known =
+      std::any_of(issuers_.begin(), issuers_.end(), [authority](const CertificateRef& held) {
+        return X509_cmp(held->native().x509.get(), authority) == 0;
+      });
+  if (known) return;
+  CertificateRef issuer = internal::CertificateOf(authority);
+  if (!issuer) return;
+  issuers_.push_back(std::move(issuer));
+  if (issuers_.size() > kIssuersMax) issuers_.pop_front();
+}
+
+std::vector<CertificateRef> IssuerPool::All() const {
+  const std::lock_guard lock(mutex_);
+  return {issuers_.begin(), issuers_.end()};
+}
+
+std::vector<CertificateRef> IssuerPool::Above(std::vector<X509*> below) const {
+  std::vector<CertificateRef> above;
+  const std::lock_guard lock(mutex_);
+  for (size_t at = 0; at < below.size() && above.size() < internal::kChainMax; ++at) {
+    for (const CertificateRef& held : issuers_) {
+      X509* issuer = held->native().x509.get();
+      if (std::find(above.begin(), above.end(), held) != above.end() ||
+          X509_check_issued(issuer, below[at]) != X509_V_OK) {
+        continue;
+      }
+      above.push_back(held);
+      below.push_back(issuer);
+    }
+  }
+  return above;
+}
+
+std::shared_ptr<IssuerPool> MakeIssuerPool() { return std::make_shared<IssuerPool>(); }
+
+}  // namespace sotto

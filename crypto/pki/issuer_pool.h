@@ -1,0 +1,35 @@
+// Intermediate authorities that have been seen in chains that hold: what a statement, which names
+// its signer's leaf alone, is judged with.
+//
+// Nobody is trusted for being here; every verdict checks the whole chain up to the CA bundle.
+// Bounded: the oldest goes first. Threads: safe.
+#ifndef SOTTO_CRYPTO_PKI_ISSUER_POOL_H_
+#define SOTTO_CRYPTO_PKI_ISSUER_POOL_H_
+
+#include <cstddef>
+#include <deque>
+#include <mutex>
+#include <vector>
+
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/certificate_internal.h"
+
+namespace sotto {
+
+class IssuerPool {
+ public:
+  static constexpr size_t kIssuersMax = 64;
+
+  void Add(X509* authority);
+  std::vector<CertificateRef> All() const;
+  // Those that may stand above one of `below` or above each other, the nearest first.
+  std::vector<CertificateRef> Above(std::vector<X509*> below) const;
+
+ private:
+  mutable std::mutex mutex_;
+  std::deque<CertificateRef> issuers_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CRYPTO_PKI_ISSUER_POOL_H_

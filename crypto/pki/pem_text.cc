@@ -1,0 +1,154 @@
+#include "crypto/pki/pem_text.h"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/utf16.h"
+
+namespace sotto::internal {
+namespace {
+
+constexpr std::string_view kBegin = "-----BEGIN ";
+constexpr std::string_view kEnd = "-----END ";
+constexpr std::string_view kDashes = "-----";
+constexpr size_t kLabelCharsMax = 64;
+
+absl::Status Damaged(size_t line, std::string_view what) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "PEM_DAMAGED",
+                    absl::StrCat("line ", line, ": ", std::string(what)));
+}
+
+// The label of the marker at `at`; empty where the marker is cut off.
+std::string_view LabelAt(std::string_view text, size_t at, std::string_view marker) {
+  const std::string_view rest = text.substr(at + marker.size(), kLabelCharsMax);
+  const size_t end = rest.find(kDashes);
+  if (end == std::string_view::npos) return {};
+  const std::string_view label = rest.substr(0, end);
+  return label.find('\n') == std::string_view::npos ? label : std::string_view();
+}
+
+bool IsDer(std::string_view text) {
+  return text.size() > 2 && text[0] == '\x30' && (static_cast<uint8_t>(text[1]) & 0x80) != 0;
+}
+
+// What may lie beside that which is looked for. Another kind may be what is looked for, misspelt or
+// in a form that is not read here, and is not passed over.
+bool IsKnown(std::string_view label) {
+  return label.ends_with("PRIVATE KEY") || label.ends_with("PUBLIC KEY") ||
+         label.ends_with(" PARAMETERS") || label.ends_with("CERTIFICATE REQUEST") ||
+         label == "X509 CRL" || label == "CERTIFICATE" || label == "X509 CERTIFICATE";
+}
+
+bool IsSpace(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+
+bool IsBase64(char c) {
+  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '+' ||
+         c == '/' || c == '=';
+}
+
+}  // namespace
+
+bool PemBlock::IsSealed() const {
+  return label == "ENCRYPTED PRIVATE KEY" || body.find("4,ENCRYPTED") != std::string_view::npos;
+}
+
+PemText::PemText(std::string_view text) {
+  if (const std::optional<Utf16Text> wide = MarkedUtf16(text)) narrow_ = ToUtf8(*wide);
+  if (IsDer(text)) {
+    blocks_.push_back({{}, text, 1});
+  } else {
+    Split(narrow_.empty() ? text : std::string_view(narrow_));
+  }
+}
+
+PemText::~PemText() { OPENSSL_cleanse(narrow_.data(), narrow_.size()); }
+
+void PemText::Split(std::string_view text) {
+  size_t line = 1;
+  size_t counted = 0;
+  const auto line_of = [&](size_t at) {
+    line += static_cast<size_t>(std::count(text.begin() + static_cast<std::ptrdiff_t>(counted),
+                                           text.begin() + static_cast<std::ptrdiff_t>(at), '\n'));
+    counted = at;
+    return line;
+  };
+  for (size_t at = 0;;) {
+    const size_t begin = text.find(kBegin, at);
+    const size_t stray = text.substr(0, begin).find(kEnd, at);
+    if (stray != std::string_view::npos) {
+      status_ = Damaged(line_of(stray), "a PEM END line has no matching BEGIN line");
+      return;
+    }
+    if (begin == std::string_view::npos) return;
+    const std::string_view label = LabelAt(text, begin, kBegin);
+    const size_t body = begin + kBegin.size() + label.size() + kDashes.size();
+    const size_t end = text.find(kEnd, begin);
+    const size_t next = text.find(kBegin, begin + kBegin.size());
+    if (label.empty() || end == std::string_view::npos || next < end ||
+        LabelAt(text, end, kEnd) != label) {
+      status_ =
+          Damaged(line_of(begin), absl::StrCat("the ", label.empty() ? "block" : std::string(label),
+                                               " that begins here is truncated"));
+      return;
+    }
+    if (!IsKnown(label)) {
+      status_ = Damaged(line_of(begin), absl::StrCat("a PEM block of type \"", std::string(label),
+                                                     "\" is not supported here"));
+      return;
+    }
+    blocks_.push_back({label, text.substr(body, end - body), line_of(begin)});
+    at = end + kEnd.size() + label.size() + kDashes.size();
+  }
+}
+
+std::string PemText::Contents() const {
+  if (blocks_.empty()) return "no PEM data";
+  std::string text = "only ";
+  std::vector<std::string_view> told;
+  for (const PemBlock& block : blocks_) {
+    if (std::find(told.begin(), told.end(), block.label) != told.end()) continue;
+    absl::StrAppend(&text, told.empty() ? "" : ", ",
+                    block.label.empty() ? "DER data" : std::string(block.label));
+    told.push_back(block.label);
+    if (told.size() == 4) break;
+  }
+  return text;
+}
+
+absl::Status DamagedPemBlock(const PemBlock& block, std::string_view why) {
+  const std::string what = block.label.empty() ? "file" : std::string(block.label);
+  return Damaged(block.line,
+                 absl::StrCat("the ", what, " that begins here is damaged: ", std::string(why)));
+}
+
+absl::StatusOr<std::string> DecodePemBlock(const PemBlock& block) {
+  if (block.label.empty()) return std::string(block.body);
+  std::string text;
+  text.reserve(block.body.size());
+  for (const char c : block.body) {
+    if (IsBase64(c)) {
+      text += c;
+    } else if (!IsSpace(c)) {
+      OPENSSL_cleanse(text.data(), text.size());
+      return DamagedPemBlock(block, "it contains a character that is not valid base64");
+    }
+  }
+  const size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
+  std::string der(text.size() / 4 * 3, '\0');
+  const int size = text.size() % 4 != 0 || text.empty()
+                       ? -1
+                       : EVP_DecodeBlock(reinterpret_cast<uint8_t*>(der.data()),
+                                         reinterpret_cast<const uint8_t*>(text.data()),
+                                         static_cast<int>(text.size()));
+  OPENSSL_cleanse(text.data(), text.size());
+  if (size < 0) return DamagedPemBlock(block, "characters are missing");
+  der.resize(static_cast<size_t>(size) - padding);
+  return der;
+}
+
+}  // namespace sotto::internal

@@ -1,0 +1,157 @@
+#include <openssl/bn.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/pem_text.h"
+#include "crypto/pki/revocation_internal.h"
+#include "crypto/sha256.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto::internal {
+namespace {
+
+absl::Status Unreadable(std::string_view text) {
+  ERR_clear_error();
+  return CodedError(absl::StatusCode::kInvalidArgument, "CRL_UNREADABLE", text);
+}
+
+bool HasNameOf(const X509_CRL* crl, const X509* issuer) {
+  return X509_NAME_cmp(X509_get_subject_name(issuer), X509_CRL_get_issuer(crl)) == 0;
+}
+
+bool IsSignedBy(X509_CRL* crl, X509* issuer) {
+  const bool good = HasNameOf(crl, issuer) && X509_CRL_verify(crl, X509_get0_pubkey(issuer)) == 1;
+  ERR_clear_error();
+  return good;
+}
+
+// Whether the list says that the key of `issuer` has signed it. An authority that follows another
+// under the same name has another key.
+bool ClaimsKeyOf(const X509_CRL* crl, X509* issuer) {
+  const std::unique_ptr<AUTHORITY_KEYID, OpenSslFree<AUTHORITY_KEYID_free>> id(
+      static_cast<AUTHORITY_KEYID*>(
+          X509_CRL_get_ext_d2i(crl, NID_authority_key_identifier, nullptr, nullptr)));
+  const ASN1_OCTET_STRING* key = X509_get0_subject_key_id(issuer);
+  return id && id->keyid != nullptr && key != nullptr && ASN1_OCTET_STRING_cmp(id->keyid, key) == 0;
+}
+
+absl::StatusOr<X509CrlPtr> ReadOne(const PemBlock& block) {
+  const absl::StatusOr<std::string> der = DecodePemBlock(block);
+  if (!der.ok()) return Unreadable(MessageOf(der.status()));
+  const auto* at = reinterpret_cast<const uint8_t*>(der->data());
+  const uint8_t* end = at + der->size();
+  X509CrlPtr crl(d2i_X509_CRL(nullptr, &at, static_cast<long>(der->size())));
+  if (crl && at == end) return crl;
+  return Unreadable(MessageOf(DamagedPemBlock(block, "it cannot be parsed as a revocation list")));
+}
+
+std::string HexOf(const ASN1_INTEGER* number) {
+  const std::unique_ptr<BIGNUM, OpenSslFree<BN_free>> value(
+      number != nullptr ? ASN1_INTEGER_to_BN(number, nullptr) : nullptr);
+  char* hex = value ? BN_bn2hex(value.get()) : nullptr;
+  if (hex == nullptr) return "";
+  const std::string text = absl::AsciiStrToLower(hex);
+  OPENSSL_free(hex);
+  return text;
+}
+
+RevocationListInfo DescribeOne(X509_CRL* crl) {
+  RevocationListInfo info;
+  info.issuer = NameText(X509_CRL_get_issuer(crl));
+  const std::unique_ptr<ASN1_INTEGER, OpenSslFree<ASN1_INTEGER_free>> number(
+      static_cast<ASN1_INTEGER*>(X509_CRL_get_ext_d2i(crl, NID_crl_number, nullptr, nullptr)));
+  info.number = HexOf(number.get());
+  info.this_update_unix_s = UnixTime(X509_CRL_get0_lastUpdate(crl)).value_or(0);
+  info.next_update_unix_s = UnixTime(X509_CRL_get0_nextUpdate(crl)).value_or(0);
+  info.revoked = static_cast<size_t>(std::max(0, sk_X509_REVOKED_num(X509_CRL_get_REVOKED(crl))));
+  uint8_t* der = nullptr;
+  const int size = i2d_X509_CRL(crl, &der);
+  if (size > 0) {
+    info.sha256 = Sha256({reinterpret_cast<const char*>(der), static_cast<size_t>(size)});
+    OPENSSL_free(der);
+  }
+  ERR_clear_error();
+  return info;
+}
+
+}  // namespace
+
+absl::Status RevocationLists::Read(std::string_view pem,
+                                   std::span<const CertificateRef> authorities) {
+  const PemText text(pem);
+  if (!text.status().ok()) return Unreadable(MessageOf(text.status()));
+  for (const PemBlock& block : text.blocks()) {
+    if (!block.IsRevocationList()) continue;
+    absl::StatusOr<X509CrlPtr> crl = ReadOne(block);
+    if (!crl.ok()) return crl.status();
+    for (const CertificateRef& authority : authorities) {
+      X509* issuer = authority->native().x509.get();
+      // An authority that was renamed has the key of its former name.
+      if (!HasNameOf(crl->get(), issuer) || !ClaimsKeyOf(crl->get(), issuer)) continue;
+      if (IsSignedBy(crl->get(), issuer)) continue;
+      return Unreadable(
+          absl::StrCat("line ", block.line, ": the revocation list of ", authority->SubjectText(),
+                       " has an invalid signature, so it was modified after signing"));
+    }
+    lists_.push_back(*std::move(crl));
+  }
+  if (lists_.empty()) {
+    return Unreadable(absl::StrCat("expected a revocation list, but found ", text.Contents()));
+  }
+  return absl::OkStatus();
+}
+
+const X509_REVOKED* RevocationLists::Find(X509* certificate, X509* issuer) const {
+  for (const X509CrlPtr& crl : lists_) {
+    X509_REVOKED* entry = nullptr;
+    // The signature last: it costs most, and hardly any certificate is named.
+    if (HasNameOf(crl.get(), issuer) &&
+        X509_CRL_get0_by_cert(crl.get(), &entry, certificate) == 1 &&
+        IsSignedBy(crl.get(), issuer)) {
+      return entry;
+    }
+  }
+  return nullptr;
+}
+
+std::optional<int64_t> RevocationLists::DateOf(X509* certificate, X509* issuer) const {
+  const X509_REVOKED* entry = Find(certificate, issuer);
+  if (entry == nullptr) return std::nullopt;
+  return UnixTime(X509_REVOKED_get0_revocationDate(entry)).value_or(0);
+}
+
+std::vector<RevocationListInfo> RevocationLists::Describe(
+    std::span<const CertificateRef> known) const {
+  std::vector<RevocationListInfo> infos;
+  for (const X509CrlPtr& crl : lists_) {
+    infos.push_back(DescribeOne(crl.get()));
+    infos.back().counts = std::any_of(known.begin(), known.end(), [&](const CertificateRef& one) {
+      return IsSignedBy(crl.get(), one->native().x509.get());
+    });
+  }
+  return infos;
+}
+
+absl::StatusOr<X509CrlPtr> ReadOwnRevocationList(std::string_view pem,
+                                                 const CertificateRef& issuer) {
+  const PemText text(pem);
+  if (!text.status().ok()) return Unreadable(MessageOf(text.status()));
+  if (text.blocks().size() != 1 || !text.blocks().front().IsRevocationList()) {
+    return Unreadable(absl::StrCat("expected exactly one revocation list, but found ",
+                                   text.blocks().size(), " PEM blocks"));
+  }
+  SOTTO_ASSIGN_OR_RETURN(X509CrlPtr crl, ReadOne(text.blocks().front()));
+  if (!IsSignedBy(crl.get(), issuer->native().x509.get())) {
+    return Unreadable(
+        absl::StrCat("the revocation list is not signed by this CA, ", issuer->SubjectText()));
+  }
+  return crl;
+}
+
+}  // namespace sotto::internal

@@ -1,0 +1,56 @@
+#include "crypto/pki/succession.h"
+
+#include <openssl/err.h>
+#include <openssl/x509.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "crypto/pki/certificate_internal.h"
+
+namespace sotto {
+namespace {
+
+bool IsOlder(const Certificate& one, const Certificate& other) {
+  const auto age = [](const Certificate& authority) {
+    return std::pair(authority.not_before_unix_s(), AuthorityName(authority));
+  };
+  return age(one) < age(other);
+}
+
+}  // namespace
+
+CertificateRef SignerOf(const Certificate& certificate,
+                        std::span<const CertificateRef> authorities) {
+  X509* const x509 = certificate.native().x509.get();
+  const auto signer =
+      std::find_if(authorities.begin(), authorities.end(), [x509](const CertificateRef& authority) {
+        return X509_verify(x509, X509_get0_pubkey(authority->native().x509.get())) == 1;
+      });
+  ERR_clear_error();
+  return signer == authorities.end() ? nullptr : *signer;
+}
+
+std::string AuthorityName(const Certificate& authority) {
+  const auto& bytes = authority.sha256().bytes;
+  return std::string(bytes.begin(), bytes.end());
+}
+
+bool IsSuccessor(std::string_view name, const Certificate& used,
+                 std::span<const CertificateRef> authorities) {
+  const auto successor =
+      std::find_if(authorities.begin(), authorities.end(),
+                   [name](const CertificateRef& one) { return AuthorityName(*one) == name; });
+  if (successor == authorities.end()) return false;
+  // One that was renewed under its old key has signed what the old one has.
+  if (SignerOf(used, std::span(&*successor, 1)) != nullptr) return false;
+  const CertificateRef signer = SignerOf(used, authorities);
+  return signer != nullptr && IsOlder(*signer, **successor);
+}
+
+bool IsYoungest(const Certificate& authority, std::span<const CertificateRef> authorities) {
+  return std::none_of(authorities.begin(), authorities.end(),
+                      [&](const CertificateRef& other) { return IsOlder(authority, *other); });
+}
+
+}  // namespace sotto

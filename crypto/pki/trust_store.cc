@@ -1,0 +1,502 @@
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/issuer_pool.h"
+#include "crypto/pki/pem_text.h"
+#include "crypto/sha256.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace internal {
+namespace {
+
+struct CodeOfError {
+  int x509_error;
+  absl::StatusCode kind;
+  std::string_view code;
+};
+
+// What is not listed is CERT_UNTRUSTED.
+constexpr CodeOfError kCodes[] = {
+    {X509_V_ERR_CERT_HAS_EXPIRED, absl::StatusCode::kUnauthenticated, "CERT_EXPIRED"},
+    {X509_V_ERR_CERT_NOT_YET_VALID, absl::StatusCode::kUnauthenticated, "CERT_NOT_YET_VALID"},
+    {X509_V_ERR_EE_KEY_TOO_SMALL, absl::StatusCode::kUnauthenticated, "CERT_WEAK_KEY"},
+    {X509_V_ERR_CA_KEY_TOO_SMALL, absl::StatusCode::kUnauthenticated, "CERT_WEAK_KEY"},
+    {X509_V_ERR_CA_MD_TOO_WEAK, absl::StatusCode::kUnauthenticated, "CERT_WEAK_KEY"},
+    {X509_V_ERR_INVALID_PURPOSE, absl::StatusCode::kPermissionDenied, "CERT_WRONG_USAGE"},
+    {X509_V_ERR_PERMITTED_VIOLATION, absl::StatusCode::kPermissionDenied, "CERT_OTHER_CLUSTER"},
+    {X509_V_ERR_EXCLUDED_VIOLATION, absl::StatusCode::kPermissionDenied, "CERT_OTHER_CLUSTER"},
+};
+
+bool IsIssuerMissing(int error) {
+  return error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT ||
+         error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY;
+}
+
+Refusal ChainRefusal(X509_STORE_CTX* context) {
+  const int error = X509_STORE_CTX_get_error(context);
+  std::string text = absl::StrCat(X509_verify_cert_error_string(error), " (at depth ",
+                                  X509_STORE_CTX_get_error_depth(context), ")");
+  const X509* last = X509_STORE_CTX_get_current_cert(context);
+  if (IsIssuerMissing(error) && last != nullptr) {
+    text = absl::StrCat("the certificate was issued by an unknown CA, ",
+                        NameText(X509_get_issuer_name(last)));
+  }
+  for (const CodeOfError& entry : kCodes) {
+    if (entry.x509_error == error) return {CodedError(entry.kind, entry.code, text), error};
+  }
+  return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED", text), error};
+}
+
+Refusal OwnRefusal(std::string_view code, std::string_view text,
+                   int error = X509_V_ERR_APPLICATION_VERIFICATION) {
+  return {CodedError(absl::StatusCode::kPermissionDenied, code, text), error};
+}
+
+// The end of validity that is still let pass; the rest of OpenSSL's verdict stands.
+struct Grace {
+  int64_t now_unix_s = 0;
+  int64_t grace_s = 0;
+};
+
+int GraceIndex() {
+  static const int index = X509_STORE_CTX_get_ex_new_index(0, nullptr, nullptr, nullptr, nullptr);
+  return index;
+}
+
+int AllowGrace(int preverified, X509_STORE_CTX* context) {
+  if (preverified == 1) return 1;
+  if (X509_STORE_CTX_get_error(context) != X509_V_ERR_CERT_HAS_EXPIRED ||
+      X509_STORE_CTX_get_error_depth(context) != 0) {
+    return 0;
+  }
+  const auto* grace = static_cast<const Grace*>(X509_STORE_CTX_get_ex_data(context, GraceIndex()));
+  const X509* leaf = X509_STORE_CTX_get_current_cert(context);
+  if (grace == nullptr || leaf == nullptr) return 0;
+  time_t earlier = static_cast<time_t>(grace->now_unix_s - grace->grace_s);
+  if (X509_cmp_time(X509_get0_notAfter(leaf), &earlier) <= 0) return 0;
+  X509_STORE_CTX_set_error(context, X509_V_OK);
+  return 1;
+}
+
+// The key's kind and the usages of the leaf and of every CA above it.
+Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
+  const uint32_t flags = X509_get_extension_flags(leaf);
+  if ((flags & EXFLAG_INVALID) != 0) {
+    return OwnRefusal("CERT_UNTRUSTED", "the certificate's extensions cannot be read");
+  }
+  if (X509_check_ca(leaf) != 0) {
+    return OwnRefusal("CERT_WRONG_USAGE", "a CA certificate cannot be used as a node certificate",
+                      X509_V_ERR_INVALID_PURPOSE);
+  }
+  // Without the extension OpenSSL takes every purpose as granted.
+  if ((flags & EXFLAG_XKUSAGE) == 0) {
+    return OwnRefusal(
+        "CERT_NO_USAGE",
+        "the certificate has no extended key usage; it needs serverAuth and clientAuth",
+        X509_V_ERR_INVALID_PURPOSE);
+  }
+  const uint32_t usage = X509_get_extended_key_usage(leaf);
+  if ((usage & XKU_SSL_SERVER) == 0 || (usage & XKU_SSL_CLIENT) == 0) {
+    return OwnRefusal(
+        "CERT_WRONG_USAGE",
+        "the certificate's extended key usage must include both serverAuth and clientAuth",
+        X509_V_ERR_INVALID_PURPOSE);
+  }
+  if ((X509_get_key_usage(leaf) & KU_DIGITAL_SIGNATURE) == 0) {
+    return OwnRefusal("CERT_WRONG_USAGE", "the certificate's key usage lacks digitalSignature",
+                      X509_V_ERR_INVALID_PURPOSE);
+  }
+  for (int i = 1; i < sk_X509_num(chain); ++i) {
+    X509* authority = sk_X509_value(chain, i);
+    if (X509_check_purpose(authority, X509_PURPOSE_SSL_SERVER, 1) <= 0 ||
+        X509_check_purpose(authority, X509_PURPOSE_SSL_CLIENT, 1) <= 0) {
+      return OwnRefusal(
+          "CERT_WRONG_USAGE",
+          "a CA in the chain is not allowed to issue both server and client certificates",
+          X509_V_ERR_INVALID_PURPOSE);
+    }
+  }
+  EVP_PKEY* key = X509_get0_pubkey(leaf);
+  if (!IsP256(key) && !IsEd25519(key)) {
+    return OwnRefusal("CERT_KEY_KIND", absl::StrCat("the key type ", KeyTextOf(key),
+                                                    " is not supported; use EC P-256 or ED25519"));
+  }
+  return {};
+}
+
+Refusal CheckIdentity(const TrustStore& trust, CertificateRole role,
+                      const absl::StatusOr<CertificateIdentity>& identity) {
+  if (!identity.ok()) {
+    return {CodedError(absl::StatusCode::kPermissionDenied, "CERT_NO_IDENTITY",
+                       std::string(identity.status().message())),
+            X509_V_ERR_APPLICATION_VERIFICATION};
+  }
+  if (identity->cluster != trust.cluster()) {
+    return OwnRefusal("CERT_OTHER_CLUSTER",
+                      absl::StrCat("the certificate is for cluster ", identity->cluster,
+                                   ", but this node is in cluster ", trust.cluster()));
+  }
+  if (identity->role != role) {
+    return OwnRefusal("CERT_WRONG_ROLE", absl::StrCat("the certificate has the role ",
+                                                      std::string(ToString(identity->role)),
+                                                      ", expected ", std::string(ToString(role))));
+  }
+  return {};
+}
+
+Refusal CheckEviction(const TrustStore& trust, const X509* leaf,
+                      const CertificateIdentity& identity) {
+  if (identity.role != CertificateRole::kNode) return {};
+  const int64_t admitted_ms = AdmittedMsOf(leaf);
+  const int64_t until_ms = trust.evictions().UntilMs(identity.name);
+  const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
+  // store/enroll/name_reuse.h describes this entry.
+  const RecordEntry* superseded = trust.record().Find("superseded", identity.name);
+  if (!is_evicted && (superseded == nullptr || admitted_ms > superseded->version)) return {};
+  return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",
+                     absl::StrCat(identity.name, is_evicted ? " was evicted from the cluster"
+                                                            : " is now the name of another host")),
+          X509_V_ERR_CERT_REVOKED};
+}
+
+// One look for a chain from `leaf` to the bundle.
+X509StoreCtxPtr FindChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * untrusted,
+                          Grace* grace, unsigned long flags, bool* found) {  // NOLINT(runtime/int)
+  *found = false;
+  X509StoreCtxPtr context(X509_STORE_CTX_new());
+  if (!context ||
+      X509_STORE_CTX_init(context.get(), trust.native().store.get(), leaf, untrusted) != 1) {
+    return nullptr;
+  }
+  X509_VERIFY_PARAM* param = X509_STORE_CTX_get0_param(context.get());
+  if (grace->now_unix_s == kAnyTime) {
+    flags |= X509_V_FLAG_NO_CHECK_TIME;
+  } else {
+    X509_VERIFY_PARAM_set_time(param, static_cast<time_t>(grace->now_unix_s));
+  }
+  X509_VERIFY_PARAM_set_flags(param, flags);
+  X509_VERIFY_PARAM_set_depth(param, kVerifyDepth);
+  X509_VERIFY_PARAM_set_auth_level(param, kSecurityLevel);
+  if (grace->grace_s > 0) {
+    X509_STORE_CTX_set_ex_data(context.get(), GraceIndex(), grace);
+    X509_STORE_CTX_set_verify_cb(context.get(), AllowGrace);
+  }
+  *found = X509_verify_cert(context.get()) == 1;
+  return context;
+}
+
+Refusal CheckRevocation(const TrustStore& trust, STACK_OF(X509) * chain) {
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    X509* certificate = sk_X509_value(chain, i);
+    // The root answers for itself.
+    X509* issuer = sk_X509_value(chain, std::min(i + 1, sk_X509_num(chain) - 1));
+    if (!trust.native().revoked.Names(certificate, issuer)) continue;
+    return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",
+                       i == 0 ? "the certificate was revoked"
+                              : absl::StrCat("the certificate of the issuing CA, ",
+                                             NameText(X509_get_subject_name(certificate)),
+                                             ", was revoked")),
+            X509_V_ERR_CERT_REVOKED};
+  }
+  return {};
+}
+
+struct FreeX509Chain {
+  void operator()(STACK_OF(X509) * chain) const { sk_X509_pop_free(chain, X509_free); }
+};
+using X509Chain = std::unique_ptr<STACK_OF(X509), FreeX509Chain>;
+
+// The chain of `leaf`, whose intermediates are learned; null with why there is none.
+X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * shown, Grace grace,
+                      Refusal* refusal) {
+  ERR_clear_error();
+  std::vector<X509*> below = {leaf};
+  const X509StackView untrusted(sk_X509_new_null());
+  for (int i = 0; untrusted && i < sk_X509_num(shown); ++i) {
+    below.push_back(sk_X509_value(shown, i));
+    sk_X509_push(untrusted.get(), below.back());
+  }
+  const std::vector<CertificateRef> known = trust.issuers()->Above(std::move(below));
+  for (const CertificateRef& issuer : known) {
+    if (untrusted) sk_X509_push(untrusted.get(), issuer->native().x509.get());
+  }
+  bool found = false;
+  X509StoreCtxPtr context = FindChain(trust, leaf, untrusted.get(), &grace, 0, &found);
+  if (context && !found && trust.native().has_anchor_below_root &&
+      IsIssuerMissing(X509_STORE_CTX_get_error(context.get()))) {
+    context = FindChain(trust, leaf, untrusted.get(), &grace, X509_V_FLAG_PARTIAL_CHAIN, &found);
+  }
+  if (!context) {
+    refusal->x509_error = X509_V_ERR_UNSPECIFIED;
+    refusal->status = OpenSslError(absl::StatusCode::kInternal, "CERT_UNTRUSTED",
+                                   "cannot start certificate verification");
+    return nullptr;
+  }
+  X509Chain chain(X509_STORE_CTX_get1_chain(context.get()));
+  *refusal = found ? CheckRevocation(trust, chain.get()) : ChainRefusal(context.get());
+  ERR_clear_error();
+  if (!refusal->status.ok()) return nullptr;
+  // The last is the bundle's.
+  for (int i = 1; i + 1 < sk_X509_num(chain.get()); ++i) {
+    trust.issuers()->Add(sk_X509_value(chain.get(), i));
+  }
+  return chain;
+}
+
+}  // namespace
+
+absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* leaf,
+                                               STACK_OF(X509) * untrusted, CertificateRole role,
+                                               int64_t now_unix_s, int64_t grace_s,
+                                               Refusal* refusal) {
+  if (leaf == nullptr || (untrusted != nullptr && sk_X509_num(untrusted) > kChainMax)) {
+    *refusal = {
+        CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
+                   absl::StrCat("the certificate chain is empty or longer than ", kChainMax)),
+        X509_V_ERR_CERT_CHAIN_TOO_LONG};
+    return refusal->status;
+  }
+  const X509Chain chain = VerifyChain(trust, leaf, untrusted, {now_unix_s, grace_s}, refusal);
+  if (!chain) return refusal->status;
+  *refusal = CheckUsage(leaf, chain.get());
+  ERR_clear_error();
+  if (!refusal->status.ok()) return refusal->status;
+  absl::StatusOr<CertificateIdentity> identity = IdentityOf(leaf);
+  *refusal = CheckIdentity(trust, role, identity);
+  if (refusal->status.ok()) *refusal = CheckEviction(trust, leaf, *identity);
+  if (!refusal->status.ok()) return refusal->status;
+  return identity;
+}
+
+}  // namespace internal
+
+namespace {
+
+// ---- CA rotation; ca_rotation.h describes its entries -------------------------------------------
+
+constexpr size_t kFingerprintDigits = 64;
+
+std::string FingerprintOf(const Certificate& ca) {
+  return absl::BytesToHexString(std::string(ca.sha256().bytes.begin(), ca.sha256().bytes.end()));
+}
+
+// The CA that a `ca-new` entry introduces; null if the entry is malformed.
+CertificateRef IntroducedBy(const RecordEntry& entry) {
+  const std::string_view der = std::string_view(entry.value).substr(kFingerprintDigits);
+  const CertificateRef ca =
+      Certificate::FromDer({reinterpret_cast<const uint8_t*>(der.data()), der.size()})
+          .value_or(nullptr);
+  const bool is_valid =
+      ca && ca->IsAuthority() && ca->IsSelfIssued() && FingerprintOf(*ca) == entry.subject;
+  return is_valid ? ca : nullptr;
+}
+
+// Follows the CA entries of `text` from the configured CAs.
+class CaChain {
+ public:
+  CaChain(std::string_view text, std::string_view cluster, std::vector<CertificateRef> configured)
+      : cluster_(cluster), cas_(std::move(configured)) {
+    for (const absl::string_view line :
+         absl::StrSplit(absl::string_view(text.data(), text.size()), '\n')) {
+      const bool is_ca =
+          absl::StartsWith(line, "+ca-new ") || absl::StartsWith(line, "+ca-retired ");
+      if (is_ca) {
+        lines_.emplace(line);
+      } else {
+        absl::StrAppend(&others_, line, "\n");
+      }
+    }
+    for (size_t i = 0; i < cas_.size(); ++i) ReadLinesOf(CertificateRef(cas_[i]));
+  }
+
+  // Fills `record`, and returns the CAs that are trusted now. The newest introduced one is last.
+  std::vector<CertificateRef> Resolve(ClusterRecord* record) const {
+    const std::set<std::string> abandoned = Abandoned();
+    std::set<std::string> introduced;
+    for (const Link& link : links_) {
+      const bool is_new = link.entry.kind == "ca-new";
+      if (abandoned.contains(is_new ? link.entry.subject : FingerprintOf(*link.signer))) continue;
+      record->Merge(link.line, cluster_, std::span(&link.signer, 1));
+      if (is_new) introduced.insert(link.entry.subject);
+    }
+    std::vector<CertificateRef> trusted = cas_;
+    std::erase_if(trusted, [&](const CertificateRef& ca) {
+      const std::string name = FingerprintOf(*ca);
+      return abandoned.contains(name) || record->Find("ca-retired", name) != nullptr;
+    });
+    const auto age = [&](const CertificateRef& ca) {
+      const std::string name = FingerprintOf(*ca);
+      return introduced.contains(name) ? std::tuple(true, ca->not_before_unix_s(), name)
+                                       : std::tuple(false, int64_t{0}, std::string());
+    };
+    std::stable_sort(trusted.begin(), trusted.end(),
+                     [&](const auto& a, const auto& b) { return age(a) < age(b); });
+    record->Merge(others_, cluster_, trusted);
+    return trusted;
+  }
+
+ private:
+  struct Link {
+    RecordEntry entry;
+    std::string line;
+    CertificateRef signer;
+  };
+
+  void ReadLinesOf(const CertificateRef& signer) {
+    const std::string name = FingerprintOf(*signer);
+    // The value starts with the signer, so most lines are skipped without checking a signature.
+    const std::string mark = " :" + absl::Base64Escape(name.substr(0, kFingerprintDigits - 1));
+    for (const std::string& line : lines_) {
+      ClusterRecord one;
+      if (!absl::StrContains(line, mark) || !one.Merge(line, cluster_, std::span(&signer, 1))) {
+        continue;
+      }
+      const bool is_new = line.starts_with("+ca-new ");
+      const RecordEntry entry = one.Entries(is_new ? "ca-new" : "ca-retired").front();
+      if (entry.version != 1 || entry.subject == name || !entry.value.starts_with(name)) continue;
+      const CertificateRef added = is_new ? IntroducedBy(entry) : nullptr;
+      if (is_new && added == nullptr) continue;
+      links_.push_back({entry, line, signer});
+      const auto is_added = [&](const CertificateRef& ca) { return ca->der() == added->der(); };
+      if (is_new && std::none_of(cas_.begin(), cas_.end(), is_added)) cas_.push_back(added);
+    }
+  }
+
+  // The CAs of rotations that have lost to a concurrent one: their predecessor is retired or
+  // abandoned, and they have retired no CA themselves. A predecessor's links come first.
+  std::set<std::string> Abandoned() const {
+    std::set<std::string> gone, finished, abandoned;
+    for (const Link& link : links_) {
+      if (link.entry.kind != "ca-retired") continue;
+      gone.insert(link.entry.subject);
+      finished.insert(FingerprintOf(*link.signer));
+    }
+    // A rotation that was restarted leads through a CA that has finished nothing.
+    for (auto link = links_.rbegin(); link != links_.rend(); ++link) {
+      if (link->entry.kind == "ca-new" && finished.contains(link->entry.subject)) {
+        finished.insert(FingerprintOf(*link->signer));
+      }
+    }
+    for (const Link& link : links_) {
+      if (link.entry.kind != "ca-new" || finished.contains(link.entry.subject)) continue;
+      if (!gone.contains(FingerprintOf(*link.signer))) continue;
+      gone.insert(link.entry.subject);
+      abandoned.insert(link.entry.subject);
+    }
+    return abandoned;
+  }
+
+  const std::string cluster_;
+  std::vector<CertificateRef> cas_;  // configured, then introduced
+  std::set<std::string> lines_;      // of the CA entries
+  std::string others_;
+  std::vector<Link> links_;
+};
+
+}  // namespace
+
+TrustStore::TrustStore() : native_(std::make_unique<Native>()) {}
+TrustStore::~TrustStore() = default;
+
+absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::string_view crl_pem,
+                                                 std::string_view cluster, uint64_t generation,
+                                                 std::shared_ptr<IssuerPool> issuers,
+                                                 std::string_view evicted) {
+  const auto unreadable = [](std::string_view text) {
+    return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE", text);
+  };
+  if (ca_pem.size() > (1 << 20) || crl_pem.size() > (16 << 20)) {
+    return unreadable("the CA bundle or the revocation list is too large");
+  }
+  std::shared_ptr<TrustStore> trust(new TrustStore());
+  trust->issuers_ = issuers ? std::move(issuers) : MakeIssuerPool();
+  trust->cluster_ = cluster;
+  trust->generation_ = generation;
+  // Never the system's roots: any public CA could then make members.
+  trust->native_->store.reset(X509_STORE_new());
+  if (!trust->native_->store) return unreadable("out of memory");
+  absl::StatusOr<std::vector<CertificateRef>> found = Certificate::AllFromPem(ca_pem);
+  if (!found.ok()) return unreadable(internal::MessageOf(found.status()));
+  std::vector<CertificateRef> configured;
+  for (CertificateRef& authority : *found) {
+    if (!authority->IsAuthority()) {
+      return unreadable(absl::StrCat(authority->SubjectText(), " is not a CA"));
+    }
+    const auto is_same = [&](const CertificateRef& one) { return one->der() == authority->der(); };
+    if (std::any_of(configured.begin(), configured.end(), is_same)) continue;
+    configured.push_back(std::move(authority));
+  }
+  trust->authorities_ = CaChain(evicted, cluster, std::move(configured)).Resolve(&trust->record_);
+  if (trust->authorities_.empty()) return unreadable("the cluster has retired all of its CAs");
+  std::string trusted;
+  for (const CertificateRef& authority : trust->authorities_) {
+    if (X509_STORE_add_cert(trust->native_->store.get(), authority->native().x509.get()) != 1) {
+      return unreadable("cannot load a certificate from the CA bundle");
+    }
+    trust->native_->has_anchor_below_root |= !authority->IsSelfIssued();
+    trusted += FingerprintOf(*authority);
+  }
+  if (!crl_pem.empty()) {
+    SOTTO_RETURN_IF_ERROR(trust->native_->revoked.Read(crl_pem, trust->authorities_));
+  }
+  // The lengths in front: the parts have one reading.
+  trust->fingerprint_ = Sha256(
+      absl::StrCat(trust->record_.Digest(), " ", trusted, " ", cluster.size(), " ", ca_pem.size(),
+                   " ", std::string(cluster), std::string(ca_pem), std::string(crl_pem)));
+  return TrustStoreRef(std::move(trust));
+}
+
+std::vector<RevocationListInfo> TrustStore::RevocationLists() const {
+  std::vector<CertificateRef> known = issuers_->All();
+  known.insert(known.end(), authorities_.begin(), authorities_.end());
+  return native_->revoked.Describe(known);
+}
+
+absl::Status TrustStore::LearnIssuer(const CertificateRef& authority, int64_t now_unix_s) const {
+  X509* x509 = authority->native().x509.get();
+  if (!authority->IsAuthority()) {
+    return CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
+                      "the certificate is not a CA certificate");
+  }
+  internal::Refusal refusal;
+  if (internal::VerifyChain(*this, x509, nullptr, {now_unix_s, 0}, &refusal)) issuers_->Add(x509);
+  return refusal.status;
+}
+
+std::vector<CertificateRef> TrustStore::IssuersOf(const Certificate& certificate) const {
+  std::vector<CertificateRef> above = issuers_->Above({certificate.native().x509.get()});
+  std::erase_if(above, [this](const CertificateRef& one) {
+    return std::any_of(authorities_.begin(), authorities_.end(),
+                       [&](const CertificateRef& held) { return held->der() == one->der(); });
+  });
+  // The uppermost first: in this order they can be learned.
+  std::reverse(above.begin(), above.end());
+  return above;
+}
+
+absl::StatusOr<CertificateIdentity> TrustStore::Verify(const Certificate& certificate,
+                                                       std::span<const CertificateRef> chain,
+                                                       CertificateRole role, int64_t now_unix_s,
+                                                       int64_t grace_s) const {
+  const internal::X509StackView untrusted(sk_X509_new_null());
+  for (const CertificateRef& intermediate : chain) {
+    if (!untrusted || sk_X509_push(untrusted.get(), intermediate->native().x509.get()) <= 0) {
+      return CodedError(absl::StatusCode::kInternal, "CERT_UNTRUSTED", "out of memory");
+    }
+  }
+  internal::Refusal refusal;
+  return internal::VerifyX509(*this, certificate.native().x509.get(), untrusted.get(), role,
+                              now_unix_s, grace_s, &refusal);
+}
+
+}  // namespace sotto

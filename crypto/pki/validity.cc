@@ -1,0 +1,223 @@
+#include "crypto/pki/validity.h"
+
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <ctime>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "crypto/pki/certificate_internal.h"
+
+namespace sotto {
+namespace {
+
+constexpr int64_t kDayS = 86'400;
+constexpr int64_t kCertificateAlarmS = 60 * kDayS;
+constexpr int64_t kLifeMaxS = kMemberValidS + 30 * kDayS;
+// Longer than a member's certificate is valid, so the warning precedes the first shortened one.
+constexpr int64_t kRootAlarmS = 3 * 365 * kDayS;
+constexpr int64_t kListAlarmS = 14 * kDayS;
+
+std::string Day(int64_t unix_s) {
+  const auto time = static_cast<time_t>(unix_s);
+  std::tm parts = {};
+  char text[32] = {};
+  gmtime_r(&time, &parts);
+  const size_t size = std::strftime(text, sizeof text, "%Y-%m-%d", &parts);
+  return std::string(text, size);
+}
+
+std::string Left(int64_t seconds) {
+  return seconds < 2 * kDayS ? absl::StrCat(seconds / 3'600, " hours")
+                             : absl::StrCat(seconds / kDayS, " days");
+}
+
+class Judge {
+ public:
+  Judge(std::span<const ValidityItem> items, std::string_view node, int64_t now)
+      : items_(items), node_(node), now_(now) {
+    // The names that lead up from the node's certificate.
+    for (const ValidityItem& item : items_) {
+      if (item.kind == ValidityKind::kNode) above_.insert(item.issuer);
+    }
+    for (size_t round = 0; round < items_.size(); ++round) {
+      for (const ValidityItem& item : items_) {
+        if (item.kind == ValidityKind::kAuthority && above_.contains(item.subject)) {
+          above_.insert(item.issuer);
+        }
+      }
+    }
+  }
+
+  std::vector<ValidityFinding> Run() {
+    for (const ValidityItem& item : items_) {
+      if (item.kind == ValidityKind::kList) {
+        LookAtList(item);
+      } else {
+        LookAtCertificate(item);
+      }
+    }
+    return std::move(findings_);
+  }
+
+ private:
+  void Add(const ValidityItem& item, ValidityLevel level, std::string_view code, std::string text,
+           std::string fix) {
+    findings_.push_back({level, item.kind, std::string(code), std::move(text), std::move(fix)});
+  }
+
+  // Whether the node's own certificate stands under this name, and under no other authority of it
+  // that holds longer.
+  bool IsNeeded(const ValidityItem& authority) const {
+    return above_.contains(authority.subject) &&
+           std::none_of(items_.begin(), items_.end(), [&](const ValidityItem& other) {
+             return other.kind == ValidityKind::kAuthority && other.subject == authority.subject &&
+                    other.not_after_unix_s > authority.not_after_unix_s &&
+                    other.not_before_unix_s <= now_;
+           });
+  }
+
+  void LookAtCertificate(const ValidityItem& item) {
+    const bool is_node = item.kind == ValidityKind::kNode;
+    const bool is_needed = is_node || IsNeeded(item);
+    const std::string who = is_node ? "the node's certificate"
+                                    : absl::StrCat("the certificate of the CA ", item.subject);
+    // One that another authority has issued is renewed there, and stays what it is.
+    const bool is_root = item.subject == item.issuer;
+    const std::string renew =
+        is_node   ? absl::StrCat("sotto certs issue ", std::string(node_), " --renew --dir DIR")
+        : is_root ? "sotto certs ca create --cluster NAME --dir NEW"
+                  : absl::StrCat("have it renewed by its issuer, ", item.issuer);
+    const std::string then =
+        is_node
+            ? ". To renew it manually, run this where the CA key is, install both files and reload"
+        : is_root
+            ? ". Replace the CA with `sotto ca rotate` on a host that has the CA key, or manually "
+              "(docs/certificates.md)"
+            : "";
+    const std::string rejoin =
+        is_node ? absl::StrCat(". If the cluster has an issuer, run `sotto invite ",
+                               std::string(node_), "` there and `sotto join TOKEN` here")
+                : "";
+    const int64_t left = item.not_after_unix_s - now_;
+    if (item.not_before_unix_s > now_) {
+      Add(item, is_needed ? ValidityLevel::kWarning : ValidityLevel::kNote, "CERT_NOT_YET_VALID",
+          absl::StrCat(who, " is not valid before ", Day(item.not_before_unix_s),
+                       ", and this host's clock says ", Day(now_),
+                       ". If that date is correct, the certificate must be replaced. Otherwise set "
+                       "the clock"),
+          "timedatectl");
+    } else if (left <= 0) {
+      Add(item, is_needed ? ValidityLevel::kBroken : ValidityLevel::kNote, "CERT_EXPIRED",
+          absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
+                       is_needed ? ", so the other members reject this node"
+                                 : ", but this node does not depend on it",
+                       rejoin, is_needed ? then : ""),
+          is_needed ? renew : "remove it from sync.tls.ca");
+    } else if (is_needed && EndsSoon(item.not_before_unix_s, item.not_after_unix_s, now_)) {
+      Add(item, ValidityLevel::kWarning, "CERT_EXPIRES_SOON",
+          absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s), then),
+          renew);
+    } else if (is_needed && !is_node && is_root &&
+               left < std::min(kRootAlarmS, (item.not_after_unix_s - item.not_before_unix_s) / 5)) {
+      Add(item, ValidityLevel::kWarning, "CA_EXPIRES_SOON",
+          absl::StrCat("the CA ", item.subject, " expires in ", Left(left), ", on ",
+                       Day(item.not_after_unix_s), ". Replace it on a host that has the CA key"),
+          "sotto ca rotate");
+    }
+  }
+
+  void LookAtList(const ValidityItem& item) {
+    const std::string who = absl::StrCat("the revocation list of ", item.subject);
+    if (!item.counts) {
+      const bool is_alone =
+          std::none_of(items_.begin(), items_.end(), [](const ValidityItem& other) {
+            return other.kind == ValidityKind::kList && other.counts;
+          });
+      Add(item, is_alone ? ValidityLevel::kWarning : ValidityLevel::kNote, "CRL_WITHOUT_CA",
+          who + " is not signed by a CA in sync.tls.ca, so it has no effect",
+          "remove it from sync.tls.crl, or add its CA to sync.tls.ca");
+      return;
+    }
+    if (item.not_after_unix_s == 0) return;
+    const int64_t left = item.not_after_unix_s - now_;
+    const int64_t life = item.not_after_unix_s - item.not_before_unix_s;
+    if (left <= 0) {
+      Add(item, ValidityLevel::kWarning, "CRL_EXPIRED",
+          absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
+                       ". It still revokes the certificates on it. Renew it"),
+          "sotto certs revoke --dir DIR");
+    } else if (left < std::min(kListAlarmS, life / 2)) {
+      Add(item, ValidityLevel::kWarning, "CRL_EXPIRES_SOON",
+          absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s)),
+          "sotto certs revoke --dir DIR");
+    }
+  }
+
+  const std::span<const ValidityItem> items_;
+  const std::string_view node_;
+  const int64_t now_;
+  std::set<std::string> above_;
+  std::vector<ValidityFinding> findings_;
+};
+
+ValidityItem ItemOf(ValidityKind kind, const Certificate& certificate) {
+  return {kind,
+          certificate.SubjectText(),
+          certificate.IssuerText(),
+          certificate.not_before_unix_s(),
+          certificate.not_after_unix_s(),
+          true};
+}
+
+}  // namespace
+
+bool EndsSoon(int64_t not_before_unix_s, int64_t not_after_unix_s, int64_t now_unix_s) {
+  const int64_t life = not_after_unix_s - not_before_unix_s;
+  return not_after_unix_s - now_unix_s < std::min(kCertificateAlarmS, life / 3);
+}
+
+bool IsValidAt(const Certificate& certificate, int64_t now_unix_s) {
+  return certificate.not_before_unix_s() <= now_unix_s &&
+         now_unix_s < certificate.not_after_unix_s();
+}
+
+bool HaveSameSigner(const Certificate& one, const Certificate& other) {
+  const ASN1_OCTET_STRING* first = X509_get0_authority_key_id(one.native().x509.get());
+  const ASN1_OCTET_STRING* second = X509_get0_authority_key_id(other.native().x509.get());
+  return first != nullptr && second != nullptr && ASN1_OCTET_STRING_cmp(first, second) == 0;
+}
+
+int64_t RenewalDueAt(const Certificate& certificate) {
+  const int64_t begin =
+      std::max(certificate.not_before_unix_s(), certificate.not_after_unix_s() - kLifeMaxS);
+  const int64_t life = certificate.not_after_unix_s() - begin;
+  return begin + life / 3 + life / 12 * certificate.sha256().bytes[0] / 256;
+}
+
+std::vector<ValidityFinding> JudgeValidity(std::span<const ValidityItem> items,
+                                           std::string_view node, int64_t now_unix_s) {
+  return Judge(items, node, now_unix_s).Run();
+}
+
+std::vector<ValidityItem> ValidityItemsOf(const Credentials& credentials, const TrustStore& trust) {
+  std::vector<ValidityItem> items = {ItemOf(ValidityKind::kNode, *credentials.certificate())};
+  for (const CertificateRef& one : credentials.chain()) {
+    const bool is_twice = std::any_of(
+        trust.authorities().begin(), trust.authorities().end(),
+        [&](const CertificateRef& authority) { return authority->sha256() == one->sha256(); });
+    if (!is_twice) items.push_back(ItemOf(ValidityKind::kAuthority, *one));
+  }
+  for (const CertificateRef& one : trust.authorities()) {
+    items.push_back(ItemOf(ValidityKind::kAuthority, *one));
+  }
+  for (const RevocationListInfo& list : trust.RevocationLists()) {
+    items.push_back({ValidityKind::kList, list.issuer, list.issuer, list.this_update_unix_s,
+                     list.next_update_unix_s, list.counts});
+  }
+  return items;
+}
+
+}  // namespace sotto

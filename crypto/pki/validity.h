@@ -1,0 +1,68 @@
+// Which of a node's certificates and revocation lists end soon, have ended, or have no effect: one
+// judgment for `sotto config check`, `sotto status` and the daemon's health. Threads: as plain
+// functions.
+#ifndef SOTTO_CRYPTO_PKI_VALIDITY_H_
+#define SOTTO_CRYPTO_PKI_VALIDITY_H_
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "crypto/pki/certificate.h"
+
+namespace sotto {
+
+enum class ValidityKind : uint8_t { kNode, kAuthority, kList };
+
+struct ValidityItem {
+  ValidityKind kind = ValidityKind::kNode;
+  std::string subject;  // of a list: whose it is
+  std::string issuer;
+  int64_t not_before_unix_s = 0;
+  int64_t not_after_unix_s = 0;  // 0: it names no end
+  bool counts = true;            // RevocationListInfo
+};
+
+enum class ValidityLevel : uint8_t {
+  kNote,
+  kWarning,
+  kBroken,  // others refuse this node for it
+};
+
+struct ValidityFinding {
+  ValidityLevel level = ValidityLevel::kNote;
+  ValidityKind kind = ValidityKind::kNode;
+  std::string code;
+  std::string text;
+  std::string fix;  // a line to paste
+};
+
+// 60 days ahead, or in the last third of a shorter life.
+bool EndsSoon(int64_t not_before_unix_s, int64_t not_after_unix_s, int64_t now_unix_s);
+
+// The time from the issue of a node's certificate to its expiry.
+inline constexpr int64_t kMemberValidS = 800 * 86'400LL;
+
+bool IsValidAt(const Certificate& certificate, int64_t now_unix_s);
+
+// Whether both name the same CA key as their signer. No signature is checked.
+bool HaveSameSigner(const Certificate& one, const Certificate& other);
+
+// When a certificate's renewal is due: after a third of its life, later by up to a twelfth, which
+// its fingerprint decides, so that nodes made in one hour do not all ask in one hour. Only the last
+// 830 days count as its life, because an issuer sets the start date to that of the CA.
+int64_t RenewalDueAt(const Certificate& certificate);
+
+// What a node called `node` uses: its certificate, the authorities above it and those of its
+// bundle, its lists.
+std::vector<ValidityFinding> JudgeValidity(std::span<const ValidityItem> items,
+                                           std::string_view node, int64_t now_unix_s);
+
+// The items of a pair and a bundle.
+std::vector<ValidityItem> ValidityItemsOf(const Credentials& credentials, const TrustStore& trust);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CRYPTO_PKI_VALIDITY_H_

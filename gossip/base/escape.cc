@@ -1,0 +1,168 @@
+#include "gossip/base/escape.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <iterator>
+
+namespace sotto {
+namespace {
+
+struct Range {
+  uint32_t first, last;
+};
+
+// Above ASCII, in order: C1 controls, format characters, spaces other than the plain one, what
+// Unicode lets a font ignore, private use, and what is no character.
+constexpr Range kHidden[] = {
+    {0x0080, 0x00a0},   {0x00ad, 0x00ad},   {0x034f, 0x034f},    {0x061c, 0x061c}, {0x115f, 0x1160},
+    {0x1680, 0x1680},   {0x17b4, 0x17b5},   {0x180b, 0x180f},    {0x2000, 0x200f}, {0x2028, 0x202f},
+    {0x205f, 0x206f},   {0x2800, 0x2800},   {0x3000, 0x3000},    {0x3164, 0x3164}, {0xe000, 0xf8ff},
+    {0xfe00, 0xfe0f},   {0xfeff, 0xfeff},   {0xffa0, 0xffa0},    {0xfff0, 0xfffb}, {0xfffe, 0xffff},
+    {0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a}, {0xe0000, 0x10ffff},
+};
+
+bool IsHidden(uint32_t code) {
+  const auto* range = std::find_if(std::begin(kHidden), std::end(kHidden),
+                                   [&](const Range& one) { return code <= one.last; });
+  return range != std::end(kHidden) && code >= range->first;
+}
+
+constexpr uint32_t kStrayByte = 0xffffffff;
+
+struct Character {
+  uint32_t code = kStrayByte;
+  std::string_view bytes;
+};
+
+// The character at the head of `text`, which is not empty; a byte that begins none stands alone.
+Character FirstOf(std::string_view text) {
+  const auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
+  const unsigned char first = byte(0);
+  if (first < 0x80) return {first, text.substr(0, 1)};
+  const Character stray{kStrayByte, text.substr(0, 1)};
+  if (first < 0xc2 || first > 0xf4) return stray;
+  const size_t length = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+  if (text.size() < length) return stray;
+  uint32_t code = first & (0x7fu >> length);
+  for (size_t i = 1; i < length; ++i) {
+    if ((byte(i) & 0xc0) != 0x80) return stray;
+    code = code << 6 | (byte(i) & 0x3fu);
+  }
+  const bool overlong = (length == 3 && code < 0x800) || (length == 4 && code < 0x10000);
+  const bool surrogate = code >= 0xd800 && code < 0xe000;
+  if (overlong || surrogate || code > 0x10ffff) return stray;
+  return {code, text.substr(0, length)};
+}
+
+void AppendHex(const char* start, uint32_t value, int digits, std::string* out) {
+  constexpr char kDigits[] = "0123456789abcdef";
+  *out += start;
+  while (digits-- > 0) *out += kDigits[value >> (4 * digits) & 15];
+}
+
+// The letter after the backslash, or 0.
+char ShortForm(uint32_t code) {
+  return code == '\n' ? 'n' : code == '\t' ? 't' : code == '\r' ? 'r' : '\0';
+}
+
+struct Manner {
+  bool double_backslash = false;
+  bool only_ascii = false;
+};
+
+std::string EscapeWith(std::string_view text, Manner manner) {
+  std::string out;
+  out.reserve(text.size());
+  while (!text.empty()) {
+    const Character one = FirstOf(text);
+    text.remove_prefix(one.bytes.size());
+    if (const char letter = ShortForm(one.code); letter != '\0') {
+      out += '\\';
+      out += letter;
+    } else if (one.code == '\\' && manner.double_backslash) {
+      out += "\\\\";
+    } else if (one.code < 0x20 || one.code == 0x7f || one.code == kStrayByte) {
+      AppendHex("\\x", static_cast<unsigned char>(one.bytes[0]), 2, &out);
+    } else if (one.code < 0x80 || (!manner.only_ascii && !IsHidden(one.code))) {
+      out += one.bytes;
+    } else if (one.code < 0x10000) {
+      AppendHex("\\u", one.code, 4, &out);
+    } else {
+      AppendHex("\\U", one.code, 8, &out);
+    }
+  }
+  return out;
+}
+
+bool IsNumber(std::string_view text) {
+  if (text.starts_with('-') || text.starts_with('+')) text.remove_prefix(1);
+  if (text.empty() || text[0] < '0' || text[0] > '9') return false;  // "inf" is none here
+  double value = 0;
+  const char* end = text.data() + text.size();
+  return std::from_chars(text.data(), end, value).ptr == end;
+}
+
+// Whether a spreadsheet that opens the line makes something else of the field than its text.
+bool ActsInSheet(std::string_view field) {
+  if (field.starts_with('"')) {
+    // Quotes around the whole are taken off, and the rest counts.
+    const bool is_whole = field.size() > 1 && field.find('"', 1) == field.size() - 1;
+    return !is_whole || ActsInSheet(field.substr(1, field.size() - 2));
+  }
+  field.remove_prefix(std::min(field.find_first_not_of(' '), field.size()));
+  if (field.size() < 2) return false;
+  constexpr uint32_t kStarts[] = {'=', '+', '-', '@', 0xff1d, 0xff0b, 0xff0d, 0xff20};  // and wide
+  return std::find(std::begin(kStarts), std::end(kStarts), FirstOf(field).code) !=
+             std::end(kStarts) &&
+         !IsNumber(field);
+}
+
+}  // namespace
+
+std::string Escape(std::string_view text) { return EscapeWith(text, {}); }
+
+std::string EscapeToAscii(std::string_view text) { return EscapeWith(text, {.only_ascii = true}); }
+
+std::string EscapeTsv(std::string_view text) {
+  std::string field = EscapeWith(text, {.double_backslash = true});
+  if (ActsInSheet(text)) field.insert(field.begin(), '\\');
+  return field;
+}
+
+std::string EscapeJson(std::string_view json) {
+  std::string out;
+  out.reserve(json.size());
+  while (!json.empty()) {
+    const Character one = FirstOf(json);
+    json.remove_prefix(one.bytes.size());
+    if (one.code == kStrayByte) {
+      out += "\\ufffd";
+    } else if (one.code != 0x7f && (one.code < 0x80 || !IsHidden(one.code))) {
+      out += one.bytes;
+    } else if (one.code < 0x10000) {
+      AppendHex("\\u", one.code, 4, &out);
+    } else {
+      AppendHex("\\u", 0xd7c0 + (one.code >> 10), 4, &out);
+      AppendHex("\\u", 0xdc00 + (one.code & 0x3ff), 4, &out);
+    }
+  }
+  return out;
+}
+
+std::string ValidUtf8(std::string_view text) {
+  std::string out;
+  out.reserve(text.size());
+  while (!text.empty()) {
+    const Character one = FirstOf(text);
+    text.remove_prefix(one.bytes.size());
+    if (one.code == kStrayByte) {
+      out += "\xEF\xBF\xBD";
+    } else {
+      out += one.bytes;
+    }
+  }
+  return out;
+}
+
+}  // namespace sotto

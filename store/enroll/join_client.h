@@ -1,0 +1,55 @@
+// Asks the issuer of a join token for a certificate and the cluster key.
+#ifndef SOTTO_STORE_ENROLL_JOIN_CLIENT_H_
+#define SOTTO_STORE_ENROLL_JOIN_CLIENT_H_
+
+#include <chrono>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "gossip/base/member.h"
+#include "store/enroll/cluster_gift.h"
+#include "store/enroll/token.h"
+
+namespace sotto {
+
+struct Joined {
+  std::string cluster;
+  std::string certificate_pem;
+  std::string authority_pem, revoked_pem;  // whom members trust; empty `revoked_pem`: no list
+  std::string evicted;                     // the cluster record (crypto/pki/cluster_record.h)
+  std::vector<std::string> contacts;
+  std::vector<std::string> contact_names;  // in the same order; empty from release de741cc
+  bool is_check = false;            // the token was not used: no certificate, contacts or secrets
+  bool uses_kek = false;            // the inviting host has a key-encryption key
+  bool knows_previous_key = false;  // the cluster has certified JoinOptions::previous_key_pem
+  ClusterGift gift;
+  Endpoint found_at;  // the inviting host
+  Endpoint own;       // this host's address on the way there, without a port
+};
+
+// Overwrites the cluster key and the KEK.
+void WipeGift(Joined* joined);
+
+struct JoinOptions {
+  // Asks only whether joining would succeed. Release de741cc ignores this and admits the host.
+  bool check_only = false;
+  // The private key that this host has used so far. With it, a token for the host's name works
+  // while the members still see the host as alive.
+  std::string_view previous_key_pem = {};
+};
+
+// Tries the token's addresses in turn. `key_pem` lies on this host's disk already, so that a lost
+// answer can be asked for again. Blocks for DNS and then for `within` at most. While an issuer says
+// that it is busy, it retries for up to 30 times as long, and then fails with JOIN_BUSY.
+//   UNAVAILABLE JOIN_UNREACHABLE: nobody answered there, with the reason of each; GUEST_WRONG_HOST;
+//   what the host refuses with: TOKEN_ENDED, NAME_TAKEN, …; FAILED_PRECONDITION CLOCK_WRONG: this
+//   host's clock lies outside of the certificate's time.
+absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& name,
+                                 const std::string& key_pem, std::chrono::milliseconds within,
+                                 const JoinOptions& options = {});
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_ENROLL_JOIN_CLIENT_H_

@@ -1,0 +1,134 @@
+#include "store/files/file_judge.h"
+
+#include <grp.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
+#include <pwd.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto {
+namespace {
+
+constexpr size_t kAccessListBytesMax = 4096;
+
+// The groups of the daemon: this process's, and those of the user whose files it looks after.
+bool IsOurGroup(gid_t group, const FileRules& rules) {
+  if (group == getegid()) return true;
+  std::vector<gid_t> groups(static_cast<size_t>(std::max(getgroups(0, nullptr), 0)));
+  const int own = getgroups(static_cast<int>(groups.size()), groups.data());
+  groups.resize(static_cast<size_t>(std::max(own, 0)));
+  if (std::find(groups.begin(), groups.end(), group) != groups.end()) return true;
+  if (!rules.also_owner.has_value()) return false;
+  std::vector<char> space(16 * 1024);
+  passwd entry{};
+  passwd* found = nullptr;
+  getpwuid_r(*rules.also_owner, &entry, space.data(), space.size(), &found);
+  if (found == nullptr) return false;
+  groups.resize(1024);
+  int count = static_cast<int>(groups.size());
+  if (getgrouplist(found->pw_name, found->pw_gid, groups.data(), &count) < 0) return false;
+  groups.resize(static_cast<size_t>(count));
+  return std::find(groups.begin(), groups.end(), group) != groups.end();
+}
+
+// The file's access list; nothing where it has none beyond its mode.
+std::optional<std::vector<posix_acl_xattr_entry>> AccessListOf(int fd) {
+  std::array<char, kAccessListBytesMax> space{};
+  const ssize_t size = fgetxattr(fd, "system.posix_acl_access", space.data(), space.size());
+  constexpr size_t kHead = sizeof(posix_acl_xattr_header);
+  if (size < static_cast<ssize_t>(kHead)) return std::nullopt;
+  std::vector<posix_acl_xattr_entry> entries((static_cast<size_t>(size) - kHead) /
+                                             sizeof(posix_acl_xattr_entry));
+  memcpy(entries.data(), space.data() + kHead, entries.size() * sizeof(posix_acl_xattr_entry));
+  return entries;
+}
+
+// Whether root lets nobody read its file but root and the daemon. The mode's bits for the group are
+// the most that an access list gives.
+bool IsSharedWithUs(const struct stat& info, int fd, const FileRules& rules) {
+  // Root needs no group to read its own: 0440 was meant so, 0640 comes from a loose umask.
+  if (geteuid() == 0 && info.st_gid == 0 && (info.st_mode & S_IWUSR) != 0) return false;
+  const auto list = AccessListOf(fd);
+  if (!list.has_value()) return IsOurGroup(info.st_gid, rules);
+  return std::all_of(list->begin(), list->end(), [&](const posix_acl_xattr_entry& entry) {
+    if ((entry.e_perm & ACL_READ) == 0) return true;
+    if (entry.e_tag == ACL_USER) return IsTrustedOwner(entry.e_id, rules);
+    if (entry.e_tag == ACL_GROUP) return IsOurGroup(entry.e_id, rules);
+    return entry.e_tag != ACL_GROUP_OBJ || IsOurGroup(info.st_gid, rules);
+  });
+}
+
+}  // namespace
+
+std::string ErrorText(int error) {
+  std::array<char, 128> buffer{};
+  return strerror_r(error, buffer.data(), buffer.size());
+}
+
+std::string ModeText(mode_t mode) { return absl::StrFormat("%04o", mode & 07777); }
+
+absl::Status OpenError(const std::string& path, int error) {
+  if (error == ENOENT || error == ENOTDIR) {
+    return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+                      absl::StrCat(path, ": no such file"));
+  }
+  if (error == ENXIO) {
+    return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+                      absl::StrCat(path, ": is a socket or a device, not a regular file"));
+  }
+  return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
+                    absl::StrCat(path, ": cannot open the file: ", ErrorText(error)));
+}
+
+bool IsTrustedOwner(uid_t owner, const FileRules& rules) {
+  return owner == 0 || owner == geteuid() || owner == rules.also_owner;
+}
+
+absl::Status JudgeFolder(const std::string& folder, const struct stat& info,
+                         const FileRules& rules) {
+  if (!IsTrustedOwner(info.st_uid, rules)) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
+                      absl::StrCat(folder, ": the directory is owned by uid ", info.st_uid,
+                                   ", who could replace the secret in it"));
+  }
+  if ((info.st_mode & 022) != 0 && (info.st_mode & S_ISVTX) == 0) {
+    return CodedError(
+        absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
+        absl::StrCat(folder, ": other users can write to this directory (", ModeText(info.st_mode),
+                     ") and replace the secret in it. Run: chmod go-w ", folder));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status JudgeSecret(const std::string& path, const struct stat& info, int fd,
+                         const FileRules& rules) {
+  if (!IsTrustedOwner(info.st_uid, rules)) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRONG_OWNER",
+                      absl::StrCat(path, ": the file is owned by uid ", info.st_uid,
+                                   "; it must be owned by uid ", geteuid(), " or root"));
+  }
+  const mode_t open = info.st_mode & 077;
+  if (open == 0) return absl::OkStatus();
+  if (open == S_IRGRP && info.st_uid == 0 && fd >= 0 &&
+      (rules.root_may_share || IsSharedWithUs(info, fd, rules))) {
+    return absl::OkStatus();
+  }
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "SECRET_READABLE",
+      absl::StrCat(path, ": the file contains a secret but is accessible to group or others (",
+                   ModeText(info.st_mode), "). Run: chmod 0600 ", path));
+}
+
+}  // namespace sotto

@@ -1,0 +1,17 @@
+#include "store/files/revocation_file.h"
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "store/files/secret_text.h"
+
+namespace sotto {
+
+absl::StatusOr<std::string> ReadRevocationFile(const std::string& path) {
+  absl::StatusOr<std::string> pem = ReadPemFile(path, kRevocationBytesMax);
+  if (!pem.ok() || pem->size() <= kRevocationBytesMax) return pem;
+  return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+                    absl::StrCat(path, ": the revocation list is larger than ", kRevocationBytesMax,
+                                 " bytes when converted to PEM"));
+}
+
+}  // namespace sotto

@@ -1,0 +1,48 @@
+// The functions of libmariadb that mysql_sql.cc calls.
+#ifndef SOTTO_STORE_SQL_LIBMARIADB_H_
+#define SOTTO_STORE_SQL_LIBMARIADB_H_
+
+#include <mariadb/mysql.h>
+
+#include <cstdlib>
+
+#include "store/sql/client_library.h"
+
+namespace sotto {
+
+struct Libmariadb : ClientLibrary {
+  explicit Libmariadb(const char* file = "libmariadb.so.3") : ClientLibrary(file, "libmariadb3") {
+    if (!status().ok()) return;
+    // Read once, when the library starts: a default port and socket, and code to load.
+    for (const char* name : {"MYSQL_TCP_PORT", "MYSQL_UNIX_PORT", "MARIADB_UNIX_PORT",
+                             "LIBMYSQL_PLUGINS", "MARIADB_PLUGIN_DIR", "MYSQL_PWD"}) {
+      unsetenv(name);
+    }
+    if (mysql_server_init(0, nullptr, nullptr) != 0) Fail("its initialization failed");
+  }
+
+  SOTTO_CLIENT_FUNCTION(mariadb_connection);
+  SOTTO_CLIENT_FUNCTION(mysql_affected_rows);
+  SOTTO_CLIENT_FUNCTION(mysql_close);
+  SOTTO_CLIENT_FUNCTION(mysql_errno);
+  SOTTO_CLIENT_FUNCTION(mysql_error);
+  SOTTO_CLIENT_FUNCTION(mysql_fetch_fields);
+  SOTTO_CLIENT_FUNCTION(mysql_fetch_lengths);
+  SOTTO_CLIENT_FUNCTION(mysql_fetch_row);
+  SOTTO_CLIENT_FUNCTION(mysql_free_result);
+  SOTTO_CLIENT_FUNCTION(mysql_get_socket);
+  SOTTO_CLIENT_FUNCTION(mysql_init);
+  SOTTO_CLIENT_FUNCTION(mysql_num_fields);
+  SOTTO_CLIENT_FUNCTION(mysql_options);
+  SOTTO_CLIENT_FUNCTION(mysql_real_connect_cont);
+  SOTTO_CLIENT_FUNCTION(mysql_real_connect_start);
+  SOTTO_CLIENT_FUNCTION(mysql_real_query_cont);
+  SOTTO_CLIENT_FUNCTION(mysql_real_query_start);
+  SOTTO_CLIENT_FUNCTION(mysql_server_init);
+  SOTTO_CLIENT_FUNCTION(mysql_store_result_cont);
+  SOTTO_CLIENT_FUNCTION(mysql_store_result_start);
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_SQL_LIBMARIADB_H_

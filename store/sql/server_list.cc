@@ -1,0 +1,83 @@
+#include "store/sql/server_list.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/sql/host_lookup.h"
+
+namespace sotto {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+using Connection = absl::StatusOr<std::unique_ptr<SqlConnection>>;
+
+// What is left, in equal parts for `parts` things to do.
+SqlTime Share(SqlTime deadline, size_t parts) {
+  const SqlTime now = Clock::now();
+  return now + std::max(deadline - now, SqlTime::duration::zero()) / static_cast<int64_t>(parts);
+}
+
+// A name that has no address does not keep us from the others.
+absl::StatusOr<std::vector<ServerPlace>> PlacesOf(const StoreUrl& url, bool each_address,
+                                                  SqlTime deadline) {
+  if (url.hosts.empty()) return std::vector<ServerPlace>{{"", "", url.port}};
+  std::vector<ServerPlace> places;
+  absl::Status first;
+  // Among several, somebody has to be connected to as well.
+  const size_t parts = url.hosts.size() > 1 ? url.hosts.size() + 1 : 1;
+  for (size_t i = 0; i < url.hosts.size(); ++i) {
+    const StoreHost& host = url.hosts[i];
+    const auto addresses = LookUpHost(host.name, url.display, Share(deadline, parts - i));
+    if (!addresses.ok()) {
+      if (first.ok()) first = addresses.status();
+      continue;
+    }
+    for (const std::string& address : *addresses) {
+      places.push_back({host.name, each_address ? address : "", host.port});
+      if (!each_address) break;
+    }
+  }
+  if (places.empty()) return first;
+  return places;
+}
+
+std::vector<std::string_view> WishesOf(const StoreUrl& url, size_t places) {
+  if (url.session_attrs == "prefer-standby") return {"standby", "any"};
+  if (!url.session_attrs.empty()) return {url.session_attrs};
+  if (places > 1) return {"read-write", "any"};
+  return {"any"};
+}
+
+}  // namespace
+
+Connection ConnectToServers(const StoreUrl& url, bool each_address, SqlTime deadline,
+                            const ConnectToPlace& connect) {
+  SOTTO_ASSIGN_OR_RETURN(std::vector<ServerPlace> places, PlacesOf(url, each_address, deadline));
+  const std::vector<std::string_view> wishes = WishesOf(url, places.size());
+  absl::Status first;
+  for (size_t wish = 0; wish < wishes.size(); ++wish) {
+    const size_t wishes_after = wishes.size() - wish - 1;
+    std::vector<ServerPlace> refused;  // they answered, but not as it was wished
+    for (size_t i = 0; i < places.size(); ++i) {
+      SqlTime until = Share(deadline, places.size() - i + wishes_after);
+      if (url.connect_timeout.count() > 0) {
+        until = std::min(until, Clock::now() + url.connect_timeout);
+      }
+      Connection connection = connect(places[i], wishes[wish], until);
+      if (connection.ok()) return connection;
+      if (first.ok()) first = connection.status();
+      // The same password would be refused elsewhere, and be counted.
+      if (ErrorCode(connection.status()) == "DB_AUTH_FAILED") return connection;
+      if (ErrorCode(connection.status()) == "DB_READ_ONLY") refused.push_back(places[i]);
+    }
+    if (refused.empty()) break;
+    places = std::move(refused);
+  }
+  return first;
+}
+
+}  // namespace sotto

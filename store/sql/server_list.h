@@ -1,0 +1,41 @@
+// Which of the servers that a store's URL names is connected to.
+//
+// libpq's target_session_attrs decides where the URL has them. Where it does not, and there is a
+// choice, the first server that takes writes is taken, and where none does, the first that answers:
+// after a failover the list leads to the new primary. Each place has its share of the time that is
+// left, so that a silent one does not take that of those behind it.
+// Threads: as plain functions. Blocking until the deadline.
+#ifndef SOTTO_STORE_SQL_SERVER_LIST_H_
+#define SOTTO_STORE_SQL_SERVER_LIST_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "store/sql/sql.h"
+#include "store/sql/store_url.h"
+
+namespace sotto {
+
+struct ServerPlace {
+  std::string host;     // as in the URL; empty: a Unix socket
+  std::string address;  // one IP address of it
+  uint16_t port = 0;
+};
+
+// `attrs` as target_session_attrs: a server that does not have them is refused with DB_READ_ONLY.
+using ConnectToPlace = std::function<absl::StatusOr<std::unique_ptr<SqlConnection>>(
+    const ServerPlace&, std::string_view attrs, SqlTime deadline)>;
+
+// `each_address`: a host's addresses are places of their own; otherwise it is one place, without an
+// address. The error of the first place that was refused.
+absl::StatusOr<std::unique_ptr<SqlConnection>> ConnectToServers(const StoreUrl& url,
+                                                                bool each_address, SqlTime deadline,
+                                                                const ConnectToPlace& connect);
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_SQL_SERVER_LIST_H_

@@ -1,0 +1,69 @@
+// The URL of `[store] url`, taken apart:
+//
+//   sqlite:/absolute/path, sqlite:relative/path
+//   postgres://user@host[:port][,host[:port]…]/database    (or postgresql://)
+//     ?sslmode=verify-full|disable  ?sslrootcert=/file  ?host=/folder/of/the/socket  ?port=N
+//     ?target_session_attrs=…       ?connect_timeout=SECONDS
+//   mysql://user@host[:port][,host[:port]…]/database
+//     ?ssl-mode=VERIFY_IDENTITY|DISABLED  ?ssl-ca=/file  ?socket=/path
+//
+// and the other parameters of libpq and of Mattermost's DataSource (store_url_parameters.cc).
+// TLS with the server's certificate and name verified is the rule. Going without is accepted on
+// Unix sockets, and on loopback where it is asked for. A password never stands in a URL, nor in
+// any message of this file.
+#ifndef SOTTO_STORE_SQL_STORE_URL_H_
+#define SOTTO_STORE_SQL_STORE_URL_H_
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "store/sql/sql.h"
+
+namespace sotto {
+
+// The authorities that Debian's ca-certificates gathers: where the URL names none.
+inline constexpr std::string_view kSystemAuthorities = "/etc/ssl/certs/ca-certificates.crt";
+
+struct StoreHost {
+  std::string name;   // or an IP address
+  uint16_t port = 0;  // the server's default where the URL has none
+  friend bool operator==(const StoreHost&, const StoreHost&) = default;
+};
+
+struct StoreUrl {
+  SqlDialect dialect = SqlDialect::kSqlite;
+  std::string path;              // SQLite: the file
+  std::vector<StoreHost> hosts;  // servers that hold the same; none: a Unix socket
+  std::string socket;            // PostgreSQL: the folder of the socket; MySQL: the socket
+  uint16_t port = 0;             // of a Unix socket
+  std::string user;              // default: the name of this process's user
+  std::string database;
+  bool tls = false;
+  std::string ca_file;        // PEM, where `tls`
+  std::string session_attrs;  // as libpq's target_session_attrs; empty: see server_list.h
+  std::chrono::seconds connect_timeout{0};                     // for one host; 0: no limit
+  std::vector<std::pair<std::string, std::string>> for_libpq;  // as they are
+  std::string display;  // without user and parameters, but with the socket
+};
+
+// INVALID_ARGUMENT STORE_URL_INVALID, with what is wrong and what would be right.
+absl::StatusOr<StoreUrl> ParseStoreUrl(std::string_view url);
+
+// The path of an sqlite URL; STORE_URL_INVALID for the others.
+absl::StatusOr<std::string> SqlitePath(std::string_view url);
+
+// `url` without user name, password and parameters: fit for a log, whatever was typed.
+std::string RedactStoreUrl(std::string_view url);
+
+// What to write in the place of a URL that is none, as lines of [store]: the same database, as far
+// as it can be told. `sqlite_url` stands for a file.
+std::string StoreUrlFix(std::string_view url, std::string_view sqlite_url);
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_SQL_STORE_URL_H_

@@ -1,0 +1,121 @@
+#include "store/sql/store_url_parameters.h"
+
+#include <span>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/edit_distance.h"
+
+namespace sotto {
+namespace {
+
+using Kind = UrlParameterKind;
+
+struct Row {
+  std::string_view name;
+  Kind kind;
+  std::string_view why = {};
+};
+
+constexpr std::string_view kNoClientCertificate =
+    "sotto authenticates to the database with a password, not a client certificate; remove this "
+    "parameter";
+constexpr std::string_view kOfTheRole =
+    "set it for the role on the server instead: ALTER ROLE name SET setting = value";
+constexpr std::string_view kNoRevocation =
+    "sotto does not read revocation lists for the database's CA; remove this parameter";
+
+constexpr Row kOfPostgres[] = {
+    {"connect_timeout", Kind::kKnown},
+    {"dbname", Kind::kKnown},
+    {"host", Kind::kKnown},
+    {"port", Kind::kKnown},
+    {"sslmode", Kind::kKnown},
+    {"sslrootcert", Kind::kKnown},
+    {"target_session_attrs", Kind::kKnown},
+    {"user", Kind::kKnown},
+    {"application_name", Kind::kForLibpq},
+    {"channel_binding", Kind::kForLibpq},
+    {"keepalives", Kind::kForLibpq},
+    {"keepalives_count", Kind::kForLibpq},
+    {"keepalives_idle", Kind::kForLibpq},
+    {"keepalives_interval", Kind::kForLibpq},
+    {"ssl_max_protocol_version", Kind::kForLibpq},
+    {"ssl_min_protocol_version", Kind::kForLibpq},
+    {"tcp_user_timeout", Kind::kForLibpq},
+    {"binary_parameters", Kind::kIdle},
+    {"client_encoding", Kind::kIdle},
+    {"fallback_application_name", Kind::kIdle},
+    {"gssencmode", Kind::kIdle},
+    {"load_balance_hosts", Kind::kIdle},
+    {"sslcompression", Kind::kIdle},
+    {"sslnegotiation", Kind::kIdle},
+    {"sslsni", Kind::kIdle},
+    {"hostaddr", Kind::kRefused, "sotto resolves the host by its name; remove this parameter"},
+    {"options", Kind::kRefused, kOfTheRole},
+    {"search_path", Kind::kRefused, kOfTheRole},
+    {"service", Kind::kRefused,
+     "sotto does not read service files; put the user, host and database in the URL"},
+    {"sslcert", Kind::kRefused, kNoClientCertificate},
+    {"sslcrl", Kind::kRefused, kNoRevocation},
+    {"sslcrldir", Kind::kRefused, kNoRevocation},
+    {"sslkey", Kind::kRefused, kNoClientCertificate},
+    {"statement_timeout", Kind::kRefused,
+     "sotto sets its own timeout for each statement; remove this parameter"},
+};
+
+constexpr Row kOfMysql[] = {
+    {"connect_timeout", Kind::kKnown},
+    {"socket", Kind::kKnown},
+    {"ssl-ca", Kind::kKnown},
+    {"ssl-mode", Kind::kKnown},
+    {"tls", Kind::kKnown},
+    {"allowNativePasswords", Kind::kIdle},
+    {"charset", Kind::kIdle},
+    {"checkConnLiveness", Kind::kIdle},
+    {"clientFoundRows", Kind::kIdle},
+    {"collation", Kind::kIdle},
+    {"columnsWithAlias", Kind::kIdle},
+    {"interpolateParams", Kind::kIdle},
+    {"loc", Kind::kIdle},
+    {"maxAllowedPacket", Kind::kIdle},
+    {"multiStatements", Kind::kIdle},
+    {"parseTime", Kind::kIdle},
+    {"readTimeout", Kind::kIdle},
+    {"rejectReadOnly", Kind::kIdle},
+    {"timeout", Kind::kIdle},
+    {"writeTimeout", Kind::kIdle},
+    {"ssl-cert", Kind::kRefused, kNoClientCertificate},
+    {"ssl-crl", Kind::kRefused, kNoRevocation},
+    {"ssl-key", Kind::kRefused, kNoClientCertificate},
+};
+
+std::span<const Row> RowsOf(SqlDialect dialect) {
+  return dialect == SqlDialect::kMysql ? std::span<const Row>(kOfMysql) : kOfPostgres;
+}
+
+}  // namespace
+
+UrlParameter FindUrlParameter(SqlDialect dialect, std::string_view name) {
+  for (const Row& row : RowsOf(dialect)) {
+    if (row.name == name) return {row.kind, row.why};
+  }
+  return {};
+}
+
+std::string NearUrlParameters(SqlDialect dialect, std::string_view name) {
+  std::string_view nearest;
+  size_t least = 4;
+  std::string all;
+  for (const Row& row : RowsOf(dialect)) {
+    if (row.kind != Kind::kKnown) continue;
+    absl::StrAppend(&all, all.empty() ? "the supported parameters are " : ", ",
+                    std::string(row.name));
+    const size_t distance = EditDistance(name, row.name);
+    if (distance >= least) continue;
+    least = distance;
+    nearest = row.name;
+  }
+  return nearest.empty() ? all : absl::StrCat("did you mean \"", std::string(nearest), "\"?");
+}
+
+}  // namespace sotto
