@@ -8,7 +8,7 @@ import unittest
 import xml.etree.ElementTree as ElementTree
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from house import core_sources, count_tests, purity, tidy_rules  # noqa: E402
+from house import core_sources, count_tests, purity, tidy_rules, unity_names  # noqa: E402
 
 
 def messages(path, text, **kwargs):
@@ -188,6 +188,22 @@ class Core(unittest.TestCase):
             self.assertEqual(files, ["gossip/base/check.h", "gossip/protocol/protocol.h",
                                      "gossip/protocol/time.h"])
             self.assertEqual(outside, ["//tools/deps:absl"])
+
+
+class UnityNames(unittest.TestCase):
+    def clashes(self, **texts):
+        return [path for path, _ in unity_names.check(
+            {path.replace("_", "/") + ".cc": f"namespace {{\n{text}\n}}  // namespace\n"
+             for path, text in texts.items()})]
+
+    def test_overloads_in_one_directory_are_reported(self):
+        self.assertEqual(self.clashes(store_a="int F(int a);", store_b="int F(bool a);"),
+                         ["store/b.cc"])
+
+    def test_aliases_tests_and_other_directories_are_allowed(self):
+        self.assertEqual(self.clashes(store_a="using A = int;", store_b="using A = int;"), [])
+        self.assertEqual(self.clashes(store_a="int F();", store_keys_b="int F();"), [])
+        self.assertEqual(self.clashes(tests_a="int F();", tests_b="int F();"), [])
 
 
 class Purity(unittest.TestCase):

@@ -1,24 +1,44 @@
-"""Which sources clang-tidy can read as one file. Nearly all of its time goes into the headers,
-which the sources of a folder share."""
+"""Groups sources that clang-tidy can read as one file.
+
+Nearly all of its time goes to the headers, which the sources of a module share.
+"""
 
 import os
 import re
 
-SOURCES_MAX = 20
+SOURCES_MAX = 40
 
 # As clang-format writes it, what a namespace defines begins in the first column.
 _DEFINITION = re.compile(
     r"^(?!namespace|TEST|INSTANTIATE)\w[^(={\[\n]*?[ *&](\w+)(?: final)?(?:[({\[;]| [={:])", re.M)
+_UNNAMED_NAMESPACE = re.compile(r"^namespace \{\n(.*?)^\}  // namespace$", re.M | re.S)
+_ALIAS = re.compile(r"^using [^;]*;", re.M)
 
 
 def defined_names(text: str) -> set[str]:
-    """A good guess: one that is missed costs time, since its batch is then split and read again."""
-    return set(_DEFINITION.findall(text))
+    """A guess. An alias does not count, because C++ allows the same one twice."""
+    return set(_DEFINITION.findall(_ALIAS.sub("", text)))
+
+
+def file_local_names(text: str) -> set[str]:
+    return defined_names("".join(_UNNAMED_NAMESPACE.findall(text)))
+
+
+def isolated(path: str, text: str) -> str:
+    """Gives a test's file-local names their own namespace, as tests/support/test_group.bzl does."""
+    if not path.endswith("_test.cc"):
+        return text
+    name = os.path.basename(path).removesuffix(".cc")
+    return _UNNAMED_NAMESPACE.sub(lambda m: f"namespace {{ namespace {name} {{\n{m[1]}}} }}", text)
 
 
 def batches(texts: dict[str, str]) -> list[list[str]]:
-    """The paths in groups, each of one folder and with no name defined twice."""
-    names = {path: defined_names(text) for path, text in texts.items()}
+    """The paths in groups, each of one directory and with no name defined twice.
+
+    A missed name costs time, because its batch is then split and read again.
+    """
+    names = {path: defined_names(_UNNAMED_NAMESPACE.sub("", text) if path.endswith("_test.cc")
+                                 else text) for path, text in texts.items()}
 
     def fits(path: str, batch: list[str]) -> bool:
         return (len(batch) < SOURCES_MAX and os.path.dirname(path) == os.path.dirname(batch[0])

@@ -13,13 +13,17 @@ sys.path.insert(0, TOOLS)
 from house import lint_batches  # noqa: E402
 
 
+def lint_files(cache: str, *paths: pathlib.Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([f"{TOOLS}/lint", *paths], check=False, text=True,
+                          stdout=subprocess.PIPE, env={**os.environ, "XDG_CACHE_HOME": cache})
+
+
 def lint(**sources: str) -> subprocess.CompletedProcess[str]:
     with tempfile.TemporaryDirectory() as folder:
         paths = [pathlib.Path(folder, f"{name}.cc") for name in sources]
         for path in paths:
             path.write_text(sources[path.stem], encoding="utf-8")
-        return subprocess.run([f"{TOOLS}/lint", *paths], check=False, text=True,
-                              stdout=subprocess.PIPE)
+        return lint_files(folder, *paths)
 
 
 class Together(unittest.TestCase):
@@ -44,6 +48,25 @@ class Together(unittest.TestCase):
                  "a/3.cc": "struct Row {\n", "b/4.cc": ""}
         self.assertEqual(lint_batches.batches(texts),
                          [["a/1.cc", "a/3.cc"], ["a/2.cc"], ["b/4.cc"]])
+
+    def test_two_tests_may_define_the_same_name(self) -> None:
+        text = "namespace {\nint One() { return 1; }\n}  // namespace\n"
+        done = lint(a_test=text, b_test=text)
+        self.assertEqual(done.returncode, 0, done.stdout)
+        self.assertNotIn("splitting", done.stdout)
+
+
+class Cache(unittest.TestCase):
+    def test_a_source_is_checked_again_when_its_header_changes(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            source, header = pathlib.Path(folder, "a.cc"), pathlib.Path(folder, "a.h")
+            source.write_text('#include "a.h"\nint Two() { return kOne + 1; }\n', encoding="utf-8")
+            header.write_text("constexpr int kOne = 1;\n", encoding="utf-8")
+            self.assertEqual(lint_files(folder, source).returncode, 0)
+            self.assertEqual(len(os.listdir(f"{folder}/sotto/passed")), 1)
+            header.write_text("", encoding="utf-8")
+            for _ in range(2):  # a failure is never remembered
+                self.assertEqual(lint_files(folder, source).returncode, 1)
 
 
 if __name__ == "__main__":
