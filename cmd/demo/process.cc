@@ -1,10 +1,7 @@
 #include "cmd/demo/process.h"
 
 #include <fcntl.h>
-#include <grp.h>
-#include <sched.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,6 +14,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
+#include "gossip/base/subprocess.h"
 
 extern char** environ;
 
@@ -25,11 +24,10 @@ namespace sotto {
 namespace {
 
 constexpr std::chrono::milliseconds kReapPoll{5};
-constexpr int kExecFailed = 127;
 
-absl::Status StartError(std::string_view what) {
+absl::Status StartError(std::string_view what, int error) {
   return CodedError(absl::StatusCode::kInternal, "PROCESS_START_FAILED",
-                    absl::StrCat(std::string(what), ": ", std::strerror(errno)));
+                    absl::StrCat(std::string(what), ": ", std::strerror(error)));
 }
 
 std::vector<std::string> EnvironmentOf(const ChildProcess::Options& options) {
@@ -41,66 +39,33 @@ std::vector<std::string> EnvironmentOf(const ChildProcess::Options& options) {
   return out;
 }
 
-std::vector<char*> Pointers(std::vector<std::string>& texts) {
-  std::vector<char*> out;
-  for (std::string& text : texts) out.push_back(text.data());
-  out.push_back(nullptr);
-  return out;
-}
-
-// Between fork and exec: only what is safe in a child of a process with threads.
-[[noreturn]] void BecomeChild(char* const* argv, char* const* env, int in, int out, pid_t parent,
-                              const ChildProcess::Options& options) {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (getppid() != parent) _exit(kExecFailed);
-  // A group of its own: a terminal's Ctrl-C is for us, who then end our children in order.
-  setpgid(0, 0);
-  dup2(in, STDIN_FILENO);
-  dup2(out, STDOUT_FILENO);
-  dup2(out, STDERR_FILENO);
-  if (options.net_namespace >= 0 && setns(options.net_namespace, CLONE_NEWNET) != 0) {
-    _exit(kExecFailed);
-  }
-  if (options.uid.has_value()) {
-    const uid_t uid = *options.uid;
-    const gid_t gid = uid;
-    if (setgroups(0, nullptr) != 0 || setgid(gid) != 0 || setuid(uid) != 0) _exit(kExecFailed);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);  // a change of the user clears it
-  }
-  sigset_t none;
-  sigemptyset(&none);
-  sigprocmask(SIG_SETMASK, &none, nullptr);
-  signal(SIGINT, SIG_DFL);
-  signal(SIGTERM, SIG_DFL);
-  signal(SIGHUP, SIG_DFL);
-  signal(SIGPIPE, SIG_DFL);
-  execve(argv[0], argv, env);
-  _exit(kExecFailed);
-}
-
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Start(const Options& options) {
-  std::vector<std::string> argv_texts = options.argv, env_texts = EnvironmentOf(options);
-  const std::vector<char*> argv = Pointers(argv_texts), env = Pointers(env_texts);
-  const int in = options.input >= 0 ? fcntl(options.input, F_DUPFD_CLOEXEC, 0)
-                                    : open("/dev/null", O_RDONLY | O_CLOEXEC);
-  const std::string& path = options.output.empty() ? std::string("/dev/null") : options.output;
-  const int out = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-  if (in < 0 || out < 0) {
-    absl::Status failed = StartError(absl::StrCat("cannot open ", path));
-    if (in >= 0) close(in);
-    if (out >= 0) close(out);
-    return failed;
+  const std::string path = options.output.empty() ? "/dev/null" : options.output;
+  const Descriptor in(options.input >= 0 ? fcntl(options.input, F_DUPFD_CLOEXEC, 0)
+                                         : open("/dev/null", O_RDONLY | O_CLOEXEC));
+  const Descriptor out(open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  if (!in.ok() || !out.ok()) {
+    const int error = errno;
+    return StartError(absl::StrCat("cannot open ", path), error);
   }
-  const pid_t parent = getpid();
-  const pid_t pid = fork();
-  if (pid == 0) BecomeChild(argv.data(), env.data(), in, out, parent, options);
-  const absl::Status failed = pid < 0 ? StartError("fork") : absl::OkStatus();
-  close(in);
-  close(out);
-  if (!failed.ok()) return failed;
-  return std::unique_ptr<ChildProcess>(new ChildProcess(pid));
+  const StartedSubprocess child = StartSubprocess({
+      .argv = options.argv,
+      .environment = EnvironmentOf(options),
+      .stdin_fd = in.get(),
+      .stdout_fd = out.get(),
+      .stderr_fd = out.get(),
+      // Ctrl-C must reach only the demo, which then stops its children in order.
+      .group = SubprocessOptions::Group::kNewGroup,
+      .signals = SubprocessOptions::Signals::kResetTermination,
+      .dies_with_parent = true,
+      .uid = options.uid,
+      .net_namespace_fd = options.net_namespace,
+      .wait_for_exec = false,
+  });
+  if (child.error != 0) return StartError("fork", child.error);
+  return std::unique_ptr<ChildProcess>(new ChildProcess(child.pid));
 }
 
 ChildProcess::~ChildProcess() {

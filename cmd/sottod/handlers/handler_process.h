@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto {
 
@@ -22,14 +23,13 @@ namespace sotto {
 class StopSignal {
  public:
   StopSignal();
-  ~StopSignal();
   StopSignal(const StopSignal&) = delete;
   StopSignal& operator=(const StopSignal&) = delete;
   void Stop();
-  int fd() const { return fd_; }  // readable once stopped
+  int fd() const { return fd_.get(); }  // readable once stopped
 
  private:
-  int fd_;
+  Descriptor fd_;
 };
 
 struct ProgramRun {

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <pwd.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -32,8 +31,10 @@
 #include "crypto/pki/certificate_request.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/subprocess.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 #include "store/open_store.h"
@@ -81,27 +82,25 @@ std::string LogOf(const HostPlace& place) { return place.state_dir + "/sottod.lo
 
 // Its process id. It goes on when this command has ended.
 absl::StatusOr<pid_t> Detach(const HostPlace& place) {
-  const std::string log = LogOf(place);
-  posix_spawn_file_actions_t files;
-  posix_spawnattr_t how;
-  posix_spawn_file_actions_init(&files);
-  posix_spawnattr_init(&how);
-  posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addopen(&files, 1, log.c_str(),
-                                   O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW, 0600);
-  posix_spawn_file_actions_adddup2(&files, 1, 2);
-  posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSID);
-  std::vector<std::string> words = StartLine(place);
-  std::vector<char*> argv;
-  for (std::string& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
-  pid_t pid = 0;
-  const int failed = posix_spawnp(&pid, argv[0], &files, &how, argv.data(), environ);
-  posix_spawn_file_actions_destroy(&files);
-  posix_spawnattr_destroy(&how);
-  if (failed == 0) return pid;
-  return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
-                    "cannot start " + words[0] + ": " + std::strerror(failed));
+  const std::vector<std::string> words = StartLine(place);
+  const auto failed = [&words](int error) {
+    return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+                      "cannot start " + words[0] + ": " + std::strerror(error));
+  };
+  const Descriptor input(open("/dev/null", O_RDONLY | O_CLOEXEC));
+  if (!input.ok()) return failed(errno);
+  const std::string path = LogOf(place);
+  const Descriptor log(
+      open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (!log.ok()) return failed(errno);
+  const StartedSubprocess child = StartSubprocess({.argv = words,
+                                                   .search_path = true,
+                                                   .stdin_fd = input.get(),
+                                                   .stdout_fd = log.get(),
+                                                   .stderr_fd = log.get(),
+                                                   .group = SubprocessOptions::Group::kNewSession});
+  if (child.error != 0) return failed(child.error);
+  return child.pid;
 }
 
 // What a log says last of an error; else its last line.
