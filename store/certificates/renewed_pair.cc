@@ -5,13 +5,12 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -19,10 +18,6 @@ namespace {
 
 constexpr char kFor[] = "in place of ";
 constexpr std::string_view kKeyBegins = "-----BEGIN PRIVATE KEY-----";
-
-std::string LastLineFor(std::string_view text) {
-  return absl::StrFormat("crc32 %08x\n", Crc32(text));
-}
 
 // Null: the pair is not usable.
 CertificateRef LeafOf(const PemPair& pair) {
@@ -51,11 +46,11 @@ absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std:
   };
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes read, ReadSecretFile(path, {.also_owner = also_owner}));
   const std::string_view file(reinterpret_cast<const char*>(read.view().data()), read.size());
-  const std::string_view text = file.substr(0, file.rfind('\n', file.size() - 2) + 1);
+  const std::string_view text = StripChecksum(file).value_or("");
   const size_t begin = text.find('\n') + 1;
   const size_t key = text.find(kKeyBegins);
   // A damaged certificate may still parse, but no member would accept it.
-  if (file.substr(text.size()) != LastLineFor(text) || key == text.npos) return damaged();
+  if (!text.ends_with('\n') || key == text.npos) return damaged();
   if (text.substr(0, begin) != absl::StrCat(kFor, configured, "\n")) {
     return CodedError(
         absl::StatusCode::kNotFound, "FILE_MISSING",
@@ -87,7 +82,7 @@ std::string UseRenewedPair(const std::string& state_dir, PemPair* pair,
 absl::Status KeepRenewedPair(const std::string& state_dir, const std::string& configured,
                              const PemPair& renewed) {
   std::string text = absl::StrCat(kFor, configured, "\n", renewed.certificate_pem, renewed.key_pem);
-  text += LastLineFor(text);
+  AppendChecksum(&text);
   const absl::Status written = AtomicWrite(RenewedPairPath(state_dir), text, 0600);
   WipeText(&text);
   return written;

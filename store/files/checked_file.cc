@@ -11,23 +11,36 @@ namespace {
 
 constexpr size_t kChecksumLineBytes = sizeof("crc32 00000000\n") - 1;
 
+std::string ChecksumLine(std::string_view text) {
+  return absl::StrFormat("crc32 %08x\n", Crc32(text));
+}
+
 absl::Status Corrupt(const std::string& message) {
   return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", message);
 }
 
 }  // namespace
 
+void AppendChecksum(std::string* text) { *text += ChecksumLine(*text); }
+
+std::optional<std::string_view> StripChecksum(std::string_view text) {
+  if (text.size() < kChecksumLineBytes) return std::nullopt;
+  const std::string_view content = text.substr(0, text.size() - kChecksumLineBytes);
+  if (!text.ends_with(ChecksumLine(content))) return std::nullopt;
+  return content;
+}
+
 std::string WithChecksum(std::string_view header, std::string_view body) {
   std::string text = absl::StrCat(std::string(header), "\n", std::string(body));
-  absl::StrAppendFormat(&text, "crc32 %08x\n", Crc32(text));
+  AppendChecksum(&text);
   return text;
 }
 
 absl::StatusOr<std::string> CheckedBody(std::string_view header, std::string_view text) {
-  const size_t frame = header.size() + 1 + kChecksumLineBytes;
-  if (text.size() >= frame) {
-    const std::string_view body = text.substr(header.size() + 1, text.size() - frame);
-    if (WithChecksum(header, body) == text) return std::string(body);
+  const std::string first_line = absl::StrCat(std::string(header), "\n");
+  const std::optional<std::string_view> content = StripChecksum(text);
+  if (content.has_value() && content->starts_with(first_line)) {
+    return std::string(content->substr(first_line.size()));
   }
   return Corrupt("the file is truncated or its checksum is wrong");
 }

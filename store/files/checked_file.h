@@ -6,6 +6,7 @@
 
 #include <sys/types.h>
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -13,6 +14,11 @@
 #include "absl/status/statusor.h"
 
 namespace sotto {
+
+// Appends the checksum line. Use these two for text with secrets: they make no temporary copy.
+void AppendChecksum(std::string* text);
+// The text before the checksum line. Returns nothing if that line is missing or wrong.
+std::optional<std::string_view> StripChecksum(std::string_view text);
 
 // `header`, then `body` (whole lines), then the checksum of both.
 std::string WithChecksum(std::string_view header, std::string_view body);

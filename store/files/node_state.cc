@@ -14,12 +14,11 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_folder.h"
 
@@ -82,14 +81,13 @@ bool ParseRemoved(const std::string& text, KeyGenerations* keys) {
 std::string NodeState::Format(const std::string& cluster, const std::string& name,
                               const Memory& memory) {
   const int version = !memory.removed_keys.empty() ? 3 : memory.key_generation > 0 ? 2 : 1;
-  std::string text = absl::StrCat("sotto-node-state ", version, "\ncluster ", cluster, "\nname ",
-                                  name, "\nboot-number ", memory.boot_number, "\n");
-  if (version >= 2) absl::StrAppend(&text, "key-generation ", memory.key_generation, "\n");
+  std::string body = absl::StrCat("cluster ", cluster, "\nname ", name, "\nboot-number ",
+                                  memory.boot_number, "\n");
+  if (version >= 2) absl::StrAppend(&body, "key-generation ", memory.key_generation, "\n");
   if (version >= 3) {
-    absl::StrAppend(&text, "removed-keys ", RemovedText(memory.removed_keys), "\n");
+    absl::StrAppend(&body, "removed-keys ", RemovedText(memory.removed_keys), "\n");
   }
-  absl::StrAppendFormat(&text, "crc32 %08x\n", Crc32(text));
-  return text;
+  return WithChecksum(absl::StrCat("sotto-node-state ", version), body);
 }
 
 bool NodeState::Parse(const std::string& text, std::string* cluster, std::string* name,

@@ -7,13 +7,12 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/crc32.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/statement.h"
+#include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -89,14 +88,13 @@ absl::Status PeerBook::Save() {
 }
 
 std::string PeerBook::Format() const {
-  std::string text = absl::StrCat(kHead, "\ncluster ", cluster_, "\nnode ", name_, "\nstate ",
+  std::string body = absl::StrCat("cluster ", cluster_, "\nnode ", name_, "\nstate ",
                                   left_ ? "left" : "member", "\n");
   for (const auto& [name, peer] : peers_) {
-    absl::StrAppend(&text, "peer ", name, " ", peer.seen_unix_s, " ", AddressesText(peer.addresses),
+    absl::StrAppend(&body, "peer ", name, " ", peer.seen_unix_s, " ", AddressesText(peer.addresses),
                     "\n");
   }
-  absl::StrAppendFormat(&text, "crc32 %08x\n", Crc32(text));
-  return text;
+  return WithChecksum(kHead, body);
 }
 
 // One line of what follows the head; false if it says nothing that could be meant.

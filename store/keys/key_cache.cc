@@ -8,15 +8,14 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "crypto/base64.h"
 #include "crypto/kek/envelope.h"
 #include "crypto/kek/kek_box.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -33,10 +32,9 @@ struct Head {
 };
 
 std::string Format(const Head& head) {
-  std::string text = absl::StrCat("sotto-key-cache 1\ncluster ", head.cluster, "\nnode ", head.node,
-                                  "\nkek ", head.kek, "\nbox ", head.box, "\n");
-  absl::StrAppendFormat(&text, "crc32 %08x\n", Crc32(text));
-  return text;
+  return WithChecksum("sotto-key-cache 1",
+                      absl::StrCat("cluster ", head.cluster, "\nnode ", head.node, "\nkek ",
+                                   head.kek, "\nbox ", head.box, "\n"));
 }
 
 std::string After(const std::string& line, std::string_view prefix) {

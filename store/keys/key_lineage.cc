@@ -6,13 +6,12 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "crypto/base64.h"
 #include "crypto/hkdf.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -106,7 +105,7 @@ std::string KeyLineage::Format() const {
     absl::StrAppend(&text, ToString(id), " ", known.number, " ",
                     EncodeBase64(known.secret->secret().view()), "\n");
   }
-  absl::StrAppendFormat(&text, "crc32 %08x\n", Crc32(text));
+  AppendChecksum(&text);
   return text;
 }
 
