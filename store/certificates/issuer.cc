@@ -63,12 +63,8 @@ absl::Status CheckTrustedAuthority(std::string_view authority_pem, std::string_v
 
 AuthorityLock::AuthorityLock(const std::string& folder)
     : fd_(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)) {
-  while (fd_ >= 0 && flock(fd_, LOCK_EX) != 0 && errno == EINTR) {
+  while (fd_.ok() && flock(fd_.get(), LOCK_EX) != 0 && errno == EINTR) {
   }
-}
-
-AuthorityLock::~AuthorityLock() {
-  if (fd_ >= 0) close(fd_);
 }
 
 Issuer::Issuer(std::string folder, std::string evicted, PemPair authority)

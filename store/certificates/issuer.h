@@ -16,6 +16,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto {
 
@@ -37,12 +38,11 @@ absl::Status CheckIssuedName(std::string_view name);
 class AuthorityLock {
  public:
   explicit AuthorityLock(const std::string& folder);
-  ~AuthorityLock();
   AuthorityLock(const AuthorityLock&) = delete;
   AuthorityLock& operator=(const AuthorityLock&) = delete;
 
  private:
-  const int fd_;
+  const Descriptor fd_;
 };
 
 // FAILED_PRECONDITION ISSUER_NOT_TRUSTED: who trusts `ca_pem` takes nothing that this authority

@@ -35,16 +35,15 @@ absl::Status Unwritable(const absl::Status& cause) {
 }
 
 // The lock's descriptor.
-absl::StatusOr<int> TakeLock(const std::string& folder) {
+absl::StatusOr<Descriptor> TakeLock(const std::string& folder) {
   const std::string path = absl::StrCat(folder, "/", kLockName);
-  const int fd = open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-  if (fd < 0) {
+  Descriptor fd(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (!fd.ok()) {
     return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
                       absl::StrCat(path, ": cannot open the lock file (errno ", errno, ")"));
   }
-  if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+  if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
     const int error = errno;
-    close(fd);
     if (error == EWOULDBLOCK) {
       return CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
                         absl::StrCat(folder, ": another sottod is using this state directory"));
@@ -110,10 +109,6 @@ bool NodeState::Parse(const std::string& text, std::string* cluster, std::string
   return Format(*cluster, *name, *memory) == text;
 }
 
-NodeState::~NodeState() {
-  if (lock_fd_ >= 0) close(lock_fd_);
-}
-
 absl::StatusOr<std::unique_ptr<NodeState>> NodeState::Open(const std::string& folder,
                                                            std::string_view cluster,
                                                            std::string_view name) {
@@ -174,11 +169,8 @@ absl::StatusOr<NodeState::Memory> NodeState::Read(const std::string& folder,
 
 bool NodeState::IsInUse(const std::string& folder) {
   const std::string path = absl::StrCat(folder, "/", kLockName);
-  const int fd = open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-  if (fd < 0) return false;
-  const bool is_held = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-  close(fd);
-  return is_held;
+  const Descriptor fd(open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+  return fd.ok() && flock(fd.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }
 
 uint32_t NodeState::boot_number() const {

@@ -21,6 +21,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/keyring.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto {
 
@@ -53,7 +54,6 @@ class NodeState {
                                      std::string_view name);
   // Whether a process holds the folder's lock.
   static bool IsInUse(const std::string& folder);
-  ~NodeState();
   NodeState(const NodeState&) = delete;
   NodeState& operator=(const NodeState&) = delete;
 
@@ -91,7 +91,7 @@ class NodeState {
 
   std::string folder_, cluster_, name_;
   absl::Status recovered_;
-  int lock_fd_ = -1;
+  Descriptor lock_fd_;
   mutable std::mutex mutex_;  // guards what follows, and the file
   Memory memory_;
 };

@@ -2,7 +2,6 @@
 
 #include <poll.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include <algorithm>
 
@@ -17,9 +16,7 @@ constexpr std::chrono::seconds kListenAgain{30};
 
 }  // namespace
 
-KeyWaker::KeyWaker() : fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) { SOTTO_CHECK(fd_ >= 0); }
-
-KeyWaker::~KeyWaker() { close(fd_); }
+KeyWaker::KeyWaker() : fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) { SOTTO_CHECK(fd_.ok()); }
 
 void KeyWaker::Ring(KeyWake wake) {
   const auto wanted = static_cast<int64_t>(wake);
@@ -27,12 +24,12 @@ void KeyWaker::Ring(KeyWake wake) {
   while ((held < 0 || wanted < held) && !wish_ms_.compare_exchange_weak(held, wanted)) {
   }
   // A counter that is full has woken already.
-  static_cast<void>(eventfd_write(fd_, 1));
+  static_cast<void>(eventfd_write(fd_.get(), 1));
 }
 
 void KeyWaker::Stop() {
   stopped_ = true;
-  static_cast<void>(eventfd_write(fd_, 1));
+  static_cast<void>(eventfd_write(fd_.get(), 1));
 }
 
 KeyWaker::Clock::time_point KeyWaker::Due(Clock::time_point last,
@@ -56,13 +53,13 @@ void KeyWaker::Wait(Clock::time_point last, std::chrono::milliseconds interval, 
 void KeyWaker::Sleep(Clock::time_point until, Database* database, const std::string& cluster) {
   if (database != nullptr && database->dialect() == SqlDialect::kPostgres) Listen(database);
   if (listener_ == nullptr) {
-    pollfd wait{fd_, POLLIN, 0};
+    pollfd wait{fd_.get(), POLLIN, 0};
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - Clock::now());
     poll(&wait, 1, static_cast<int>(std::clamp<int64_t>(left.count(), 0, 60'000)));
     return;
   }
   const absl::StatusOr<std::optional<SqlNotification>> note =
-      listener_->WaitForNotification(until, fd_);
+      listener_->WaitForNotification(until, fd_.get());
   if (!note.ok()) {
     listener_ = nullptr;
     return;
@@ -84,7 +81,7 @@ void KeyWaker::Listen(Database* database) {
 
 void KeyWaker::Drain() {
   eventfd_t ignored = 0;
-  static_cast<void>(eventfd_read(fd_, &ignored));
+  static_cast<void>(eventfd_read(fd_.get(), &ignored));
 }
 
 }  // namespace sotto

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "gossip/base/descriptor.h"
 #include "store/sql/database.h"
 
 namespace sotto {
@@ -30,7 +31,6 @@ class KeyWaker {
   using Clock = std::chrono::steady_clock;
 
   KeyWaker();
-  ~KeyWaker();
   KeyWaker(const KeyWaker&) = delete;
   KeyWaker& operator=(const KeyWaker&) = delete;
 
@@ -53,7 +53,7 @@ class KeyWaker {
   void Listen(Database* database);
   void Drain();
 
-  const int fd_;                      // an eventfd
+  const Descriptor fd_;               // an eventfd
   std::atomic<int64_t> wish_ms_{-1};  // the most urgent KeyWake since the last Wait; -1: none
   std::atomic<bool> stopped_{false};
   std::unique_ptr<SqlConnection> listener_;
