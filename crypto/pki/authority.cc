@@ -31,11 +31,11 @@ using internal::OpenSslFree;
 using internal::X509CrlPtr;
 using internal::X509Ptr;
 
-using ExtensionPtr = std::unique_ptr<X509_EXTENSION, OpenSslFree<X509_EXTENSION_free>>;
+using internal::ExtensionPtr;
 using BitStringPtr = std::unique_ptr<ASN1_BIT_STRING, OpenSslFree<ASN1_BIT_STRING_free>>;
-using IntegerPtr = std::unique_ptr<ASN1_INTEGER, OpenSslFree<ASN1_INTEGER_free>>;
+using internal::IntegerPtr;
 using TimePtr = std::unique_ptr<ASN1_TIME, OpenSslFree<ASN1_TIME_free>>;
-using BnPtr = std::unique_ptr<BIGNUM, OpenSslFree<BN_free>>;
+using internal::BnPtr;
 
 absl::Status Failed(std::string_view what) { return internal::MakeFailed(what); }
 
@@ -165,7 +165,7 @@ std::unique_ptr<GENERAL_NAME, OpenSslFree<GENERAL_NAME_free>> UriName(std::strin
 }
 
 absl::Status AddUri(X509* x509, std::string_view uri) {
-  const std::unique_ptr<GENERAL_NAMES, OpenSslFree<GENERAL_NAMES_free>> names(GENERAL_NAMES_new());
+  const internal::GeneralNamesPtr names(GENERAL_NAMES_new());
   auto name = UriName(uri);
   if (!names || !name || sk_GENERAL_NAME_push(names.get(), name.get()) <= 0) {
     return Failed("cannot add the URI to the certificate");

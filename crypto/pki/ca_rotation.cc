@@ -24,7 +24,7 @@ constexpr char kRetired[] = "ca-retired";
 constexpr char kCross[] = "ca-cross";
 constexpr char kLockOut[] = "ca-lock-out";
 
-using ExtensionPtr = std::unique_ptr<X509_EXTENSION, internal::OpenSslFree<X509_EXTENSION_free>>;
+using internal::ExtensionPtr;
 
 // The subject and key of `successor`, issued by `ca`. The CAs of a cluster have the same subject,
 // so the result is self-issued and does not count against the path length of 0 (RFC 5280, 6.1.4).

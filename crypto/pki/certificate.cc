@@ -9,6 +9,7 @@
 #include <ctime>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/held_certificates.h"
@@ -115,6 +116,15 @@ absl::StatusOr<int64_t> UnixTime(const ASN1_TIME* time) {
   return static_cast<int64_t>(timegm(&tm));
 }
 
+std::string IntegerHex(const ASN1_INTEGER* number) {
+  const BnPtr value(number != nullptr ? ASN1_INTEGER_to_BN(number, nullptr) : nullptr);
+  char* hex = value ? BN_bn2hex(value.get()) : nullptr;
+  if (hex == nullptr) return "";
+  std::string text = absl::AsciiStrToLower(hex);
+  OPENSSL_free(hex);
+  return text;
+}
+
 std::string NameText(const X509_NAME* name) {
   const BioPtr bio(BIO_new(BIO_s_mem()));
   if (!bio || X509_NAME_print_ex(bio.get(), name, 0, XN_FLAG_RFC2253) < 0) return "";
@@ -124,10 +134,8 @@ std::string NameText(const X509_NAME* name) {
 }
 
 absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509) {
-  const auto free_names = [](GENERAL_NAMES* names) { GENERAL_NAMES_free(names); };
-  const std::unique_ptr<GENERAL_NAMES, decltype(free_names)> names(
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(x509, NID_subject_alt_name, nullptr, nullptr)),
-      free_names);
+  const GeneralNamesPtr names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(x509, NID_subject_alt_name, nullptr, nullptr)));
   ERR_clear_error();
   std::string uri;
   int count = 0;
@@ -154,8 +162,6 @@ absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509) {
 
 namespace {
 
-using BnPtr = std::unique_ptr<BIGNUM, internal::OpenSslFree<BN_free>>;
-
 constexpr std::string_view kScheme = "sotto://";
 
 absl::Status Unreadable(std::string_view what) {
@@ -180,7 +186,7 @@ std::string EcdsaDer(std::string_view raw, const BIGNUM* order) {
       BN_cmp(s.get(), half.get()) > 0) {
     return "";
   }
-  const std::unique_ptr<ECDSA_SIG, internal::OpenSslFree<ECDSA_SIG_free>> sig(ECDSA_SIG_new());
+  const internal::EcdsaSigPtr sig(ECDSA_SIG_new());
   if (!sig || ECDSA_SIG_set0(sig.get(), r.get(), s.get()) != 1) return "";
   (void)r.release();
   (void)s.release();
@@ -328,16 +334,7 @@ std::string Certificate::IssuerText() const {
 }
 
 std::string Certificate::SerialHex() const {
-  const std::unique_ptr<BIGNUM, internal::OpenSslFree<BN_free>> serial(
-      ASN1_INTEGER_to_BN(X509_get0_serialNumber(native_->x509.get()), nullptr));
-  char* hex = serial ? BN_bn2hex(serial.get()) : nullptr;
-  if (hex == nullptr) return "";
-  std::string text(hex);
-  OPENSSL_free(hex);
-  for (char& c : text) {
-    if (c >= 'A' && c <= 'F') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return text;
+  return internal::IntegerHex(X509_get0_serialNumber(native_->x509.get()));
 }
 
 std::string Certificate::PublicKeyDer() const {
@@ -360,8 +357,7 @@ bool Certificate::VerifySignature(std::string_view message, std::string_view sig
   if (!is_ec && !internal::IsEd25519(key)) return false;
   std::string der;
   if (is_ec) {
-    const std::unique_ptr<EC_GROUP, internal::OpenSslFree<EC_GROUP_free>> group(
-        EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
+    const internal::EcGroupPtr group(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
     if (!group) return false;
     der = EcdsaDer(signature, EC_GROUP_get0_order(group.get()));
     if (der.empty()) return false;

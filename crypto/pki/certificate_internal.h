@@ -68,6 +68,8 @@ absl::StatusOr<EvpPkeyPtr> PrivateKeyFromPem(std::string_view pem);
 CertificateRef CertificateOf(X509* x509);
 
 absl::StatusOr<int64_t> UnixTime(const ASN1_TIME* time);
+// Lowercase hexadecimal digits. Empty if `number` is null.
+std::string IntegerHex(const ASN1_INTEGER* number);
 std::string NameText(const X509_NAME* name);
 
 // A serial number that tells when the host was let in: this mark, that moment in milliseconds, and

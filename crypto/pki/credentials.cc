@@ -20,11 +20,9 @@ absl::Status SignFailed() {
 // DER to r || s with the low s: of the two signatures (r, s) and (r, n - s), one is ours.
 absl::StatusOr<std::string> EcdsaRaw(std::string_view der) {
   const auto* at = reinterpret_cast<const uint8_t*>(der.data());
-  const std::unique_ptr<ECDSA_SIG, internal::OpenSslFree<ECDSA_SIG_free>> sig(
-      d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size())));
-  const std::unique_ptr<EC_GROUP, internal::OpenSslFree<EC_GROUP_free>> group(
-      EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
-  const std::unique_ptr<BIGNUM, internal::OpenSslFree<BN_free>> low(BN_new());
+  const internal::EcdsaSigPtr sig(d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size())));
+  const internal::EcGroupPtr group(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
+  const internal::BnPtr low(BN_new());
   if (!sig || !group || !low) return SignFailed();
   const BIGNUM* order = EC_GROUP_get0_order(group.get());
   const BIGNUM* s = ECDSA_SIG_get0_s(sig.get());

@@ -22,9 +22,8 @@
 namespace sotto {
 namespace {
 
-using internal::OpenSslFree;
-using SslCtxPtr = std::unique_ptr<SSL_CTX, OpenSslFree<SSL_CTX_free>>;
-using SslPtr = std::unique_ptr<SSL, OpenSslFree<SSL_free>>;
+using internal::SslCtxPtr;
+using internal::SslPtr;
 
 constexpr size_t kLengthBytes = 4;
 constexpr size_t kSessionBytes = 32;

@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/pem_text.h"
@@ -52,22 +51,12 @@ absl::StatusOr<X509CrlPtr> ReadOne(const PemBlock& block) {
       MessageOf(DamagedPemBlock(block, "it cannot be parsed as a revocation list")));
 }
 
-std::string HexOf(const ASN1_INTEGER* number) {
-  const std::unique_ptr<BIGNUM, OpenSslFree<BN_free>> value(
-      number != nullptr ? ASN1_INTEGER_to_BN(number, nullptr) : nullptr);
-  char* hex = value ? BN_bn2hex(value.get()) : nullptr;
-  if (hex == nullptr) return "";
-  const std::string text = absl::AsciiStrToLower(hex);
-  OPENSSL_free(hex);
-  return text;
-}
-
 RevocationListInfo DescribeOne(X509_CRL* crl) {
   RevocationListInfo info;
   info.issuer = NameText(X509_CRL_get_issuer(crl));
-  const std::unique_ptr<ASN1_INTEGER, OpenSslFree<ASN1_INTEGER_free>> number(
+  const IntegerPtr number(
       static_cast<ASN1_INTEGER*>(X509_CRL_get_ext_d2i(crl, NID_crl_number, nullptr, nullptr)));
-  info.number = HexOf(number.get());
+  info.number = IntegerHex(number.get());
   info.this_update_unix_s = UnixTime(X509_CRL_get0_lastUpdate(crl)).value_or(0);
   info.next_update_unix_s = UnixTime(X509_CRL_get0_nextUpdate(crl)).value_or(0);
   info.revoked = static_cast<size_t>(std::max(0, sk_X509_REVOKED_num(X509_CRL_get_REVOKED(crl))));

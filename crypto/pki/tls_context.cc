@@ -17,8 +17,8 @@ namespace sotto {
 namespace {
 
 using internal::BioPtr;
-using SslCtxPtr = std::unique_ptr<SSL_CTX, internal::OpenSslFree<SSL_CTX_free>>;
-using SslPtr = std::unique_ptr<SSL, internal::OpenSslFree<SSL_free>>;
+using internal::SslCtxPtr;
+using internal::SslPtr;
 
 constexpr char kSuites[] =
     "TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256";
