@@ -11,9 +11,7 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
-#include <cstdint>
 #include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -68,10 +66,6 @@ inline std::string DrainOpenSslErrors() {
 inline absl::Status OpenSslError(absl::StatusCode kind, std::string_view code,
                                  std::string_view what) {
   return CodedError(kind, code, std::string(what) + ": " + DrainOpenSslErrors());
-}
-
-inline std::span<const uint8_t> BytesOf(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
 
 }  // namespace sotto::internal

@@ -13,6 +13,7 @@
 #include <set>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/config/address_flags.h"
@@ -47,10 +48,6 @@ bool IsLinkLocal(const Endpoint& ip) {
   return !IsV4(ip) && ip.ip[0] == 0xfe && (ip.ip[1] & 0xc0) == 0x80;
 }
 
-bool Contains(const std::vector<Endpoint>& ips, const Endpoint& ip) {
-  return std::find(ips.begin(), ips.end(), ip) != ips.end();
-}
-
 std::vector<HostView::Address> InterfaceAddresses() {
   const FlaggedAddresses flagged = ReadFlaggedAddresses();
   std::vector<HostView::Address> out;
@@ -60,9 +57,10 @@ std::vector<HostView::Address> InterfaceAddresses() {
   for (const ifaddrs* at = list; at != nullptr; at = at->ifa_next) {
     const std::optional<Endpoint> ip = FromSockaddr(at->ifa_addr);
     if (!ip.has_value() || (at->ifa_flags & IFF_UP) == 0) continue;
-    if (Contains(flagged.tentative, *ip)) continue;
+    if (absl::c_linear_search(flagged.tentative, *ip)) continue;
     out.push_back({at->ifa_name, *ip,
-                   IsLinkLocal(*ip) || IsLinkLocalV4(*ip) || Contains(flagged.short_lived, *ip)});
+                   IsLinkLocal(*ip) || IsLinkLocalV4(*ip) ||
+                       absl::c_linear_search(flagged.short_lived, *ip)});
   }
   return out;
 }

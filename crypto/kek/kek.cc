@@ -9,6 +9,7 @@
 #include "crypto/hkdf.h"
 #include "crypto/keyring.h"
 #include "crypto/openssl_internal.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"

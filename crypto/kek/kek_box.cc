@@ -12,6 +12,7 @@
 #include "crypto/hkdf.h"
 #include "crypto/openssl_internal.h"
 #include "crypto/secure_random.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"

@@ -8,6 +8,7 @@
 #include "crypto/kek/kek_box.h"
 #include "crypto/openssl_internal.h"
 #include "crypto/secure_random.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {

@@ -12,6 +12,7 @@
 #include "crypto/kek/kek_box.h"
 #include "crypto/openssl_internal.h"
 #include "crypto/pki/certificate_internal.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 

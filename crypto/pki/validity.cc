@@ -3,11 +3,12 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <ctime>
 #include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/time/civil_time.h"
 #include "crypto/pki/certificate_internal.h"
 
 namespace sotto {
@@ -21,12 +22,9 @@ constexpr int64_t kRootAlarmS = 3 * 365 * kDayS;
 constexpr int64_t kListAlarmS = 14 * kDayS;
 
 std::string Day(int64_t unix_s) {
-  const auto time = static_cast<time_t>(unix_s);
-  std::tm parts = {};
-  char text[32] = {};
-  gmtime_r(&time, &parts);
-  const size_t size = std::strftime(text, sizeof text, "%Y-%m-%d", &parts);
-  return std::string(text, size);
+  // absl::FormatTime would add a library that programs must link.
+  const absl::CivilSecond time = absl::CivilSecond(1970) + unix_s;
+  return absl::StrFormat("%d-%02d-%02d", time.year(), time.month(), time.day());
 }
 
 std::string Left(int64_t seconds) {

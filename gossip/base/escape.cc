@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <iterator>
 
+#include "absl/strings/str_cat.h"
+
 namespace sotto {
 namespace {
 
@@ -55,12 +57,6 @@ Character FirstOf(std::string_view text) {
   return {code, text.substr(0, length)};
 }
 
-void AppendHex(const char* start, uint32_t value, int digits, std::string* out) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  *out += start;
-  while (digits-- > 0) *out += kDigits[value >> (4 * digits) & 15];
-}
-
 // The letter after the backslash, or 0.
 char ShortForm(uint32_t code) {
   return code == '\n' ? 'n' : code == '\t' ? 't' : code == '\r' ? 'r' : '\0';
@@ -83,13 +79,14 @@ std::string EscapeWith(std::string_view text, Manner manner) {
     } else if (one.code == '\\' && manner.double_backslash) {
       out += "\\\\";
     } else if (one.code < 0x20 || one.code == 0x7f || one.code == kStrayByte) {
-      AppendHex("\\x", static_cast<unsigned char>(one.bytes[0]), 2, &out);
+      absl::StrAppend(&out, "\\x",
+                      absl::Hex(static_cast<unsigned char>(one.bytes[0]), absl::kZeroPad2));
     } else if (one.code < 0x80 || (!manner.only_ascii && !IsHidden(one.code))) {
       out += one.bytes;
     } else if (one.code < 0x10000) {
-      AppendHex("\\u", one.code, 4, &out);
+      absl::StrAppend(&out, "\\u", absl::Hex(one.code, absl::kZeroPad4));
     } else {
-      AppendHex("\\U", one.code, 8, &out);
+      absl::StrAppend(&out, "\\U", absl::Hex(one.code, absl::kZeroPad8));
     }
   }
   return out;
@@ -141,10 +138,10 @@ std::string EscapeJson(std::string_view json) {
     } else if (one.code != 0x7f && (one.code < 0x80 || !IsHidden(one.code))) {
       out += one.bytes;
     } else if (one.code < 0x10000) {
-      AppendHex("\\u", one.code, 4, &out);
+      absl::StrAppend(&out, "\\u", absl::Hex(one.code, absl::kZeroPad4));
     } else {
-      AppendHex("\\u", 0xd7c0 + (one.code >> 10), 4, &out);
-      AppendHex("\\u", 0xdc00 + (one.code & 0x3ff), 4, &out);
+      absl::StrAppend(&out, "\\u", absl::Hex(0xd7c0 + (one.code >> 10), absl::kZeroPad4));
+      absl::StrAppend(&out, "\\u", absl::Hex(0xdc00 + (one.code & 0x3ff), absl::kZeroPad4));
     }
   }
   return out;

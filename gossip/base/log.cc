@@ -1,9 +1,9 @@
 #include "gossip/base/log.h"
 
+#include "absl/strings/str_cat.h"
+
 namespace sotto {
 namespace {
-
-constexpr char kHexDigits[] = "0123456789abcdef";
 
 bool NeedsQuotes(std::string_view text) {
   if (text.empty()) return true;
@@ -30,13 +30,9 @@ void AppendEscaped(std::string* out, std::string_view text) {
     } else if (c == '\r') {
       *out += "\\r";
     } else if (c < ' ' || c == 0x7f || is_c1) {
-      *out += "\\x";
-      *out += kHexDigits[c >> 4];
-      *out += kHexDigits[c & 15];
+      absl::StrAppend(out, "\\x", absl::Hex(c, absl::kZeroPad2));
       if (is_c1) {
-        *out += "\\x";
-        *out += kHexDigits[next >> 4];
-        *out += kHexDigits[next & 15];
+        absl::StrAppend(out, "\\x", absl::Hex(next, absl::kZeroPad2));
         ++i;
       }
     } else {

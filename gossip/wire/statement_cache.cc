@@ -6,17 +6,11 @@
 #include <utility>
 
 #include "crypto/sha256.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
-namespace {
-
-std::span<const uint8_t> AsBytes(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
-}
-
-}  // namespace
 
 size_t StatementCache::HashOf::operator()(const Hash256& hash) const {
   size_t value = 0;
@@ -131,7 +125,7 @@ absl::StatusOr<std::vector<StatementRef>> StatementCache::AddCertificate(std::st
   if (const auto known = store_->FindTrusted(Sha256(der), now_unix_s, &why)) {
     return ReleaseFor(*known);
   }
-  absl::StatusOr<CertificateRef> certificate = Certificate::FromDer(AsBytes(der));
+  absl::StatusOr<CertificateRef> certificate = Certificate::FromDer(internal::BytesOf(der));
   if (!certificate.ok()) return certificate.status();
   return AddCertificate(*certificate, now_unix_s);
 }

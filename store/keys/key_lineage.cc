@@ -9,6 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "crypto/base64.h"
 #include "crypto/hkdf.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
@@ -20,15 +21,11 @@ namespace {
 constexpr char kKnownKeysHeader[] = "sotto-known-keys 1";
 constexpr char kKnownKeysFileName[] = "/known-keys";
 
-std::span<const uint8_t> BytesOf(const std::string& text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
-}
-
 // Nothing of the key follows from it, and no frame is sealed with it.
 absl::StatusOr<KekRef> DeriveSecret(const ClusterKey& key) {
   SecretBytes secret(Kek::kKeyBytes);
   SOTTO_RETURN_IF_ERROR(HkdfSha256(key.secret().view(), {},
-                                   BytesOf(absl::StrCat("sotto/1 pass", key.cluster())),
+                                   internal::BytesOf(absl::StrCat("sotto/1 pass", key.cluster())),
                                    secret.mutable_view()));
   return Kek::Create(std::move(secret), /*allow_weak=*/true);
 }

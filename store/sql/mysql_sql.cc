@@ -623,9 +623,7 @@ class MysqlDriver : public SqlDriver {
   absl::Status ConnectError(MYSQL* mysql) const {
     const unsigned number = lib_.mysql_errno(mysql);
     if (number == 1045 && password_.empty()) {
-      return DbError(absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED", url_.display,
-                     absl::StrCat("the server requires a password for \"", url_.user,
-                                  "\", but store.password_file is not set"));
+      return internal::DbPasswordMissing(url_.display, url_.user);
     }
     const absl::Status status =
         FromNumber(number, url_.display, FirstLine(lib_.mysql_error(mysql)), false);

@@ -530,9 +530,7 @@ class PostgresDriver : public SqlDriver {
     const absl::Status status = ConnectError(lib_.PQerrorMessage(conn), url_.display);
     if (ErrorCode(status) != "DB_AUTH_FAILED") return status;
     if (password_.empty() && lib_.PQconnectionUsedPassword(conn) != 0) {
-      return DbError(status.code(), "DB_AUTH_FAILED", url_.display,
-                     absl::StrCat("the server requires a password for \"", url_.user,
-                                  "\", but store.password_file is not set"));
+      return internal::DbPasswordMissing(url_.display, url_.user);
     }
     return internal::WithPasswordDoubt(status, password_);
   }

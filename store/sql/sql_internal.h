@@ -31,6 +31,12 @@ inline absl::Status DbLost(std::string_view where, std::string_view why) {
                  absl::StrCat("the connection was lost: ", std::string(why)));
 }
 
+inline absl::Status DbPasswordMissing(std::string_view where, const std::string& user) {
+  return DbError(absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED", where,
+                 absl::StrCat("the server requires a password for \"", user,
+                              "\", but store.password_file is not set"));
+}
+
 // From now to `deadline`; never negative.
 inline std::chrono::milliseconds LeftUntil(SqlTime deadline) {
   const auto left =
