@@ -14,12 +14,11 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_folder.h"
 
@@ -36,16 +35,15 @@ absl::Status Unwritable(const absl::Status& cause) {
 }
 
 // The lock's descriptor.
-absl::StatusOr<int> TakeLock(const std::string& folder) {
+absl::StatusOr<Descriptor> TakeLock(const std::string& folder) {
   const std::string path = absl::StrCat(folder, "/", kLockName);
-  const int fd = open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-  if (fd < 0) {
+  Descriptor fd(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (!fd.ok()) {
     return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
                       absl::StrCat(path, ": cannot open the lock file (errno ", errno, ")"));
   }
-  if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+  if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
     const int error = errno;
-    close(fd);
     if (error == EWOULDBLOCK) {
       return CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
                         absl::StrCat(folder, ": another sottod is using this state directory"));
@@ -82,14 +80,13 @@ bool ParseRemoved(const std::string& text, KeyGenerations* keys) {
 std::string NodeState::Format(const std::string& cluster, const std::string& name,
                               const Memory& memory) {
   const int version = !memory.removed_keys.empty() ? 3 : memory.key_generation > 0 ? 2 : 1;
-  std::string text = absl::StrCat("sotto-node-state ", version, "\ncluster ", cluster, "\nname ",
-                                  name, "\nboot-number ", memory.boot_number, "\n");
-  if (version >= 2) absl::StrAppend(&text, "key-generation ", memory.key_generation, "\n");
+  std::string body = absl::StrCat("cluster ", cluster, "\nname ", name, "\nboot-number ",
+                                  memory.boot_number, "\n");
+  if (version >= 2) absl::StrAppend(&body, "key-generation ", memory.key_generation, "\n");
   if (version >= 3) {
-    absl::StrAppend(&text, "removed-keys ", RemovedText(memory.removed_keys), "\n");
+    absl::StrAppend(&body, "removed-keys ", RemovedText(memory.removed_keys), "\n");
   }
-  absl::StrAppendFormat(&text, "crc32 %08x\n", Crc32(text));
-  return text;
+  return WithChecksum(absl::StrCat("sotto-node-state ", version), body);
 }
 
 bool NodeState::Parse(const std::string& text, std::string* cluster, std::string* name,
@@ -110,10 +107,6 @@ bool NodeState::Parse(const std::string& text, std::string* cluster, std::string
     return false;
   }
   return Format(*cluster, *name, *memory) == text;
-}
-
-NodeState::~NodeState() {
-  if (lock_fd_ >= 0) close(lock_fd_);
 }
 
 absl::StatusOr<std::unique_ptr<NodeState>> NodeState::Open(const std::string& folder,
@@ -176,11 +169,8 @@ absl::StatusOr<NodeState::Memory> NodeState::Read(const std::string& folder,
 
 bool NodeState::IsInUse(const std::string& folder) {
   const std::string path = absl::StrCat(folder, "/", kLockName);
-  const int fd = open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-  if (fd < 0) return false;
-  const bool is_held = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-  close(fd);
-  return is_held;
+  const Descriptor fd(open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+  return fd.ok() && flock(fd.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }
 
 uint32_t NodeState::boot_number() const {
