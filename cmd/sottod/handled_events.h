@@ -15,8 +15,8 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/log.h"
+#include "gossip/protocol/events/event_store.h"
 #include "gossip/protocol/said.h"
-#include "gossip/protocol/user_events.h"
 
 namespace sotto {
 

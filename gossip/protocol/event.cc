@@ -48,7 +48,7 @@ std::string_view ToString(EventKind kind) {
 
 std::string LeaderOf(const std::vector<MemberInfo>& members) {
   for (const MemberInfo& member : members) {
-    if (member.state <= MemberState::kSuspect) return member.name;
+    if (IsLiving(member.state)) return member.name;
   }
   return "";
 }

@@ -53,6 +53,11 @@ struct Event {
   std::string detail;           // a few words where the kind does not say it all
 };
 
+// Whether a member in this state still counts as part of the cluster.
+constexpr bool IsLiving(MemberState state) {
+  return state == MemberState::kAlive || state == MemberState::kSuspect;
+}
+
 // What somebody claims who has said nothing.
 const std::shared_ptr<const AliveClaims>& NoClaims();
 

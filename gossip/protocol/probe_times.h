@@ -37,6 +37,11 @@ inline Duration FirstTimeout(const ProtocolOptions& options, std::optional<Durat
   return rtt ? std::clamp(*rtt * 4, least, options.probe_timeout) : options.probe_timeout;
 }
 
+// How long a probe stays open after the host refused its stream. A relayed ack may be on its way.
+inline Duration WaitAfterRefusal(const ProtocolOptions& options) {
+  return options.probe_timeout / 20;
+}
+
 // How long a member goes on being suspect after its host has refused a stream, since no process has
 // the port: one that is back within 2 s is not called dead.
 inline Duration RefusedPatience(const ProtocolOptions& options) {

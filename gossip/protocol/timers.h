@@ -35,10 +35,7 @@ enum class TimerKind : uint8_t {
   kCensus,
   kBootRetry,
   kLeaveEnd,
-  kEventSync,
-  kCoalesce,
-  kQuery,
-  kAnswers,
+  kExtension,  // id: the extension's index and its own timer number (extension.h)
 };
 
 // What comes round by itself in a cluster at rest: nobody waits for it.

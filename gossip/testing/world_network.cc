@@ -71,8 +71,7 @@ std::optional<uint32_t> World::AddressOf(const Statement& alive) const {
 
 void World::Transmit(Node& from, const SendPacket& send) {
   std::optional<MemberInfo> held = from.core->Find(send.to->subject);
-  bool living =
-      held && (held->state == MemberState::kAlive || held->state == MemberState::kSuspect);
+  bool living = held && IsLiving(held->state);
   invariants_.OnSend(from.index, send, size(), living);
   std::optional<uint32_t> to = AddressOf(*send.to);
   if (!to) return Fail("scenario", from.name + " sends to no address", {from.index});

@@ -28,9 +28,9 @@
 #include "crypto/keyring.h"
 #include "gossip/base/member.h"
 #include "gossip/protocol/action.h"
+#include "gossip/protocol/events/event_store.h"
 #include "gossip/protocol/messages.h"
 #include "gossip/protocol/set_hash.h"
-#include "gossip/protocol/user_events.h"
 
 namespace sotto {
 

@@ -16,7 +16,7 @@
 #include "crypto/frame_codec.h"
 #include "crypto/tls_context.h"
 #include "gossip/network/stream_channel.h"
-#include "gossip/protocol/user_events.h"
+#include "gossip/protocol/events/event_store.h"
 #include "gossip/wire/wire.h"
 #include "tests/gossip/node_fixture.h"
 

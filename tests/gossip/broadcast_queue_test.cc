@@ -1,5 +1,5 @@
 // Which statements leave first, how often, and what replaces what.
-#include "gossip/protocol/broadcast_queue.h"
+#include "gossip/protocol/dissemination/broadcast_queue.h"
 
 #include <algorithm>
 #include <map>

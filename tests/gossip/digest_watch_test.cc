@@ -1,5 +1,5 @@
 // When a difference of digests is worth a sync, and when it is not.
-#include "gossip/protocol/digest_watch.h"
+#include "gossip/protocol/events/digest_watch.h"
 
 #include <gtest/gtest.h>
 

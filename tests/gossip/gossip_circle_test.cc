@@ -1,5 +1,5 @@
 // To whom news is passed on: few members at a time, each as likely as any other.
-#include "gossip/protocol/gossip_circle.h"
+#include "gossip/protocol/dissemination/gossip_circle.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // How often a joiner asks its contact. What it does with the answers: protocol_join_test.cc.
-#include "gossip/protocol/joining.h"
+#include "gossip/protocol/sync/joining.h"
 
 #include <gtest/gtest.h>
 

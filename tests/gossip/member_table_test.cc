@@ -1,5 +1,5 @@
 // Rows of a table are found by name, number and boot id, whatever came and went before.
-#include "gossip/protocol/member_table.h"
+#include "gossip/protocol/membership/member_table.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 #include <map>
 #include <string>
 
-#include "gossip/protocol/on_demand.h"
+#include "gossip/protocol/membership/on_demand.h"
 #include "gossip/protocol/rng.h"
 
 namespace sotto {

@@ -4,11 +4,11 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/protocol/census.h"
-#include "gossip/protocol/doubters.h"
-#include "gossip/protocol/hearing.h"
-#include "gossip/protocol/local_health.h"
-#include "gossip/protocol/send_trouble.h"
+#include "gossip/protocol/detector/census.h"
+#include "gossip/protocol/detector/doubters.h"
+#include "gossip/protocol/detector/hearing.h"
+#include "gossip/protocol/detector/local_health.h"
+#include "gossip/protocol/detector/send_trouble.h"
 #include "gtest/gtest.h"
 
 namespace sotto {

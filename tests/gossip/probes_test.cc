@@ -1,11 +1,11 @@
 // The books of pings: our own probes, and those that are sent for others.
-#include "gossip/protocol/probes.h"
+#include "gossip/protocol/detector/probes.h"
 
 #include <cstdint>
 #include <optional>
 #include <vector>
 
-#include "gossip/protocol/relays.h"
+#include "gossip/protocol/detector/relays.h"
 #include "gtest/gtest.h"
 
 namespace sotto {

@@ -1,11 +1,10 @@
 // Bookkeeping of queries: who is expected, what is new, what is sent again.
-#include "gossip/protocol/queries.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "gossip/protocol/user_events.h"
+#include "gossip/protocol/events/event_store.h"
+#include "gossip/protocol/events/query_tables.h"
 #include "gossip/testing/fake_signer.h"
 
 namespace sotto {

@@ -8,8 +8,8 @@
 #include <set>
 #include <vector>
 
-#include "gossip/protocol/probe_order.h"
-#include "gossip/protocol/retry_list.h"
+#include "gossip/protocol/detector/probe_order.h"
+#include "gossip/protocol/sync/retry_list.h"
 #include "gossip/testing/fake_signer.h"
 #include "gtest/gtest.h"
 

@@ -1,6 +1,6 @@
 // The merge rule, by enumeration: what a row holds depends on the set of statements that ever came,
 // not on their order, their number or the rows they came through.
-#include "gossip/protocol/row.h"
+#include "gossip/protocol/membership/row.h"
 
 #include <algorithm>
 #include <map>

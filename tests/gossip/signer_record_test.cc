@@ -1,5 +1,5 @@
 // Whose accusations count.
-#include "gossip/protocol/signer_record.h"
+#include "gossip/protocol/detector/signer_record.h"
 
 #include <string>
 

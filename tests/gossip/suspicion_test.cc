@@ -1,6 +1,6 @@
 // The timings of suspicion against Lifeguard's formula and the tables that memberlist's suite pins
 // down.
-#include "gossip/protocol/suspicion.h"
+#include "gossip/protocol/membership/suspicion.h"
 
 #include <string>
 

@@ -1,6 +1,4 @@
 // The store of user events as a set that merges, and what coalescing holds back.
-#include "gossip/protocol/user_events.h"
-
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -9,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "gossip/protocol/events/event_store.h"
 #include "gossip/protocol/rng.h"
 #include "gossip/testing/fake_signer.h"
 

@@ -1,0 +1,66 @@
+#include "gossip/protocol/detector/census.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sotto {
+
+void Census::Begin(Instant now, uint64_t nonce, std::vector<uint32_t> asked, size_t living,
+                   size_t ephemeral, bool counts_self) {
+  after_ = now + kEvery;
+  began_ = now;
+  round_ = 0;
+  nonce_ = nonce;
+  living_ = living;
+  voters_ = asked.size() - ephemeral;
+  counts_self_ = counts_self;
+  asked_ = std::move(asked);
+}
+
+void Census::Close() {
+  asked_.clear();
+  nonce_ = 0;
+}
+
+bool Census::IsAck(uint32_t member, uint64_t nonce) const {
+  return nonce != 0 && nonce == nonce_ &&
+         std::find(asked_.begin(), asked_.end(), member) != asked_.end();
+}
+
+bool Census::TakeStreams(bool is_answered) {
+  if (is_answered || round_ != 1) return false;
+  stream_nonce_ = nonce_;
+  return true;
+}
+
+bool Census::EndRound(Instant now, const Heard& heard, size_t known) {
+  const size_t votes = heard.members - heard.ephemeral;
+  const bool most =
+      heard.members * 4 >= asked_.size() * 3 && votes * 4 >= voters_ * 3 && heard.answers;
+  if (!most && ++round_ < kRounds) return false;
+  // Of those who were alive here when it began: some may have been declared dead since.
+  const size_t reached = (counts_self_ ? 1 : 0) + (voters_ == 0 ? 0 : living_ * votes / voters_);
+  Close();
+  is_unanswered_ = heard.anybody && !heard.answers;
+  few_answer_ = reached * 2 < known;
+  if (few_answer_) after_ = now + kAgain;
+  return true;
+}
+
+bool Census::EndByStream() {
+  if (!IsOpen()) return false;
+  Close();
+  few_answer_ = false;
+  return true;
+}
+
+bool Census::Void(Instant now) {
+  Close();
+  is_unanswered_ = false;
+  if (few_answer_) after_ = now;
+  return few_answer_;
+}
+
+void Census::HurryNext() { after_ = std::min(after_, began_ + kAgain); }
+
+}  // namespace sotto

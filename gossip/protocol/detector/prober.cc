@@ -1,0 +1,302 @@
+#include "gossip/protocol/detector/prober.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "gossip/protocol/probe_times.h"
+
+namespace sotto {
+namespace {
+
+constexpr Duration kAppPingTimeout = Duration::Minutes(1);
+
+}  // namespace
+
+// ---- the schedule -------------------------------------------------------------------------------
+
+void Prober::Start() {
+  const auto arm_within = [this](TimerKind kind, Duration most) {
+    ctx_.Arm(kind, ctx_.now + ctx_.probe_rng.Between(Duration(), most));
+  };
+  const ProtocolOptions& options = ctx_.options;
+  if (!options.quick_checks) return arm_within(TimerKind::kProbeTick, options.probe_interval);
+  arm_within(TimerKind::kWatchTick, WatchPace(options));
+  arm_within(TimerKind::kProbeTick, RandomProbePace(options));
+}
+
+// The health score does not slow this timer, because acks are what improves the score.
+void Prober::OnRingTimer() {
+  ctx_.Arm(TimerKind::kWatchTick, ctx_.now + WatchPace(ctx_.options));
+  if (!ctx_.self.IsParticipating()) return;
+  if (MemberEntry* successor = members_.NextOnRing()) StartProbe(*successor);
+}
+
+// Random probes find what the ring misses: one-way links, and a member whose watcher has failed.
+void Prober::OnRandomTimer() {
+  const ProtocolOptions& options = ctx_.options;
+  random_probe_after_ = ctx_.now + options.probe_interval;
+  ctx_.Arm(TimerKind::kProbeTick,
+           ctx_.now + (options.quick_checks ? RandomProbePace(options) : health_.ProbeRound()));
+  if (!ctx_.self.IsParticipating()) return;
+  auto number = order_.Next(ctx_.probe_rng);
+  const MemberEntry* successor = options.quick_checks ? members_.NextOnRing() : nullptr;
+  const bool is_successor = successor && number == successor->number;
+  if (is_successor && members_.living().size() > 1) number = order_.Next(ctx_.probe_rng);
+  if (number) StartProbe(*members_.Find(*number));
+}
+
+void Prober::HurryRandomProbe() {
+  if (ctx_.options.quick_checks) ctx_.Arm(TimerKind::kProbeTick, random_probe_after_);
+}
+
+// ---- one probe ----------------------------------------------------------------------------------
+
+uint64_t Prober::Open(const MemberEntry& member, bool is_check) {
+  const uint64_t nonce = ctx_.nonce_rng.Next();
+  probes_.Open(nonce, {.member = member.number,
+                       .boot_id = member.alive->alive->boot_id,
+                       .started = ctx_.now,
+                       .is_check = is_check});
+  return nonce;
+}
+
+Probe Prober::Close(uint64_t nonce) {
+  ctx_.Cancel(TimerKind::kProbeTimeout, nonce);
+  ctx_.Cancel(TimerKind::kProbeEnd, nonce);
+  return probes_.Take(nonce).value();
+}
+
+void Prober::StartProbe(MemberEntry& member) {
+  const ProtocolOptions& options = ctx_.options;
+  ++ctx_.counters.probes;
+  const uint64_t nonce = Open(member, false);
+  member.asked = true;
+  if (member.probes_since_datagram < UINT8_MAX) ++member.probes_since_datagram;
+  if (member.probes_since_stream < UINT8_MAX) ++member.probes_since_stream;
+  const Duration timeout =
+      options.quick_checks ? FirstTimeout(options, member.rtt) : options.probe_timeout;
+  ctx_.Arm(TimerKind::kProbeTimeout, ctx_.now + timeout * health_.TimeoutFactor(), nonce);
+  ctx_.Arm(TimerKind::kProbeEnd, ctx_.now + health_.ProbeRound(), nonce);
+  gossip_.SendMessages(member, {Ping{nonce}});
+}
+
+// At most one check per probe interval. The ping carries the accusation to the accused.
+bool Prober::Check(MemberEntry& member) {
+  const ProtocolOptions& options = ctx_.options;
+  if (!options.quick_checks || ctx_.now < member.limits->check_after) return false;
+  if (!health_.MayAccuse() || !member.alive || !member.IsLiving()) return false;
+  member.limits.Edit().check_after = ctx_.now + options.probe_interval;
+  ++ctx_.counters.checks;
+  const uint64_t nonce = Open(member, true);
+  ctx_.Arm(TimerKind::kProbeTimeout, ctx_.now + options.probe_timeout / 4, nonce);
+  ctx_.Arm(TimerKind::kProbeEnd, ctx_.now + options.probe_timeout * health_.TimeoutFactor(), nonce);
+  gossip_.SendMessages(member, {Ping{nonce}});
+  return true;
+}
+
+// The direct path may be at fault, so try relays and a stream.
+void Prober::OnProbeTimeout(uint64_t nonce) {
+  Probe& probe = probes_.Get(nonce);
+  if (!probe.unsent && health_.NoteSent()) suspicions_.ExtendAll();
+  MemberEntry* target = members_.FindLiving(probe.member);
+  if (!target) return;
+  probe.indirect = true;
+  if (!probe.is_check) {
+    if (!target->knows_us && ctx_.now >= target->hello_after) {
+      target->must_hello = true;
+      gossip_.SendMessages(*target, {Ping{nonce}});
+    }
+    const auto relays = static_cast<size_t>(ctx_.options.indirect_probes);
+    for (MemberEntry* relay : members_.PickLiving(relays, target)) {
+      ++ctx_.counters.indirect_asked;
+      probe.relays.push_back({.relay = relay->number});
+      gossip_.SendMessages(*relay, {IndirectPing{nonce, target->name}});
+    }
+  }
+  ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
+}
+
+// A probe proves nothing if the member restarted or refuted since, or if this node was isolated.
+bool Prober::IsObsolete(const Probe& probe, const MemberEntry& member) const {
+  return !ctx_.self.IsParticipating() || member.alive->alive->boot_id != probe.boot_id ||
+         (!member.suspicion && member.since > probe.started) ||
+         (ctx_.options.quick_checks &&
+          probe.started + ctx_.options.probe_timeout <= health_.hearing().resumed());
+}
+
+void Prober::OnProbeEnd(uint64_t nonce) {
+  const Probe probe = Close(nonce);
+  MemberEntry* member = members_.FindLiving(probe.member);
+  const Instant last_traffic = health_.hearing().heard();
+  if (!member || IsObsolete(probe, *member) || health_.IsMute() ||
+      (probe.IsVoid() && last_traffic > probe.started)) {
+    ++ctx_.counters.probes_voided;
+    return;
+  }
+  const bool host_responded = member->host->said_at >= probe.started;
+  const bool is_refused = host_responded && member->host->says == HostSays::kRefuses;
+  if (probe.indirect && !probe.stream_unsent && !host_responded && member->heard < probe.started) {
+    suspicions_.NoteHostSilent(*member);
+  }
+  // An unhealthy node accuses only after asking relays, and a check asks none. In a large cluster,
+  // an accusation after two verdicts adds nothing.
+  const bool is_unhealthy = health_.local_health().score() > 0 && !is_refused;
+  const bool is_decided = members_.living().size() > kCheckersMax && member->suspicion &&
+                          suspicions_.VerdictsOn(*member) >= 2;
+  if (probe.is_check && (is_unhealthy || is_decided)) {
+    ++ctx_.counters.probes_voided;
+    if (member->suspicion) suspicions_.Rearm(*member);
+    return;
+  }
+  ++ctx_.counters.probes_failed;
+  Evidence evidence = EvidenceOf(probe, *member);
+  if (is_refused) {
+    // The refusal ended the probe before the relays could reply.
+    evidence.relays_asked = evidence.relays_nacked;
+  } else if (!probe.is_check) {
+    LowerOwnHealth(probe);
+  } else if (members_.suspects() >= 2) {
+    // Others accused this member first, so only several suspects point to a partition.
+    health_.minority().ConsiderCensus();
+  }
+  // Without any traffic during the round, this node is the likelier cause and signs nothing.
+  const Instant round = std::min(probe.started, ctx_.now - ctx_.options.probe_interval);
+  suspicions_.OnProbeFailed(*member, evidence, is_refused || last_traffic > round);
+}
+
+// A healthy relay sends at least a nack, so each missing nack counts against this node.
+void Prober::LowerOwnHealth(const Probe& probe) {
+  const bool expects_nacks = ctx_.options.lifeguard.nacks && !probe.relays.empty();
+  const auto silent = std::ranges::count_if(probe.relays, [this](const Probe::Asked& asked) {
+    const MemberEntry* relay = members_.FindLiving(asked.relay);
+    return !asked.nacked && relay && !relay->suspicion;
+  });
+  health_.local_health().Worsen(expects_nacks ? static_cast<int>(silent) : 1);
+  if (probe.Nacked() < probe.relays.size() || probe.relays.empty()) {
+    health_.minority().ConsiderCensus();
+  }
+}
+
+Evidence Prober::EvidenceOf(const Probe& probe, const MemberEntry& member) const {
+  Evidence evidence;
+  evidence.direct_failed = !probe.unsent;
+  evidence.relays_asked = static_cast<uint8_t>(probe.relays.size());
+  evidence.relays_nacked = static_cast<uint8_t>(probe.Nacked());
+  if (probe.indirect && !probe.stream_unsent) evidence.stream = Evidence::Stream::kFailed;
+  evidence.health_score = static_cast<uint8_t>(health_.local_health().score());
+  const Duration silent = std::min(ctx_.now - member.heard, kEvidenceSilenceMax);
+  evidence.silent_for = Duration::Millis(silent.millis());
+  return evidence;
+}
+
+void Prober::Succeed(uint64_t nonce) {
+  ++ctx_.counters.probes_answered;
+  const bool is_quick = ctx_.now - Close(nonce).started <= ctx_.options.probe_timeout;
+  health_.local_health().Improve(ctx_.now, is_quick);
+}
+
+void Prober::NoteRtt(MemberEntry& from, Duration rtt) {
+  from.rtt = rtt;
+  ctx_.actions.push_back(MeasuredRtt{from.name, rtt});
+}
+
+bool Prober::OnAck(MemberEntry& from, uint64_t nonce) {
+  const Probe* probe = probes_.Find(nonce);
+  if (!probe) return false;  // late or forged
+  const bool direct = probe->member == from.number;
+  if (!direct && !probe->HasAsked(from.number)) {
+    ++ctx_.counters.ignored;
+    return false;
+  }
+  NoteReply();
+  if (direct) {
+    NoteRtt(from, ctx_.now - probe->started);
+    ctx_.counters.probe_rtt.Add(ctx_.now - probe->started);
+    health_.ClearSendRefused(from);
+    from.probes_since_datagram = 0;
+  }
+  Succeed(nonce);
+  return true;
+}
+
+void Prober::OnNack(const MemberEntry& from, uint64_t nonce) {
+  Probe* probe = probes_.Find(nonce);
+  if (!probe) return;
+  for (Probe::Asked& asked : probe->relays) {
+    if (asked.relay != from.number) continue;
+    asked.nacked = true;
+    NoteReply();
+  }
+}
+
+void Prober::OnStreamAck(uint64_t nonce) {
+  const Probe* probe = probes_.Find(nonce);
+  if (!probe) return;
+  if (MemberEntry* member = members_.Find(probe->member)) member->probes_since_stream = 0;
+  NoteReply();
+  Succeed(nonce);
+}
+
+void Prober::OnStreamUnsent(uint64_t nonce) {
+  Probe* probe = probes_.Find(nonce);
+  if (!probe) return;
+  probe->stream_unsent = true;
+  health_.local_health().OwnFault(ctx_.now);
+}
+
+void Prober::OnStreamHost(std::string_view name, const BootId& boot_id, bool accepts) {
+  MemberEntry* member = members_.Find(name);
+  if (!member || !member->Runs(boot_id)) return;
+  suspicions_.NoteHostResponse(*member, accepts);
+  if (accepts) return;
+  for (const uint64_t nonce : probes_.Unanswered(member->number)) {
+    ctx_.Arm(TimerKind::kProbeEnd, ctx_.now + WaitAfterRefusal(ctx_.options), nonce);
+  }
+}
+
+// An unsent ping cannot be acked, so its probe asks the relays at once.
+void Prober::OnSendFailed(std::string_view name) {
+  ++ctx_.counters.sends_refused;
+  const MemberEntry* member = members_.FindLiving(name);
+  if (!member) return;
+  health_.NoteSendRefused(*member);
+  const std::vector<uint64_t> unsent = probes_.NoteRefused(member->number);
+  if (!unsent.empty()) health_.ReportSendRefused(*member);
+  for (const uint64_t nonce : unsent) {
+    ctx_.Cancel(TimerKind::kProbeTimeout, nonce);
+    OnProbeTimeout(nonce);
+  }
+  if (probes_.IsAnySwallowed()) health_.NoteProbeUnsent();
+}
+
+void Prober::OnPause(Duration unseen) {
+  for (const uint64_t nonce : probes_.BegunUntil(ctx_.now + unseen - ctx_.options.probe_timeout)) {
+    ++ctx_.counters.probes_voided;
+    Close(nonce);
+  }
+}
+
+// ---- the application's pings --------------------------------------------------------------------
+
+uint64_t Prober::PingForApplication(std::string_view name, size_t open_max) {
+  std::erase_if(app_pings_,
+                [this](const auto& ping) { return ctx_.now - ping.second.sent > kAppPingTimeout; });
+  MemberEntry* member = members_.FindOther(name);
+  if (!member || !member->alive || !ctx_.self.IsActive() || app_pings_.size() >= open_max) return 0;
+  const uint64_t nonce = ctx_.nonce_rng.Next();
+  app_pings_[nonce] = {member->number, ctx_.now};
+  gossip_.SendMessages(*member, {Ping{nonce}});
+  return nonce;
+}
+
+bool Prober::OnApplicationAck(MemberEntry& from, uint64_t nonce) {
+  const auto it = app_pings_.find(nonce);
+  if (it == app_pings_.end() || it->second.member != from.number) return false;
+  const Duration rtt = ctx_.now - it->second.sent;
+  app_pings_.erase(it);
+  NoteRtt(from, rtt);
+  ctx_.actions.push_back(PingAnswered{nonce, rtt});
+  return true;
+}
+
+}  // namespace sotto

@@ -1,0 +1,94 @@
+// SWIM's probe: a direct ping, then indirect pings and a stream, and a suspicion if all fail.
+// Probes may overlap. It also sends the pings that the application asks for.
+//
+// Ownership: it owns the probe order and the open probes. Threads: none.
+// Errors: an ack with an unknown nonce is ignored.
+#ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBER_H_
+#define SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string_view>
+
+#include "gossip/protocol/context.h"
+#include "gossip/protocol/detector/health_monitor.h"
+#include "gossip/protocol/detector/probe_order.h"
+#include "gossip/protocol/detector/probes.h"
+#include "gossip/protocol/detector/suspicions.h"
+#include "gossip/protocol/dissemination/disseminator.h"
+#include "gossip/protocol/membership/membership.h"
+
+namespace sotto {
+
+class Prober {
+ public:
+  Prober(ProtocolContext& ctx, Membership& members, Disseminator& gossip, HealthMonitor& health,
+         Suspicions& suspicions)
+      : ctx_(ctx), members_(members), gossip_(gossip), health_(health), suspicions_(suspicions) {}
+
+  // ---- the schedule
+  void Start();
+  void AddTarget(const MemberEntry& member) { order_.Insert(member.number, ctx_.probe_rng); }
+  void RemoveTarget(const MemberEntry& member) { order_.Remove(member.number); }
+  // Probes this node's successor on the ring.
+  void OnRingTimer();
+  // Probes the next member in the random order.
+  void OnRandomTimer();
+  // Runs the next random probe early, to collect another member's set hash.
+  void HurryRandomProbe();
+
+  // ---- one probe
+  void StartProbe(MemberEntry& member);
+  // Pings a member that others accuse, without relays. False if no ping was sent.
+  bool Check(MemberEntry& member);
+  void OnProbeTimeout(uint64_t nonce);
+  void OnProbeEnd(uint64_t nonce);
+  // True if the ack completes a probe.
+  bool OnAck(MemberEntry& from, uint64_t nonce);
+  void OnNack(const MemberEntry& from, uint64_t nonce);
+  void OnStreamAck(uint64_t nonce);
+  void OnStreamUnsent(uint64_t nonce);
+  void OnStreamHost(std::string_view name, const BootId& boot_id, bool accepts);
+  void OnSendFailed(std::string_view name);
+  // Cancels the probes that timed out during a pause. The clock does not show the time `unseen`.
+  void OnPause(Duration unseen);
+  // A member has shown that this node's packets arrive.
+  void NoteReply() {
+    if (health_.NoteReply()) suspicions_.ExtendAll();
+  }
+
+  // ---- the application's pings, which never cause a suspicion
+  // Returns the nonce, or 0 if the member cannot be pinged or `open_max` pings are open.
+  uint64_t PingForApplication(std::string_view name, size_t open_max);
+  // True if the ack completes such a ping.
+  bool OnApplicationAck(MemberEntry& from, uint64_t nonce);
+
+ private:
+  struct AppPing {
+    uint32_t member = 0;
+    Instant sent;
+  };
+
+  uint64_t Open(const MemberEntry& member, bool is_check);
+  Probe Close(uint64_t nonce);
+  void Succeed(uint64_t nonce);
+  bool IsObsolete(const Probe& probe, const MemberEntry& member) const;
+  void LowerOwnHealth(const Probe& probe);
+  Evidence EvidenceOf(const Probe& probe, const MemberEntry& member) const;
+  void NoteRtt(MemberEntry& from, Duration rtt);
+
+  ProtocolContext& ctx_;
+  Membership& members_;
+  Disseminator& gossip_;
+  HealthMonitor& health_;
+  Suspicions& suspicions_;
+  ProbeOrder order_;
+  Probes probes_;
+  Instant random_probe_after_;
+  std::map<uint64_t, AppPing> app_pings_;  // by nonce
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBER_H_

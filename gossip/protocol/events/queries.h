@@ -1,0 +1,60 @@
+// The extension for queries and their answers (docs/protocol.md, Events and queries).
+//
+// A query is broadcast. An answer goes to the query's origin by datagram, directly and through the
+// requested number of relays. It is resent until a receipt arrives or the query times out.
+// Ownership: it owns the open queries and the unconfirmed answers. Threads: none.
+// Errors: the Prepare methods return why a message is refused. A bad incoming one is counted.
+#ifndef SOTTO_GOSSIP_PROTOCOL_EVENTS_QUERIES_H_
+#define SOTTO_GOSSIP_PROTOCOL_EVENTS_QUERIES_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "gossip/protocol/detector/signer_record.h"
+#include "gossip/protocol/events/query_tables.h"
+#include "gossip/protocol/events/user_message_gate.h"
+#include "gossip/protocol/extension.h"
+
+namespace sotto {
+
+class Queries final : public Extension {
+ public:
+  Queries(const ExtensionHost& host, UserMessageGate& gate);
+
+  Say PrepareQuery(const QueryRequest& request);
+  Say PrepareAnswer(const Hash256& query, std::string_view payload);
+
+  bool OnStatement(const StatementRef& statement, const MemberEntry* source) override;
+  bool OnSigned(const StatementRef& statement) override;
+  bool OnMessage(const MemberEntry& from, const Message& message) override;
+  void OnTimer(uint32_t timer) override;
+
+ private:
+  enum Timer : uint32_t { kQueryTimer, kAnswerTimer };
+
+  // `rounds` gossip intervals, scaled to the size of the cluster.
+  Duration GossipTime(int rounds) const;
+  void OnQuerySigned(const StatementRef& statement);
+  void OnReply(const QueryKey& query, std::string_view from, bool is_ack, std::string payload);
+  void ResendQueries();
+  void EndQueries();
+  void OnQuery(const StatementRef& statement, const MemberEntry* source);
+  // Passes a query to the application, or answers a built-in one.
+  void Deliver(const StatementRef& statement, Instant deadline);
+  void OnAnswerSigned(const StatementRef& statement);
+  void SendAnswers();
+  void OnAnswer(const StatementRef& statement, const MemberEntry* source);
+
+  ExtensionHost host_;
+  UserMessageGate& gate_;
+  OwnQueries own_;
+  HeardQueries received_;
+  AnswerOutbox outbox_;
+  SignerRecords relay_rates_;    // answers and queries relayed for each member
+  SignerRecords receipt_rates_;  // receipts sent to each member
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_EVENTS_QUERIES_H_

@@ -1,0 +1,198 @@
+#include "gossip/protocol/events/user_events.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "gossip/base/check.h"
+
+namespace sotto {
+namespace {
+
+// Acks carry the digest for this long after the last change. Routine syncs cover later differences.
+constexpr Duration kDigestShown = Duration::Minutes(5);
+
+// Null unless the statement carries an event.
+const SaidEvent* EventIn(const StatementRef& statement) {
+  return statement ? std::get_if<SaidEvent>(statement->said.get()) : nullptr;
+}
+
+}  // namespace
+
+UserEvents::UserEvents(const ExtensionHost& host, UserMessageGate& gate)
+    : host_(host),
+      gate_(gate),
+      coalescer_(host.options().event_coalesce),
+      digests_({host.options().sync_settle, host.options().sync_settle_max,
+                host.options().sync_interval},
+               host.now()) {}
+
+// ---- sending and receiving ----------------------------------------------------------------------
+
+Say UserEvents::Prepare(std::string_view name, std::string_view payload, bool coalesce) {
+  if (!IsValidSaidName(name)) return {{SayVerdict::kInvalid}, {}};
+  if (IsInternalName(name)) return {{SayVerdict::kReserved}, {}};
+  SaidEvent event{std::string(name), std::string(payload), gate_.clock() + 1, coalesce};
+  const SayResult may = gate_.MaySend(event, payload.size());
+  if (may.verdict != SayVerdict::kOk) return {may, {}};
+  event.lamport = gate_.Tick();
+  return {{}, gate_.Draft(StatementKind::kUserEvent, std::move(event))};
+}
+
+bool UserEvents::OnSigned(const StatementRef& statement) {
+  if (statement->kind != StatementKind::kUserEvent) return false;
+  SOTTO_CHECK(statement->said != nullptr);
+  ++host_.counters().events_sent;
+  Receive(statement, Origin::kOwn);
+  return true;
+}
+
+bool UserEvents::OnStatement(const StatementRef& statement, const MemberEntry* /*source*/) {
+  if (!EventIn(statement) || !gate_.IsAcceptable(*statement)) return false;
+  Receive(statement, Origin::kPeer);
+  return true;
+}
+
+bool UserEvents::Receive(const StatementRef& statement, Origin origin) {
+  switch (store_.Judge(*statement)) {
+    case UserEventStore::Verdict::kKnown:
+      ++host_.counters().events_duplicate;
+      return false;
+    case UserEventStore::Verdict::kOld:
+      ++host_.counters().events_old;
+      return false;
+    case UserEventStore::Verdict::kNew:
+      break;
+  }
+  const uint64_t lamport = std::get<SaidEvent>(*statement->said).lamport;
+  if (origin != Origin::kOwn && !gate_.Admit(*statement, lamport)) return false;
+  store_.Insert(statement);
+  OnStoreChanged();
+  // This sends nothing before the node has announced itself, so a joiner repeats no history.
+  host_.Broadcast(statement);
+  Deliver(*statement, origin);
+  return true;
+}
+
+void UserEvents::Deliver(const Statement& statement, Origin origin) {
+  const auto& said = std::get<SaidEvent>(*statement.said);
+  // Before it has announced itself, the node cannot tell new events from old ones.
+  const bool early = !host_.IsCaughtUp() && !host_.self().announced;
+  const bool replayed = early || origin == Origin::kHistory ||
+                        said.lamport <= gate_.event_start() || gate_.IsFromPreviousRun(statement);
+  UserEvent event{statement.signer, said.name, said.payload,  said.lamport,
+                  said.coalesce,    replayed,  statement.hash};
+  ++host_.counters().events_delivered;
+  if (auto passed = coalescer_.Add(host_.now(), std::move(event))) {
+    host_.Output(DeliverUserEvent{*std::move(passed)});
+  } else {
+    host_.Arm(kCoalesceTimer, coalescer_.NextDue());
+  }
+}
+
+void UserEvents::OnTimer(uint32_t timer) {
+  if (timer == kSyncTimer) return StartSync();
+  for (UserEvent& event : coalescer_.TakeDue(host_.now())) {
+    host_.Output(DeliverUserEvent{std::move(event)});
+  }
+  host_.Arm(kCoalesceTimer, coalescer_.NextDue());
+}
+
+// No other member would accept these events from this node.
+void UserEvents::OnUntrusted(std::span<const Hash256> certificates) {
+  store_.DropSignedBy(certificates);
+  OnStoreChanged();
+}
+
+// ---- missed events ------------------------------------------------------------------------------
+
+void UserEvents::OnStoreChanged() {
+  digests_.NoteOwn(host_.now(), store_.digest());
+  ArmSync();
+}
+
+void UserEvents::AddDigest(Ack& ack) const {
+  if (host_.now() < digests_.changed_at() + kDigestShown) ack.events = store_.digest();
+}
+
+void UserEvents::OnAck(const MemberEntry& from, const Ack& ack) {
+  if (ack.events == 0) return;
+  digests_.NoteTheirs(host_.now(), from.number, ack.events);
+  ArmSync();
+}
+
+void UserEvents::ArmSync() {
+  if (!sync_ && !must_sync_) host_.Arm(kSyncTimer, digests_.NextDue());
+}
+
+void UserEvents::OnResumed() {
+  if (sync_) return;
+  must_sync_ = true;
+  host_.Arm(kSyncTimer, host_.now() + host_.options().sync_settle);
+}
+
+void UserEvents::StartSync() {
+  const bool must_sync = std::exchange(must_sync_, false);
+  if (sync_ || !host_.self().IsParticipating() || host_.members().living().empty()) return;
+  const MemberEntry* peer = nullptr;
+  DigestWatch::Due with;
+  while (const auto due = digests_.TakeDue(host_.now())) {
+    MemberEntry* member = host_.members().FindLiving(due->member);
+    if (!member) continue;
+    if (due->is_outdated) {
+      host_.RequestDigest(*member);
+      continue;
+    }
+    peer = member;
+    with = *due;
+    break;
+  }
+  if (!peer && must_sync) {
+    peer = &host_.PickSyncPeer();
+    with.member = peer->number;
+  }
+  if (!peer) return ArmSync();
+  sync_ = RunningSync{with, store_.digest()};
+  host_.RequestSync(SyncReason::kEvents, *peer);
+}
+
+void UserEvents::OnSyncFinished(SyncReason reason, SyncOutcome outcome) {
+  if (reason != SyncReason::kEvents) return;
+  const RunningSync sync = std::exchange(sync_, std::nullopt).value();
+  using Exchange = DigestWatch::Exchange;
+  const Exchange exchange = store_.digest() != sync.digest_before ? Exchange::kChanged
+                            : Succeeded(outcome)                  ? Exchange::kNothing
+                                                                  : Exchange::kNotHeld;
+  digests_.Finished(host_.now(), sync.with, sync.digest_before, exchange);
+  ArmSync();
+}
+
+void UserEvents::ApplyDelta(const Source& from, SyncSide side, std::span<const StatementRef> events,
+                            uint64_t clock) {
+  if (host_.self().IsSilent()) return;
+  // Only a sync that this node dialed sets the start, because any member could dial it first.
+  const bool starting = side == SyncSide::kClient && !host_.IsCaughtUp();
+  const bool is_contact = starting && host_.IsContact(from.name);
+  if (is_contact) {
+    for (const StatementRef& event : events) {
+      if (const SaidEvent* said = EventIn(event)) clock = std::max(clock, said->lamport);
+    }
+    gate_.StartFromContact(clock);
+  }
+  // Only a contact's clock is trusted. Any other member must show signed events.
+  const bool is_history = starting && !is_contact && gate_.event_start() == 0;
+  uint64_t highest = 0;
+  for (const StatementRef& event : events) {
+    const SaidEvent* said = EventIn(event);
+    if (!said || event->kind != StatementKind::kUserEvent || !gate_.IsAcceptable(*event)) {
+      ++host_.counters().ignored;
+    } else if (Receive(event, is_history ? Origin::kHistory : Origin::kPeer)) {
+      highest = std::max(highest, said->lamport);
+    }
+  }
+  if (is_history) gate_.StartFromEvents(highest);
+  if (starting && !is_contact) host_.NoteStateFromMember();
+}
+
+}  // namespace sotto

@@ -1,0 +1,67 @@
+// The extension for user events. It broadcasts them, delivers each once, and fetches missed ones
+// when the digests on acks differ (docs/protocol.md, Events and queries).
+//
+// Ownership: it owns the recent events. Threads: none.
+// Errors: Prepare returns why an event is refused. A bad incoming event is counted.
+#ifndef SOTTO_GOSSIP_PROTOCOL_EVENTS_USER_EVENTS_H_
+#define SOTTO_GOSSIP_PROTOCOL_EVENTS_USER_EVENTS_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "gossip/protocol/events/digest_watch.h"
+#include "gossip/protocol/events/event_store.h"
+#include "gossip/protocol/events/user_message_gate.h"
+#include "gossip/protocol/extension.h"
+
+namespace sotto {
+
+class UserEvents final : public Extension {
+ public:
+  UserEvents(const ExtensionHost& host, UserMessageGate& gate);
+
+  Say Prepare(std::string_view name, std::string_view payload, bool coalesce);
+  const UserEventStore& store() const { return store_; }
+  // Applies the events that a sync brought. `clock` is the peer's Lamport time.
+  void ApplyDelta(const Source& from, SyncSide side, std::span<const StatementRef> events,
+                  uint64_t clock);
+
+  bool OnStatement(const StatementRef& statement, const MemberEntry* source) override;
+  bool OnSigned(const StatementRef& statement) override;
+  void OnTimer(uint32_t timer) override;
+  void AddDigest(Ack& ack) const override;
+  void OnAck(const MemberEntry& from, const Ack& ack) override;
+  void OnSyncFinished(SyncReason reason, SyncOutcome outcome) override;
+  void OnResumed() override;
+  void OnUntrusted(std::span<const Hash256> certificates) override;
+
+ private:
+  enum Timer : uint32_t { kSyncTimer, kCoalesceTimer };
+  // kHistory is an event that was sent before this node joined.
+  enum class Origin : uint8_t { kOwn, kPeer, kHistory };
+  struct RunningSync {
+    DigestWatch::Due with;
+    uint64_t digest_before = 0;
+  };
+
+  // True if the event was new and is delivered.
+  bool Receive(const StatementRef& statement, Origin origin);
+  void Deliver(const Statement& statement, Origin origin);
+  void OnStoreChanged();
+  void ArmSync();
+  void StartSync();
+
+  ExtensionHost host_;
+  UserMessageGate& gate_;
+  UserEventStore store_;
+  EventCoalescer coalescer_;
+  DigestWatch digests_;
+  bool must_sync_ = false;  // digests may have expired while this node was paused or isolated
+  std::optional<RunningSync> sync_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_EVENTS_USER_EVENTS_H_

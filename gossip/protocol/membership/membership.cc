@@ -1,0 +1,256 @@
+#include "gossip/protocol/membership/membership.h"
+
+#include <algorithm>
+#include <span>
+
+#include "gossip/base/check.h"
+
+namespace sotto {
+namespace {
+
+// Limits on rows for names that are accused but have never announced themselves.
+constexpr size_t kUnlistedMax = 1'024;
+constexpr int64_t kUnlistedPerAccuser = 16;
+constexpr Duration kUnlistedKeep = Duration::Seconds(60);
+
+bool IsShownAsDead(const MemberEntry& member) {
+  return member.listed && member.state == MemberState::kDead && !member.hidden;
+}
+
+}  // namespace
+
+bool IsMembershipStatement(const StatementRef& statement) {
+  if (!statement || statement->subject.empty() || statement->signer.empty()) return false;
+  if (!IsMembershipKind(statement->kind)) return false;
+  if (statement->alive.has_value() != (statement->kind == StatementKind::kAlive)) return false;
+  return (statement->signer == statement->subject) == IsOwnersKind(statement->kind);
+}
+
+std::vector<std::string> AccusersOf(const MemberEntry& member) {
+  std::vector<std::string> result;
+  if (member.suspicion) result = member.suspicion->accusers();
+  for (const StatementRef& accusation : member.row.Effective()) {
+    result.push_back(accusation->signer);
+  }
+  std::sort(result.begin(), result.end());
+  result.erase(std::unique(result.begin(), result.end()), result.end());
+  return result;
+}
+
+std::optional<Incarnation> AccusedAt(const MemberEntry& member) {
+  if (member.row.owner()) return member.row.owner()->incarnation;
+  return member.refused;
+}
+
+Membership::Membership(ProtocolContext& ctx)
+    : ctx_(ctx),
+      table_(static_cast<size_t>(ctx.options.accusers_max)),
+      own_(table_.Add(ctx.self.name())),
+      hasher_(ctx.self.identity.cluster),
+      hash_changed_at_(ctx.now) {
+  own_.since = ctx.now;
+}
+
+// ---- lookups ------------------------------------------------------------------------------------
+
+std::vector<MemberEntry*> Membership::PickLiving(size_t count, const MemberEntry* except) {
+  std::vector<MemberEntry*> pool;
+  const size_t available = living_.size() - (except && except->IsLiving() ? 1 : 0);
+  count = std::min(count, available);
+  if (count * 2 >= available) {
+    for (MemberEntry* member : living_) {
+      if (member != except) pool.push_back(member);
+    }
+    ctx_.gossip_rng.Shuffle(std::span<MemberEntry*>(pool));
+    pool.resize(count);
+    return pool;
+  }
+  // For a small sample, redrawing duplicates is cheaper than a shuffle.
+  while (pool.size() < count) {
+    MemberEntry* member = living_[ctx_.gossip_rng.Below(living_.size())];
+    const bool taken = std::find(pool.begin(), pool.end(), member) != pool.end();
+    if (member != except && !taken) pool.push_back(member);
+  }
+  return pool;
+}
+
+MemberEntry* Membership::NextOnRing() {
+  if (next_on_ring_) return next_on_ring_;
+  MemberEntry*& next = next_on_ring_;
+  for (MemberEntry* member : living_) {
+    if (member->state == MemberState::kSuspect) continue;
+    // Unsigned distances wrap around, as the ring does.
+    if (next == nullptr ||
+        member->ring_place - own_.ring_place < next->ring_place - own_.ring_place) {
+      next = member;
+    }
+  }
+  return next;
+}
+
+StatementRef Membership::StatementOf(const MemberEntry& member) const {
+  if (&member != &own_ || ctx_.self.name_conflict) return member.row.owner();
+  return ctx_.self.leave ? nullptr : ctx_.self.alive;
+}
+
+Membership::Voters Membership::CountVoters() const {
+  const Voters all{LivingCount(), LivingCount() + dead_shown_, false};
+  if (!has_met_ephemeral_) return all;
+  Voters permanent{0, 0, true};
+  for (const auto& member : rows()) {
+    if (member->ephemeral) continue;
+    const bool is_living = member.get() == &own_ || member->IsLiving();
+    if (is_living) ++permanent.living;
+    if (is_living || IsShownAsDead(*member)) ++permanent.known;
+  }
+  return permanent.known == 0 || permanent.known == all.known ? all : permanent;
+}
+
+// ---- rows ---------------------------------------------------------------------------------------
+
+// An accuser that invents names must not fill the table.
+bool Membership::MayIntroduce(std::string_view accuser) const {
+  if (table_.size() >= ctx_.options.members_max || unlisted_.size() >= kUnlistedMax) return false;
+  const auto by = std::count_if(unlisted_.begin(), unlisted_.end(),
+                                [accuser](const auto& entry) { return entry.second == accuser; });
+  return by < kUnlistedPerAccuser;
+}
+
+MemberEntry* Membership::OldestUnlisted() const {
+  return unlisted_.empty() ? nullptr : Find(unlisted_.begin()->first);
+}
+
+MemberEntry& Membership::Add(std::string_view name, std::string_view accuser) {
+  MemberEntry& member = table_.Add(name);
+  unlisted_.emplace(member.number, accuser);
+  ctx_.Arm(TimerKind::kMember, ctx_.now + kUnlistedKeep, member.number);
+  return member;
+}
+
+void Membership::Remove(MemberEntry& member) {
+  SOTTO_CHECK(!member.IsLiving() && &member != &own_);
+  unlisted_.erase(member.number);
+  ctx_.Cancel(TimerKind::kMember, member.number);
+  table_.Remove(member);
+}
+
+MergeResult Membership::Apply(MemberEntry& member, const StatementRef& statement) {
+  const MergeResult result = member.row.Merge(statement);
+  if (result == MergeResult::kOwner) {
+    unlisted_.erase(member.number);
+    member.refused.reset();
+  }
+  return result;
+}
+
+void Membership::AdoptAlive(MemberEntry& member, const StatementRef& alive) {
+  const BootId& boot_id = alive->alive->boot_id;
+  if (&member != &own_ && (!member.alive || member.alive->alive->boot_id != boot_id)) {
+    table_.SetBoot(member, boot_id);
+    member.knows_us = false;
+    member.heard = ctx_.now;
+    member.hello_after = ctx_.now;
+    member.rtt.reset();
+    member.view.reset();
+    member.asked = false;
+    member.probes_since_datagram = member.probes_since_stream = UINT8_MAX;
+  }
+  member.alive = alive;
+  member.ephemeral = is_ephemeral_ && is_ephemeral_(*alive);
+  has_met_ephemeral_ = has_met_ephemeral_ || member.ephemeral;
+}
+
+// A stolen key may have signed the highest possible incarnation. Clearing the row lets the member
+// return with a new certificate at any incarnation.
+void Membership::Reject(MemberEntry& member) {
+  const std::optional<Incarnation> incarnation = AccusedAt(member);
+  member.row = Row(static_cast<size_t>(ctx_.options.accusers_max));
+  if (&member == &own_) {
+    // The row may have held another process's statement. A new certificate signs a new Alive.
+    if (ctx_.self.alive && !ctx_.self.name_conflict) own_.row.Merge(ctx_.self.alive);
+    UpdateHash(own_);
+    return;
+  }
+  table_.ForgetBoot(member);
+  member.alive.reset();
+  member.refused = incarnation;
+  member.knows_us = false;
+  member.expired = true;
+}
+
+// ---- states -------------------------------------------------------------------------------------
+
+Membership::Change Membership::SetState(MemberEntry& member, MemberState state) {
+  if (IsShownAsDead(member)) --dead_shown_;
+  if (member.state == MemberState::kSuspect) --suspects_;
+  if (state == MemberState::kDead) ++dead_shown_;
+  if (state == MemberState::kSuspect) ++suspects_;
+  if (!member.listed || member.state != state) member.since = ctx_.now;
+  member.listed = true;
+  member.state = state;
+  member.hidden = state == MemberState::kForgotten;
+  next_on_ring_ = nullptr;
+  const Change change = SetLiving(member, IsLiving(state));
+  UpdateHash(member);
+  ArmStateTimer(member);
+  return change;
+}
+
+Membership::Change Membership::SetLiving(MemberEntry& member, bool living) {
+  if (living == member.IsLiving()) return Change::kNone;
+  if (living) {
+    member.living_slot = static_cast<int32_t>(living_.size());
+    living_.push_back(&member);
+    return Change::kNowLiving;
+  }
+  MemberEntry* last = living_.back();
+  living_[static_cast<size_t>(member.living_slot)] = last;
+  last->living_slot = member.living_slot;
+  living_.pop_back();
+  member.living_slot = -1;
+  return Change::kNoLongerLiving;
+}
+
+void Membership::Hide(MemberEntry& member) {
+  if (IsShownAsDead(member)) --dead_shown_;
+  member.hidden = true;
+  ArmStateTimer(member);
+}
+
+void Membership::ArmStateTimer(const MemberEntry& member) {
+  if (member.state == MemberState::kSuspect) return;
+  if (member.state == MemberState::kAlive) return ctx_.Cancel(TimerKind::kMember, member.number);
+  const ProtocolOptions& options = ctx_.options;
+  const bool left = member.state == MemberState::kLeft;
+  const Duration show = left ? options.show_left : options.show_dead;
+  const Duration keep = left ? options.keep_left : options.keep_dead;
+  ctx_.Arm(TimerKind::kMember, member.since + (member.hidden ? keep : show), member.number);
+}
+
+void Membership::Emit(EventKind kind, const MemberEntry& about, std::vector<std::string> by,
+                      std::string detail) {
+  const StatementRef& owner = about.row.owner();
+  ctx_.Emit({kind, ctx_.now, about.name, owner ? owner->incarnation : Incarnation(), std::move(by),
+             std::move(detail)});
+}
+
+// ---- the set hash -------------------------------------------------------------------------------
+
+void Membership::UpdateHash(MemberEntry& member) {
+  StatementRef current = &member == &own_ || member.IsLiving() ? StatementOf(member) : nullptr;
+  if (current == member.in_hash) return;
+  if (member.in_hash) hasher_.Remove(member.name, member.in_hash->hash);
+  if (current) hasher_.Add(member.name, current->hash);
+  member.in_hash = std::move(current);
+  hash_changed_at_ = ctx_.now;
+}
+
+void Membership::NoteView(MemberEntry& from, uint64_t hash) {
+  from.view = hash;
+  from.viewed = ctx_.now;
+  std::erase_if(views_, [&from](const View& view) { return view.member == from.number; });
+  views_.push_back({from.number, hash});
+  if (views_.size() > kViewsMax) views_.erase(views_.begin());
+}
+
+}  // namespace sotto

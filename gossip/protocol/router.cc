@@ -1,0 +1,327 @@
+#include "gossip/protocol/router.h"
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "gossip/base/check.h"
+
+namespace sotto {
+namespace {
+
+// What one packet may make this node do.
+constexpr int kPingsPerPacket = 16;
+constexpr int kRelaysPerPacket = 4;
+constexpr int kWantsPerPacket = 4;
+
+const ProtocolOptions& Validated(const ProtocolOptions& options) {
+  SOTTO_CHECK(!options.Validate());
+  return options;
+}
+
+}  // namespace
+
+ProtocolRouter::ProtocolRouter(const ProtocolOptions& options, SelfIdentity identity,
+                               uint32_t contacts, uint64_t seed, Instant now)
+    : self(std::move(identity)),
+      ctx(Validated(options), self, seed, now),
+      members(ctx),
+      gossip(ctx, members),
+      health(ctx, members, gossip),
+      detector(ctx, members, gossip, health),
+      sync(ctx, members, gossip, health, contacts),
+      local(self, ctx, members, gossip, health, sync, detector.suspicions().accusers(),
+            detector.suspicions().history()),
+      peers(ctx, members, gossip, health, detector, sync),
+      user_messages(ctx, members),
+      events(HostFor(0), user_messages),
+      queries(HostFor(1), user_messages) {}
+
+ExtensionHost ProtocolRouter::HostFor(uint32_t index) {
+  return {index, ctx, members, gossip, detector.prober(), sync};
+}
+
+template <typename Offer>
+void ProtocolRouter::OfferToExtensions(Offer offer) {
+  for (Extension* extension : extensions) {
+    if (offer(*extension)) return;
+  }
+  ++ctx.counters.ignored;
+}
+
+void ProtocolRouter::Start() {
+  local.Start();
+  health.Start();
+  detector.prober().Start();
+  sync.Start();
+  local.TryAnnounce();
+}
+
+// ---- time ---------------------------------------------------------------------------------------
+
+ProtocolRouter& ProtocolRouter::At(Instant now) {
+  SOTTO_CHECK(now >= ctx.now);
+  ctx.now = now;
+  const Instant due = ctx.timers.Next();
+  if (due < now && now - due > ctx.options.late_max()) OnPause(now - due, Duration());
+  return *this;
+}
+
+// Silence during a pause proves nothing: acks and refutations may be waiting in a socket buffer.
+void ProtocolRouter::OnPause(Duration late, Duration unseen) {
+  detector.OnPause(unseen);
+  health.OnPause();
+  if (late > ctx.options.sync_settle_max) {
+    for (Extension* extension : extensions) extension->OnResumed();
+  }
+  // Overdue timers fire now, or the next input would detect the same pause.
+  FireDueTimers();
+  ctx.Emit(EventKind::kPaused,
+           std::to_string(late.millis()) + (unseen > Duration() ? " ms suspended" : " ms late"));
+}
+
+void ProtocolRouter::FireDueTimers() {
+  while (const auto timer = ctx.timers.TakeDue(ctx.now)) Fire(*timer);
+}
+
+void ProtocolRouter::Fire(TimerId timer) {
+  const auto number = static_cast<uint32_t>(timer.id);
+  switch (timer.kind) {
+    case TimerKind::kProbeTimeout:
+      return detector.prober().OnProbeTimeout(timer.id);
+    case TimerKind::kProbeEnd:
+      return detector.prober().OnProbeEnd(timer.id);
+    case TimerKind::kRelayNack:
+      return detector.relay().OnNackTimer(timer.id);
+    case TimerKind::kRelayEnd:
+      detector.relay().Close(timer.id);
+      return;
+    case TimerKind::kMember:
+      return peers.OnMemberTimer(*members.Find(number));
+    case TimerKind::kWarn:
+      return detector.suspicions().OnWarnTimer(*members.Find(number));
+    case TimerKind::kWatchTick:
+      return detector.prober().OnRingTimer();
+    case TimerKind::kProbeTick:
+      return detector.prober().OnRandomTimer();
+    case TimerKind::kRefute:
+      return local.Refute();
+    case TimerKind::kGossip:
+      gossip.OnTimer();
+      return local.OnGossipRound();
+    case TimerKind::kContact:
+      return sync.contacts().OnTimer(number);
+    case TimerKind::kRetry:
+      return sync.reconnector().OnTimer();
+    case TimerKind::kRoutineSync:
+      return sync.OnRoutineTimer();
+    case TimerKind::kJoinAgain:
+      return sync.join().OnTimer();
+    case TimerKind::kIsolation:
+      return health.OnIsolationTimer();
+    case TimerKind::kCensus:
+      return health.minority().OnTimer();
+    case TimerKind::kBootRetry:
+      return local.OnBootRetryTimer();
+    case TimerKind::kLeaveEnd:
+      return local.FinishLeave();
+    case TimerKind::kExtension:
+      return extensions.at(ExtensionHost::ExtensionOf(timer.id))
+          ->OnTimer(ExtensionHost::TimerOf(timer.id));
+  }
+}
+
+// ---- statements ---------------------------------------------------------------------------------
+
+bool ProtocolRouter::Apply(const StatementRef& statement, const MemberEntry* source, bool quiet) {
+  if (statement && !IsMembershipKind(statement->kind)) {
+    OfferToExtensions([&](Extension& e) { return e.OnStatement(statement, source); });
+    return false;
+  }
+  if (!IsMembershipStatement(statement)) {
+    ++ctx.counters.ignored;
+    return false;
+  }
+  if (statement->subject == self.name()) return local.Apply(statement, source);
+  return peers.Apply(statement, source, quiet);
+}
+
+void ProtocolRouter::OnStatement(const StatementRef& statement) {
+  const size_t rows = members.rows().size();
+  Apply(statement, nullptr, false);
+  if (statement && statement->alive) peers.OnIntroduced(statement, members.rows().size() > rows);
+}
+
+void ProtocolRouter::OnSigned(const StatementRef& statement) {
+  if (statement->kind == StatementKind::kAlive) return local.OnAliveSigned(statement);
+  if (statement->kind == StatementKind::kLeave) return local.OnLeaveSigned(statement);
+  if (IsMembershipKind(statement->kind)) return detector.suspicions().OnSigned(statement);
+  OfferToExtensions([&](Extension& e) { return e.OnSigned(statement); });
+}
+
+// ---- packets ------------------------------------------------------------------------------------
+
+void ProtocolRouter::OnTraffic() {
+  const bool was_silent = health.NoteTraffic();
+  local.AnnouncePendingTags();
+  if (!was_silent) return;
+  health.EndSilence();
+  detector.suspicions().ExtendAll();
+  for (Extension* extension : extensions) extension->OnResumed();
+}
+
+void ProtocolRouter::OnPacket(const Source& from, const Packet& packet) {
+  MemberEntry* member = members.FindOther(from.name);
+  if (!member || !member->alive || !self.started) {
+    ++ctx.counters.ignored;
+    return;
+  }
+  OnTraffic();
+  for (const StatementRef& statement : packet.statements) Apply(statement, member, false);
+  // One of these statements may have replaced the sender with a later process.
+  if (!member->Runs(from.boot_id)) {
+    ++ctx.counters.ignored;
+    return;
+  }
+  health.NoteDatagram();
+  if (!from.to_former) {
+    member->knows_us = true;
+    member->must_hello = false;
+  }
+  member->heard = ctx.now;
+  detector.suspicions().NotePacketFrom(*member);
+  OnMessages(*member, packet.messages);
+  detector.suspicions().NotifyIfAccused(*member);
+}
+
+void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& messages) {
+  int pings = kPingsPerPacket, relays = kRelaysPerPacket, wants = kWantsPerPacket;
+  const auto spend = [this](int& left) {
+    if (left == 0) ++ctx.counters.ignored;
+    return left > 0 && left-- > 0;
+  };
+  std::vector<Message> acks;
+  for (const Message& message : messages) {
+    if (const auto* ping = std::get_if<Ping>(&message)) {
+      if (spend(pings)) acks.emplace_back(MakeAck(ping->nonce));
+    } else if (const auto* ack = std::get_if<Ack>(&message)) {
+      OnAck(from, *ack);
+    } else if (const auto* request = std::get_if<IndirectPing>(&message)) {
+      if (spend(relays)) detector.relay().OnIndirectPing(from, *request);
+    } else if (const auto* nack = std::get_if<Nack>(&message)) {
+      detector.prober().OnNack(from, nack->nonce);
+    } else if (const auto* want = std::get_if<WantOwner>(&message)) {
+      if (spend(wants)) gossip.OnWantOwner(from, want->name);
+    } else if (const auto* datagram = std::get_if<AppDatagram>(&message)) {
+      gossip.OnDatagram(from, *datagram);
+    } else {
+      OfferToExtensions([&](Extension& e) { return e.OnMessage(from, message); });
+    }
+  }
+  if (!acks.empty()) gossip.SendMessages(from, std::move(acks));
+}
+
+Ack ProtocolRouter::MakeAck(uint64_t nonce) const {
+  Ack ack{nonce, members.hash().low};
+  for (const Extension* extension : extensions) extension->AddDigest(ack);
+  return ack;
+}
+
+// The part that sent the ping recognizes the nonce.
+void ProtocolRouter::OnAck(MemberEntry& from, const Ack& ack) {
+  Prober& prober = detector.prober();
+  if (const std::optional<Relay> relay = detector.relay().OnAck(from, ack.nonce)) {
+    prober.NoteReply();
+    if (MemberEntry* requester = members.Find(relay->prober)) {
+      gossip.SendMessages(*requester, {MakeAck(relay->nonce)});
+    }
+  } else if (health.minority().census().IsAck(from.number, ack.nonce)) {
+    return prober.NoteReply();
+  } else if (prober.OnApplicationAck(from, ack.nonce) || sync.join().OnAck(from, ack)) {
+    prober.NoteReply();
+  } else if (!prober.OnAck(from, ack.nonce)) {
+    return;
+  }
+  if (sync.OnView(from, ack.set_hash)) prober.HurryRandomProbe();
+  for (Extension* extension : extensions) extension->OnAck(from, ack);
+}
+
+// ---- streams ------------------------------------------------------------------------------------
+
+void ProtocolRouter::OnStreamAck(uint64_t nonce) {
+  OnTraffic();
+  if (!health.minority().census().IsStreamAck(nonce)) return detector.prober().OnStreamAck(nonce);
+  detector.prober().NoteReply();
+  health.minority().OnStreamAck();
+}
+
+bool ProtocolRouter::OnSyncTable(const Source& from, const SyncTable& table) {
+  OnTraffic();
+  detector.prober().NoteReply();
+  // A joiner gossips nothing from its first table, because the cluster already knows all of it.
+  const bool quiet = !self.announced || (members.rows().size() == 1 && !sync.contacts().empty());
+  // A sender that has not announced itself lists its own name last (BuildSyncTable).
+  if (!table.dead_names.empty() && table.dead_names.back() == from.name) {
+    sync.join().NoteJoinerServed();
+  }
+  const MemberEntry* source = members.Find(from.name);
+  bool changed = false;
+  for (const StatementRef& statement : table.statements) {
+    // Applying a statement can remove an unlisted row to make room.
+    if (source && !source->listed) source = nullptr;
+    if (!statement || !IsMembershipKind(statement->kind)) {
+      ++ctx.counters.ignored;
+      continue;
+    }
+    changed |= Apply(statement, source, quiet);
+    if (!source) source = members.Find(from.name);
+  }
+  if (changed) sync.syncs().NoteLearned(from.name);
+  NotifyIfAccused(from);
+  return changed;
+}
+
+void ProtocolRouter::OnSyncFinished(SyncId id, SyncOutcome outcome, const Source* peer) {
+  const OpenSync finished = sync.syncs().Finish(id, outcome);
+  const bool reached =
+      peer && outcome != SyncOutcome::kUnreachable && outcome != SyncOutcome::kSelf;
+  if (reached) {
+    OnTraffic();
+    detector.prober().NoteReply();
+    NotifyIfAccused(*peer);
+    local.CheckNameConflict(*peer);
+  }
+  sync.OnSyncFinished(finished, outcome, peer, reached);
+  if (finished.contact) local.TryAnnounce();
+  if (finished.reason == SyncReason::kTwin) local.OnConflictCheckFinished(reached ? peer : nullptr);
+  for (Extension* extension : extensions) extension->OnSyncFinished(finished.reason, outcome);
+}
+
+void ProtocolRouter::NotifyIfAccused(const Source& peer) {
+  MemberEntry* member = members.FindOther(peer.name);
+  if (member && member->Runs(peer.boot_id)) detector.suspicions().NotifyIfAccused(*member);
+}
+
+// ---- views --------------------------------------------------------------------------------------
+
+MemberInfo ProtocolRouter::Describe(const MemberEntry& member) {
+  MemberInfo info;
+  info.name = member.name;
+  info.state = member.state;
+  info.since = member.since;
+  info.owner = member.row.owner();
+  if (info.owner) info.incarnation = info.owner->incarnation;
+  if (member.alive) info.claims = {member.alive, &*member.alive->alive};
+  info.rtt = member.rtt;
+  if (&member == &members.own()) {
+    local.Describe(info);
+    return info;
+  }
+  info.accusers = AccusersOf(member);
+  if (member.suspicion) info.dies_at = detector.suspicions().DeadlineOf(member);
+  return info;
+}
+
+}  // namespace sotto

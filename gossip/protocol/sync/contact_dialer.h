@@ -1,0 +1,61 @@
+// Dials each contact (seed node), with backoff, whenever the member behind it is not living.
+//
+// Ownership: it owns the state of each contact. The driver owns the addresses. Threads: none.
+// Errors: a one-time contact whose index is in use stops the process.
+#ifndef SOTTO_GOSSIP_PROTOCOL_SYNC_CONTACT_DIALER_H_
+#define SOTTO_GOSSIP_PROTOCOL_SYNC_CONTACT_DIALER_H_
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+
+#include "gossip/protocol/context.h"
+#include "gossip/protocol/membership/membership.h"
+#include "gossip/protocol/sync/join_repair.h"
+#include "gossip/protocol/sync/sync_tracker.h"
+
+namespace sotto {
+
+class ContactDialer {
+ public:
+  // The first `contacts` indexes exist from the start.
+  ContactDialer(ProtocolContext& ctx, const Membership& members, SyncTracker& syncs,
+                JoinRepair& join, uint32_t contacts);
+
+  void Start();
+  void Add(uint32_t index);
+  // Dials the contact once. False if this node is silent or leaving.
+  bool AddOnce(uint32_t index);
+  bool empty() const { return contacts_.empty(); }
+  // No contact has answered yet, and some first dial is still open.
+  bool AwaitsFirstAnswer() const { return !first_round_.empty() && !join_.has_contact_answered(); }
+
+  void OnTimer(uint32_t index);
+  void OnSyncFinished(uint32_t index, SyncOutcome outcome, const Source* peer);
+  void OnMemberDied(const MemberEntry& member);
+
+ private:
+  struct Contact {
+    std::string member;  // the member that last answered at this address
+    int attempts = 0;
+    bool in_flight = false;
+    bool once = false;
+  };
+
+  // The contact is this node or a living member.
+  bool IsConnected(const Contact& contact) const;
+  Duration IdlePause();
+  Duration BackOff(int attempts);
+
+  ProtocolContext& ctx_;
+  const Membership& members_;
+  SyncTracker& syncs_;
+  JoinRepair& join_;
+  std::map<uint32_t, Contact> contacts_;
+  std::set<uint32_t> first_round_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_SYNC_CONTACT_DIALER_H_

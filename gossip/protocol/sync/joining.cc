@@ -1,0 +1,116 @@
+#include "gossip/protocol/sync/joining.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sotto {
+
+void Joining::Begin(Instant now) {
+  latest_ = now + settle_max_;
+  syncs_ = fruitless_ = still_ = unanswered_ = 0;
+  begun_ = now;
+  moved_ = members_ = 0;
+  is_under_way_ = is_contact_asked_ = true;
+}
+
+void Joining::End() {
+  is_under_way_ = is_contact_asked_ = is_contact_lost_ = is_untold_ = false;
+  contacts_.clear();
+  strangers_ = 0;
+}
+
+bool Joining::HasMissedCrowd(bool ack_agrees) {
+  const bool has_missed = !ack_agrees && !is_under_way_ && strangers_ >= kStrangers;
+  if (ack_agrees || has_missed) strangers_ = 0;
+  return has_missed;
+}
+
+void Joining::AddContact(uint32_t member) {
+  if (std::find(contacts_.begin(), contacts_.end(), member) == contacts_.end()) {
+    contacts_.push_back(member);
+  }
+}
+
+bool Joining::AsksContact(Instant now, bool unanswered) {
+  unanswered_ = unanswered ? unanswered_ + 1 : 0;
+  const bool is_silent = unanswered_ >= kUnansweredMax || (unanswered_ > 1 && now >= latest_);
+  if (is_contact_asked_ && is_silent) LoseContact();
+  if (now >= latest_ || syncs_ >= kContactSyncsMax) is_contact_asked_ = false;
+  return is_contact_asked_;
+}
+
+void Joining::LoseContact() {
+  is_contact_asked_ = false;
+  is_contact_lost_ = true;
+}
+
+bool Joining::TakeUntold() { return is_contact_lost_ && std::exchange(is_untold_, false); }
+
+void Joining::NoteMembers(Instant now, size_t members) {
+  if (is_contact_asked_ && members_ > 0 && members > members_) {
+    latest_ = std::min(now + settle_max_, begun_ + settle_max_ * kGrowingMax);
+  }
+  members_ = std::max(members_, members);
+}
+
+Instant Joining::CompareAt(Instant changed) const { return std::min(changed + settle_, latest_); }
+
+void Joining::Open(With with, uint64_t own_hash) {
+  is_open_ = true;
+  with_ = with;
+  own_hash_ = own_hash;
+}
+
+Joining::Answer Joining::Take(Instant now, uint32_t from, uint64_t nonce, uint64_t their_hash,
+                              uint64_t own_hash) {
+  const auto it = asked_.find(nonce);
+  if (it == asked_.end() || it->second != from) return Answer::kNotAsked;
+  asked_.erase(it);
+  if (with_ == With::kContact) return TakeContacts(now, their_hash, own_hash);
+  if (own_hash != own_hash_ && now < latest_) return Answer::kOutdated;
+  if (their_hash != own_hash) return Answer::kDiffers;
+  ++agreed_;
+  return asked_.empty() ? Answer::kAllAgree : Answer::kAgrees;
+}
+
+// Ours may have changed since we asked, for it goes on changing.
+Joining::Answer Joining::TakeContacts(Instant now, uint64_t their_hash, uint64_t own_hash) {
+  const bool moves = std::exchange(contact_hash_, their_hash) != their_hash;
+  still_ = moves ? 0 : still_ + 1;
+  moved_ = moves ? moved_ + 1 : 0;
+  if (their_hash == own_hash) {
+    is_contact_asked_ = still_ < kStill;
+    return is_contact_asked_ ? Answer::kAskAgain : Answer::kAskOthers;
+  }
+  return moves && now < latest_ ? Answer::kAskAgain : Answer::kDiffers;
+}
+
+Duration Joining::ContactPause(size_t members) const {
+  if (still_ > 0) return settle_ * (int64_t{1} << still_);
+  return settle_ * static_cast<int64_t>(std::min({moved_, 1 + members / kPauseMembers, kPauseMax}));
+}
+
+std::optional<size_t> Joining::Close() {
+  if (!is_open_) return std::nullopt;
+  const size_t agreed = agreed_;
+  is_open_ = false;
+  asked_.clear();
+  agreed_ = 0;
+  return agreed;
+}
+
+void Joining::SyncBegins(Instant now) {
+  Close();
+  ++syncs_;
+  // Whatever hashes a contact shows, the others are asked in time.
+  if (!is_contact_asked_) latest_ = now + settle_max_;
+}
+
+std::optional<Duration> Joining::SyncEnded(bool has_learned) {
+  if (syncs_ >= kSyncsMax) return std::nullopt;
+  // One that brings nothing has helped the other, or nobody: ever more rarely.
+  fruitless_ = has_learned ? 0 : fruitless_ + 1;
+  return settle_ * (int64_t{1} << std::min(fruitless_, 5));
+}
+
+}  // namespace sotto

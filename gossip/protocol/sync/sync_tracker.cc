@@ -1,0 +1,41 @@
+#include "gossip/protocol/sync/sync_tracker.h"
+
+#include <utility>
+
+#include "gossip/base/check.h"
+
+namespace sotto {
+
+void SyncTracker::Begin(OpenSync sync, SyncTarget target) {
+  ++ctx_.counters.syncs_started;
+  const SyncId id{next_id_++};
+  sync.own_hash = members_.hash().low;
+  const bool by_ids = sync.reason != SyncReason::kJoin && !was_fruitless_;
+  ctx_.actions.push_back(StartSync{id, sync.reason, std::move(target), by_ids});
+  open_.emplace(id.value, std::move(sync));
+}
+
+void SyncTracker::NoteLearned(std::string_view peer) {
+  for (auto& [id, sync] : open_) {
+    if (sync.member == peer) sync.learned = true;
+  }
+}
+
+OpenSync SyncTracker::Finish(SyncId id, SyncOutcome outcome) {
+  auto node = open_.extract(id.value);
+  SOTTO_CHECK(!node.empty());
+  OpenSync& sync = node.mapped();
+  if (outcome == SyncOutcome::kMerged && !sync.contact) was_fruitless_ = !sync.learned;
+  return std::move(sync);
+}
+
+bool SyncTracker::IsContact(std::string_view peer) const {
+  bool has_contact = false;
+  for (const auto& [id, sync] : open_) {
+    if (!sync.contact && sync.member == peer) return false;
+    has_contact |= sync.contact.has_value();
+  }
+  return has_contact;
+}
+
+}  // namespace sotto
