@@ -18,7 +18,7 @@ constexpr size_t kStatementBytesMin = 64;
 constexpr int kMisfitsMax = 16;
 constexpr int kLeftOutMax = 256;
 // While more join than this, each is told by so small a part of the transmissions: tables tell the
-// rest at less expense, for who has joined compares its own (protocol_join.cc).
+// rest at less expense, for who has joined compares its own (JoinRepair).
 constexpr size_t kCrowd = 128;
 constexpr int kCrowdedPart = 4;
 // So few cost little, and are told in full: each telling left out is a chance that somebody misses
