@@ -7,13 +7,13 @@
 #include <utility>
 
 #include "cmd/config/check_config.h"
-#include "crypto/ca_rotation.h"
-#include "crypto/removal.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
-#include "store/file_rules.h"
+#include "store/files/file_rules.h"
 #include "store/keys/local_server.h"
 
 namespace sotto {
@@ -22,7 +22,7 @@ namespace {
 // Passes follow each other quickly while hosts make progress. Otherwise there is one at each tick.
 constexpr std::chrono::milliseconds kPassPause{500};
 constexpr std::chrono::seconds kHurryFor{10};
-constexpr std::chrono::milliseconds kNodePatience{200};
+constexpr std::chrono::milliseconds kCaViewTimeout{200};
 
 std::string PemOf(const TrustStore& trust) {
   std::string pem;
@@ -66,7 +66,7 @@ void CaKeeper::Stop() {
 }
 
 void CaKeeper::Tick() {
-  if (!node_->IsResponsive(kNodePatience)) return;
+  if (!node_->IsResponsive(kCaViewTimeout)) return;
   const std::string trusted = PemOf(*node_->Trust());
   {
     const std::lock_guard lock(mutex_);

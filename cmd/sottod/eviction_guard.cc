@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/sottod/token_revocation.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "store/certificates/ephemeral_members.h"
@@ -23,7 +23,7 @@ namespace {
 constexpr std::chrono::seconds kFirstContactWithin{1};
 constexpr int kPingsMax = 3;
 constexpr std::chrono::milliseconds kPingWithin{250};
-constexpr std::chrono::milliseconds kNodePatience{200};
+constexpr std::chrono::milliseconds kGuardViewTimeout{200};
 constexpr size_t kNamesShownMax = 5;
 
 // A renewal keeps the admission time. Certificates without one differ by their serial numbers.
@@ -115,7 +115,7 @@ std::string EvictionGuard::TokenInputs() const {
 }
 
 void EvictionGuard::Tick() {
-  if (!node_->IsResponsive(kNodePatience)) return;
+  if (!node_->IsResponsive(kGuardViewTimeout)) return;
   Update(*node_);
   const std::string inputs = TokenInputs();
   {

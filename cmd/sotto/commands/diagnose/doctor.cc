@@ -1,0 +1,415 @@
+// sotto doctor: what a cluster needs, looked at one by one from this host, each fault with what to
+// do. It changes nothing.
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/timex.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <cerrno>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <ostream>
+#include <random>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+
+// The longest datagram by default, with the headers of UDP and IPv6.
+constexpr int kWholeFrameBytes = 1'232 + 8 + 40;
+constexpr std::string_view kNames =
+    "config, sottod, ports, mtu, key, certificates, database, clock";
+constexpr double kCertificateSoonS = 14 * 86'400.0;
+// How many members the ports check pings, and how many it may ask to ping this node.
+constexpr size_t kTcpPingsMax = 16;
+constexpr size_t kReversePingsMax = 3;
+
+enum class TcpPing { kAnswered, kBlocked, kUnknown };
+
+enum class Level { kOk, kWarning, kFailure, kSkipped };
+
+struct Finding {
+  Level level = Level::kOk;
+  std::string text, fix;
+};
+
+struct Check {
+  const char* name;
+  std::function<Finding()> look;
+};
+
+const char* WordOf(Level level) {
+  switch (level) {
+    case Level::kOk:
+      return "ok";
+    case Level::kWarning:
+      return "WARN";
+    case Level::kFailure:
+      return "FAIL";
+    case Level::kSkipped:
+      return "skip";
+  }
+  return "";
+}
+
+Finding FailureOf(const absl::Status& status) {
+  const Complaint complaint = ComplaintOf(status);
+  Finding finding{Level::kFailure, complaint.code + ": " + complaint.message, {}};
+  for (const auto& [label, text] : complaint.lines) {
+    if (label == "do") finding.fix = text;
+  }
+  return finding;
+}
+
+class Doctor {
+ public:
+  Doctor(const Context& context, ApiClient client)
+      : context_(context), client_(std::move(client)) {}
+
+  std::vector<Check> Checks() {
+    return {{"config", [this] { return LookAtConfig(); }},
+            {"sottod", [this] { return LookAtDaemon(); }},
+            {"ports", [this] { return LookAtPorts(); }},
+            {"mtu", [this] { return LookAtMtu(); }},
+            {"key", [this] { return LookAtKey(); }},
+            {"certificates", [this] { return LookAtCertificates(); }},
+            {"database", [this] { return LookAtDatabase(); }},
+            {"clock", [] { return LookAtClock(); }}};
+  }
+
+ private:
+  Finding LookAtConfig() {
+    const std::string path = context_.ConfigPath();
+    if (access(path.c_str(), R_OK) != 0) {
+      if (errno == EACCES) {
+        return {Level::kSkipped, "permission denied for " + path, "Run the command with sudo."};
+      }
+      return {Level::kSkipped, path + " does not exist",
+              "Set up this host with `sotto init` or `sotto join`, or pass --config FILE."};
+    }
+    const std::vector<ConfigFinding> worst = FindingsOf(context_, /*shallow=*/false);
+    if (worst.empty() || worst[0].level == FindingLevel::kNote)
+      return {Level::kOk, path + " is valid", {}};
+    return {worst[0].level == FindingLevel::kError ? Level::kFailure : Level::kWarning,
+            worst[0].where + ": " + worst[0].message,
+            worst[0].fix.empty() ? "sotto config check" : worst[0].fix};
+  }
+
+  Finding LookAtDaemon() {
+    const auto status = client_.Get("/v1/status");
+    if (!status.ok()) return FailureOf(status.status());
+    const json::value& data = Member(*status, "data");
+    const uint64_t alive = CountOf(Member(Member(data, "members"), "alive"));
+    std::vector<std::string> dead;
+    if (const auto members = client_.Get("/v1/members"); members.ok()) {
+      for (const json::value& member : ArrayOf(Member(*members, "data"))) {
+        if (TextOf(Member(member, "state")) == "dead")
+          dead.push_back(TextOf(Member(member, "name")));
+      }
+    }
+    const std::string health = TextOf(Member(data, "health"));
+    Finding finding{Level::kOk, health + ", " + Plural(alive, "member") + " alive", {}};
+    if (!dead.empty()) {
+      finding = {Level::kWarning,
+                 finding.text + ", " + std::to_string(dead.size()) + " dead: " + JoinWords(dead),
+                 "Check the host of each dead member. For details: sotto members show " +
+                     ShellQuote(dead.front())};
+    }
+    for (const json::value& note : ArrayOf(Member(data, "notes"))) {
+      const std::string level = TextOf(Member(note, "level"));
+      if (level == "note") continue;
+      return {level == "red" ? Level::kFailure : Level::kWarning,
+              TextOf(Member(note, "code")) + ": " + TextOf(Member(note, "text")),
+              "sotto explain " + TextOf(Member(note, "code"))};
+    }
+    return finding;
+  }
+
+  // UDP and TCP, each way between any two.
+  Finding LookAtPorts() {
+    const auto reach = client_.Get("/v1/reach?timeout_s=3");
+    if (!reach.ok()) return FailureOf(reach.status());
+    const json::value& data = Member(*reach, "data");
+    const json::array& findings = ArrayOf(Member(data, "findings"));
+    if (findings.empty()) {
+      const size_t count = ArrayOf(Member(data, "members")).size();
+      if (count <= 1) return {Level::kOk, "this node is the only live member", {}};
+      return LookAtTcp("all " + std::to_string(count) + " members can reach each other");
+    }
+    const std::string more =
+        findings.size() > 1 ? " (and " + std::to_string(findings.size() - 1) + " more)" : "";
+    return {Level::kFailure, TextOf(Member(findings[0], "text")) + more,
+            TextOf(Member(findings[0], "fix"))};
+  }
+
+  // Probes use TCP only when UDP fails, so /v1/reach does not show a blocked TCP port.
+  Finding LookAtTcp(const std::string& reach_text) {
+    const auto members = client_.Get("/v1/members");
+    if (!members.ok()) return FailureOf(members.status());
+    json::value self;
+    std::vector<json::value> others;
+    for (const json::value& member : ArrayOf(Member(*members, "data"))) {
+      if (TrueOf(Member(member, "self"))) {
+        self = member;
+      } else if (TextOf(Member(member, "state")) == "alive") {
+        others.push_back(member);
+      }
+    }
+    std::shuffle(others.begin(), others.end(), std::mt19937(std::random_device()()));
+    others.resize(std::min(others.size(), kTcpPingsMax));
+    bool is_inbound_tested = false;
+    for (size_t i = 0; i < std::min(others.size(), kReversePingsMax) && !is_inbound_tested; ++i) {
+      const TcpPing inbound = PingTcp(others[i], "&reverse=1");
+      if (inbound == TcpPing::kBlocked) return TcpBlocked(others[i], self);
+      is_inbound_tested = inbound == TcpPing::kAnswered;
+    }
+    for (const json::value& other : others) {
+      if (PingTcp(other, "") == TcpPing::kBlocked) return TcpBlocked(self, other);
+    }
+    if (is_inbound_tested) return {Level::kOk, reach_text, {}};
+    return {Level::kOk, reach_text + "; inbound TCP to this node was not tested",
+            "On another member, run: sotto ping " + ShellQuote(TextOf(Member(self, "name")))};
+  }
+
+  TcpPing PingTcp(const json::value& member, const std::string& parameters) {
+    const auto ping = client_.Get("/v1/ping/" + PathSegment(TextOf(Member(member, "name"))) +
+                                  "?timeout_s=3" + parameters);
+    if (!ping.ok()) return TcpPing::kUnknown;
+    const json::value& data = Member(*ping, "data");
+    if (NumberOf(Member(data, "tcp_s"))) return TcpPing::kAnswered;
+    return NumberOf(Member(data, "udp_s")) ? TcpPing::kBlocked : TcpPing::kUnknown;
+  }
+
+  static Finding TcpBlocked(const json::value& from, const json::value& to) {
+    const std::string name = TextOf(Member(to, "name"));
+    const json::array& addresses = ArrayOf(Member(to, "addresses"));
+    const std::string address = addresses.empty() ? name : TextOf(addresses[0]);
+    return {Level::kFailure,
+            TextOf(Member(from, "name")) + " -> " + name + ": UDP reaches " + address +
+                ", but TCP gets no reply. Joins, syncs and key transfers need TCP",
+            "Allow new inbound TCP connections to " + address + " in the firewall of " + name};
+  }
+
+  // As this kernel knows the way to each: nothing is sent.
+  Finding LookAtMtu() {
+    const auto members = client_.Get("/v1/members");
+    if (!members.ok()) return FailureOf(members.status());
+    int least = 65'536;
+    std::string where;
+    for (const json::value& member : ArrayOf(Member(*members, "data"))) {
+      if (TrueOf(Member(member, "self")) || TextOf(Member(member, "state")) == "dead") continue;
+      for (const json::value& address : ArrayOf(Member(member, "addresses"))) {
+        const int mtu = MtuTo(TextOf(address));
+        if (mtu == 0 || mtu >= least) continue;
+        least = mtu;
+        where = TextOf(Member(member, "name"));
+      }
+    }
+    if (where.empty())
+      return {Level::kSkipped, "there is no other live member to check the path MTU to", {}};
+    const std::string text =
+        "the smallest path MTU, to " + where + ", is " + std::to_string(least) + " bytes";
+    if (least >= kWholeFrameBytes) return {Level::kOk, text, {}};
+    return {Level::kWarning, text + "; larger UDP packets are fragmented and get lost more often",
+            "Raise the MTU of that interface or tunnel to at least " +
+                std::to_string(kWholeFrameBytes)};
+  }
+
+  static int MtuTo(const std::string& address) {
+    const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(address);
+    if (!endpoint.ok()) return 0;
+    sockaddr_in6 to{};
+    to.sin6_family = AF_INET6;
+    to.sin6_port = htons(endpoint->port);
+    std::copy(endpoint->ip.begin(), endpoint->ip.end(), to.sin6_addr.s6_addr);
+    const int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return 0;
+    int mtu = 0;
+    socklen_t size = sizeof mtu;
+    const bool is_v4 = IN6_IS_ADDR_V4MAPPED(&to.sin6_addr);
+    if (connect(fd, reinterpret_cast<sockaddr*>(&to), sizeof to) != 0 ||
+        getsockopt(fd, is_v4 ? IPPROTO_IP : IPPROTO_IPV6, is_v4 ? IP_MTU : IPV6_MTU, &mtu, &size) !=
+            0) {
+      mtu = 0;
+    }
+    close(fd);
+    return mtu;
+  }
+
+  Finding LookAtKey() {
+    const auto keys = client_.Get("/v1/keys/status?ask=1");
+    if (!keys.ok()) return FailureOf(keys.status());
+    const json::value& data = Member(*keys, "data");
+    std::vector<std::string> behind;
+    for (const json::value& member : ArrayOf(Member(data, "members"))) {
+      const bool is_behind =
+          TrueOf(Member(member, "living")) &&
+          TextOf(Member(member, "sealing_id")) != TextOf(Member(Member(data, "active"), "id"));
+      if (is_behind) behind.push_back(TextOf(Member(member, "name")));
+    }
+    if (behind.empty()) {
+      return {Level::kOk,
+              "all live members encrypt with key " + TextOf(Member(Member(data, "active"), "id")),
+              {}};
+    }
+    return {Level::kWarning,
+            JoinWords(behind) + ": not using the active cluster key, or did not report a key",
+            "sotto keys status"};
+  }
+
+  Finding LookAtCertificates() {
+    const auto certificates = client_.Get("/v1/certs/members");
+    if (!certificates.ok()) return FailureOf(certificates.status());
+    double least = 1e18;
+    std::string whose;
+    for (const json::value& one : ArrayOf(Member(*certificates, "data"))) {
+      const auto left = NumberOf(Member(one, "valid_s"));
+      if (!left || *left >= least) continue;
+      least = *left;
+      whose = TextOf(Member(one, "member"));
+    }
+    if (whose.empty()) return {Level::kSkipped, "no member certificate is known", {}};
+    const std::string text = least > 0 ? "the next certificate to expire is that of " + whose +
+                                             ", in " + HumanDuration(least)
+                                       : "the certificate of " + whose + " has expired";
+    if (least > kCertificateSoonS) return {Level::kOk, text, {}};
+    return {least > 0 ? Level::kWarning : Level::kFailure, text, "sotto certs"};
+  }
+
+  Finding LookAtDatabase() {
+    const auto status = client_.Get("/v1/status");
+    if (!status.ok()) return FailureOf(status.status());
+    const json::value& store = Member(Member(*status, "data"), "store");
+    const std::string url = TextOf(Member(store, "url"));
+    if (TrueOf(Member(store, "ok"))) {
+      return {Level::kOk,
+              url + ", read in " +
+                  HumanDuration(NumberOf(Member(store, "read_ms")).value_or(0) / 1'000),
+              {}};
+    }
+    const std::string code = TextOf(Member(store, "code"));
+    return {Level::kFailure, code + ": " + TextOf(Member(store, "message")),
+            "sotto explain " + code};
+  }
+
+  static Finding LookAtClock() {
+    timex time{};
+    const int state = adjtimex(&time);
+    if (state != TIME_ERROR && (time.status & STA_UNSYNC) == 0) {
+      return {Level::kOk, "this host's clock is synchronized", {}};
+    }
+    return {Level::kWarning,
+            "this host's clock is not synchronized (NTP is off); a drift of days breaks "
+            "certificate validation",
+            "Enable time synchronization, for example with: timedatectl set-ntp true"};
+  }
+
+  const Context& context_;
+  const ApiClient client_;
+};
+
+// A daemon that cannot be asked is one failure. The remaining checks that need it are skipped.
+Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
+  const bool needs_daemon = check.name != std::string_view("clock");
+  if (*is_daemon_lost && needs_daemon) return {Level::kSkipped, "needs an answer from sottod", {}};
+  Finding finding = check.look();
+  for (const char* code : {"DAEMON_FORBIDDEN:", "DAEMON_UNREACHABLE:"}) {
+    *is_daemon_lost = *is_daemon_lost || finding.text.starts_with(code);
+  }
+  return finding;
+}
+
+int Examine(Context& context, const std::string& only) {
+  const auto client = context.Client();
+  // Without a configuration nobody knows whom to ask.
+  Doctor doctor(context, client.ok() ? *client : ApiClient("", 1));
+  std::vector<Check> checks = doctor.Checks();
+  if (!client.ok()) {
+    checks = {{"config", [&] {
+                 Finding finding = FailureOf(client.status());
+                 if (absl::IsPermissionDenied(client.status())) return finding;
+                 finding.fix =
+                     "sotto --config " + ShellQuote(context.ConfigPath()) + " config check";
+                 return finding;
+               }}};
+  }
+  json::array rows;
+  size_t failures = 0;
+  size_t warnings = 0;
+  bool is_daemon_lost = false;
+  const auto begin = std::chrono::steady_clock::now();
+  for (const Check& check : checks) {
+    if (client.ok() && !only.empty() &&
+        ("," + only + ",").find("," + std::string(check.name) + ",") == std::string::npos) {
+      continue;
+    }
+    const Finding finding = RunDoctorCheck(check, &is_daemon_lost);
+    failures += finding.level == Level::kFailure;
+    warnings += finding.level == Level::kWarning;
+    rows.push_back(
+        {{"level", WordOf(finding.level)},
+         {"check", check.name},
+         {"text", finding.text},
+         {"fix", finding.fix.empty() ? json::value(nullptr) : json::value(finding.fix)}});
+  }
+  if (rows.empty()) {
+    return context.Fail(
+        CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+                   "unknown check \"" + only + "\"; the checks are " + std::string(kNames)));
+  }
+  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
+  ListView view;
+  for (const char* key : {"level", "check", "text"}) {
+    std::string title = key;
+    for (char& c : title) c = static_cast<char>(c - 32);
+    view.fields.push_back({.name = title, .text = [key](const json::value& row) {
+                             return PlainOf(Member(row, key));
+                           }});
+  }
+  view.notes = [](const json::value& row) {
+    const std::string fix = TextOf(Member(row, "fix"));
+    return fix.empty() ? std::vector<std::string>() : std::vector<std::string>{"do  " + fix};
+  };
+  view.footer = {Plural(rows.size(), "check") + ": " + Plural(failures, "failure") + ", " +
+                 Plural(warnings, "warning") + ", " + HumanDuration(took.count())};
+  const int printed = PrintList(context, LocalEnvelope("sotto.doctor/1", std::move(rows)), view);
+  return printed == kExitOk && failures > 0 ? kExitFailed : printed;
+}
+
+}  // namespace
+
+void AddDoctor(Verb& root) {
+  Context& context = root.context();
+  const auto only = std::make_shared<std::string>();
+  Verb verb =
+      root.Sub("doctor", "Diagnose common problems and suggest fixes")
+          .Details(
+              "The exit status is 1 if a check fails. Warnings do not change the exit status.");
+  verb.Text("--only", only.get(), "NAMES",
+            "Run only these checks, separated by commas: " + std::string(kNames))
+      .Example("sotto doctor", "Run all checks")
+      .Example("sotto doctor --only ports,clock", "Check only network reachability and the clock")
+      .Run([&context, only] { return Examine(context, *only); });
+}
+
+}  // namespace sotto::cli

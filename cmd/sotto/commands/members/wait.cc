@@ -1,0 +1,257 @@
+// sotto wait: for scripts, until the cluster is as it should be, or the deadline.
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "cmd/sotto/api_client.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/json_text.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/progress.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace json = boost::json;
+using Clock = std::chrono::steady_clock;
+
+constexpr auto kPollInterval = std::chrono::milliseconds(150);
+// Between two questions to all members, and the longest wait for their answers.
+constexpr auto kAskInterval = std::chrono::seconds(1);
+constexpr double kAnswerSeconds = 2;
+constexpr size_t kFaultsShown = 3;
+
+struct WaitFlags {
+  int64_t members = 0;
+  bool key_agreed = false;
+  bool views_agree = false;
+  bool healthy = false;
+};
+
+// What is still missing, a phrase each; empty when all is as it was asked.
+struct Standing {
+  std::vector<std::string> missing;
+  std::string text;                 // "3 of 5 members alive, views agree 2 of 4"
+  std::vector<std::string> faults;  // what keeps the node from being healthy, the worst first
+};
+
+// Every living member seals with the active key, as far as this node knows; and it opens theirs.
+bool KeyAgreed(const json::value& data, const json::value& keys) {
+  for (const json::value& note : ArrayOf(Member(data, "notes"))) {
+    const std::string code = TextOf(Member(note, "code"));
+    if (code == "KEY_TROUBLE" || code == "KEY_BEHIND" || code == "KEY_MISMATCH") return false;
+  }
+  return TrueOf(Member(keys, "key_agreed"));
+}
+
+// Whether all members see the same ones. A node hears this from one member after another by probes;
+// `sotto reach` asks all at once, and names those that see others.
+class Views {
+ public:
+  // Fills `agree` and `known` of the status where asking tells more than it knew.
+  void Improve(ApiClient client, double left_s, json::value* status) {
+    json::value* views = Find(Find(status, "data"), "views");
+    const uint64_t alive = CountOf(Member(Member(Member(*status, "data"), "members"), "alive"));
+    if (views == nullptr || !views->is_object() || alive < 2) return;
+    const uint64_t known = CountOf(Member(*views, "known"));
+    if (known + 1 >= alive && CountOf(Member(*views, "agree")) >= known) return;
+    if (Clock::now() < next_) return;
+    next_ = Clock::now() + kAskInterval;
+    const double timeout_s = std::min(kAnswerSeconds, left_s);
+    client.set_timeout_s(std::min(left_s, timeout_s + 1));
+    const auto answer = client.Get("/v1/reach?timeout_s=" + std::to_string(timeout_s));
+    if (!answer.ok()) return;
+    const json::value& reach = Member(*answer, "data");
+    const uint64_t members = ObjectOf(Member(reach, "rows")).size();
+    const uint64_t differ = ArrayOf(Member(reach, "differs")).size();
+    if (members + differ < known + 1) return;
+    views->get_object()["agree"] = members > 0 ? members - 1 : 0;
+    views->get_object()["known"] = members + differ > 0 ? members + differ - 1 : 0;
+  }
+
+ private:
+  static json::value* Find(json::value* object, const char* key) {
+    return object == nullptr || !object->is_object() ? nullptr
+                                                     : object->get_object().if_contains(key);
+  }
+
+  Clock::time_point next_;
+};
+
+// Notes of the level "note" leave a node healthy.
+std::vector<std::string> FaultsOf(const json::value& data) {
+  std::vector<std::string> faults;
+  for (const char* level : {"red", "yellow"}) {
+    for (const json::value& note : ArrayOf(Member(data, "notes"))) {
+      if (TextOf(Member(note, "level")) != level) continue;
+      faults.push_back(level + (" " + TextOf(Member(note, "code"))) + ": " +
+                       TextOf(Member(note, "text")));
+    }
+  }
+  return faults;
+}
+
+// As /readyz says under "joined": a node that has just started has no fault, and is not there yet.
+bool HasJoined(const json::value& data) {
+  const json::value& standing = Member(data, "standing");
+  if (!TrueOf(Member(standing, "announced"))) return false;
+  for (const char* end : {"leaving", "left", "name_conflict"}) {
+    if (TrueOf(Member(standing, end))) return false;
+  }
+  const json::array& notes = ArrayOf(Member(data, "notes"));
+  return std::none_of(notes.begin(), notes.end(), [](const json::value& note) {
+    return TextOf(Member(note, "code")) == "CONTACTS_UNREACHED";
+  });
+}
+
+// `keys`: the daemon's word on the keys, where it was asked.
+Standing Judge(const json::value& data, const json::value& keys, const WaitFlags& flags) {
+  Standing standing;
+  const uint64_t alive = CountOf(Member(Member(data, "members"), "alive"));
+  const json::value& views = Member(data, "views");
+  const uint64_t agree = CountOf(Member(views, "agree"));
+  const uint64_t known = CountOf(Member(views, "known"));
+  const auto wanted = static_cast<uint64_t>(flags.members);
+  standing.text = std::to_string(alive) + (wanted > 0 ? " of " + std::to_string(wanted) : "") +
+                  " members alive, views agree " + std::to_string(agree) + " of " +
+                  std::to_string(known);
+  if (wanted > 0 && alive < wanted) {
+    standing.missing.push_back(Plural(wanted - alive, "member") + " to be alive");
+  }
+  // A node that has heard of nobody agrees with everybody; that is not what was asked.
+  if (flags.views_agree && (agree < known || known + 1 < alive)) {
+    standing.missing.push_back("all members to see the same member list");
+  }
+  if (flags.key_agreed && !KeyAgreed(data, keys)) {
+    standing.missing.push_back("every live member to use the active key");
+  }
+  if (flags.healthy) {
+    const std::string health = TextOf(Member(data, "health"));
+    standing.text += ", health " + absl::AsciiStrToUpper(health);
+    standing.faults = FaultsOf(data);
+    if (health != "healthy") {
+      standing.missing.push_back("this node to be HEALTHY");
+    } else if (!HasJoined(data)) {
+      standing.missing.push_back("this node to join another member");
+    }
+  }
+  return standing;
+}
+
+int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
+                   const Standing& standing, const absl::Status& last_error) {
+  std::vector<std::string> asked;
+  if (flags.members > 0) asked.push_back(Plural(static_cast<uint64_t>(flags.members), "member"));
+  if (flags.key_agreed) asked.emplace_back("agreement on the cluster key");
+  if (flags.views_agree) asked.emplace_back("agreement on the member list");
+  if (flags.healthy) asked.emplace_back("a healthy node");
+  Complaint complaint{
+      kExitDeadline,
+      "WAIT_DEADLINE",
+      "timed out after " + HumanDuration(timeout_s) + " waiting for " + JoinWords(asked),
+      {}};
+  if (!last_error.ok()) {
+    complaint.Add("state", Describe(last_error));
+    complaint.Add("do", "sotto explain " + ErrorCode(last_error));
+  } else {
+    complaint.Add("what", "still waiting for " + JoinWords(standing.missing));
+    complaint.Add("state", standing.text);
+    const size_t shown = std::min(standing.faults.size(), kFaultsShown);
+    for (size_t i = 0; i < shown; ++i) complaint.Add("state", standing.faults[i]);
+    if (const size_t more = standing.faults.size() - shown; more > 0) {
+      complaint.Add("state", "and " + std::to_string(more) + " more: sotto status");
+    }
+    complaint.Add("do", "Run `sotto status` and `sotto members --all` for details.");
+  }
+  return context.Fail(complaint);
+}
+
+int RunWait(Context& context, WaitFlags flags) {
+  if (flags.members == 0 && !flags.key_agreed && !flags.views_agree && !flags.healthy) {
+    Complaint complaint{
+        kExitUsage,
+        "USAGE",
+        "\"sotto wait\" needs a condition: --members, --key-agreed, --views-agree or --healthy",
+        {}};
+    return context.Fail(complaint.Add("do", "sotto wait --members 3 --views-agree --timeout 60s"));
+  }
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  const double timeout_s = context.TimeoutOr(60);
+  const auto begin = Clock::now();
+  const auto elapsed = [&] { return std::chrono::duration<double>(Clock::now() - begin).count(); };
+  Progress progress(context);
+  Views views;
+  Standing standing;
+  while (true) {
+    client->set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
+    auto envelope = client->Get("/v1/status");
+    absl::Status failed = envelope.status();
+    if (failed.ok() && flags.views_agree) {
+      views.Improve(*client, std::max(timeout_s - elapsed(), 0.05), &*envelope);
+    }
+    json::value keys;
+    if (failed.ok() && flags.key_agreed) {
+      client->set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
+      const auto answer = client->Get("/v1/keys/status?ask=1");
+      failed = answer.status();
+      if (answer.ok()) keys = Member(*answer, "data");
+    }
+    if (failed.ok()) {
+      standing = Judge(Member(*envelope, "data"), keys, flags);
+      if (standing.missing.empty()) {
+        progress.End();
+        return PrintDone(context, *envelope, standing.text + " (" + HumanDuration(elapsed()) + ")");
+      }
+    } else if (!MayPass(failed)) {
+      progress.End();
+      return context.Fail(failed);
+    }
+    const std::string text =
+        failed.ok() ? "waiting for " + JoinWords(standing.missing) + ": " + standing.text
+                    : "waiting for sottod on " + client->socket_path();
+    json::array missing;
+    for (const std::string& phrase : standing.missing) missing.emplace_back(phrase);
+    progress.Update(text, {{"step", "wait"}, {"missing", std::move(missing)}, {"text", text}});
+    if (elapsed() + std::chrono::duration<double>(kPollInterval).count() > timeout_s) {
+      progress.End();
+      return DeadlinePassed(context, flags, timeout_s, standing, failed);
+    }
+    std::this_thread::sleep_for(kPollInterval);
+  }
+}
+
+}  // namespace
+
+void AddWait(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<WaitFlags>();
+  Verb verb = root.Sub("wait", "Wait until the cluster reaches a given state")
+                  .Details(
+                      "Waits until all given conditions hold. The exit status is 6 if --timeout "
+                      "passes first (default: 60s).");
+  verb.Number("--members", &flags->members, 0, 1'000'000, "N",
+              "Wait until at least N members are alive")
+      .Switch("--key-agreed", &flags->key_agreed,
+              "Wait until every live member encrypts with the active cluster key")
+      .Switch("--views-agree", &flags->views_agree,
+              "Wait until all members see the same member list")
+      .Switch("--healthy", &flags->healthy,
+              "Wait until this node is HEALTHY and has joined the cluster")
+      .Example("sotto wait --members 3 --views-agree --timeout 60s",
+               "Wait up to a minute for three members that all see each other")
+      .Example("sotto wait --healthy", "After a restart, wait until this node has rejoined")
+      .Run([&context, flags] { return RunWait(context, *flags); });
+}
+
+}  // namespace sotto::cli
