@@ -1,7 +1,7 @@
 // Pings a member on behalf of another one (SWIM's ping-req), and sends Lifeguard's nack.
 //
 // Ownership: it owns the open requests. Threads: none.
-// Errors: a request for an unknown target, or beyond the limits of relays.h, is counted and ignored.
+// Errors: a request for an unknown target, or beyond a limit of relays.h, is counted and ignored.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PING_RELAY_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_PING_RELAY_H_
 

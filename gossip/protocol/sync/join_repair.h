@@ -1,5 +1,5 @@
 // Finds what this node missed while it joined. It compares set hashes with a few members and syncs
-// with one that differs. joining.h has the rules, and this class sends the pings and arms the timer.
+// with one that differs. joining.h has the rules. This class sends the pings and arms the timer.
 //
 // Ownership: it owns the progress of the join. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_SYNC_JOIN_REPAIR_H_
