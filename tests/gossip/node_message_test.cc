@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/node/conversation.h"
+#include "gossip/node/stream/conversation.h"
 #include "gossip/wire/wire.h"
 #include "tests/gossip/node_fixture.h"
 

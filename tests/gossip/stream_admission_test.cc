@@ -1,5 +1,5 @@
 // What others may have open towards a node at one time.
-#include "gossip/node/stream_admission.h"
+#include "gossip/node/stream/stream_admission.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What a sync asks of its node, between real nodes that share no certificates beforehand.
-#include "gossip/node/sync_session.h"
+#include "gossip/node/stream/sync_session.h"
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>

@@ -1,7 +1,7 @@
 // The network of the rotation simulator: messages, the member tables, probe frames and streams.
 //
 // No SWIM runs here. A member is alive for a node while they can exchange frames, directly or
-// through one other member, and for 5 s more. Streams follow gossip/node/conversation.cc.
+// through one other member, and for 5 s more. Streams follow gossip/node/stream/conversation.cc.
 // Threads: none.
 #ifndef SOTTO_TESTS_SIM_ROTATION_NETWORK_H_
 #define SOTTO_TESTS_SIM_ROTATION_NETWORK_H_

@@ -1,11 +1,11 @@
-#include "gossip/node/outboxes.h"
+#include "gossip/node/stream/outboxes.h"
 
 #include <boost/asio/co_spawn.hpp>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/node/message_session.h"
+#include "gossip/node/stream/message_session.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/node/sync_session.h"
+#include "gossip/node/stream/sync_session.h"
 
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -10,9 +10,9 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/node/message_session.h"
-#include "gossip/node/sync_events.h"
-#include "gossip/node/sync_tables.h"
+#include "gossip/node/stream/message_session.h"
+#include "gossip/node/stream/sync_events.h"
+#include "gossip/node/stream/sync_tables.h"
 #include "gossip/wire/wire.h"
 
 namespace sotto {

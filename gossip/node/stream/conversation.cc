@@ -1,4 +1,4 @@
-#include "gossip/node/conversation.h"
+#include "gossip/node/stream/conversation.h"
 
 #include <algorithm>
 #include <boost/asio/post.hpp>

@@ -3,8 +3,8 @@
 //
 // Threads: the host's strand. Ownership: the host owns this, and every coroutine here holds the
 // host. `done` is called once for each message, whatever becomes of it.
-#ifndef SOTTO_GOSSIP_NODE_OUTBOXES_H_
-#define SOTTO_GOSSIP_NODE_OUTBOXES_H_
+#ifndef SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_
+#define SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -20,7 +20,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "gossip/network/stream_channel.h"
-#include "gossip/node/conversation.h"
+#include "gossip/node/stream/conversation.h"
 
 namespace sotto {
 
@@ -71,4 +71,4 @@ class Outboxes {
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_NODE_OUTBOXES_H_
+#endif  // SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_

@@ -10,8 +10,8 @@
 //                                         <--   AppReceipt
 //
 // At most once: nothing is sent again by itself. Threads: the host's strand.
-#ifndef SOTTO_GOSSIP_NODE_MESSAGE_SESSION_H_
-#define SOTTO_GOSSIP_NODE_MESSAGE_SESSION_H_
+#ifndef SOTTO_GOSSIP_NODE_STREAM_MESSAGE_SESSION_H_
+#define SOTTO_GOSSIP_NODE_STREAM_MESSAGE_SESSION_H_
 
 #include <boost/asio/awaitable.hpp>
 #include <chrono>
@@ -19,7 +19,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "gossip/node/conversation.h"
+#include "gossip/node/stream/conversation.h"
 #include "gossip/wire/wire.h"
 
 namespace sotto {
@@ -37,4 +37,4 @@ boost::asio::awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_NODE_MESSAGE_SESSION_H_
+#endif  // SOTTO_GOSSIP_NODE_STREAM_MESSAGE_SESSION_H_

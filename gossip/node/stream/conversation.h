@@ -2,8 +2,8 @@
 // preambles, messages, certificates on the way. What is said in it is sync_session.h's business.
 //
 // Threads: all on the host's strand. Included by the node's shell only.
-#ifndef SOTTO_GOSSIP_NODE_CONVERSATION_H_
-#define SOTTO_GOSSIP_NODE_CONVERSATION_H_
+#ifndef SOTTO_GOSSIP_NODE_STREAM_CONVERSATION_H_
+#define SOTTO_GOSSIP_NODE_STREAM_CONVERSATION_H_
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -191,4 +191,4 @@ std::string AddressText(const boost::asio::ip::tcp::endpoint& endpoint);
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_NODE_CONVERSATION_H_
+#endif  // SOTTO_GOSSIP_NODE_STREAM_CONVERSATION_H_

@@ -3,14 +3,14 @@
 // difference.
 //
 // Threads: all on the host's strand. Included by the node's shell only.
-#ifndef SOTTO_GOSSIP_NODE_SYNC_EVENTS_H_
-#define SOTTO_GOSSIP_NODE_SYNC_EVENTS_H_
+#ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_EVENTS_H_
+#define SOTTO_GOSSIP_NODE_STREAM_SYNC_EVENTS_H_
 
 #include <boost/asio/awaitable.hpp>
 #include <memory>
 
 #include "absl/status/status.h"
-#include "gossip/node/conversation.h"
+#include "gossip/node/stream/conversation.h"
 #include "gossip/wire/wire.h"
 
 namespace sotto {
@@ -29,4 +29,4 @@ boost::asio::awaitable<absl::Status> AnswerEventRows(std::shared_ptr<Conversatio
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_NODE_SYNC_EVENTS_H_
+#endif  // SOTTO_GOSSIP_NODE_STREAM_SYNC_EVENTS_H_

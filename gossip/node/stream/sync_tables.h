@@ -3,14 +3,14 @@
 // then for the rows that it lacks: the cost follows the difference.
 //
 // Threads: all on the host's strand. Included by the node's shell only.
-#ifndef SOTTO_GOSSIP_NODE_SYNC_TABLES_H_
-#define SOTTO_GOSSIP_NODE_SYNC_TABLES_H_
+#ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_TABLES_H_
+#define SOTTO_GOSSIP_NODE_STREAM_SYNC_TABLES_H_
 
 #include <boost/asio/awaitable.hpp>
 #include <memory>
 
 #include "absl/status/status.h"
-#include "gossip/node/conversation.h"
+#include "gossip/node/stream/conversation.h"
 #include "gossip/wire/wire.h"
 
 namespace sotto {
@@ -26,4 +26,4 @@ boost::asio::awaitable<absl::Status> AnswerTable(std::shared_ptr<Conversation> t
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_NODE_SYNC_TABLES_H_
+#endif  // SOTTO_GOSSIP_NODE_STREAM_SYNC_TABLES_H_

@@ -3,8 +3,8 @@
 // Threads: one strand, destroying a place included. Ownership: places keep what they are counted
 // in, so that they may outlive the admission: a coroutine's parameters are destroyed in an order
 // of the compiler's.
-#ifndef SOTTO_GOSSIP_NODE_STREAM_ADMISSION_H_
-#define SOTTO_GOSSIP_NODE_STREAM_ADMISSION_H_
+#ifndef SOTTO_GOSSIP_NODE_STREAM_STREAM_ADMISSION_H_
+#define SOTTO_GOSSIP_NODE_STREAM_STREAM_ADMISSION_H_
 
 #include <cstddef>
 #include <map>
@@ -64,4 +64,4 @@ class StreamAdmission {
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_NODE_STREAM_ADMISSION_H_
+#endif  // SOTTO_GOSSIP_NODE_STREAM_STREAM_ADMISSION_H_

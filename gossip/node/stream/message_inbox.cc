@@ -1,4 +1,4 @@
-#include "gossip/node/message_inbox.h"
+#include "gossip/node/stream/message_inbox.h"
 
 #include <atomic>
 #include <boost/asio/post.hpp>

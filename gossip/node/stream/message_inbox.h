@@ -4,8 +4,8 @@
 // neither a fast sender nor a slow application makes this node hold more than the limits below.
 // Threads: Admit() and the end of a place: any; the rest on the node's strand.
 // Ownership: places hold what they count in.
-#ifndef SOTTO_GOSSIP_NODE_MESSAGE_INBOX_H_
-#define SOTTO_GOSSIP_NODE_MESSAGE_INBOX_H_
+#ifndef SOTTO_GOSSIP_NODE_STREAM_MESSAGE_INBOX_H_
+#define SOTTO_GOSSIP_NODE_STREAM_MESSAGE_INBOX_H_
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -59,4 +59,4 @@ class MessageInbox {
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_NODE_MESSAGE_INBOX_H_
+#endif  // SOTTO_GOSSIP_NODE_STREAM_MESSAGE_INBOX_H_

@@ -2,8 +2,8 @@
 // Streams, has the messages in their order.
 //
 // Threads: all on the host's strand. Included by the node's shell only.
-#ifndef SOTTO_GOSSIP_NODE_SYNC_SESSION_H_
-#define SOTTO_GOSSIP_NODE_SYNC_SESSION_H_
+#ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_
+#define SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/node/conversation.h"
-#include "gossip/node/stream_admission.h"
+#include "gossip/node/stream/conversation.h"
+#include "gossip/node/stream/stream_admission.h"
 #include "gossip/protocol/protocol.h"
 
 namespace sotto {
@@ -52,4 +52,4 @@ boost::asio::awaitable<void> ServeStream(std::shared_ptr<SyncHost> host,
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_NODE_SYNC_SESSION_H_
+#endif  // SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_

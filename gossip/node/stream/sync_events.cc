@@ -1,4 +1,4 @@
-#include "gossip/node/sync_events.h"
+#include "gossip/node/stream/sync_events.h"
 
 #include <cstdint>
 #include <utility>

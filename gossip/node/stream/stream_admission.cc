@@ -1,4 +1,4 @@
-#include "gossip/node/stream_admission.h"
+#include "gossip/node/stream/stream_admission.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "gossip/node/sync_tables.h"
+#include "gossip/node/stream/sync_tables.h"
 
 #include <cstdint>
 #include <iterator>
@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/node/sync_events.h"
+#include "gossip/node/stream/sync_events.h"
 #include "gossip/protocol/statement_ids.h"
 
 namespace sotto {

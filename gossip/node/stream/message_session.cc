@@ -1,4 +1,4 @@
-#include "gossip/node/message_session.h"
+#include "gossip/node/stream/message_session.h"
 
 #include <algorithm>
 #include <optional>
@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/node/message_inbox.h"
+#include "gossip/node/stream/message_inbox.h"
 
 namespace sotto {
 
