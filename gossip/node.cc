@@ -13,6 +13,7 @@
 #include "gossip/node/loop_thread.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_core.h"
+#include "gossip/node/node_parts.h"
 #include "gossip/node/node_watch.h"
 #include "gossip/wire/verified_store.h"
 
@@ -56,7 +57,7 @@ class Node::Impl {
       options.log = [log = log_](const LogRecord& record) { log->Write(record); };
     }
     SOTTO_ASSIGN_OR_RETURN(core_, NodeCore::Create(std::move(options), io, runner_));
-    asio::post(core_->executor(), [core = core_] { core->Begin(); });
+    asio::post(context().executor(), [core = core_] { core->Begin(); });
     return absl::OkStatus();
   }
 
@@ -69,8 +70,8 @@ class Node::Impl {
 
   // The program sees to the keys itself from now on.
   void EndKeeping() {
-    const std::shared_ptr<KeyCourier> courier = Run([this](NodeCore& core) {
-      core.EndKeeping();
+    const std::shared_ptr<KeyCourier> courier = Run([this](NodeParts& parts) {
+      parts.keys.DropCourier();
       return std::exchange(courier_, nullptr);
     });
     if (courier) courier->Stop();
@@ -78,7 +79,7 @@ class Node::Impl {
 
   void Stop() {
     if (courier_) courier_->Stop();
-    if (core_) Run([](NodeCore& core) { core.Stop(); });
+    if (core_) Run([this](NodeParts&) { core_->Stop(); });
     if (runner_) runner_->Stop();
     if (log_) log_->Finish(kLogGrace);
     if (protocol_loop_) protocol_loop_->Stop();
@@ -88,9 +89,9 @@ class Node::Impl {
 
   // Does `work` now, in the calling thread: nothing else touches the node meanwhile.
   template <typename Work>
-  auto Run(Work work) -> decltype(work(std::declval<NodeCore&>())) {
-    const std::lock_guard turn(*core_->turn());
-    return work(*core_);
+  auto Run(Work work) -> decltype(work(std::declval<NodeParts&>())) {
+    const std::lock_guard turn(context().lock());
+    return work(core_->parts());
   }
 
   // Begins `work`, which calls back once, and waits for it; `begun` where nobody may wait.
@@ -98,9 +99,9 @@ class Node::Impl {
   Result Wait(std::chrono::milliseconds timeout, Result begun, Work work) {
     const auto promise = std::make_shared<std::promise<Result>>();
     std::future<Result> future = promise->get_future();
-    const absl::Status state = Run([&](NodeCore& core) -> absl::Status {
-      if (core.stopped()) return absl::CancelledError("the node has stopped");
-      work(core, [promise](Result result) { promise->set_value(std::move(result)); });
+    const absl::Status state = Run([&](NodeParts& parts) -> absl::Status {
+      if (parts.context.stopped()) return absl::CancelledError("the node has stopped");
+      work(parts, [promise](Result result) { promise->set_value(std::move(result)); });
       return absl::OkStatus();
     });
     if (!state.ok()) return state;
@@ -117,7 +118,9 @@ class Node::Impl {
     return embedder_io_ != nullptr && embedder_io_->get_executor().running_in_this_thread();
   }
 
-  const std::shared_ptr<NodeCore>& core() const { return core_; }
+  // For the few calls that need no node lock.
+  const NodeContext& context() const { return core_->parts().context; }
+  ViewPublisher& views() const { return core_->parts().views; }
   uint64_t log_exceptions() const { return log_ ? log_->exceptions() : 0; }
 
  private:
@@ -156,16 +159,16 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options) {
   return node;
 }
 
-std::shared_ptr<const NodeView> Node::View() const { return impl_->core()->View(); }
+std::shared_ptr<const NodeView> Node::View() const { return impl_->views().View(); }
 
 NodeStats Node::Stats() const {
-  NodeStats stats = impl_->Run([](NodeCore& core) { return core.CurrentStats(); });
+  NodeStats stats = impl_->Run([](NodeParts& parts) { return parts.Stats(); });
   stats.callback_exceptions += impl_->log_exceptions();
   return stats;
 }
 
 std::vector<Refusal> Node::Refusals() const {
-  return impl_->Run([](NodeCore& core) { return core.Refusals(); });
+  return impl_->Run([](NodeParts& parts) { return parts.context.reporter().Refusals(); });
 }
 
 class Node::Subscription::Impl {
@@ -182,8 +185,8 @@ Node::Subscription::~Subscription() = default;
 
 std::unique_ptr<Node::Subscription> Node::Watch(WatchCallback callback, WatchOptions options) {
   auto subscription = std::unique_ptr<Subscription>(new Subscription());
-  subscription->impl_ = std::make_unique<Subscription::Impl>(
-      impl_->Run([&](NodeCore& core) { return core.Watch(std::move(callback), options); }));
+  subscription->impl_ = std::make_unique<Subscription::Impl>(impl_->Run(
+      [&](NodeParts& parts) { return parts.views.Watch(std::move(callback), options); }));
   return subscription;
 }
 
@@ -191,57 +194,58 @@ absl::StatusOr<int> Node::Join(const std::vector<std::string>& contacts,
                                std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
   return impl_->Wait(timeout, absl::StatusOr<int>(0),
-                     [contacts, timeout](NodeCore& core, auto done) {
-                       core.Join(contacts, timeout, std::move(done));
+                     [contacts, timeout](NodeParts& parts, auto done) {
+                       parts.joiner.Join(contacts, timeout, std::move(done));
                      });
 }
 
 KnockAnswer Node::Knock(std::string_view address) {
-  return impl_->Run([&](NodeCore& core) { return core.JoinOnce(address); });
+  return impl_->Run([&](NodeParts& parts) { return parts.joiner.AddHint(address); });
 }
 
 absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
-  return impl_->Wait(timeout, absl::OkStatus(), [timeout](NodeCore& core, auto done) {
-    core.Leave(timeout, std::move(done));
+  return impl_->Wait(timeout, absl::OkStatus(), [timeout](NodeParts& parts, auto done) {
+    parts.commands.Leave(timeout, std::move(done));
   });
 }
 
 absl::Status Node::SendEvent(std::string_view name, std::string_view payload, bool coalesce) {
-  return impl_->Run([&](NodeCore& core) { return core.SendEvent(name, payload, coalesce); });
+  return impl_->Run(
+      [&](NodeParts& parts) { return parts.events.SendEvent(name, payload, coalesce); });
 }
 
 absl::StatusOr<QueryId> Node::Query(QueryParams params, QueryReplyCallback on_reply,
                                     QueryEndCallback on_end) {
-  return impl_->Run([&](NodeCore& core) {
-    return core.Query(std::move(params), std::move(on_reply), std::move(on_end));
+  return impl_->Run([&](NodeParts& parts) {
+    return parts.events.Query(std::move(params), std::move(on_reply), std::move(on_end));
   });
 }
 
 absl::Status Node::Answer(const QueryId& query, std::string_view payload) {
-  return impl_->Run([&](NodeCore& core) { return core.Answer(query, payload); });
+  return impl_->Run([&](NodeParts& parts) { return parts.events.Answer(query, payload); });
 }
 
 absl::Status Node::Forget(std::string_view name) {
-  return impl_->Run([&](NodeCore& core) { return core.Forget(name); });
+  return impl_->Run([&](NodeParts& parts) { return parts.commands.Forget(name); });
 }
 
 std::vector<SuspicionCase> Node::CasesOf(std::string_view member) const {
-  return impl_->Run([&](NodeCore& core) { return core.protocol().CasesOf(member); });
+  return impl_->Run([&](NodeParts& parts) { return parts.context.protocol().CasesOf(member); });
 }
 
 TlsMaterial Node::Tls() const {
-  return impl_->Run([](NodeCore& core) { return core.TlsInUse(); });
+  return impl_->Run([](NodeParts& parts) { return parts.trust.TlsInUse(); });
 }
 
 TrustStoreRef Node::Trust() const {
-  return impl_->Run([](NodeCore& core) { return core.trust(); });
+  return impl_->Run([](NodeParts& parts) { return parts.trust.store(); });
 }
 
 absl::Status Node::MergeRecord(std::string_view lines) {
-  const bool is_merged = impl_->Run([lines](NodeCore& core) {
-    core.LearnEvicted(lines);
-    return core.trust()->record().Covers(lines);
+  const bool is_merged = impl_->Run([lines](NodeParts& parts) {
+    parts.trust.MergeRecord(lines);
+    return parts.trust.store()->record().Covers(lines);
   });
   if (is_merged) return absl::OkStatus();
   return CodedError(absl::StatusCode::kInvalidArgument, "RECORD_INVALID",
@@ -250,45 +254,46 @@ absl::Status Node::MergeRecord(std::string_view lines) {
 }
 
 std::map<std::string, CertificateRef> Node::MemberCertificates() const {
-  return impl_->Run([](NodeCore& core) { return core.MemberCertificates(); });
+  return impl_->Run([](NodeParts& parts) { return parts.trust.MemberCertificates(); });
 }
 
 absl::Status Node::SetTags(std::vector<Tag> tags) {
-  return impl_->Run([&](NodeCore& core) { return core.SetTags(std::move(tags)); });
+  return impl_->Run([&](NodeParts& parts) { return parts.commands.SetTags(std::move(tags)); });
 }
 
 absl::Status Node::ReloadTls(const TlsMaterial& tls) {
-  return impl_->Run([&](NodeCore& core) { return core.ReloadTls(tls); });
+  return impl_->Run([&](NodeParts& parts) { return parts.trust.ReloadTls(tls); });
 }
 
 absl::Status Node::SetKeys(std::vector<ClusterKeyRef> keys, KeyId sealing) {
   impl_->EndKeeping();
-  return impl_->Run([&](NodeCore& core) { return core.SetKeys(std::move(keys), sealing); });
+  return impl_->Run([&](NodeParts& parts) { return parts.keys.SetKeys(keys, sealing); });
 }
 
 absl::Status Node::RefreshKeys() {
-  return impl_->Run([](NodeCore& core) { return core.RefreshKeys(); });
+  return impl_->Run([](NodeParts& parts) { return parts.keys.RefreshKeys(); });
 }
 
 void Node::SeekKeys() {
-  impl_->Run([](NodeCore& core) { core.SeekKeys(); });
+  impl_->Run([](NodeParts& parts) { parts.keys.SeekKeys(); });
 }
 
 void Node::SeekKeys(std::string_view member) {
-  impl_->Run([member](NodeCore& core) { core.SeekKeys(member); });
+  impl_->Run([member](NodeParts& parts) { parts.keys.SeekKeys(member); });
 }
 
 absl::Status Node::Send(std::string_view member, std::string_view payload,
                         std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
   return impl_->Wait(timeout, absl::OkStatus(),
-                     [member = std::string(member), payload, timeout](NodeCore& core, auto done) {
-                       core.Send(member, std::string(payload), timeout, std::move(done));
+                     [member = std::string(member), payload, timeout](NodeParts& parts, auto done) {
+                       parts.messaging.Send(member, std::string(payload), timeout, std::move(done));
                      });
 }
 
 absl::Status Node::SendDatagram(std::string_view member, std::string_view payload) {
-  return impl_->Run([&](NodeCore& core) { return core.SendDatagram(member, payload); });
+  return impl_->Run(
+      [&](NodeParts& parts) { return parts.messaging.SendDatagram(member, payload); });
 }
 
 absl::StatusOr<PingResult> Node::Ping(std::string_view member, std::chrono::milliseconds timeout) {
@@ -297,20 +302,20 @@ absl::StatusOr<PingResult> Node::Ping(std::string_view member, std::chrono::mill
       CodedError(absl::StatusCode::kFailedPrecondition, "MUST_NOT_BLOCK",
                  "Node::Ping blocks, so it must not be called from the node's event loop thread");
   return impl_->Wait(timeout, absl::StatusOr<PingResult>(begun),
-                     [member = std::string(member), timeout](NodeCore& core, auto done) {
-                       core.Ping(member, timeout, std::move(done));
+                     [member = std::string(member), timeout](NodeParts& parts, auto done) {
+                       parts.messaging.Ping(member, timeout, std::move(done));
                      });
 }
 
 absl::StatusOr<Duration> Node::Rtt(std::string_view a, std::string_view b) const {
-  return impl_->Run([&](NodeCore& core) { return core.Rtt(a, b); });
+  return impl_->Run([&](NodeParts& parts) { return parts.rtt.Rtt(a, b); });
 }
 
 bool Node::IsResponsive(std::chrono::milliseconds timeout) {
   if (impl_->MustNotBlock()) return true;  // this thread is the loop
   const auto promise = std::make_shared<std::promise<void>>();
   std::future<void> future = promise->get_future();
-  asio::post(impl_->core()->executor(), [promise] { promise->set_value(); });
+  asio::post(impl_->context().executor(), [promise] { promise->set_value(); });
   return future.wait_for(Bounded(timeout)) == std::future_status::ready;
 }
 

@@ -1,5 +1,6 @@
 #include "gossip/node/node_callbacks.h"
 
+#include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/strand.hpp>
 #include <utility>

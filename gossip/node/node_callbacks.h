@@ -6,13 +6,16 @@
 #define SOTTO_GOSSIP_NODE_NODE_CALLBACKS_H_
 
 #include <atomic>
-#include <boost/asio/io_context.hpp>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
+
+namespace boost::asio {
+class io_context;
+}
 
 namespace sotto {
 

@@ -1,6 +1,7 @@
 // One process of the rotation simulator: the KeyHost of a production KeyReconciler.
 //
-// It also calls the KeyCourier and the RecordWriter in the way that NodeCore does. Threads: none.
+// It also calls the KeyCourier and the RecordWriter as KeyExchange and TrustManager do.
+// Threads: none.
 #ifndef SOTTO_TESTS_SIM_ROTATION_NODE_H_
 #define SOTTO_TESTS_SIM_ROTATION_NODE_H_
 
@@ -63,7 +64,7 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
   void SetMember(size_t index, Member member);
   void SeeAlive(const Host& other);
 
-  // ---- as NodeCore ------------------------------------------------------------------------------
+  // ---- as the node ------------------------------------------------------------------------------
   const ClusterRecord& record() const { return record_; }
   bool Refuses(const Host& other) const { return record_.evictions().UntilMs(other.name) != 0; }
   void LearnRecord(std::string_view lines);

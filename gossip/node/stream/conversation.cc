@@ -11,7 +11,9 @@
 #include <utility>
 #include <variant>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/udp_transport.h"
@@ -80,9 +82,7 @@ awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
   co_return last;
 }
 
-bool Lists(const Preamble& preamble, KeyId id) {
-  return std::find(preamble.keys.begin(), preamble.keys.end(), id) != preamble.keys.end();
-}
+bool Lists(const Preamble& preamble, KeyId id) { return absl::c_linear_search(preamble.keys, id); }
 
 // Release de741cc knows evictions only, and release 4a81758 has no record.
 bool HasOtherRecord(const Preamble& theirs, const ClusterRecord& record) {
@@ -110,14 +110,10 @@ Preamble Conversation::MakePreamble(const Preamble& theirs) const {
   preamble.cluster = identity_->cluster();
   preamble.name = identity_->name();
   preamble.boot_nonce = identity_->nonce();
-  for (const ClusterKeyRef& key : host_->keyring().keys()) {
-    preamble.keys.push_back(key->id());
-    if (host_->MayPassKey(key->id())) preamble.can_offer.push_back(key->id());
-  }
   if (const ClusterKeyRef key = StreamKey(theirs)) preamble.sealing_key = key->id();
-  host_->DescribeKeys(&preamble);
-  preamble.evicted_digest = host_->cache().trust()->evictions().Digest();
-  preamble.record_digest = host_->cache().trust()->record().Digest();
+  parts_->keys.DescribeKeys(&preamble);
+  preamble.evicted_digest = parts_->context.cache().trust()->evictions().Digest();
+  preamble.record_digest = parts_->context.cache().trust()->record().Digest();
   return preamble;
 }
 
@@ -126,58 +122,36 @@ absl::Status Conversation::AcceptPreamble(const Preamble& preamble) {
       CheckPreamble(preamble, identity_->cluster(), channel_->peer().identity.name);
   if (!boot_id.ok()) return boot_id.status();
   peer_ = Source{preamble.name, *boot_id};
-  host_->NoteKeyNumber(preamble);
+  parts_->keys.NoteKeyNumber(preamble);
   return absl::OkStatus();
 }
 
 // Who lacks ours may seal with a newer one that we hold: this stream is sealed with that. What this
 // node itself seals with is not changed by a mere preamble.
 ClusterKeyRef Conversation::StreamKey(const Preamble& theirs) const {
-  ClusterKeyRef own = host_->keyring().sealing();
+  ClusterKeyRef own = parts_->cipher.keyring().sealing();
   if (!own || !theirs.sealing_key || Lists(theirs, own->id())) return own;
-  ClusterKeyRef named = host_->keyring().Find(*theirs.sealing_key);
+  ClusterKeyRef named = parts_->cipher.keyring().Find(*theirs.sealing_key);
   return named && named->generation() > own->generation() ? named : own;
 }
 
 bool Conversation::LacksKeyOf(const Preamble& theirs) const {
   // Who seals with one that we lack may hold ours, and names it once it has read our preamble.
-  if (theirs.sealing_key && !host_->keyring().Find(*theirs.sealing_key)) return true;
+  if (theirs.sealing_key && !parts_->cipher.keyring().Find(*theirs.sealing_key)) return true;
   return std::any_of(theirs.can_offer.begin(), theirs.can_offer.end(),
-                     [this](KeyId id) { return host_->keyring().Find(id) == nullptr; });
-}
-
-std::vector<std::string> Conversation::OffersTo(const Preamble& theirs) const {
-  std::vector<std::string> offers;
-  for (const ClusterKeyRef& key : host_->keyring().keys()) {
-    if (Lists(theirs, key->id()) || offers.size() == kPreambleOffersMax) continue;
-    std::string wrapped = host_->OfferKey(key->id(), theirs);
-    if (!wrapped.empty()) offers.push_back(std::move(wrapped));
-  }
-  return offers;
-}
-
-// Each is judged by itself: one that cannot be used leaves the stream as it is.
-void Conversation::TakeOffers(const Preamble& theirs) {
-  // The mark comes with the key, in case the stream breaks before the history. It counts only for a
-  // key that the other end hands over, because a certificate alone must not mark keys.
-  std::vector<KeyId> exposed = theirs.exposed_keys;
-  std::erase_if(exposed, [this](KeyId id) { return host_->keyring().Find(id) != nullptr; });
-  for (const std::string& wrapped : theirs.offers) host_->TakeKey(peer_.name, wrapped);
-  for (const KeyId id : exposed) {
-    if (host_->keyring().Find(id) != nullptr) host_->NoteExposedKey(id);
-  }
+                     [this](KeyId id) { return parts_->cipher.keyring().Find(id) == nullptr; });
 }
 
 absl::Status Conversation::BeginSealed(const Preamble& preamble) {
   if (is_self()) return absl::OkStatus();
-  const Keyring& ring = host_->keyring();
+  const Keyring& ring = parts_->cipher.keyring();
   const ClusterKeyRef key = StreamKey(preamble);
   const ClusterKeyRef named = preamble.sealing_key ? ring.Find(*preamble.sealing_key) : nullptr;
   const bool we_hold = named != nullptr;
   const bool they_hold = key && Lists(preamble, key->id());
-  if (!we_hold && preamble.sealing_key) host_->NoteUnknownKey(*preamble.sealing_key);
+  if (!we_hold && preamble.sealing_key) parts_->keys.NoteUnknownKey(*preamble.sealing_key);
   // Who was offered our key seals with it by now, if it could take it; else the first frame tells.
-  const bool offered = key && !they_hold && !host_->OfferKey(key->id(), preamble).empty();
+  const bool offered = key && !they_hold && !parts_->keys.OfferKey(key->id(), preamble).empty();
   if (!offered && (!we_hold || !they_hold)) {
     return CodedError(absl::StatusCode::kUnauthenticated, "KEY_MISMATCH",
                       absl::StrCat(peer_.name, " encrypts with cluster key ",
@@ -186,8 +160,8 @@ absl::Status Conversation::BeginSealed(const Preamble& preamble) {
                                    we_hold ? "the peer does not have this node's key"
                                            : "this node does not have the peer's key"));
   }
-  absl::StatusOr<std::unique_ptr<StreamSealer>> sealer =
-      StreamSealer::Create(key, identity_->boot_id(), peer_.boot_id, host_->NextStreamSequence());
+  absl::StatusOr<std::unique_ptr<StreamSealer>> sealer = StreamSealer::Create(
+      key, identity_->boot_id(), peer_.boot_id, parts_->cipher.NextStreamSequence());
   if (!sealer.ok()) return sealer.status();
   const bool is_newer = we_hold && named->generation() > ring.sealing()->generation();
   if (is_newer) SOTTO_RETURN_IF_ERROR(unproven_.Install(named));
@@ -217,7 +191,7 @@ awaitable<absl::Status> Conversation::TellEvicted(Preamble* theirs) {
         absl::StrCat(peer_.name, " sent too many messages about evicted hosts on one connection"));
   }
   if (evicted_told_ == 1) {
-    const ClusterRecord& record = host_->cache().trust()->record();
+    const ClusterRecord& record = parts_->context.cache().trust()->record();
     evicted_left_ = theirs->record_digest == 0 ? record.evictions().Text() : record.Text();
   }
   Preamble own = MakePreamble(*theirs);
@@ -235,37 +209,37 @@ awaitable<absl::Status> Conversation::OpenAsServer(Preamble* theirs) {
   status = co_await HearPreamble(theirs);
   // No key passes before both know who is out: it may be the other end.
   while (status.ok() && theirs->tells_evicted) {
-    host_->LearnEvicted(theirs->evicted);
+    parts_->trust.MergeRecord(theirs->evicted);
     status = co_await TellEvicted(theirs);
     if (status.ok()) status = co_await HearPreamble(theirs);
   }
   if (!status.ok() || is_self()) co_return status;
-  TakeOffers(*theirs);
+  parts_->keys.TakeOffers(peer_.name, *theirs);
   if (!theirs->wants_keys) co_return absl::OkStatus();
   own = MakePreamble(*theirs);
-  own.offers = OffersTo(*theirs);
+  own.offers = parts_->keys.OffersTo(*theirs);
   co_return co_await channel_->WritePreamble(EncodePreamble(own));
 }
 
 awaitable<absl::Status> Conversation::OpenAsClient(Preamble* theirs) {
   absl::Status status = co_await HearPreamble(theirs);
-  const bool differs = HasOtherRecord(*theirs, host_->cache().trust()->record());
+  const bool differs = HasOtherRecord(*theirs, parts_->context.cache().trust()->record());
   for (bool more = differs && !is_self(); status.ok() && more;) {
     status = co_await TellEvicted(theirs);
     if (status.ok()) status = co_await HearPreamble(theirs);
-    if (status.ok()) host_->LearnEvicted(theirs->evicted);
+    if (status.ok()) parts_->trust.MergeRecord(theirs->evicted);
     more = !evicted_left_.empty() || theirs->more_evicted;
   }
   if (!status.ok()) co_return status;
   Preamble own = MakePreamble(*theirs);
   if (!is_self()) {
-    own.offers = OffersTo(*theirs);
+    own.offers = parts_->keys.OffersTo(*theirs);
     own.wants_keys = LacksKeyOf(*theirs);
   }
   status = co_await channel_->WritePreamble(EncodePreamble(own));
   if (!status.ok() || !own.wants_keys) co_return status;
   status = co_await HearPreamble(theirs);
-  if (status.ok()) TakeOffers(*theirs);
+  if (status.ok()) parts_->keys.TakeOffers(peer_.name, *theirs);
   co_return status;
 }
 
@@ -274,7 +248,7 @@ awaitable<absl::Status> Conversation::Open() {
   if (!status.ok()) co_return status;
   // What the handshake has proven is worth keeping: statements of this node will name it.
   const auto released =
-      host_->cache().AddCertificate(channel_->peer().certificate, host_->UnixSeconds());
+      parts_->context.cache().AddCertificate(channel_->peer().certificate, UnixSeconds());
   Preamble theirs;
   // Not in one expression: GCC 12 awaits both.
   if (is_server_) {
@@ -284,13 +258,13 @@ awaitable<absl::Status> Conversation::Open() {
   }
   if (!status.ok()) co_return status;
   status = BeginSealed(theirs);
-  if (status.ok() && released.ok()) host_->Release(*released);
+  if (status.ok() && released.ok()) parts_->context.Release(*released);
   if (status.ok() && !is_self()) status = co_await SendKeyHistory(theirs.history_digest);
   co_return status;
 }
 
 awaitable<absl::Status> Conversation::SendKeyHistory(uint64_t their_digest) {
-  std::string history = their_digest == 0 ? std::string() : host_->KeyHistoryFor(their_digest);
+  std::string history = their_digest == 0 ? std::string() : parts_->keys.HistoryFor(their_digest);
   if (history.empty()) co_return absl::OkStatus();
   StreamMessage message = KeyHistoryMessage{std::move(history)};
   co_return co_await Send(std::move(message));
@@ -308,10 +282,10 @@ CertificateBundle Conversation::Bundle(const WantCertificates& want) {
   std::vector<std::string> issuers;
   std::vector<std::string> leaves;
   for (const Hash256& hash : want.hashes) {
-    const CertificateRef certificate = host_->cache().FindCertificate(hash);
+    const CertificateRef certificate = parts_->context.cache().FindCertificate(hash);
     if (!certificate) continue;
     leaves.push_back(certificate->der());
-    for (const CertificateRef& issuer : host_->cache().trust()->IssuersOf(*certificate)) {
+    for (const CertificateRef& issuer : parts_->context.cache().trust()->IssuersOf(*certificate)) {
       if (std::find(issuers.begin(), issuers.end(), issuer->der()) == issuers.end()) {
         issuers.push_back(issuer->der());
       }
@@ -331,14 +305,16 @@ awaitable<absl::StatusOr<StreamMessage>> Conversation::ReadMessage() {
     }
     const absl::StatusOr<std::string> bytes = co_await channel_->Read();
     if (!bytes.ok()) co_return bytes.status();
-    if (messages_ == 1 && unproven_.sealing()) host_->ConsiderSealing(unproven_.sealing()->id());
+    if (messages_ == 1 && unproven_.sealing()) {
+      parts_->keys.ConsiderSealing(unproven_.sealing()->id());
+    }
     absl::StatusOr<StreamMessage> message = DecodeStreamMessage(*bytes);
     if (!message.ok()) {
       if (message.status().code() == absl::StatusCode::kUnimplemented) continue;
       co_return message.status();
     }
     if (const auto* history = std::get_if<KeyHistoryMessage>(&*message)) {
-      if (messages_ == 1) host_->MergeKeyHistory(history->history);
+      if (messages_ == 1) parts_->keys.MergeHistory(history->history);
       continue;
     }
     const auto* want = std::get_if<WantCertificates>(&*message);
@@ -376,8 +352,8 @@ awaitable<absl::Status> Conversation::SendTable(SyncTable table, std::vector<uin
   rows.statements = RawOf(table.statements);
   rows.dead_names = std::move(table.dead_names);
   rows.ids = std::move(ids);
-  rows.events = host_->protocol().event_digest();
-  rows.clock = host_->protocol().event_clock();
+  rows.events = parts_->context.protocol().event_digest();
+  rows.clock = parts_->context.protocol().event_clock();
   std::vector<SyncRows> parts = SplitSyncRows(std::move(rows));
   for (SyncRows& part : parts) {
     StreamMessage message = std::move(part);
@@ -404,7 +380,7 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> FetchIntoCache(Conversation
     if (!bundle.ok()) co_return bundle.status();
     size_t turn = 0;
     for (const std::string& der : bundle->ders) {
-      const auto more = talk->host().cache().AddCertificate(der, talk->host().UnixSeconds());
+      const auto more = talk->context().cache().AddCertificate(der, UnixSeconds());
       if (more.ok()) released.insert(released.end(), more->begin(), more->end());
       if (++turn % kStatementsPerTurn == 0) {
         co_await asio::post(co_await asio::this_coro::executor, use_awaitable);
@@ -418,7 +394,7 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> FetchIntoCache(Conversation
 
 awaitable<absl::Status> Conversation::FetchCertificates(std::vector<Hash256> hashes) {
   const auto released = co_await FetchIntoCache(this, std::move(hashes));
-  if (released.ok()) host_->Release(*released);
+  if (released.ok()) parts_->context.Release(*released);
   co_return released.status();
 }
 
@@ -432,9 +408,9 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
     const std::vector<size_t> open = std::exchange(waiting, {});
     std::set<Hash256> wanted;
     size_t turn = 0;
-    Instant turn_began = host_->Now();
+    Instant turn_began = SteadyNow();
     for (const size_t at : open) {
-      const StatementResult result = host_->cache().Resolve(raw[at], host_->UnixSeconds());
+      const StatementResult result = parts_->context.cache().Resolve(raw[at], UnixSeconds());
       if (const auto* ok = std::get_if<StatementVerified>(&result)) {
         verified[at] = ok->statement;
       } else if (const auto* needs = std::get_if<StatementNeedsCertificate>(&result)) {
@@ -442,8 +418,8 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
         waiting.push_back(at);
       } else {
         const auto& dropped = std::get<StatementDropped>(result);
-        ++host_->stats().drops[static_cast<size_t>(dropped.reason)];
-        if (!dropped.why.ok()) host_->Refuse(dropped.why, peer_.name);
+        ++parts_->context.stats().drops[static_cast<size_t>(dropped.reason)];
+        if (!dropped.why.ok()) parts_->context.reporter().Refuse(dropped.why, peer_.name);
         // Nobody honest passes on what it has not verified.
         if (dropped.reason == DropReason::kBadSignature) {
           co_return CodedError(
@@ -451,14 +427,15 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
               absl::StrCat(peer_.name, " sent a membership update with an invalid signature"));
         }
       }
-      if (++turn % kStatementsPerTurn == 0 && host_->Now() - turn_began >= kTurn) {
+      if (++turn % kStatementsPerTurn == 0 && SteadyNow() - turn_began >= kTurn) {
         co_await asio::post(co_await asio::this_coro::executor, use_awaitable);
-        turn_began = host_->Now();
+        turn_began = SteadyNow();
       }
     }
     if (wanted.empty()) break;
     if (again) {
-      host_->stats().drops[static_cast<size_t>(DropReason::kUnknownCertificate)] += waiting.size();
+      parts_->context.stats().drops[static_cast<size_t>(DropReason::kUnknownCertificate)] +=
+          waiting.size();
       break;
     }
     std::vector<Hash256> hashes(wanted.begin(), wanted.end());
@@ -470,7 +447,7 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
     // What came by gossip is news. Rows of a table would be told to all as if they were.
     const std::set<std::string_view> ours(raw.begin(), raw.end());
     std::erase_if(released, [&ours](const StatementRef& one) { return ours.contains(one->bytes); });
-    host_->Release(released);
+    parts_->context.Release(released);
   }
   std::erase(verified, nullptr);
   co_return verified;
@@ -523,35 +500,34 @@ bool IsRefusal(const absl::Status& status) {
          status.code() == absl::StatusCode::kFailedPrecondition;
 }
 
-awaitable<std::shared_ptr<Conversation>> Dial(std::shared_ptr<SyncHost> host,
-                                              asio::any_io_executor executor, StreamTarget target,
+awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarget target,
                                               absl::Status* status) {
-  absl::StatusOr<tcp::socket> socket = co_await Connect(executor, target);
+  absl::StatusOr<tcp::socket> socket = co_await Connect(parts->context.executor(), target);
   if (!socket.ok()) {
     *status = socket.status();
     co_return nullptr;
   }
-  ++host->stats().tls_dialed;
+  ++parts->context.stats().tls_dialed;
   auto channel =
-      StreamChannel::Create(*std::move(socket), host->tls(), false, target.expected_name);
-  host->Track(channel);
-  auto talk = std::make_shared<Conversation>(host, channel, false);
+      StreamChannel::Create(*std::move(socket), parts->trust.tls(), false, target.expected_name);
+  parts->trust.TrackStream(channel);
+  auto talk = std::make_shared<Conversation>(parts, channel, false);
   *status = co_await talk->Open();
   if (status->ok()) co_return talk;
   channel->Close();
   if (ErrorCode(*status) == "TLS_REFUSED_REVOKED") {
     // A stranger can send this alert during the handshake. Only a proven member is named.
     const bool is_proven = !channel->tls_description().empty();
-    host->Refuse(*status,
-                 is_proven ? channel->peer().identity.name : AddressText(channel->remote()));
+    parts->context.reporter().Refuse(
+        *status, is_proven ? channel->peer().identity.name : AddressText(channel->remote()));
   } else if (IsRefusal(*status)) {
-    host->Refuse(*status, target.text);
+    parts->context.reporter().Refuse(*status, target.text);
   }
   co_return nullptr;
 }
 
 awaitable<void> Finish(std::shared_ptr<Conversation> talk) {
-  NodeStats& stats = talk->host().stats();
+  NodeStats& stats = talk->context().stats();
   stats.sync_bytes_sent += talk->channel().payload_sent();
   stats.sync_bytes_received += talk->channel().payload_received();
   const DropReason drop = talk->channel().last_drop();

@@ -1,7 +1,7 @@
 // One authenticated, sealed conversation of two nodes over a stream, either side of it: handshake,
 // preambles, messages, certificates on the way. What is said in it is sync_session.h's business.
 //
-// Threads: all on the host's strand. Included by the node's shell only.
+// Threads: all on the node's strand. Included by the node's shell only.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_CONVERSATION_H_
 #define SOTTO_GOSSIP_NODE_STREAM_CONVERSATION_H_
 
@@ -24,58 +24,13 @@
 #include "gossip/base/log.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/node.h"
+#include "gossip/node/stream/session_parts.h"
 #include "gossip/protocol/protocol.h"
+#include "gossip/protocol/protocol_values.h"
 #include "gossip/wire/statement_cache.h"
 #include "gossip/wire/wire.h"
 
 namespace sotto {
-
-class MessageInbox;
-
-// What a session needs of its node.
-class SyncHost {
- public:
-  virtual ~SyncHost() = default;
-  virtual Instant Now() const = 0;
-  virtual int64_t UnixSeconds() const = 0;
-  virtual Protocol& protocol() = 0;
-  virtual StatementCache& cache() = 0;
-  virtual const Keyring& keyring() const = 0;
-  // What KeyCourier says of these; nothing passes where there is none. `theirs`: what the other end
-  // has said; empty: nothing yet.
-  virtual std::string OfferKey(KeyId id, const Preamble& theirs) = 0;
-  virtual bool MayPassKey(KeyId id) = 0;
-  virtual void DescribeKeys(Preamble* own) = 0;
-  virtual void NoteKeyNumber(const Preamble& theirs) = 0;
-  virtual void TakeKey(const std::string& from, const std::string& wrapped) = 0;
-  virtual void NoteUnknownKey(KeyId id) = 0;
-  // Lines of evictions: who is out counts no more from here on, and its streams are cut.
-  virtual void LearnEvicted(std::string_view lines) = 0;
-  // As in KeyCourier.
-  virtual void NoteExposedKey(KeyId /*id*/) {}
-  virtual std::string KeyHistoryFor(uint64_t /*digest*/) { return {}; }
-  virtual void MergeKeyHistory(std::string_view /*history*/) {}
-  // A frame under this key has opened: we seal with it, too, if it is newer than ours.
-  virtual void ConsiderSealing(KeyId id) = 0;
-  virtual const ProcessIdentityRef& identity() const = 0;
-  virtual TlsContextRef tls() const = 0;
-  virtual uint32_t NextStreamSequence() = 0;
-  // A joiner asks for the table, and will say hello next.
-  virtual void ExpectHello() = 0;
-  virtual NodeStats& stats() = 0;
-  // Every stream, so that it can be cut when the node stops or its other end loses its trust.
-  virtual void Track(std::weak_ptr<StreamChannel> channel) = 0;
-  // Carries out what the protocol wants done; after every input to it.
-  virtual void Pump() = 0;
-  // Feeds statements that a certificate has released.
-  virtual void Release(const std::vector<StatementRef>& statements) = 0;
-  virtual void Log(LogLevel level, std::string event,
-                   std::vector<std::pair<std::string, std::string>> fields) = 0;
-  // Where messages of applications wait for the one of this node.
-  virtual MessageInbox& inbox() = 0;
-  // Counts and remembers a refusal under its code.
-  virtual void Refuse(const absl::Status& status, std::string peer) = 0;
-};
 
 // Where to dial, and whom to expect there.
 struct StreamTarget {
@@ -97,10 +52,9 @@ class Conversation {
   // more to say opens another one in time.
   static constexpr int kMessagesMax = 1'024;
 
-  Conversation(std::shared_ptr<SyncHost> host, std::shared_ptr<StreamChannel> channel,
-               bool is_server)
-      : host_(std::move(host)),
-        identity_(host_->identity()),
+  Conversation(SessionPartsRef parts, std::shared_ptr<StreamChannel> channel, bool is_server)
+      : parts_(std::move(parts)),
+        identity_(parts_->cipher.identity()),
         channel_(std::move(channel)),
         is_server_(is_server) {}
 
@@ -135,7 +89,8 @@ class Conversation {
   // Messages written to the other end so far.
   int sent() const { return sent_; }
   bool is_self() const { return peer_.boot_id == identity_->boot_id(); }
-  SyncHost& host() { return *host_; }
+  NodeContext& context() { return parts_->context; }
+  NodeCipher& cipher() { return parts_->cipher; }
   StreamChannel& channel() { return *channel_; }
 
  private:
@@ -153,13 +108,11 @@ class Conversation {
   boost::asio::awaitable<absl::Status> OpenAsClient(Preamble* theirs);
   // Whether another preamble of the other end may help: it can offer a key that we lack.
   bool LacksKeyOf(const Preamble& theirs) const;
-  std::vector<std::string> OffersTo(const Preamble& theirs) const;
-  void TakeOffers(const Preamble& theirs);
   boost::asio::awaitable<absl::Status> SendKeyHistory(uint64_t their_digest);
   absl::Status BeginSealed(const Preamble& preamble);
   CertificateBundle Bundle(const WantCertificates& want);
 
-  std::shared_ptr<SyncHost> host_;
+  const SessionPartsRef parts_;        // first, because the channel refers to the keyring
   const ProcessIdentityRef identity_;  // one life from end to end, should the node take a new one
   std::shared_ptr<StreamChannel> channel_;
   const bool is_server_;
@@ -175,8 +128,7 @@ class Conversation {
 };
 
 // Connects, and opens a conversation; null with `*status` set if that failed.
-boost::asio::awaitable<std::shared_ptr<Conversation>> Dial(std::shared_ptr<SyncHost> host,
-                                                           boost::asio::any_io_executor executor,
+boost::asio::awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts,
                                                            StreamTarget target,
                                                            absl::Status* status);
 // Counts what passed, and says goodbye.

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/node/stream/message_inbox.h"
 
 namespace sotto {
 
@@ -102,17 +101,17 @@ awaitable<absl::Status> SendMessage(std::shared_ptr<Conversation> talk, std::str
   co_return StatusOf(*verdict, peer);
 }
 
-awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation> talk, AppMessage message) {
-  SyncHost& host = talk->host();
-  MessageInbox& inbox = host.inbox();
+awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation> talk, MessageInbox* inbox,
+                                       AppMessage message) {
+  NodeContext& context = talk->context();
   // Who has stolen our own certificate is no member that speaks to us.
-  if (!inbox.is_open() || talk->peer().name == host.identity()->name()) {
-    ++host.stats().messages_refused;
+  if (!inbox->is_open() || talk->peer().name == context.name()) {
+    ++context.stats().messages_refused;
     co_return co_await SendReceipt(talk, Verdict::kRefused);
   }
-  MessageInbox::Place place = inbox.Admit(talk->peer().name, message.size);
+  MessageInbox::Place place = inbox->Admit(talk->peer().name, message.size);
   if (!place) {
-    ++host.stats().messages_refused;
+    ++context.stats().messages_refused;
     co_return co_await SendReceipt(talk, Verdict::kBusy);
   }
   if (message.payload.size() != message.size) {
@@ -131,11 +130,11 @@ awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation> talk, AppMe
     message = std::move(*whole);
   }
   talk->channel().AllowSteps(MessageInbox::kCallbackTimeout + StreamChannel::kStepTimeout);
-  ++host.stats().messages_received;
+  ++context.stats().messages_received;
   ReceivedMessage received{talk->peer().name, std::move(message.payload)};
   const auto executor = co_await boost::asio::this_coro::executor;
   const std::optional<Verdict> verdict =
-      co_await inbox.Deliver(executor, std::move(received), std::move(place));
+      co_await inbox->Deliver(executor, std::move(received), std::move(place));
   talk->channel().AllowSteps(StreamChannel::kStepTimeout);
   if (!verdict) {
     co_return CodedError(absl::StatusCode::kDeadlineExceeded, "STREAM_TIMEOUT",

@@ -9,7 +9,7 @@
 //     AppMessage, payload                 -->   calls the application
 //                                         <--   AppReceipt
 //
-// At most once: nothing is sent again by itself. Threads: the host's strand.
+// At most once: nothing is sent again by itself. Threads: the node's strand.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_MESSAGE_SESSION_H_
 #define SOTTO_GOSSIP_NODE_STREAM_MESSAGE_SESSION_H_
 
@@ -20,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/node/stream/conversation.h"
+#include "gossip/node/stream/message_inbox.h"
 #include "gossip/wire/wire.h"
 
 namespace sotto {
@@ -33,7 +34,7 @@ boost::asio::awaitable<absl::Status> SendMessage(std::shared_ptr<Conversation> t
 
 // The receiver's side of one message. Not OK: the conversation cannot go on.
 boost::asio::awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation> talk,
-                                                    AppMessage message);
+                                                    MessageInbox* inbox, AppMessage message);
 
 }  // namespace sotto
 

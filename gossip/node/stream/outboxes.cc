@@ -25,7 +25,7 @@ constexpr std::chrono::seconds kStreamLeftMin{20};
 // And after so many parts of messages: the other end reads four times as many from one stream.
 constexpr int kStreamSendsMax = Conversation::kMessagesMax / 4;
 
-absl::Status Unreachable(std::string_view why) {
+absl::Status NotDelivered(std::string_view why) {
   return CodedError(absl::StatusCode::kUnavailable, "MEMBER_UNREACHABLE",
                     absl::StrCat("the message was not delivered: ", std::string(why)));
 }
@@ -39,8 +39,8 @@ bool IsAnswer(const absl::Status& status) {
 
 }  // namespace
 
-Outboxes::Outboxes(std::weak_ptr<SyncHost> host, asio::any_io_executor executor, Locate locate)
-    : host_(std::move(host)), executor_(std::move(executor)), locate_(std::move(locate)) {}
+Outboxes::Outboxes(const SessionParts& sessions, Locate locate)
+    : sessions_(sessions), locate_(std::move(locate)) {}
 
 // ---- what goes in, and how it ends --------------------------------------------------------------
 
@@ -53,14 +53,15 @@ void Outboxes::Send(const std::string& member, std::string payload,
                                 " bytes) are already waiting to be sent; the send queue is full")));
   }
   const auto deadline = steady_clock::now() + timeout;
-  auto message = std::make_shared<Message>(Message{
-      std::move(payload), deadline, asio::steady_timer(executor_, deadline), std::move(done)});
+  auto message = std::make_shared<Message>(
+      Message{std::move(payload), deadline,
+              asio::steady_timer(sessions_.context.executor(), deadline), std::move(done)});
   ++messages_;
   bytes_ += message->payload.size();
-  message->timer.async_wait([this, weak = host_, member, message](const error_code& ec) {
-    const auto host = weak.lock();
-    if (!ec && host) OnTimeout(member, message);
-  });
+  message->timer.async_wait(
+      sessions_.context.IfAlive([this, member, message](const error_code& ec) {
+        if (!ec) OnTimeout(member, message);
+      }));
   boxes_[member].waiting.push_back(std::move(message));
   Start();
 }
@@ -77,7 +78,7 @@ void Outboxes::Finish(const std::shared_ptr<Message>& message, absl::Status stat
   bytes_ -= message->payload.size();
   message->payload.clear();
   message->timer.cancel();
-  if (const auto host = host_.lock()) host->stats().messages_delivered += status.ok();
+  sessions_.context.stats().messages_delivered += status.ok();
   done(std::move(status));
 }
 
@@ -113,32 +114,31 @@ void Outboxes::OnTimeout(const std::string& member, const std::shared_ptr<Messag
 
 void Outboxes::Start() {
   for (auto& [member, box] : boxes_) {
-    const auto host = host_.lock();
-    if (running_ >= kRunningMax || stopped_ || !host) return;
+    if (running_ >= kRunningMax || stopped_) return;
     if (box.running || box.waiting.empty()) continue;
     box.running = true;
     ++running_;
-    asio::co_spawn(executor_, Drive(host, member),
-                   [this, weak = host_, name = member](const std::exception_ptr& error) {
-                     const auto alive = weak.lock();
-                     if (!alive || stopped_) return;
-                     --running_;
-                     const auto it = boxes_.find(name);
-                     it->second.running = false;
-                     if (error) Fail(&it->second, Unreachable("out of resources"));
-                     if (it->second.waiting.empty()) boxes_.erase(it);
-                     Start();
-                   });
+    const auto on_end = [this, name = member](const std::exception_ptr& error) {
+      if (stopped_) return;
+      --running_;
+      const auto it = boxes_.find(name);
+      it->second.running = false;
+      if (error) Fail(&it->second, NotDelivered("out of resources"));
+      if (it->second.waiting.empty()) boxes_.erase(it);
+      Start();
+    };
+    asio::co_spawn(sessions_.context.executor(), Drive(sessions_.Hold(), member),
+                   sessions_.context.IfAlive(on_end));
   }
 }
 
-awaitable<void> Outboxes::Drive(std::shared_ptr<SyncHost> host, std::string member) {
+awaitable<void> Outboxes::Drive(SessionPartsRef parts, std::string member) {
   std::shared_ptr<Conversation> talk;
   Outbox& box = boxes_.at(member);  // not erased while this runs
   while (!stopped_ && !box.waiting.empty()) {
     box.sending = box.waiting.front();
     box.waiting.pop_front();
-    absl::Status status = co_await SendNext(host, member, &box, &talk);
+    absl::Status status = co_await SendNext(parts, member, &box, &talk);
     if (stopped_) co_return;
     const std::shared_ptr<Message> message = std::exchange(box.sending, nullptr);
     if (!message) continue;
@@ -147,8 +147,8 @@ awaitable<void> Outboxes::Drive(std::shared_ptr<SyncHost> host, std::string memb
   if (talk) co_await sotto::Finish(talk);
 }
 
-awaitable<absl::Status> Outboxes::SendNext(std::shared_ptr<SyncHost> host, std::string member,
-                                           Outbox* box, std::shared_ptr<Conversation>* talk) {
+awaitable<absl::Status> Outboxes::SendNext(SessionPartsRef parts, std::string member, Outbox* box,
+                                           std::shared_ptr<Conversation>* talk) {
   const std::shared_ptr<Message> message = box->sending;
   const bool aged =
       *talk && ((*talk)->sent() >= kStreamSendsMax ||
@@ -158,7 +158,7 @@ awaitable<absl::Status> Outboxes::SendNext(std::shared_ptr<SyncHost> host, std::
     talk->reset();
   }
   if (!*talk) {
-    absl::Status status = co_await Open(host, member, talk);
+    absl::Status status = co_await Open(parts, member, talk);
     if (!status.ok()) {
       // Who waits behind it would only wait for the same.
       Fail(box, std::move(status));
@@ -176,17 +176,17 @@ awaitable<absl::Status> Outboxes::SendNext(std::shared_ptr<SyncHost> host, std::
   co_return status;
 }
 
-awaitable<absl::Status> Outboxes::Open(std::shared_ptr<SyncHost> host, std::string member,
+awaitable<absl::Status> Outboxes::Open(SessionPartsRef parts, std::string member,
                                        std::shared_ptr<Conversation>* talk) {
   const absl::StatusOr<StreamTarget> target = locate_(member);
-  if (!target.ok()) co_return Unreachable(Describe(target.status()));
+  if (!target.ok()) co_return NotDelivered(Describe(target.status()));
   absl::Status status;
-  *talk = co_await Dial(host, executor_, *target, &status);
+  *talk = co_await Dial(parts, *target, &status);
   if (*talk && (*talk)->is_self()) {
     talk->reset();
     status = absl::UnavailableError("the member's address points to this node");
   }
-  co_return *talk ? absl::OkStatus() : Unreachable(Describe(status));
+  co_return *talk ? absl::OkStatus() : NotDelivered(Describe(status));
 }
 
 }  // namespace sotto

@@ -1,12 +1,11 @@
 // Messages of this node's application on their way: for each member a queue, and one stream at a
 // time that empties it.
 //
-// Threads: the host's strand. Ownership: the host owns this, and every coroutine here holds the
-// host. `done` is called once for each message, whatever becomes of it.
+// Threads: the node's strand. Ownership: it belongs to the owner of the session parts, which every
+// coroutine here holds. `done` is called once for each message, whatever becomes of it.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_
 #define SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_
 
-#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
@@ -29,7 +28,7 @@ class Outboxes {
   // Where a member is reached at present; the error says why it is not.
   using Locate = std::function<absl::StatusOr<StreamTarget>(const std::string& member)>;
 
-  Outboxes(std::weak_ptr<SyncHost> host, boost::asio::any_io_executor executor, Locate locate);
+  Outboxes(const SessionParts& sessions, Locate locate);
 
   void Send(const std::string& member, std::string payload, std::chrono::milliseconds timeout,
             std::function<void(absl::Status)> done);
@@ -51,17 +50,16 @@ class Outboxes {
   };
 
   void Start();
-  boost::asio::awaitable<void> Drive(std::shared_ptr<SyncHost> host, std::string member);
-  boost::asio::awaitable<absl::Status> SendNext(std::shared_ptr<SyncHost> host, std::string member,
+  boost::asio::awaitable<void> Drive(SessionPartsRef parts, std::string member);
+  boost::asio::awaitable<absl::Status> SendNext(SessionPartsRef parts, std::string member,
                                                 Outbox* box, std::shared_ptr<Conversation>* talk);
-  boost::asio::awaitable<absl::Status> Open(std::shared_ptr<SyncHost> host, std::string member,
+  boost::asio::awaitable<absl::Status> Open(SessionPartsRef parts, std::string member,
                                             std::shared_ptr<Conversation>* talk);
   void Fail(Outbox* box, absl::Status status);
   void Finish(const std::shared_ptr<Message>& message, absl::Status status);
   void OnTimeout(const std::string& member, const std::shared_ptr<Message>& message);
 
-  const std::weak_ptr<SyncHost> host_;
-  const boost::asio::any_io_executor executor_;
+  const SessionParts& sessions_;
   const Locate locate_;
   std::map<std::string, Outbox> boxes_;
   size_t running_ = 0;

@@ -17,19 +17,19 @@ namespace {
 // Events of the other end, verified, into the core. `side` is ours.
 awaitable<absl::Status> TakeEvents(std::shared_ptr<Conversation> talk, SyncSide side,
                                    EventRows rows) {
-  SyncHost& host = talk->host();
+  NodeContext& context = talk->context();
   absl::StatusOr<std::vector<StatementRef>> events =
       co_await talk->Resolve(std::move(rows.statements));
   if (!events.ok()) co_return events.status();
-  host.protocol().HandleSyncEvents(host.Now(), talk->peer(), side, *events, rows.clock);
-  host.Pump();
+  context.protocol().HandleSyncEvents(SteadyNow(), talk->peer(), side, *events, rows.clock);
+  context.RunActions();
   co_return absl::OkStatus();
 }
 
 }  // namespace
 
 awaitable<absl::Status> AnswerEventIds(std::shared_ptr<Conversation> talk, EventIds ids) {
-  Protocol& protocol = talk->host().protocol();
+  Protocol& protocol = talk->context().protocol();
   StatementDifference difference = protocol.CompareEvents(ids.ids);
   // What is wished for comes back in one message.
   talk->channel().LimitMessages(kStreamMessageBytesMax);
@@ -46,7 +46,7 @@ awaitable<absl::Status> AnswerEventRows(std::shared_ptr<Conversation> talk, Even
 }
 
 awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
-  Protocol& protocol = talk->host().protocol();
+  Protocol& protocol = talk->context().protocol();
   StreamMessage ids = EventIds{protocol.EventIds()};
   absl::Status status = co_await talk->Send(std::move(ids));
   if (!status.ok()) co_return status;
@@ -79,10 +79,11 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
 }
 
 awaitable<absl::Status> CompareEvents(std::shared_ptr<Conversation> talk, SyncEqual theirs) {
-  SyncHost& host = talk->host();
-  if (theirs.events != host.protocol().event_digest()) co_return co_await ExchangeEvents(talk);
-  host.protocol().HandleSyncEvents(host.Now(), talk->peer(), SyncSide::kClient, {}, theirs.clock);
-  host.Pump();
+  NodeContext& context = talk->context();
+  if (theirs.events != context.protocol().event_digest()) co_return co_await ExchangeEvents(talk);
+  context.protocol().HandleSyncEvents(SteadyNow(), talk->peer(), SyncSide::kClient, {},
+                                      theirs.clock);
+  context.RunActions();
   co_return absl::OkStatus();
 }
 

@@ -2,7 +2,7 @@
 // wished for back, and that there, which the server confirms (SyncDone). The cost follows the
 // difference.
 //
-// Threads: all on the host's strand. Included by the node's shell only.
+// Threads: all on the node's strand. Included by the node's shell only.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_EVENTS_H_
 #define SOTTO_GOSSIP_NODE_STREAM_SYNC_EVENTS_H_
 

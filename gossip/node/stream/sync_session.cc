@@ -29,19 +29,19 @@ constexpr std::chrono::milliseconds kTurnWait{3'000};
 constexpr std::chrono::milliseconds kTurnLook{50};
 
 awaitable<std::optional<Duration>> TimePing(std::shared_ptr<Conversation> talk, uint64_t nonce) {
-  const Instant sent_at = talk->host().Now();
+  const Instant sent_at = SteadyNow();
   StreamMessage ping = StreamPing{nonce};
   const absl::Status status = co_await talk->Send(std::move(ping));
   if (!status.ok()) co_return std::nullopt;
   const absl::StatusOr<StreamMessage> answer = co_await talk->Next();
   const StreamAck* ack = answer.ok() ? std::get_if<StreamAck>(&*answer) : nullptr;
   if (ack == nullptr || ack->nonce != nonce) co_return std::nullopt;
-  co_return talk->host().Now() - sent_at;
+  co_return SteadyNow() - sent_at;
 }
 
 awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReason reason,
                                    bool by_ids) {
-  SyncHost& host = talk->host();
+  NodeContext& context = talk->context();
   SyncResult result;
   result.answered = true;
   result.peer = talk->peer();
@@ -51,7 +51,7 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
   }
   // Who runs under our own name is told to the core, once it has shown that it holds the key as
   // well: a stolen certificate must not silence a node. Nothing more is said to it.
-  if (reason == SyncReason::kTwin || talk->peer().name == host.identity()->name()) {
+  if (reason == SyncReason::kTwin || talk->peer().name == context.name()) {
     const std::optional<Duration> rtt = co_await TimePing(talk, RandomSeed64().value_or(1));
     result.answered = rtt.has_value();
     if (result.answered) result.outcome = SyncOutcome::kEqual;
@@ -64,7 +64,7 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
     co_return result;
   }
   SyncRequest request;
-  request.set_hash = host.protocol().set_hash();
+  request.set_hash = context.protocol().set_hash();
   request.reason = reason;
   request.by_ids = by_ids;
   StreamMessage message = request;
@@ -99,11 +99,11 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
 
 // ---- the client's side --------------------------------------------------------------------------
 
-awaitable<SyncResult> RunSync(std::shared_ptr<SyncHost> host, asio::any_io_executor executor,
-                              StreamTarget target, SyncReason reason, bool by_ids) {
+awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncReason reason,
+                              bool by_ids) {
   const auto begun = std::chrono::steady_clock::now();
   SyncResult result;
-  std::shared_ptr<Conversation> talk = co_await Dial(host, executor, target, &result.status);
+  std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &result.status);
   std::string tls;
   if (talk) {
     tls = talk->channel().tls_description();
@@ -112,7 +112,7 @@ awaitable<SyncResult> RunSync(std::shared_ptr<SyncHost> host, asio::any_io_execu
   } else if (IsRefusal(result.status)) {
     result.outcome = SyncOutcome::kRefused;
   }
-  NodeStats& stats = host->stats();
+  NodeStats& stats = parts->context.stats();
   const bool merged = result.outcome == SyncOutcome::kMerged;
   const bool equal = result.outcome == SyncOutcome::kEqual;
   stats.syncs_merged += merged;
@@ -129,23 +129,22 @@ awaitable<SyncResult> RunSync(std::shared_ptr<SyncHost> host, asio::any_io_execu
     fields.emplace_back("result", merged ? "merged" : "equal");
     fields.emplace_back(
         "ms", absl::StrCat(std::chrono::duration_cast<std::chrono::milliseconds>(took).count()));
-    host->Log(LogLevel::kInfo, "sync", std::move(fields));
+    parts->context.reporter().Log(LogLevel::kInfo, "sync", std::move(fields));
   } else if (result.outcome != SyncOutcome::kSelf) {
     fields.emplace_back("code", ErrorCode(result.status));
     fields.emplace_back("error", std::string(result.status.message()));
     const bool no = result.outcome == SyncOutcome::kRefused;
-    host->Log(no ? LogLevel::kWarn : LogLevel::kInfo, no ? "sync_refused" : "sync_failed",
-              std::move(fields));
+    parts->context.reporter().Log(no ? LogLevel::kWarn : LogLevel::kInfo,
+                                  no ? "sync_refused" : "sync_failed", std::move(fields));
   }
   co_return result;
 }
 
-awaitable<StreamPingResult> RunStreamPing(std::shared_ptr<SyncHost> host,
-                                          asio::any_io_executor executor, StreamTarget target,
+awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
                                           uint64_t nonce) {
   absl::Status status;
   StreamPingResult result;
-  std::shared_ptr<Conversation> talk = co_await Dial(host, executor, target, &status);
+  std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &status);
   if (!talk) {
     const std::string code = ErrorCode(status);
     result.unsent = code == "DIAL_UNSENT" || code == "DIAL_NO_ADDRESS";
@@ -156,14 +155,14 @@ awaitable<StreamPingResult> RunStreamPing(std::shared_ptr<SyncHost> host,
   co_return result;
 }
 
-awaitable<void> RunCertificateFetch(std::shared_ptr<SyncHost> host, asio::any_io_executor executor,
-                                    StreamTarget target, std::vector<Hash256> hashes) {
+awaitable<void> RunCertificateFetch(SessionPartsRef parts, StreamTarget target,
+                                    std::vector<Hash256> hashes) {
   absl::Status status;
-  std::shared_ptr<Conversation> talk = co_await Dial(host, executor, target, &status);
+  std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &status);
   if (!talk) co_return;
   if (!talk->is_self()) {
     status = co_await talk->FetchCertificates(std::move(hashes));
-    host->Pump();
+    parts->context.RunActions();
   }
   co_await Finish(talk);
 }
@@ -188,13 +187,14 @@ awaitable<StreamAdmission::Place> AwaitSync(std::shared_ptr<Conversation> talk,
 
 // Answers one request. OK to go on; CANCELLED when the client is done.
 awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage message,
-                               StreamAdmission* admission, StreamAdmission::Place* sync_place) {
-  SyncHost& host = talk->host();
-  Protocol& protocol = host.protocol();
+                               MessageInbox* inbox, StreamAdmission* admission,
+                               StreamAdmission::Place* sync_place) {
+  NodeContext& context = talk->context();
+  Protocol& protocol = context.protocol();
   if (const auto* request = std::get_if<SyncRequest>(&message)) {
     if (!*sync_place) {
       *sync_place = co_await AwaitSync(talk, admission);
-      if (*sync_place && request->reason == SyncReason::kJoin) host.ExpectHello();
+      if (*sync_place && request->reason == SyncReason::kJoin) talk->cipher().ExpectHello();
     }
     if (!*sync_place) {
       StreamMessage busy = StreamBusy{kBusyRetryMs};
@@ -229,8 +229,8 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     if (!verified.ok()) co_return verified.status();
     SyncTable table;
     table.statements = *std::move(verified);
-    protocol.HandleSyncTable(host.Now(), talk->peer(), table);
-    host.Pump();
+    protocol.HandleSyncTable(SteadyNow(), talk->peer(), table);
+    context.RunActions();
     co_return absl::OkStatus();
   }
   if (const auto* ping = std::get_if<StreamPing>(&message)) {
@@ -238,7 +238,7 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     co_return co_await talk->Send(std::move(ack));
   }
   if (auto* told = std::get_if<AppMessage>(&message)) {
-    co_return co_await ReceiveMessage(talk, std::move(*told));
+    co_return co_await ReceiveMessage(talk, inbox, std::move(*told));
   }
   if (const auto* want = std::get_if<WantStatement>(&message)) {
     StreamStatements statements;
@@ -252,22 +252,23 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
 
 }  // namespace
 
-awaitable<void> ServeStream(std::shared_ptr<SyncHost> host, tcp::socket socket,
+awaitable<void> ServeStream(SessionPartsRef parts, MessageInbox* inbox, tcp::socket socket,
                             std::shared_ptr<StreamAdmission> admission,
                             std::shared_ptr<StreamAdmission::Place> place) {
-  ++host->stats().tls_accepted;
-  auto channel = StreamChannel::Create(std::move(socket), host->tls(), true, std::string());
-  host->Track(channel);
+  ++parts->context.stats().tls_accepted;
+  auto channel = StreamChannel::Create(std::move(socket), parts->trust.tls(), true, std::string());
+  parts->trust.TrackStream(channel);
   const std::string remote = AddressText(channel->remote());
-  auto talk = std::make_shared<Conversation>(host, channel, true);
+  auto talk = std::make_shared<Conversation>(parts, channel, true);
   absl::Status status = co_await talk->Open();
   if (!status.ok()) {
     channel->Close();
     // A peer that went away is no refusal.
     if (IsRefusal(status) || ErrorCode(status).rfind("TLS_REFUSED", 0) == 0) {
-      host->Refuse(status, talk->peer().name.empty() ? remote : talk->peer().name);
+      parts->context.reporter().Refuse(status,
+                                       talk->peer().name.empty() ? remote : talk->peer().name);
     }
-    host->Log(
+    parts->context.reporter().Log(
         IsRefusal(status) ? LogLevel::kWarn : LogLevel::kInfo, "stream_refused",
         {{"peer", remote}, {"code", ErrorCode(status)}, {"error", std::string(status.message())}});
     co_return;
@@ -277,7 +278,7 @@ awaitable<void> ServeStream(std::shared_ptr<SyncHost> host, tcp::socket socket,
     co_await Finish(talk);
     co_return;
   }
-  host->protocol().HandleDialled(host->Now());
+  parts->context.protocol().HandleDialled(SteadyNow());
   *place = StreamAdmission::Place();  // from here on it counts by name
   channel->LimitMessages(kStreamRequestBytesMax);
   StreamAdmission::Place by_name = admission->AdmitName(talk->peer().name);
@@ -286,13 +287,13 @@ awaitable<void> ServeStream(std::shared_ptr<SyncHost> host, tcp::socket socket,
     StreamMessage busy = StreamBusy{kBusyRetryMs};
     status = co_await talk->Send(std::move(busy));
   } else {
-    host->Log(
+    parts->context.reporter().Log(
         LogLevel::kInfo, "stream_accepted",
         {{"peer", talk->peer().name}, {"address", remote}, {"tls", channel->tls_description()}});
     while (status.ok()) {
       absl::StatusOr<StreamMessage> message = co_await talk->Next();
       if (!message.ok()) break;
-      status = co_await Answer(talk, *std::move(message), admission.get(), &sync_place);
+      status = co_await Answer(talk, *std::move(message), inbox, admission.get(), &sync_place);
     }
   }
   co_await Finish(talk);

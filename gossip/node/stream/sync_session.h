@@ -1,11 +1,10 @@
 // What two nodes say over a stream: state sync, direct probes, certificates. docs/protocol.md,
 // Streams, has the messages in their order.
 //
-// Threads: all on the host's strand. Included by the node's shell only.
+// Threads: all on the node's strand. Included by the node's shell only.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_
 #define SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_
 
-#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <cstdint>
@@ -15,37 +14,28 @@
 
 #include "absl/status/status.h"
 #include "gossip/node/stream/conversation.h"
+#include "gossip/node/stream/message_inbox.h"
 #include "gossip/node/stream/stream_admission.h"
-#include "gossip/protocol/protocol.h"
+#include "gossip/node/sync_result.h"
+#include "gossip/protocol/action.h"
 
 namespace sotto {
 
-struct SyncResult {
-  SyncOutcome outcome = SyncOutcome::kUnreachable;
-  absl::Status status;    // why, where it is not kEqual or kMerged
-  bool answered = false;  // `peer` was authenticated
-  Source peer;
-  uint32_t retry_after_ms = 0;  // with kBusy
-};
-
 // Dials and syncs. Never throws.
-boost::asio::awaitable<SyncResult> RunSync(std::shared_ptr<SyncHost> host,
-                                           boost::asio::any_io_executor executor,
-                                           StreamTarget target, SyncReason reason, bool by_ids);
+boost::asio::awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target,
+                                           SyncReason reason, bool by_ids);
 // Dials and pings; how long the ack took, once the stream stood.
 struct StreamPingResult {
   std::optional<Duration> rtt;  // nothing: no answer
   bool unsent = false;          // this machine did not even let the connection out
 };
-boost::asio::awaitable<StreamPingResult> RunStreamPing(std::shared_ptr<SyncHost> host,
-                                                       boost::asio::any_io_executor executor,
-                                                       StreamTarget target, uint64_t nonce);
-// Dials and fetches certificates, into the host's cache.
-boost::asio::awaitable<void> RunCertificateFetch(std::shared_ptr<SyncHost> host,
-                                                 boost::asio::any_io_executor executor,
-                                                 StreamTarget target, std::vector<Hash256> hashes);
-// Serves one accepted connection to its end.
-boost::asio::awaitable<void> ServeStream(std::shared_ptr<SyncHost> host,
+boost::asio::awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
+                                                       uint64_t nonce);
+// Dials and fetches certificates, into the node's cache.
+boost::asio::awaitable<void> RunCertificateFetch(SessionPartsRef parts, StreamTarget target,
+                                                 std::vector<Hash256> hashes);
+// Serves one accepted connection to its end. `inbox` belongs to the owner of `parts`.
+boost::asio::awaitable<void> ServeStream(SessionPartsRef parts, MessageInbox* inbox,
                                          boost::asio::ip::tcp::socket socket,
                                          std::shared_ptr<StreamAdmission> admission,
                                          std::shared_ptr<StreamAdmission::Place> place);

@@ -18,9 +18,9 @@ using boost::asio::awaitable;
 namespace {
 
 void TakeTable(Conversation& talk, const SyncTable& table) {
-  SyncHost& host = talk.host();
-  host.protocol().HandleSyncTable(host.Now(), talk.peer(), table);
-  host.Pump();
+  NodeContext& context = talk.context();
+  context.protocol().HandleSyncTable(SteadyNow(), talk.peer(), table);
+  context.RunActions();
 }
 
 absl::Status OutOfPlace(const Conversation& talk, const char* missing) {
@@ -59,16 +59,16 @@ awaitable<absl::Status> ReceiveTombstones(std::shared_ptr<Conversation> talk) {
 }  // namespace
 
 awaitable<absl::Status> ExchangeTables(std::shared_ptr<Conversation> talk, SyncRows first) {
-  SyncHost& host = talk->host();
+  NodeContext& context = talk->context();
   absl::StatusOr<Conversation::Table> theirs = co_await talk->ReceiveTable(std::move(first));
   if (!theirs.ok()) co_return theirs.status();
   TakeTable(*talk, theirs->rows);
-  SyncReply reply = host.protocol().ReplyTo(theirs->rows, theirs->ids);
+  SyncReply reply = context.protocol().ReplyTo(theirs->rows, theirs->ids);
   const size_t wanted = reply.wanted.size();
   absl::Status status = co_await talk->SendTable(std::move(reply.lacking), std::move(reply.wanted));
   if (status.ok() && wanted > 0) status = co_await ReceiveWanted(talk, wanted, &theirs->rows);
   if (!status.ok()) co_return status;
-  StreamMessage tombstones = SyncTombstones{RawOf(host.protocol().TombstonesFor(theirs->rows))};
+  StreamMessage tombstones = SyncTombstones{RawOf(context.protocol().TombstonesFor(theirs->rows))};
   status = co_await talk->Send(std::move(tombstones));
   if (status.ok()) status = co_await ReceiveTombstones(talk);
   if (status.ok()) status = co_await CompareEvents(talk, theirs->events);
@@ -78,7 +78,7 @@ awaitable<absl::Status> ExchangeTables(std::shared_ptr<Conversation> talk, SyncR
 }
 
 awaitable<absl::Status> AnswerWithTable(std::shared_ptr<Conversation> talk, bool by_ids) {
-  SyncTable table = talk->host().protocol().MakeSyncTable();
+  SyncTable table = talk->context().protocol().MakeSyncTable();
   std::vector<uint64_t> ids;
   if (by_ids && table.statements.size() <= kSyncStatementsMax) {
     ids = IdsOf(table.statements);
@@ -88,7 +88,7 @@ awaitable<absl::Status> AnswerWithTable(std::shared_ptr<Conversation> talk, bool
 }
 
 awaitable<absl::Status> AnswerTable(std::shared_ptr<Conversation> talk, SyncRows first) {
-  Protocol& protocol = talk->host().protocol();
+  Protocol& protocol = talk->context().protocol();
   absl::StatusOr<Conversation::Table> theirs = co_await talk->ReceiveTable(std::move(first));
   if (!theirs.ok()) co_return theirs.status();
   TakeTable(*talk, theirs->rows);

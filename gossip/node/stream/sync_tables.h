@@ -2,7 +2,7 @@
 // it lacks back, tombstones both ways. Who knows most of a table asks for ids in place of rows, and
 // then for the rows that it lacks: the cost follows the difference.
 //
-// Threads: all on the host's strand. Included by the node's shell only.
+// Threads: all on the node's strand. Included by the node's shell only.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_TABLES_H_
 #define SOTTO_GOSSIP_NODE_STREAM_SYNC_TABLES_H_
 

@@ -1,0 +1,123 @@
+#include "gossip/node/app_events.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/node_context.h"
+#include "gossip/node/statement_signer.h"
+#include "gossip/protocol/said.h"
+
+namespace sotto {
+namespace {
+
+absl::Status StatusOfVerdict(const SayResult& result, std::string_view kind,
+                             std::string_view name) {
+  const std::string what = absl::StrCat(std::string(kind), " \"", std::string(name), "\"");
+  switch (result.verdict) {
+    case SayVerdict::kOk:
+      return absl::OkStatus();
+    case SayVerdict::kInvalid:
+      return kind == "query"
+                 ? CodedError(
+                       absl::StatusCode::kInvalidArgument, "QUERY_INVALID",
+                       absl::StrCat(what,
+                                    " has an invalid name, filter, timeout or number of relays"))
+                 : CodedError(
+                       absl::StatusCode::kInvalidArgument, "EVENT_INVALID",
+                       absl::StrCat(
+                           what, ": the name must have 1 to ", kSaidNameBytesMax,
+                           " characters from [A-Za-z0-9._:/-] and begin with a letter or a digit"));
+    case SayVerdict::kReserved:
+      return CodedError(absl::StatusCode::kInvalidArgument, "SAID_NAME_RESERVED",
+                        absl::StrCat(what, ": names that begin with ", std::string(kInternalPrefix),
+                                     " are reserved for sotto"));
+    case SayVerdict::kTooLarge:
+      return CodedError(absl::StatusCode::kInvalidArgument,
+                        kind == "answer" ? "ANSWER_TOO_LARGE" : "EVENT_TOO_LARGE",
+                        absl::StrCat(what, " is too large: the payload limit on this node is ",
+                                     result.payload_max, " bytes"));
+    case SayVerdict::kRateLimited:
+      return CodedError(absl::StatusCode::kResourceExhausted, "EVENT_RATE_LIMITED",
+                        absl::StrCat(what, " exceeds the rate limit; try again in ",
+                                     result.wait.millis() + 1, " ms"));
+    case SayVerdict::kNotReady:
+      return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
+                        absl::StrCat(what,
+                                     " cannot be sent: this node has not announced itself to the "
+                                     "cluster yet, or is leaving"));
+    case SayVerdict::kTooMany:
+      return CodedError(
+          absl::StatusCode::kResourceExhausted, "QUERY_LIMIT",
+          absl::StrCat(kOpenQueriesMax,
+                       " queries from this node are already in progress, which is the limit"));
+    case SayVerdict::kUnknown:
+      break;
+  }
+  return CodedError(absl::StatusCode::kNotFound, "QUERY_UNKNOWN",
+                    "the query was already answered, has timed out, or never reached this node");
+}
+
+}  // namespace
+
+absl::Status AppEvents::SendEvent(std::string_view name, std::string_view payload, bool coalesce) {
+  if (context_.stopped()) return StatusOfVerdict({SayVerdict::kNotReady, {}, 0}, "event", name);
+  const Say say = context_.protocol().PrepareEvent(SteadyNow(), name, payload, coalesce);
+  if (!say.draft) return StatusOfVerdict(say.result, "event", name);
+  SOTTO_ASSIGN_OR_RETURN(const StatementRef statement, signer_.Sign(*say.draft));
+  context_.protocol().HandleSigned(SteadyNow(), statement);
+  context_.RunActions();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<QueryId> AppEvents::Query(QueryParams params, QueryReplyCallback on_reply,
+                                         QueryEndCallback on_end) {
+  if (context_.stopped())
+    return StatusOfVerdict({SayVerdict::kNotReady, {}, 0}, "query", params.name);
+  if (params.timeout.count() < 0 || params.timeout.count() > kQueryTimeoutMsMax) {
+    return StatusOfVerdict({SayVerdict::kInvalid, {}, 0}, "query", params.name);
+  }
+  const QueryRequest request{params.name,   params.payload,
+                             params.filter, Duration::Millis(params.timeout.count()),
+                             params.acks,   params.relays};
+  const Say say = context_.protocol().PrepareQuery(SteadyNow(), request);
+  if (!say.draft) return StatusOfVerdict(say.result, "query", params.name);
+  SOTTO_ASSIGN_OR_RETURN(const StatementRef statement, signer_.Sign(*say.draft));
+  OpenQuery open;
+  if (on_reply) open.on_reply = std::make_shared<const QueryReplyCallback>(std::move(on_reply));
+  open.on_end = std::move(on_end);
+  queries_.insert_or_assign(statement->hash, std::move(open));
+  context_.protocol().HandleSigned(SteadyNow(), statement);
+  context_.RunActions();
+  return statement->hash;
+}
+
+absl::Status AppEvents::Answer(const QueryId& query, std::string_view payload) {
+  if (context_.stopped()) return StatusOfVerdict({SayVerdict::kUnknown, {}, 0}, "answer", {});
+  const Say say = context_.protocol().PrepareAnswer(SteadyNow(), query, payload);
+  if (say.result.verdict != SayVerdict::kOk) return StatusOfVerdict(say.result, "answer", {});
+  if (say.draft) {
+    SOTTO_ASSIGN_OR_RETURN(const StatementRef statement, signer_.Sign(*say.draft));
+    context_.protocol().HandleSigned(SteadyNow(), statement);
+  }
+  context_.RunActions();
+  return absl::OkStatus();
+}
+
+void AppEvents::Perform(const QueryReplied& action) {
+  const auto it = queries_.find(action.query);
+  if (it == queries_.end() || !it->second.on_reply) return;
+  context_.runner()->PostCall(
+      [on_reply = it->second.on_reply, reply = action.reply] { (*on_reply)(reply); });
+}
+
+void AppEvents::Perform(const QueryEnded& action) {
+  auto node = queries_.extract(action.query);
+  if (node.empty() || !node.mapped().on_end) return;
+  context_.runner()->PostCall(
+      [on_end = std::move(node.mapped().on_end), summary = action.summary] { on_end(summary); });
+}
+
+}  // namespace sotto

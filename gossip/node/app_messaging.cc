@@ -1,0 +1,162 @@
+#include "gossip/node/app_messaging.h"
+
+#include <boost/asio/steady_timer.hpp>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/node/member_errors.h"
+#include "gossip/node/node_context.h"
+#include "gossip/node/stream/dialer.h"
+#include "gossip/node/stream/outboxes.h"
+#include "gossip/node/stream/session_parts.h"
+#include "gossip/protocol/said.h"
+
+namespace sotto {
+namespace {
+
+constexpr size_t kPendingPingsMax = 64;
+
+absl::Status DatagramStatus(const SayResult& result, size_t bytes) {
+  switch (result.verdict) {
+    case SayVerdict::kOk:
+      return absl::OkStatus();
+    case SayVerdict::kTooLarge:
+      return CodedError(
+          absl::StatusCode::kInvalidArgument, "DATAGRAM_TOO_LARGE",
+          absl::StrCat("the datagram is ", bytes, " bytes long; the limit on this node is ",
+                       result.payload_max));
+    case SayVerdict::kRateLimited:
+      return CodedError(absl::StatusCode::kResourceExhausted, "DATAGRAM_RATE_LIMITED",
+                        absl::StrCat("too many datagrams to this member; try again in ",
+                                     result.wait.millis() + 1, " ms"));
+    case SayVerdict::kNotReady:
+      return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
+                        "the datagram was not sent: this node has not announced itself to the "
+                        "cluster yet, or has left");
+    default:
+      return CodedError(absl::StatusCode::kUnavailable, "MEMBER_UNREACHABLE",
+                        "the message was not delivered: the member is not alive");
+  }
+}
+
+// The Alive with the member's addresses. Null if the member has sent none.
+StatementRef AliveOf(const Protocol& protocol, const MemberInfo& member) {
+  if (StatementRef alive = protocol.FindBoot(member.claims->boot_id)) return alive;
+  return member.owner && member.owner->alive ? member.owner : nullptr;
+}
+
+absl::StatusOr<StreamTarget> LocateMember(const Protocol& protocol, const Dialer& dialer,
+                                          const std::string& member) {
+  const std::optional<MemberInfo> info = protocol.Find(member);
+  const StatementRef alive = info ? AliveOf(protocol, *info) : nullptr;
+  if (!alive || info->state > MemberState::kSuspect) {
+    return absl::UnavailableError("the member is not alive");
+  }
+  return dialer.TargetOf(*alive);
+}
+
+}  // namespace
+
+struct AppMessaging::PendingPing {
+  boost::asio::steady_timer timer;
+  PingCallback done;  // null once it has been called
+  PingResult result;
+  uint64_t udp_nonce = 0;  // 0: no UDP ping was sent
+  bool is_tcp_finished = false;
+};
+
+AppMessaging::AppMessaging(const SessionParts& sessions, Dialer& dialer,
+                           DatagramInbox::Callback on_datagram)
+    : context_(sessions.context),
+      dialer_(dialer),
+      outboxes_(std::make_unique<Outboxes>(sessions,
+                                           [this](const std::string& member) {
+                                             return LocateMember(context_.protocol(), dialer_,
+                                                                 member);
+                                           })),
+      datagrams_(context_.runner(), std::move(on_datagram)) {}
+
+AppMessaging::~AppMessaging() = default;
+
+void AppMessaging::Send(std::string_view member, std::string payload,
+                        std::chrono::milliseconds timeout, std::function<void(absl::Status)> done) {
+  if (member == context_.name()) return done(MemberIsSelfError("send a message to"));
+  const std::optional<MemberInfo> info = context_.protocol().Find(member);
+  if (!info) return done(MemberUnknownError(member));
+  if (payload.size() > kMessageBytesMax) {
+    return done(CodedError(absl::StatusCode::kInvalidArgument, "MESSAGE_TOO_LARGE",
+                           absl::StrCat("the message is ", payload.size(),
+                                        " bytes long; the limit is ", kMessageBytesMax)));
+  }
+  outboxes_->Send(std::string(member), std::move(payload), timeout, std::move(done));
+}
+
+absl::Status AppMessaging::SendDatagram(std::string_view member, std::string_view payload) {
+  if (context_.stopped()) return DatagramStatus({.verdict = SayVerdict::kNotReady}, 0);
+  if (member == context_.name()) return MemberIsSelfError("send a datagram to");
+  if (!context_.protocol().Find(member)) return MemberUnknownError(member);
+  const SayResult result = context_.protocol().SendDatagram(SteadyNow(), member, payload);
+  context_.RunActions();
+  return DatagramStatus(result, payload.size());
+}
+
+void AppMessaging::Perform(const DeliverDatagram& action) {
+  context_.stats().datagrams_dropped += !datagrams_.Deliver({action.from, action.payload});
+}
+
+void AppMessaging::Ping(std::string_view member, std::chrono::milliseconds timeout,
+                        PingCallback done) {
+  if (member == context_.name()) return done(MemberIsSelfError("ping"));
+  const std::optional<MemberInfo> info = context_.protocol().Find(member);
+  if (!info) return done(MemberUnknownError(member));
+  if (pings_.size() >= kPendingPingsMax) {
+    return done(CodedError(
+        absl::StatusCode::kResourceExhausted, "PINGS_EXHAUSTED",
+        absl::StrCat(pings_.size(), " pings are already in progress, which is the limit")));
+  }
+  const auto ping = pings_.emplace_back(std::make_shared<PendingPing>(
+      PendingPing{boost::asio::steady_timer(context_.executor(), timeout), std::move(done)}));
+  ping->timer.async_wait(context_.IfAlive([this, ping](const boost::system::error_code& ec) {
+    if (!ec) UpdatePing(ping, true);
+  }));
+  ping->udp_nonce = context_.protocol().PingMember(SteadyNow(), member);
+  if (const StatementRef alive = AliveOf(context_.protocol(), *info)) {
+    dialer_.Ping(*alive, [this, ping](std::optional<Duration> rtt) {
+      ping->is_tcp_finished = true;
+      ping->result.tcp = rtt;
+      UpdatePing(ping, false);
+    });
+  } else {
+    ping->is_tcp_finished = true;
+  }
+  context_.RunActions();
+  UpdatePing(ping, false);
+}
+
+void AppMessaging::UpdatePing(std::shared_ptr<PendingPing> ping, bool timed_out) {
+  const bool is_udp_finished = ping->result.udp.has_value() || ping->udp_nonce == 0;
+  if (!ping->done || (!timed_out && !(is_udp_finished && ping->is_tcp_finished))) return;
+  ping->timer.cancel();
+  std::erase(pings_, ping);
+  std::exchange(ping->done, nullptr)(ping->result);
+}
+
+void AppMessaging::Perform(const PingAnswered& action) {
+  for (const auto& ping : pings_) {
+    if (ping->udp_nonce != action.nonce) continue;
+    ping->result.udp = action.rtt;
+    return UpdatePing(ping, false);
+  }
+}
+
+void AppMessaging::Stop(const absl::Status& status) {
+  outboxes_->Stop(status);
+  for (const auto& ping : std::exchange(pings_, {})) {
+    ping->timer.cancel();
+    std::exchange(ping->done, nullptr)(status);
+  }
+}
+
+}  // namespace sotto

@@ -1,0 +1,60 @@
+// The application's traffic to one member: reliable messages, datagrams and pings.
+//
+// Ownership: refers to the parts that it is given. Threads: the node's strand.
+// Errors: see the methods of the same names in node.h. Each `done` is called once.
+#ifndef SOTTO_GOSSIP_NODE_APP_MESSAGING_H_
+#define SOTTO_GOSSIP_NODE_APP_MESSAGING_H_
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "gossip/node.h"
+#include "gossip/node/datagram_inbox.h"
+#include "gossip/protocol/action.h"
+
+namespace sotto {
+
+class Dialer;
+class NodeContext;
+class Outboxes;
+struct SessionParts;
+
+class AppMessaging {
+ public:
+  using PingCallback = std::function<void(absl::StatusOr<PingResult>)>;
+
+  AppMessaging(const SessionParts& sessions, Dialer& dialer, DatagramInbox::Callback on_datagram);
+  ~AppMessaging();
+
+  void Send(std::string_view member, std::string payload, std::chrono::milliseconds timeout,
+            std::function<void(absl::Status)> done);
+  absl::Status SendDatagram(std::string_view member, std::string_view payload);
+  void Ping(std::string_view member, std::chrono::milliseconds timeout, PingCallback done);
+
+  void Perform(const DeliverDatagram& action);
+  void Perform(const PingAnswered& action);
+  // Ends the pending messages and pings with `status`.
+  void Stop(const absl::Status& status);
+
+ private:
+  struct PendingPing;
+
+  // Finishes the ping if it has timed out, or if neither the UDP nor the TCP ping is pending.
+  void UpdatePing(std::shared_ptr<PendingPing> ping, bool timed_out);
+
+  NodeContext& context_;
+  Dialer& dialer_;
+  const std::unique_ptr<Outboxes> outboxes_;
+  DatagramInbox datagrams_;
+  std::vector<std::shared_ptr<PendingPing>> pings_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_APP_MESSAGING_H_

@@ -1,0 +1,45 @@
+// Calls NodeOptions::persist_boot on a thread of its own, and reports the result to the protocol.
+//
+// Ownership: refers to the context. The thread starts with the first write.
+// Threads: the node's strand. Errors: a failed write is logged.
+#ifndef SOTTO_GOSSIP_NODE_BOOT_NUMBER_WRITER_H_
+#define SOTTO_GOSSIP_NODE_BOOT_NUMBER_WRITER_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "absl/status/status.h"
+#include "gossip/protocol/action.h"
+
+namespace boost::asio {
+class thread_pool;
+}
+
+namespace sotto {
+
+class NodeContext;
+
+class BootNumberWriter {
+ public:
+  using Persist = std::function<absl::Status(uint32_t)>;
+
+  // If `persist` is null, every write succeeds at once.
+  BootNumberWriter(NodeContext& context, Persist persist);
+  ~BootNumberWriter();
+
+  void Perform(const PersistBoot& action);
+  // Waits for the writes in progress.
+  void Stop();
+
+ private:
+  void OnWritten(uint32_t number, const absl::Status& status);
+
+  NodeContext& context_;
+  const Persist persist_;
+  std::unique_ptr<boost::asio::thread_pool> thread_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_BOOT_NUMBER_WRITER_H_

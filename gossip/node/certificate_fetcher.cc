@@ -1,0 +1,49 @@
+#include "gossip/node/certificate_fetcher.h"
+
+#include "absl/algorithm/container.h"
+#include "gossip/wire/wire.h"
+
+namespace sotto {
+
+CertificateFetcher::Requests CertificateFetcher::Request(Instant now, const std::string& member,
+                                                         const std::vector<Hash256>& missing) {
+  Requests requests;
+  for (const Hash256& hash : missing) {
+    auto it = wanted_.find(hash);
+    if (it == wanted_.end()) {
+      if (!HasRoomFor(member)) continue;
+      it = wanted_.emplace(hash, Wanted{member, now, now, 0}).first;
+    } else if (now - it->second.last_request < kRetryAfter) {
+      continue;
+    }
+    it->second.last_request = now;
+    if (it->second.tries++ >= kDatagramTriesMax) {
+      requests.by_stream.push_back(hash);
+    } else if (requests.by_datagram.size() < kPacketWantsMax) {
+      requests.by_datagram.push_back(hash);
+    }
+  }
+  if (requests.by_stream.empty()) return requests;
+  if (streams_.size() >= kStreamsMax || !streams_.insert(member).second) requests.by_stream.clear();
+  return requests;
+}
+
+bool CertificateFetcher::HasRoomFor(const std::string& member) const {
+  const auto is_of_member = [&](const auto& entry) { return entry.second.named_by == member; };
+  return wanted_.size() < kWantedMax &&
+         absl::c_count_if(wanted_, is_of_member) < kWantedPerMemberMax;
+}
+
+bool CertificateFetcher::IsOverdue(Instant now, const Hash256& certificate) const {
+  const auto it = wanted_.find(certificate);
+  return it != wanted_.end() && now - it->second.first_request >= kRetryAfter;
+}
+
+void CertificateFetcher::Expire(Instant now,
+                                const std::function<bool(const Hash256&)>& has_arrived) {
+  std::erase_if(wanted_, [&](const auto& entry) {
+    return now - entry.second.first_request > kForgetAfter || has_arrived(entry.first);
+  });
+}
+
+}  // namespace sotto

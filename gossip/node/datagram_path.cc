@@ -1,0 +1,247 @@
+#include "gossip/node/datagram_path.h"
+
+#include <utility>
+#include <variant>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/network/udp_transport.h"
+#include "gossip/node/key_exchange.h"
+#include "gossip/node/node_cipher.h"
+#include "gossip/node/node_context.h"
+#include "gossip/node/rtt_estimator.h"
+#include "gossip/node/statement_signer.h"
+#include "gossip/node/stream/dialer.h"
+#include "gossip/wire/statement_codec.h"
+#include "gossip/wire/wire.h"
+
+namespace sotto {
+namespace {
+
+constexpr size_t kCertificateRepliesMax = 4;  // datagrams in reply to one
+constexpr Duration kDistrustFor = Duration::Seconds(60);
+constexpr Duration kDropLogEvery = Duration::Seconds(1);
+
+}  // namespace
+
+// ---- receiving ----------------------------------------------------------------------------------
+
+void DatagramPath::Receive(const Endpoint& from, std::span<const uint8_t> datagram) {
+  NodeStats& stats = context_.stats();
+  stats.udp_bytes_received += datagram.size();
+  const Instant now = SteadyNow();
+  const OpenedFrame frame = cipher_.Open(now, datagram, plain_buffer_);
+  if (frame.drop != DropReason::kNone) {
+    CountDrop(frame.drop, from, frame.key_id);
+    if (frame.drop == DropReason::kUnknownKey) keys_.NoteUnknownKey(frame.key_id);
+    return;
+  }
+  if (frame.kind == FrameKind::kHello) {
+    ++stats.hellos_received;
+    ReceiveHello(from, frame.boot_id, frame.plaintext);
+  } else {
+    ++stats.frames_received;
+    const StatementRef sender = context_.protocol().FindBoot(frame.boot_id);
+    if (!sender) return CountDrop(DropReason::kUnknownBoot, from, frame.key_id);
+    cipher_.NoteValidFrame(now, frame.boot_id);
+    keys_.ConsiderSealing(frame.key_id);
+    ReceivePacket(from, sender, frame.to_former, frame.plaintext);
+  }
+  context_.RunActions();
+}
+
+void DatagramPath::ReceiveHello(const Endpoint& from, const BootId& boot_id,
+                                std::span<const uint8_t> plaintext) {
+  WireHello hello;
+  const DropReason reason = DecodeHello(plaintext, &hello);
+  if (reason != DropReason::kNone) return CountDrop(reason, from);
+  if (!hello.certificate.empty()) {
+    const auto released = context_.cache().AddCertificate(hello.certificate, UnixSeconds());
+    if (!released.ok()) {
+      context_.reporter().Refuse(released.status(), ToString(from));
+      return CountDrop(DropReason::kUnknownCertificate, from);
+    }
+    context_.Release(*released);
+  }
+  const StatementResult result = context_.cache().Resolve(hello.alive, UnixSeconds());
+  if (const auto* verified = std::get_if<StatementVerified>(&result)) {
+    // A hello carries its sender's own Alive and nothing else.
+    const Statement& statement = *verified->statement;
+    if (!statement.alive || statement.alive->boot_id != boot_id) {
+      return CountDrop(DropReason::kSemantic, from);
+    }
+    context_.protocol().HandleStatement(SteadyNow(), verified->statement);
+  } else if (const auto* dropped = std::get_if<StatementDropped>(&result)) {
+    if (!dropped->why.ok()) context_.reporter().Refuse(dropped->why, ToString(from));
+    CountDrop(dropped->reason, from);
+  }
+}
+
+void DatagramPath::ReceivePacket(const Endpoint& from, const StatementRef& sender, bool to_former,
+                                 std::span<const uint8_t> plaintext) {
+  WirePacket wire;
+  const DropReason reason = DecodePacket(plaintext, &wire);
+  if (reason != DropReason::kNone) return CountDrop(reason, from);
+  for (const std::string& der : wire.certificates) {
+    const auto released = context_.cache().AddCertificate(der, UnixSeconds());
+    if (released.ok()) {
+      context_.Release(*released);
+    } else {
+      context_.reporter().Refuse(released.status(), sender->subject);
+      CountDrop(DropReason::kUnknownCertificate, from);
+    }
+  }
+  // Before the ack in the same packet, because its round trip time is applied to this coordinate.
+  if (!wire.coordinate.empty()) rtt_.LearnCoordinate(sender->subject, wire.coordinate);
+  Packet packet;
+  packet.messages = std::move(wire.messages);
+  std::vector<Hash256> missing;
+  packet.statements = Verify(from, *sender, wire.statements, &missing);
+  const Source source{sender->subject, sender->alive->boot_id, to_former};
+  context_.protocol().HandlePacket(SteadyNow(), source, packet);
+  SendCertificates(*sender, wire.want_certificates);
+  if (!missing.empty()) RequestCertificates(*sender, missing);
+}
+
+std::vector<StatementRef> DatagramPath::Verify(const Endpoint& from, const Statement& sender,
+                                               const std::vector<std::string>& statements,
+                                               std::vector<Hash256>* missing) {
+  std::vector<StatementRef> valid;
+  const auto distrusted = distrusted_.find(sender.subject);
+  if (distrusted != distrusted_.end() && SteadyNow() < distrusted->second) return valid;
+  for (const std::string& bytes : statements) {
+    StatementResult result = context_.cache().Resolve(bytes, UnixSeconds());
+    if (auto* verified = std::get_if<StatementVerified>(&result)) {
+      valid.push_back(std::move(verified->statement));
+    } else if (const auto* needs = std::get_if<StatementNeedsCertificate>(&result)) {
+      missing->push_back(needs->certificate);
+      if (fetcher_.IsOverdue(SteadyNow(), needs->certificate)) {
+        ReportUnverifiedAccusation(sender, bytes);
+      }
+    } else {
+      const auto& dropped = std::get<StatementDropped>(result);
+      if (!dropped.why.ok()) context_.reporter().Refuse(dropped.why, sender.subject);
+      CountDrop(dropped.reason, from);
+      // An honest member relays only verified statements, and each signature check is expensive.
+      if (dropped.reason == DropReason::kBadSignature) {
+        distrusted_[sender.subject] = SteadyNow() + kDistrustFor;
+        break;
+      }
+    }
+  }
+  return valid;
+}
+
+void DatagramPath::ReportUnverifiedAccusation(const Statement& sender, std::string_view bytes) {
+  UnverifiedStatement parsed;
+  if (ParseStatement(bytes, &parsed) != DropReason::kNone) return;
+  const Statement& statement = parsed.statement;
+  if (parsed.cluster != context_.cluster() || statement.subject != context_.name()) return;
+  if (IsOfItself(statement.kind)) return;
+  context_.protocol().HandleUnprovenAccusation(SteadyNow(),
+                                               Source{sender.subject, sender.alive->boot_id},
+                                               statement.kind, statement.incarnation);
+}
+
+void DatagramPath::CountDrop(DropReason reason, const Endpoint& from, KeyId key_id) {
+  ++context_.stats().drops[static_cast<size_t>(reason)];
+  DropLog& log = drop_logs_[static_cast<size_t>(reason)];
+  ++log.unlogged;
+  const Instant now = SteadyNow();
+  if (log.last_logged && now - *log.last_logged < kDropLogEvery) return;
+  LogFields fields = {{"peer", ToString(from)}, {"reason", std::string(ToString(reason))}};
+  if (reason == DropReason::kUnknownKey) {
+    const auto append_id = [](std::string* out, const ClusterKeyRef& key) {
+      out->append(ToString(key->id()));
+    };
+    fields.emplace_back("key", ToString(key_id));
+    fields.emplace_back("held", absl::StrJoin(cipher_.keyring().keys(), ",", append_id));
+  }
+  fields.emplace_back("count", absl::StrCat(log.unlogged));
+  // These occur in normal operation, after a restart or while the sender's hello is in transit.
+  const bool is_normal = reason == DropReason::kUnknownBoot || reason == DropReason::kSessionOld ||
+                         reason == DropReason::kReplayDuplicate;
+  context_.reporter().Log(is_normal ? LogLevel::kDebug : LogLevel::kWarn, "frame_rejected",
+                          std::move(fields));
+  log = DropLog{now, 0};
+}
+
+void DatagramPath::Expire(Instant now) {
+  fetcher_.Expire(now,
+                  [this](const Hash256& hash) { return context_.cache().HoldsCertificate(hash); });
+  std::erase_if(distrusted_, [&](const auto& entry) { return entry.second < now; });
+}
+
+// ---- certificates -------------------------------------------------------------------------------
+
+void DatagramPath::SendCertificates(const Statement& to, const std::vector<Hash256>& wanted) {
+  size_t sent = 0;
+  for (const Hash256& hash : wanted) {
+    if (sent == kCertificateRepliesMax) break;  // the member requests the rest again
+    const CertificateRef certificate = context_.cache().FindCertificate(hash);
+    if (!certificate) continue;
+    // The member fetches a certificate over a stream if it does not fit in a datagram.
+    if (CertificateWireSizeMax(certificate->der().size()) > context_.options().packet_bytes_max) {
+      continue;
+    }
+    ++sent;
+    const std::string ders[] = {certificate->der()};
+    Send(to, EncodePacket(Packet{}, {}, ders), false);
+  }
+}
+
+void DatagramPath::RequestCertificates(const Statement& from, const std::vector<Hash256>& missing) {
+  CertificateFetcher::Requests requests = fetcher_.Request(SteadyNow(), from.subject, missing);
+  if (!requests.by_datagram.empty())
+    Send(from, EncodePacket(Packet{}, requests.by_datagram), false);
+  if (requests.by_stream.empty()) return;
+  dialer_.FetchCertificates(from, std::move(requests.by_stream),
+                            [this, member = from.subject] { fetcher_.EndStream(member); });
+}
+
+// ---- sending ------------------------------------------------------------------------------------
+
+void DatagramPath::Perform(const SendPacket& action) {
+  Protocol& protocol = context_.protocol();
+  if (action.hello && protocol.own_alive()) {
+    const std::string hello = EncodeHello(protocol.own_alive()->bytes, signer_.certificate().der(),
+                                          context_.options().packet_bytes_max);
+    Send(*action.to, hello, true);
+  }
+  if (action.packet.messages.empty() && action.packet.statements.empty()) return;
+  std::string plaintext = EncodePacket(action.packet);
+  const std::string coordinate = rtt_.TakeCoordinate(SteadyNow(), action.packet, plaintext.size());
+  if (!coordinate.empty()) plaintext = EncodePacket(action.packet, {}, {}, coordinate);
+  if (!Send(*action.to, plaintext, false))
+    protocol.HandleSendFailed(SteadyNow(), action.to->subject);
+}
+
+bool DatagramPath::Send(const Statement& to, std::string_view plaintext, bool hello) {
+  NodeStats& stats = context_.stats();
+  const auto endpoint = absl::c_find_if(to.alive->addresses, [this](const Endpoint& address) {
+    return transport_.CanReach(address);
+  });
+  if (endpoint == to.alive->addresses.end()) {
+    ++stats.send_errors;
+    return false;
+  }
+  const std::span bytes(reinterpret_cast<const uint8_t*>(plaintext.data()), plaintext.size());
+  const absl::StatusOr<size_t> size =
+      cipher_.Seal({to.alive->boot_id, to.alive->x25519_public}, hello, bytes, seal_buffer_);
+  if (!size.ok()) {
+    context_.reporter().Log(
+        LogLevel::kError, "seal_failed",
+        {{"peer", to.subject}, {"error", std::string(size.status().message())}});
+    return false;
+  }
+  ++(hello ? stats.hellos_sent : stats.frames_sent);
+  stats.udp_bytes_sent += *size;
+  const bool is_sent = transport_.Send(*endpoint, std::span(seal_buffer_).first(*size));
+  stats.send_errors += !is_sent;
+  return is_sent;
+}
+
+}  // namespace sotto

@@ -1,0 +1,51 @@
+// The counters, the log and the recent refusals of one node.
+//
+// Ownership: NodeContext owns it. Threads: the node's strand. Errors: none.
+#ifndef SOTTO_GOSSIP_NODE_NODE_REPORTER_H_
+#define SOTTO_GOSSIP_NODE_NODE_REPORTER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "gossip/base/log.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+using LogFields = std::vector<std::pair<std::string, std::string>>;
+
+class NodeReporter {
+ public:
+  static constexpr size_t kRefusalsMax = 64;
+  static constexpr size_t kRefusalCodesMax = 64;
+
+  // `log` may be null.
+  explicit NodeReporter(LogSink log) : log_(std::move(log)) {}
+
+  void Log(LogLevel level, std::string event, LogFields fields) const;
+  // Counts the refusal under its error code, and adds it to the recent ones.
+  void Refuse(const absl::Status& status, std::string peer);
+
+  // The counters that the parts increment.
+  NodeStats& stats() { return stats_; }
+  // A copy of stats(), with the refusal counts.
+  NodeStats Snapshot() const;
+  // Oldest first.
+  std::vector<Refusal> Refusals() const { return {refusals_.begin(), refusals_.end()}; }
+
+ private:
+  const LogSink log_;
+  NodeStats stats_;
+  std::map<std::string, uint64_t> refusal_counts_;
+  std::deque<Refusal> refusals_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_NODE_REPORTER_H_

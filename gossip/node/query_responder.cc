@@ -1,0 +1,40 @@
+#include "gossip/node/query_responder.h"
+
+#include "gossip/base/coded_error.h"
+#include "gossip/node/app_events.h"
+#include "gossip/node/key_exchange.h"
+#include "gossip/node/node_context.h"
+#include "gossip/node/trust_manager.h"
+#include "gossip/node/view_publisher.h"
+
+namespace sotto {
+
+void QueryResponder::Perform(const DeliverQuery& action) {
+  const std::optional<std::string> answer = AnswerOf(action.query);
+  if (!answer) return;
+  const absl::Status status = events_.Answer(action.query.id, *answer);
+  if (status.ok()) return;
+  context_.reporter().Log(LogLevel::kInfo, "answer_failed", {{"error", Describe(status)}});
+}
+
+std::optional<std::string> QueryResponder::AnswerOf(const ReceivedQuery& query) {
+  if (query.name == kKeysQueryName) return keys_.AnswerQuery(query);
+  if (query.name == kEvictedQueryName) return trust_.AnswerRecordQuery(query);
+  if (query.name == kAgentQueryName) return AnswerAgentQuery(query);
+  if (IsShellQuery(query.name)) return trust_.AnswerCertificateQuery(query);
+  if (!views_.HasQueryHandler()) return std::string();
+  views_.Enqueue(query);
+  return std::nullopt;
+}
+
+std::optional<std::string> QueryResponder::AnswerAgentQuery(const ReceivedQuery& query) {
+  if (!on_agent_query_) return std::string();
+  context_.RunAsCallback([this, handler = on_agent_query_, query] {
+    return [this, id = query.id, answer = handler(query)] {
+      events_.Answer(id, answer).IgnoreError();  // the query may have timed out
+    };
+  });
+  return std::nullopt;
+}
+
+}  // namespace sotto

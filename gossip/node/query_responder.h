@@ -1,0 +1,55 @@
+// Routes each incoming query to the application, or to the part that answers that internal query.
+//
+// Ownership: refers to the parts that it is given. Threads: the node's strand.
+// Errors: an answer that cannot be sent is logged.
+#ifndef SOTTO_GOSSIP_NODE_QUERY_RESPONDER_H_
+#define SOTTO_GOSSIP_NODE_QUERY_RESPONDER_H_
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "gossip/protocol/action.h"
+#include "gossip/protocol/said.h"
+
+namespace sotto {
+
+class AppEvents;
+class KeyExchange;
+class NodeContext;
+class TrustManager;
+class ViewPublisher;
+
+class QueryResponder {
+ public:
+  using AgentHandler = std::function<std::string(const ReceivedQuery&)>;
+
+  // `on_agent_query` may be null.
+  QueryResponder(NodeContext& context, AppEvents& events, KeyExchange& keys, TrustManager& trust,
+                 ViewPublisher& views, AgentHandler on_agent_query)
+      : context_(context),
+        events_(events),
+        keys_(keys),
+        trust_(trust),
+        views_(views),
+        on_agent_query_(std::move(on_agent_query)) {}
+
+  void Perform(const DeliverQuery& action);
+
+ private:
+  // Nothing if the answer follows later.
+  std::optional<std::string> AnswerOf(const ReceivedQuery& query);
+  std::optional<std::string> AnswerAgentQuery(const ReceivedQuery& query);
+
+  NodeContext& context_;
+  AppEvents& events_;
+  KeyExchange& keys_;
+  TrustManager& trust_;
+  ViewPublisher& views_;
+  const AgentHandler on_agent_query_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_QUERY_RESPONDER_H_

@@ -1,0 +1,360 @@
+// The parts of a node, each without NodeCore and without sockets; and the lifetime of the parts.
+#include <gtest/gtest.h>
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/io_context.hpp>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/node/certificate_fetcher.h"
+#include "gossip/node/contacts.h"
+#include "gossip/node/joiner.h"
+#include "gossip/node/key_exchange.h"
+#include "gossip/node/node_cipher.h"
+#include "gossip/node/node_context.h"
+#include "gossip/node/node_core.h"
+#include "gossip/node/node_reporter.h"
+#include "gossip/node/rtt_estimator.h"
+#include "gossip/node/trust_manager.h"
+#include "gossip/node/view_publisher.h"
+#include "gossip/wire/wire.h"
+#include "tests/gossip/node_fixture.h"
+
+namespace sotto {
+namespace {
+
+// ---- CertificateFetcher and NodeReporter --------------------------------------------------------
+
+std::vector<Hash256> CertificateHashes(size_t first, size_t count) {
+  std::vector<Hash256> hashes(count);
+  for (size_t i = 0; i < count; ++i) hashes[i].bytes[0] = static_cast<uint8_t>(first + i);
+  return hashes;
+}
+
+Instant FetchRound(int round) { return Instant() + CertificateFetcher::kRetryAfter * round; }
+
+TEST(CertificateFetcherTest, RequestsTwiceByDatagramAndThenOverAStream) {
+  CertificateFetcher fetcher;
+  const std::vector<Hash256> missing = CertificateHashes(0, 1);
+  EXPECT_EQ(fetcher.Request(FetchRound(0), "a", missing).by_datagram, missing);
+  EXPECT_TRUE(fetcher.Request(FetchRound(0), "b", missing).by_datagram.empty());
+  EXPECT_EQ(fetcher.Request(FetchRound(1), "a", missing).by_datagram, missing);
+  const CertificateFetcher::Requests third = fetcher.Request(FetchRound(2), "a", missing);
+  EXPECT_TRUE(third.by_datagram.empty());
+  EXPECT_EQ(third.by_stream, missing);
+}
+
+TEST(CertificateFetcherTest, LimitsStreamsForEachMemberAndInTotal) {
+  CertificateFetcher fetcher;
+  const std::vector<Hash256> missing = CertificateHashes(0, 1);
+  int round = 0;
+  const auto opens_stream = [&](const std::string& member) {
+    return !fetcher.Request(FetchRound(round++), member, missing).by_stream.empty();
+  };
+  while (round < CertificateFetcher::kDatagramTriesMax) ASSERT_FALSE(opens_stream("m0"));
+  EXPECT_TRUE(opens_stream("m0"));
+  EXPECT_FALSE(opens_stream("m0"));
+  for (size_t i = 1; i < CertificateFetcher::kStreamsMax; ++i) {
+    EXPECT_TRUE(opens_stream(absl::StrCat("m", i)));
+  }
+  EXPECT_FALSE(opens_stream("late"));
+  fetcher.EndStream("m0");
+  EXPECT_TRUE(opens_stream("late"));
+}
+
+TEST(CertificateFetcherTest, OneMemberCannotUseUpTheLimitOfAnother) {
+  CertificateFetcher fetcher;
+  fetcher.Request(FetchRound(0), "a",
+                  CertificateHashes(0, CertificateFetcher::kWantedPerMemberMax));
+  const std::vector<Hash256> more = CertificateHashes(100, 1);
+  EXPECT_TRUE(fetcher.Request(FetchRound(0), "a", more).by_datagram.empty());
+  EXPECT_EQ(fetcher.Request(FetchRound(0), "b", more).by_datagram, more);
+}
+
+TEST(CertificateFetcherTest, ARequestIsOverdueUntilItsCertificateArrivesOrItExpires) {
+  CertificateFetcher fetcher;
+  const std::vector<Hash256> missing = CertificateHashes(0, 2);
+  fetcher.Request(FetchRound(0), "a", missing);
+  EXPECT_FALSE(fetcher.IsOverdue(FetchRound(0), missing[0]));
+  fetcher.Expire(FetchRound(1), [&](const Hash256& hash) { return hash == missing[0]; });
+  EXPECT_FALSE(fetcher.IsOverdue(FetchRound(1), missing[0]));
+  EXPECT_TRUE(fetcher.IsOverdue(FetchRound(1), missing[1]));
+  const Instant later = FetchRound(1) + CertificateFetcher::kForgetAfter;
+  fetcher.Expire(later, [](const Hash256&) { return false; });
+  EXPECT_FALSE(fetcher.IsOverdue(later, missing[1]));
+}
+
+TEST(NodeReporterTest, KeepsTheNewestRefusalsAndALimitedNumberOfCodes) {
+  NodeReporter reporter(nullptr);
+  const auto refuse = [&](size_t code) {
+    reporter.Refuse(CodedError(absl::StatusCode::kUnknown, absl::StrCat("C", code), "no"), "peer");
+  };
+  for (size_t code = 0; code <= NodeReporter::kRefusalCodesMax; ++code) refuse(code);
+  refuse(0);
+  const NodeStats stats = reporter.Snapshot();
+  ASSERT_EQ(stats.refusals.size(), NodeReporter::kRefusalCodesMax);
+  EXPECT_EQ(stats.refusals.front().second, 2u);
+  ASSERT_EQ(reporter.Refusals().size(), NodeReporter::kRefusalsMax);
+  EXPECT_EQ(reporter.Refusals().back().code, "C0");
+}
+
+// ---- parts that need a context ------------------------------------------------------------------
+
+// A context whose protocol is not started, and an event loop that the test runs itself.
+class NodePartTest : public NodeTest {
+ protected:
+  void SetUp() override {
+    NodeTest::SetUp();
+    options_ = Options("self");
+    options_.seed = 1;
+    identity_ = ProcessIdentity::Create(kCluster, "self").value();
+    context_.emplace(
+        options_, io_.get_executor(), std::make_shared<std::recursive_mutex>(),
+        std::make_shared<CallbackRunner>(io_), LoadInitialTls(options_)->trust,
+        SelfIdentity{.cluster = kCluster, .name = "self", .boot_id = identity_->boot_id()});
+    context_->SetOwner(owner_);
+    views_.emplace(*context_, [](NodeView*) {});
+    views_->Publish();
+  }
+
+  void RunLoop() {
+    io_.restart();
+    io_.run();
+  }
+
+  boost::asio::io_context io_;
+  std::shared_ptr<void> owner_ = std::make_shared<int>();
+  NodeOptions options_;
+  ProcessIdentityRef identity_;
+  std::optional<NodeContext> context_;
+  std::optional<ViewPublisher> views_;
+};
+
+TEST_F(NodePartTest, WrappedHandlersAreSkippedAfterStopOrDestruction) {
+  int alive = 0;
+  int running = 0;
+  const auto if_alive = context_->IfAlive([&] { ++alive; });
+  const auto if_running = context_->IfRunning([&] { ++running; });
+  const auto call_both = [&] {
+    if_alive();
+    if_running();
+  };
+  call_both();
+  context_->MarkStopped();
+  call_both();
+  owner_.reset();
+  call_both();
+  EXPECT_EQ(alive, 2);
+  EXPECT_EQ(running, 1);
+}
+
+TEST_F(NodePartTest, TheResultOfACallbackIsDroppedIfTheNodeStopsMeanwhile) {
+  int results = 0;
+  context_->RunAsCallback([&] { return [&] { ++results; }; });
+  RunLoop();
+  EXPECT_EQ(results, 1);
+  context_->RunAsCallback([&] {
+    context_->MarkStopped();
+    return [&] { ++results; };
+  });
+  RunLoop();
+  EXPECT_EQ(results, 1);
+}
+
+TEST_F(NodePartTest, ViewReturnsThePreviousViewWhileTheNodeIsLocked) {
+  const auto first = views_->View();
+  views_->MarkOutdated();
+  {
+    const std::lock_guard lock(context_->lock());
+    EXPECT_EQ(std::async(std::launch::async, [&] { return views_->View(); }).get(), first);
+  }
+  EXPECT_EQ(views_->View()->sequence, first->sequence + 1);
+}
+
+TEST_F(NodePartTest, ASubscriptionGetsASnapshotAndThenOnlyLaterItems) {
+  std::vector<WatchItem> items;
+  views_->Enqueue(UserEvent{});
+  const auto queue = views_->Watch([&](const WatchItem& item) { items.push_back(item); }, {});
+  views_->Enqueue(UserEvent{});
+  EXPECT_EQ(views_->View()->last_item, 2u);  // this flushes the second item
+  RunLoop();
+  ASSERT_EQ(items.size(), 2u);
+  EXPECT_TRUE(std::holds_alternative<WatchSnapshot>(items[0].body));
+  EXPECT_EQ(items[0].sequence, 1u);
+  EXPECT_TRUE(std::holds_alternative<UserEvent>(items[1].body));
+  EXPECT_EQ(items[1].sequence, 2u);
+}
+
+TEST_F(NodePartTest, TheCoordinateIsSentOnlyOnAnAckWithRoomAndOncePerInterval) {
+  RttEstimator rtt(*context_, 1);
+  Packet ack;
+  ack.messages.emplace_back(Ack{});
+  const Instant start;
+  EXPECT_EQ(rtt.TakeCoordinate(start, Packet{}, 0), "");
+  EXPECT_EQ(rtt.TakeCoordinate(start, ack, options_.protocol.packet_bytes_max), "");
+  EXPECT_EQ(rtt.TakeCoordinate(start, ack, 0).size(), kCoordinateWireBytes);
+  EXPECT_EQ(rtt.TakeCoordinate(start + Duration::Seconds(1), ack, 0), "");
+  EXPECT_NE(rtt.TakeCoordinate(start + RttEstimator::kSendEvery, ack, 0), "");
+}
+
+// ---- Joiner -------------------------------------------------------------------------------------
+
+class NodeJoinerTest : public NodePartTest {
+ protected:
+  void SetUp() override {
+    NodePartTest::SetUp();
+    joiner_.emplace(*context_, *views_, options_.join);
+  }
+
+  void Join(const std::vector<std::string>& addresses, milliseconds timeout = seconds(60)) {
+    joiner_->Join(addresses, timeout,
+                  [this](const absl::StatusOr<int>& result) { results_.push_back(result); });
+  }
+
+  std::optional<::sotto::Joiner> joiner_;
+  std::vector<absl::StatusOr<int>> results_;
+};
+
+TEST_F(NodeJoinerTest, WaitsForEveryContactAndCountsThoseThatAnswered) {
+  Join({"127.0.0.1:1", "127.0.0.1:2"});
+  joiner_->OnSyncFinished({1}, {.outcome = SyncOutcome::kMerged});
+  EXPECT_TRUE(results_.empty());
+  joiner_->OnSyncFinished({0}, {.status = absl::UnavailableError("down")});
+  ASSERT_EQ(results_.size(), 1u);
+  EXPECT_EQ(results_[0].value_or(0), 1);
+  EXPECT_EQ(joiner_->contacts()[0].failure.message(), "down");
+  EXPECT_TRUE(joiner_->contacts()[1].answered);
+}
+
+TEST_F(NodeJoinerTest, FailsWithTheReasonOfEachContact) {
+  Join({"127.0.0.1:1"});
+  joiner_->OnSyncFinished({0}, {.outcome = SyncOutcome::kSelf});
+  ASSERT_EQ(results_.size(), 1u);
+  EXPECT_EQ(ErrorCode(results_[0].status()), "JOIN_FAILED");
+  EXPECT_NE(Describe(results_[0].status()).find("CONTACT_IS_SELF"), std::string::npos);
+  EXPECT_TRUE(joiner_->contacts()[0].is_self);
+}
+
+TEST_F(NodeJoinerTest, EndsEachCallOnceAtItsTimeoutOrAtStop) {
+  Join({"127.0.0.1:1"}, milliseconds(0));
+  RunLoop();
+  Join({"127.0.0.1:1"});
+  joiner_->Stop(absl::CancelledError());
+  joiner_->OnSyncFinished({0}, {.outcome = SyncOutcome::kMerged});
+  RunLoop();
+  ASSERT_EQ(results_.size(), 2u);
+  EXPECT_EQ(ErrorCode(results_[0].status()), "JOIN_FAILED");
+  EXPECT_TRUE(absl::IsCancelled(results_[1].status()));
+  EXPECT_EQ(joiner_->contacts().size(), 1u);
+}
+
+TEST_F(NodeJoinerTest, RejectsMoreContactsThanTheLimit) {
+  std::vector<std::string> addresses;
+  for (size_t i = 0; i <= kContactsMax; ++i) addresses.push_back(absl::StrCat("127.0.0.1:", i + 1));
+  Join(addresses);
+  ASSERT_EQ(results_.size(), 1u);
+  EXPECT_EQ(ErrorCode(results_[0].status()), "CONTACTS_EXHAUSTED");
+  EXPECT_EQ(joiner_->contacts().size(), kContactsMax);
+}
+
+// ---- KeyExchange --------------------------------------------------------------------------------
+
+// Starts with generation 2. An offer is a generation as one digit.
+struct DigitCourier : KeyCourier {
+  static ClusterKeyRef Key(uint8_t generation) {
+    return ClusterKey::Create(KeyBytes(generation, 32), kCluster, generation).value();
+  }
+
+  KeySet Keys() override { return set; }
+  std::string Offer(KeyId id) override { return ToString(id); }
+  absl::Status Take(std::string_view wrapped) override {
+    if (wrapped.size() != 1) return absl::InvalidArgumentError("not a digit");
+    set.keys.push_back(Key(static_cast<uint8_t>(wrapped[0] - '0')));
+    return absl::OkStatus();
+  }
+  bool UseNewer(KeyId id) override {
+    set.sealing = id;
+    return true;
+  }
+  bool OnUnknownKey(KeyId) override { return false; }
+  bool OnKeysAsked(uint64_t) override { return false; }
+  void OnExposed(KeyId id) override { exposed.push_back(id); }
+  std::string Claim(KeyId sealing, uint64_t) override { return ToString(sealing); }
+
+  KeySet set{{Key(2)}, Key(2)->id()};
+  std::vector<KeyId> exposed;
+};
+
+class KeyExchangeTest : public NodePartTest {
+ protected:
+  void SetUp() override {
+    NodePartTest::SetUp();
+    cipher_.emplace(*context_, Keyring(), identity_);
+    keys_.emplace(*context_, *cipher_, *views_, courier_);
+    ASSERT_TRUE(keys_->RefreshKeys().ok());
+  }
+
+  static KeyId Id(uint8_t generation) { return DigitCourier::Key(generation)->id(); }
+
+  const std::shared_ptr<DigitCourier> courier_ = std::make_shared<DigitCourier>();
+  std::optional<NodeCipher> cipher_;
+  std::optional<KeyExchange> keys_;
+};
+
+TEST_F(KeyExchangeTest, TakesValidOffersAndMarksOnlyTheKeysThatWereHandedOver) {
+  Preamble theirs;
+  theirs.offers = {"invalid", "3"};
+  theirs.exposed_keys = {Id(2), Id(3), Id(4)};
+  keys_->TakeOffers("peer", theirs);
+  EXPECT_NE(cipher_->keyring().Find(Id(3)), nullptr);
+  EXPECT_EQ(courier_->exposed, std::vector<KeyId>{Id(3)});
+  ASSERT_EQ(context_->reporter().Refusals().size(), 1u);
+  EXPECT_EQ(context_->reporter().Refusals()[0].peer, "peer");
+}
+
+TEST_F(KeyExchangeTest, SwitchesOnlyToANewerKeyThatItHas) {
+  Preamble theirs;
+  theirs.offers = {"1", "3"};
+  keys_->TakeOffers("peer", theirs);
+  keys_->ConsiderSealing(Id(1));
+  keys_->ConsiderSealing(Id(4));
+  EXPECT_EQ(cipher_->keyring().sealing()->id(), Id(2));
+  keys_->ConsiderSealing(Id(3));
+  EXPECT_EQ(cipher_->keyring().sealing()->id(), Id(3));
+}
+
+TEST_F(KeyExchangeTest, OffersOnlyMissingKeysAndNoneWithoutACourier) {
+  Preamble has_key;
+  has_key.keys = {Id(2)};
+  EXPECT_TRUE(keys_->OffersTo(has_key).empty());
+  EXPECT_EQ(keys_->OffersTo({}), std::vector<std::string>{ToString(Id(2))});
+  keys_->DropCourier();
+  EXPECT_TRUE(keys_->OffersTo({}).empty());
+}
+
+// ---- lifetime -----------------------------------------------------------------------------------
+
+TEST_F(NodePartTest, CoroutinesKeepThePartsAliveAfterNodeCoreAndThenReleaseThem) {
+  const auto other = Start(Options("other"));
+  NodeOptions options = Options("short-lived");
+  options.join = {Address(*other)};
+  auto core = NodeCore::Create(options, io_, std::make_shared<CallbackRunner>(io_)).value();
+  const std::weak_ptr<const SessionParts> parts = core->parts().sessions.Hold();
+  const std::weak_ptr<NodeCore> weak_core = core;
+  core->Begin();  // spawns the accept loop and a sync, which have not run yet
+  core->Stop();
+  core.reset();
+  EXPECT_TRUE(weak_core.expired());
+  EXPECT_FALSE(parts.expired());
+  RunLoop();
+  EXPECT_TRUE(parts.expired());
+}
+
+}  // namespace
+}  // namespace sotto
