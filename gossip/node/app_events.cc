@@ -74,8 +74,9 @@ absl::Status AppEvents::SendEvent(std::string_view name, std::string_view payloa
 
 absl::StatusOr<QueryId> AppEvents::Query(QueryParams params, QueryReplyCallback on_reply,
                                          QueryEndCallback on_end) {
-  if (context_.stopped())
+  if (context_.stopped()) {
     return StatusOfVerdict({SayVerdict::kNotReady, {}, 0}, "query", params.name);
+  }
   if (params.timeout.count() < 0 || params.timeout.count() > kQueryTimeoutMsMax) {
     return StatusOfVerdict({SayVerdict::kInvalid, {}, 0}, "query", params.name);
   }

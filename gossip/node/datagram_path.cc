@@ -195,8 +195,9 @@ void DatagramPath::SendCertificates(const Statement& to, const std::vector<Hash2
 
 void DatagramPath::RequestCertificates(const Statement& from, const std::vector<Hash256>& missing) {
   CertificateFetcher::Requests requests = fetcher_.Request(SteadyNow(), from.subject, missing);
-  if (!requests.by_datagram.empty())
+  if (!requests.by_datagram.empty()) {
     Send(from, EncodePacket(Packet{}, requests.by_datagram), false);
+  }
   if (requests.by_stream.empty()) return;
   dialer_.FetchCertificates(from, std::move(requests.by_stream),
                             [this, member = from.subject] { fetcher_.EndStream(member); });
@@ -215,8 +216,9 @@ void DatagramPath::Perform(const SendPacket& action) {
   std::string plaintext = EncodePacket(action.packet);
   const std::string coordinate = rtt_.TakeCoordinate(SteadyNow(), action.packet, plaintext.size());
   if (!coordinate.empty()) plaintext = EncodePacket(action.packet, {}, {}, coordinate);
-  if (!Send(*action.to, plaintext, false))
+  if (!Send(*action.to, plaintext, false)) {
     protocol.HandleSendFailed(SteadyNow(), action.to->subject);
+  }
 }
 
 bool DatagramPath::Send(const Statement& to, std::string_view plaintext, bool hello) {

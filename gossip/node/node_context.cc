@@ -31,8 +31,9 @@ NodeContext::~NodeContext() = default;
 
 void NodeContext::Release(const std::vector<StatementRef>& statements) {
   statements_released_ += statements.size();
-  for (const StatementRef& statement : statements)
+  for (const StatementRef& statement : statements) {
     protocol_.HandleStatement(SteadyNow(), statement);
+  }
   if (!statements.empty()) RunActions();
 }
 

@@ -64,8 +64,9 @@ absl::StatusOr<std::shared_ptr<NodeParts>> NodeParts::Create(
   Resources resources;
   resources.executor = TurnExecutor<>(io, resources.lock);
   resources.runner = std::move(runner);
-  for (const ClusterKeyRef& key : options.keys)
+  for (const ClusterKeyRef& key : options.keys) {
     SOTTO_RETURN_IF_ERROR(resources.keyring.Install(key));
+  }
   SOTTO_ASSIGN_OR_RETURN(resources.identity,
                          ProcessIdentity::Create(options.cluster, options.name));
   absl::StatusOr<LoadedTls> tls = LoadInitialTls(options);

@@ -111,8 +111,9 @@ awaitable<void> StreamListener::Serve(SessionPartsRef held, tcp::socket accepted
     co_await socket->async_wait(tcp::socket::wait_read, redirect_error(use_awaitable, ec));
     timeout.cancel();
     char first = 0;
-    if (ec || context_.stopped() || recv(socket->native_handle(), &first, 1, MSG_PEEK) != 1)
+    if (ec || context_.stopped() || recv(socket->native_handle(), &first, 1, MSG_PEEK) != 1) {
       co_return;
+    }
     if (first == kGuestPreface) {
       if (recv(socket->native_handle(), &first, 1, 0) == 1) HandOverGuest(socket->release(ec));
       co_return;

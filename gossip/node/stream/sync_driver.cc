@@ -168,8 +168,9 @@ awaitable<SyncResult> SyncDriver::SyncWithAny(SessionPartsRef held, StreamTarget
 }
 
 void SyncDriver::SweepContacts() {
-  if (context_.stopped() || is_sweeping_ || absl::c_none_of(joiner_.contacts(), IsAnsweredName))
+  if (context_.stopped() || is_sweeping_ || absl::c_none_of(joiner_.contacts(), IsAnsweredName)) {
     return;
+  }
   is_sweeping_ = true;
   asio::co_spawn(context_.executor(), SweepAll(sessions_.Hold()),
                  context_.IfAlive([this](const std::exception_ptr&) { is_sweeping_ = false; }));
