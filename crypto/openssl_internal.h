@@ -8,7 +8,9 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
+#include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -55,6 +57,10 @@ inline std::string DrainOpenSslErrors() {
 inline absl::Status OpenSslError(absl::StatusCode kind, std::string_view code,
                                  std::string_view what) {
   return CodedError(kind, code, std::string(what) + ": " + DrainOpenSslErrors());
+}
+
+inline std::span<const uint8_t> BytesOf(std::string_view text) {
+  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
 
 }  // namespace sotto::internal

@@ -19,7 +19,8 @@ struct TlsMaterial {
   std::string crl_pem;  // empty: no revocation list
   // Where each comes from, for messages about it; empty: unknown.
   std::string ca_file{}, cert_file{}, key_file{}, crl_file{};
-  // The cluster record, with the evictions: lines of crypto/pki/cluster_record.h. A reload adds to it.
+  // The cluster record, with the evictions: lines of crypto/pki/cluster_record.h. A reload adds to
+  // it.
   std::string evicted{};
 };
 

@@ -304,8 +304,8 @@ class Node {
   TlsMaterial Tls() const;
   // The CAs, revocations and cluster record in use. Never null.
   TrustStoreRef Trust() const;
-  // Adds signed lines (crypto/pki/cluster_record.h) to this node's record, which applies them at once
-  // and stores them soon. Members get them at their next TLS connection with this node.
+  // Adds signed lines (crypto/pki/cluster_record.h) to this node's record, which applies them at
+  // once and stores them soon. Members get them at their next TLS connection with this node.
   // INVALID_ARGUMENT RECORD_INVALID: no trusted CA signed one of the lines.
   absl::Status MergeRecord(std::string_view lines);
   // What each member has signed its last word with; nobody who is known by hearsay alone.

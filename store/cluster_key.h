@@ -2,10 +2,10 @@
 //
 // `ClusterEncryptionKey:<cluster>` wins over `ClusterEncryptionKey`, so that several clusters can
 // share one database. The value is strict base64 of 16, 24 or 32 bytes, or that key wrapped under a
-// key-encryption key (crypto/kek/envelope.h); nothing else is ever tried, cut to length or hashed into
-// shape. A node that has a KEK takes no plain value unless it is told to, since whoever can write
-// the database must not choose the key; what it writes is wrapped. Threads: no state; all calls
-// block on the database.
+// key-encryption key (crypto/kek/envelope.h); nothing else is ever tried, cut to length or hashed
+// into shape. A node that has a KEK takes no plain value unless it is told to, since whoever can
+// write the database must not choose the key; what it writes is wrapped. Threads: no state; all
+// calls block on the database.
 #ifndef SOTTO_STORE_CLUSTER_KEY_H_
 #define SOTTO_STORE_CLUSTER_KEY_H_
 

@@ -49,7 +49,7 @@ bool IsOfCluster(const SqlResult& result, size_t row, size_t column, std::string
   return type != nullptr && *type == kDiscoveryType && name != nullptr && *name == cluster;
 }
 
-std::optional<DiscoveryRow> ReadRow(const SqlResult& result, size_t row) {
+std::optional<DiscoveryRow> ReadDiscoveryRow(const SqlResult& result, size_t row) {
   const std::string* id = result.Text(row, 0);
   const std::string* host = result.Text(row, 3);
   const int64_t* port = result.Number(row, 4);
@@ -143,7 +143,7 @@ absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline) {
              now_ms + kDiscoveryStaleMs}));
     for (size_t i = 0; i < result.rows.size(); ++i) {
       if (!IsOfCluster(result, i, 1, cluster_)) continue;
-      std::optional<DiscoveryRow> row = ReadRow(result, i);
+      std::optional<DiscoveryRow> row = ReadDiscoveryRow(result, i);
       if (!row) {
         ++rows.malformed;
       } else if (row->id == id_) {

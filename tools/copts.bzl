@@ -1,6 +1,8 @@
 """Compiler flags of all our own code: warnings are errors."""
 
 SOTTO_COPTS = [
+    # A unit holds many sources, so the linker must drop unused code by function.
+    "-ffunction-sections",
     "-Wall",
     "-Wextra",
     "-Werror",

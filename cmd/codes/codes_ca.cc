@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kCaPages[] = {
     {"CA_EXPIRED", "The cluster's CA has expired.",
      "Members reject each other's certificates, and the CA cannot sign new ones.",
      "Check this host's clock. If it is right, run sotto ca rotate --compromised on one host, and "
@@ -40,6 +40,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> CaPages() { return kPages; }
+std::span<const CodeInfo> CaPages() { return kCaPages; }
 
 }  // namespace sotto::internal

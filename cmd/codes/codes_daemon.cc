@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kDaemonPages[] = {
     {"ADMIN_FOLDER_UNSAFE",
      "The directory of the admin socket is writable by other users or owned by another user.",
      "admin.socket is in a shared directory such as /tmp, or another user created the directory.",
@@ -254,6 +254,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> DaemonPages() { return kPages; }
+std::span<const CodeInfo> DaemonPages() { return kDaemonPages; }
 
 }  // namespace sotto::internal

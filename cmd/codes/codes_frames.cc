@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kFramesPages[] = {
     {"accused", "Another member suspected that this node had failed, and this node refuted it.",
      "This node was slow, or packets between the two nodes were lost.",
      "If this happens often, check this host's load and the network between the two nodes."},
@@ -123,6 +123,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> WordsPages() { return kPages; }
+std::span<const CodeInfo> WordsPages() { return kFramesPages; }
 
 }  // namespace sotto::internal

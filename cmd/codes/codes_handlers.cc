@@ -5,7 +5,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kHandlersPages[] = {
     {"HANDLER_FAILED", "An event handler exited with an error.",
      "The handler program returned a non-zero status or crashed. Its standard error is in "
      "sottod's log.",
@@ -73,6 +73,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> HandlerPages() { return kPages; }
+std::span<const CodeInfo> HandlerPages() { return kHandlersPages; }
 
 }  // namespace sotto::internal

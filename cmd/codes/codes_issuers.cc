@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kIssuersPages[] = {
     {"CA_KEY_REJECTED", "The transfer of the CA key to a new issuer failed a check.",
      "The receiver restarted or renewed its certificate during the transfer, another host uses "
      "its name, or it does not trust this CA. The daemons try again.",
@@ -46,6 +46,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> IssuerPages() { return kPages; }
+std::span<const CodeInfo> IssuerPages() { return kIssuersPages; }
 
 }  // namespace sotto::internal

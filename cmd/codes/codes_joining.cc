@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kJoiningPages[] = {
     {"CLOCK_WRONG", "By this host's clock, its new certificate is expired or not yet valid.",
      "The clock is wrong. This is common on a new host without NTP or with a dead clock battery.",
      "Set the clock with `timedatectl`, then run the same `sotto join` command again."},
@@ -131,6 +131,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> JoiningPages() { return kPages; }
+std::span<const CodeInfo> JoiningPages() { return kJoiningPages; }
 
 }  // namespace sotto::internal

@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kKekPages[] = {
     {"KEK_ACTIVE_MISSING",
      "The key-encryption key (KEK) named in encryption.kek_active does not exist.",
      "The file name is misspelled, the file has not been copied yet, or encryption.kek is not a "
@@ -143,6 +143,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> KekPages() { return kPages; }
+std::span<const CodeInfo> KekPages() { return kKekPages; }
 
 }  // namespace sotto::internal

@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kKeysPages[] = {
     {"BASE64_BAD", "The value is not valid base64.",
      "It contains whitespace, incorrect padding, URL-safe characters or non-zero trailing bits.",
      "Encode the raw bytes with `base64 -w0`."},
@@ -366,6 +366,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> KeysPages() { return kPages; }
+std::span<const CodeInfo> KeysPages() { return kKeysPages; }
 
 }  // namespace sotto::internal

@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kMessagesPages[] = {
     {"DATAGRAM_RATE_LIMITED", "This node has exceeded its datagram rate limit for one member.",
      "The application sends more than 256 datagrams per second to that member.",
      "Retry after a delay, combine small datagrams, or use Node::Send."},
@@ -56,6 +56,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> MessagePages() { return kPages; }
+std::span<const CodeInfo> MessagePages() { return kMessagesPages; }
 
 }  // namespace sotto::internal

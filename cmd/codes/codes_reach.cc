@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kReachPages[] = {
     {"ADVERTISE_UNREACHED", "Other members cannot reach this node at its advertised address.",
      "A firewall blocks inbound traffic, or the node is behind NAT or in a container and "
      "advertises its internal address. Outbound traffic works, so this node sees the others as "
@@ -27,6 +27,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> ReachPages() { return kPages; }
+std::span<const CodeInfo> ReachPages() { return kReachPages; }
 
 }  // namespace sotto::internal

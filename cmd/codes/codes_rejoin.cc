@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kRejoinPages[] = {
     {"BACKUP_BUSY", "The node's files kept changing while they were being copied.",
      "A backup must show all files at one moment, so `sotto backup` retries until its timeout.",
      "Run the command again, or give it more time with --timeout 2m."},
@@ -38,6 +38,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> RejoinPages() { return kPages; }
+std::span<const CodeInfo> RejoinPages() { return kRejoinPages; }
 
 }  // namespace sotto::internal

@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kRotationPages[] = {
     {"EVICTION_UNCONFIRMED", "A live member has not confirmed an eviction.",
      "The member cannot write to its disk, did not answer in time, or runs a release that does not "
      "know evictions. The eviction is recorded, and the members keep spreading it.",
@@ -121,6 +121,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> RotationPages() { return kPages; }
+std::span<const CodeInfo> RotationPages() { return kRotationPages; }
 
 }  // namespace sotto::internal

@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kSaidPages[] = {
     {"ANSWER_TOO_LARGE", "The response to a query is too large.",
      "A response is limited to 1024 bytes and must fit in one packet. A long node name reduces "
      "the space available.",
@@ -40,6 +40,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> SaidPages() { return kPages; }
+std::span<const CodeInfo> SaidPages() { return kSaidPages; }
 
 }  // namespace sotto::internal

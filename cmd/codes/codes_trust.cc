@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kTrustPages[] = {
     {"ADDRESS_CHOSEN",
      "sottod resolved a name in gossip.bind or gossip.advertise to an IP address.",
      "The setting is an interface name, a host name or \"auto\". With an interface name or "
@@ -270,6 +270,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> TrustPages() { return kPages; }
+std::span<const CodeInfo> TrustPages() { return kTrustPages; }
 
 }  // namespace sotto::internal

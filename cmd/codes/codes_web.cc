@@ -4,7 +4,7 @@
 namespace sotto::internal {
 namespace {
 
-constexpr CodeInfo kPages[] = {
+constexpr CodeInfo kWebPages[] = {
     {"PASSWORD_INVALID", "The password was rejected.",
      "It is empty, it exceeds bcrypt's limit of 72 bytes, or the two entries did not match.",
      "Run `sotto mkpasswd NAME` again, or generate a password with `sotto mkpasswd NAME "
@@ -37,6 +37,6 @@ constexpr CodeInfo kPages[] = {
 
 }  // namespace
 
-std::span<const CodeInfo> WebPages() { return kPages; }
+std::span<const CodeInfo> WebPages() { return kWebPages; }
 
 }  // namespace sotto::internal

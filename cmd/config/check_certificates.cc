@@ -33,9 +33,9 @@ bool IsReadableByOthers(const std::string& path) {
   return stat(path.c_str(), &info) == 0 && (info.st_mode & 077) != 0;
 }
 
-class Checker {
+class CertificateChecker {
  public:
-  Checker(const Config& config, const TlsTexts& texts, int64_t now)
+  CertificateChecker(const Config& config, const TlsTexts& texts, int64_t now)
       : config_(config), texts_(texts), now_(now) {}
 
   std::vector<ConfigFinding> Run() {
@@ -151,7 +151,7 @@ class Checker {
 
 std::vector<ConfigFinding> CheckCertificates(const Config& config, const TlsTexts& texts,
                                              int64_t now_unix_s) {
-  return Checker(config, texts, now_unix_s).Run();
+  return CertificateChecker(config, texts, now_unix_s).Run();
 }
 
 std::string RevocationText(std::string text) { return text.empty() ? "\n" : std::move(text); }

@@ -10,7 +10,7 @@
 namespace sotto {
 namespace {
 
-absl::Status Invalid(std::string_view text, std::string_view why) {
+absl::Status InvalidBind(std::string_view text, std::string_view why) {
   return CodedError(absl::StatusCode::kInvalidArgument, "ADDRESS_INVALID",
                     absl::StrCat("\"", std::string(text), "\": ", std::string(why)));
 }
@@ -24,11 +24,11 @@ absl::StatusOr<Endpoint> ParseHttpBind(std::string_view text) {
   if (text.starts_with(':') && !text.starts_with("::")) full = absl::StrCat("127.0.0.1", full);
   const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(full, 0);
   if (!address.ok()) return address.status();
-  if (address->port == 0) return Invalid(text, "expected a port from 1 to 65535");
+  if (address->port == 0) return InvalidBind(text, "expected a port from 1 to 65535");
   const std::string host = address->host == "localhost" ? "127.0.0.1" : address->host;
   std::optional<Endpoint> endpoint = ParseIp(host);
   if (!endpoint.has_value()) {
-    return Invalid(text, "expected IP:PORT, or a port alone to listen on loopback");
+    return InvalidBind(text, "expected IP:PORT, or a port alone to listen on loopback");
   }
   endpoint->port = address->port;
   return *endpoint;
@@ -39,8 +39,8 @@ absl::Status CheckHttpHost(std::string_view name) {
   const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(host, 0);
   if (!address.ok()) return address.status();
   if (address->is_ip)
-    return Invalid(name, "expected a host name; IP addresses are always accepted");
-  if (host.find(':') != host.npos) return Invalid(name, "expected a host name without a port");
+    return InvalidBind(name, "expected a host name; IP addresses are always accepted");
+  if (host.find(':') != host.npos) return InvalidBind(name, "expected a host name without a port");
   return absl::OkStatus();
 }
 

@@ -31,7 +31,7 @@ std::string NamesOf(const CLI::Option& option) {
   return option.get_items_expected_max() > 0 ? text + " " + option.get_type_name() : text;
 }
 
-void AddOptions(const CLI::App& app, std::string* page) {
+void AddOptionTable(const CLI::App& app, std::string* page) {
   if (app.get_options().empty()) return;
   *page += "\n| Argument or option | Description |\n|---|---|\n";
   for (const CLI::Option* option : app.get_options()) {
@@ -51,7 +51,7 @@ void AddCommand(const CLI::App& command, const cli::Context& context, std::strin
   if (!command.get_aliases().empty()) {
     absl::StrAppend(page, "\nAliases: `", absl::StrJoin(command.get_aliases(), "`, `"), "`\n");
   }
-  AddOptions(command, page);
+  AddOptionTable(command, page);
   std::string examples;
   for (const auto& example : context.ExamplesOf(&command)) {
     absl::StrAppend(&examples, example.command, "  # ", example.meaning, "\n");
@@ -88,14 +88,14 @@ std::string CommandReference() {
   page +=
       "\n\n## sotto\n\nEvery command accepts these options. Each can also be set in the "
       "environment, for example `SOTTO_OUTPUT` for `--output`.\n";
-  AddOptions(app, &page);
+  AddOptionTable(app, &page);
   for (const CLI::App* command : Subcommands(app)) AddCommand(*command, context, &page);
 
   CLI::App daemon;
   DaemonFlags flags;
   DeclareCommandLine(&daemon, &flags);
   page += "\n## sottod\n\nThe daemon. Its settings are in [Configuration](configuration.md).\n";
-  AddOptions(daemon, &page);
+  AddOptionTable(daemon, &page);
   return page;
 }
 

@@ -22,7 +22,7 @@ namespace {
 // Passes follow each other quickly while hosts make progress. Otherwise there is one at each tick.
 constexpr std::chrono::milliseconds kPassPause{500};
 constexpr std::chrono::seconds kHurryFor{10};
-constexpr std::chrono::milliseconds kNodePatience{200};
+constexpr std::chrono::milliseconds kCaViewTimeout{200};
 
 std::string PemOf(const TrustStore& trust) {
   std::string pem;
@@ -66,7 +66,7 @@ void CaKeeper::Stop() {
 }
 
 void CaKeeper::Tick() {
-  if (!node_->IsResponsive(kNodePatience)) return;
+  if (!node_->IsResponsive(kCaViewTimeout)) return;
   const std::string trusted = PemOf(*node_->Trust());
   {
     const std::lock_guard lock(mutex_);

@@ -12,7 +12,7 @@
 namespace sotto {
 namespace {
 
-constexpr size_t kNamesShownMax = 5;
+constexpr size_t kPendingNamesMax = 5;
 
 struct Advice {
   CaStep step;
@@ -39,7 +39,7 @@ std::string AdviceFor(const CaStatus& status) {
   for (const Advice& advice : kAdvice) {
     std::vector<std::string> names = HostsAt(status, advice.step);
     if (names.empty()) continue;
-    const size_t more = names.size() - std::min(names.size(), kNamesShownMax);
+    const size_t more = names.size() - std::min(names.size(), kPendingNamesMax);
     names.resize(names.size() - more);
     const std::string hosts =
         absl::StrJoin(names, ", ") + (more > 0 ? absl::StrCat(" and ", more, " more") : "");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/secure_random.h"
@@ -60,10 +61,6 @@ std::vector<Endpoint> AddressesOfLiving(const NodeView& view) {
   return out;
 }
 
-bool Contains(const std::vector<Endpoint>& endpoints, const Endpoint& endpoint) {
-  return std::find(endpoints.begin(), endpoints.end(), endpoint) != endpoints.end();
-}
-
 std::mt19937_64 Seeded() { return std::mt19937_64(RandomSeed64().value_or(1)); }
 
 }  // namespace
@@ -78,7 +75,8 @@ std::vector<std::string> JoinCandidates(const std::vector<DiscoveryRow>& rows,
     std::string address = row.address();
     if (const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(address); endpoint.ok()) {
       if (IsLoopback(*endpoint) && !at_home) continue;
-      if (Contains(own, *endpoint) || Contains(known, *endpoint)) continue;
+      if (absl::c_linear_search(own, *endpoint) || absl::c_linear_search(known, *endpoint))
+        continue;
       address = ToString(*endpoint);  // one spelling each
     } else if (row.host == "localhost" && !at_home) {
       continue;

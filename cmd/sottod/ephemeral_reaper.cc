@@ -17,7 +17,7 @@ namespace sotto {
 namespace {
 
 constexpr int64_t kOthersWaitS = 30;
-constexpr std::chrono::milliseconds kNodePatience{200};
+constexpr std::chrono::milliseconds kReaperViewTimeout{200};
 
 bool HasStopped(const MemberInfo& member) {
   return member.state == MemberState::kDead || member.state == MemberState::kLeft;
@@ -69,7 +69,7 @@ EphemeralReaper::EphemeralReaper(Node* node, std::set<std::string> absent, Forge
 
 std::vector<std::string> EphemeralReaper::Due() {
   const std::shared_ptr<const NodeView> view = node_->View();
-  if (std::ranges::none_of(view->members, HasStopped) || !node_->IsResponsive(kNodePatience)) {
+  if (std::ranges::none_of(view->members, HasStopped) || !node_->IsResponsive(kReaperViewTimeout)) {
     return {};
   }
   const std::map<std::string, int64_t> delays_s = EphemeralDelays(*node_);
@@ -79,7 +79,7 @@ std::vector<std::string> EphemeralReaper::Due() {
 }
 
 bool EphemeralReaper::AreAbsentDue() const {
-  if (absent_.empty() || !node_->IsResponsive(kNodePatience)) return false;
+  if (absent_.empty() || !node_->IsResponsive(kReaperViewTimeout)) return false;
   const int64_t delay_s = LongestEphemeralDelay(node_->Trust()->record());
   const int64_t waited_ns = SteadyNanos() - std::max<int64_t>(started_ns_, cut_off_at_ns_);
   return delay_s > 0 && waited_ns >= Duration::Seconds(delay_s).nanos();

@@ -23,7 +23,7 @@ namespace {
 constexpr std::chrono::seconds kFirstContactWithin{1};
 constexpr int kPingsMax = 3;
 constexpr std::chrono::milliseconds kPingWithin{250};
-constexpr std::chrono::milliseconds kNodePatience{200};
+constexpr std::chrono::milliseconds kGuardViewTimeout{200};
 constexpr size_t kNamesShownMax = 5;
 
 // A renewal keeps the admission time. Certificates without one differ by their serial numbers.
@@ -115,7 +115,7 @@ std::string EvictionGuard::TokenInputs() const {
 }
 
 void EvictionGuard::Tick() {
-  if (!node_->IsResponsive(kNodePatience)) return;
+  if (!node_->IsResponsive(kGuardViewTimeout)) return;
   Update(*node_);
   const std::string inputs = TokenInputs();
   {

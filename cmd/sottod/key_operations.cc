@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/sottod/key_holders.h"
@@ -45,10 +46,6 @@ absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
   return CodedError(absl::StatusCode::kFailedPrecondition, "ROW_CHANGED",
                     absl::StrCat("the database table Systems holds the cluster key ", ToString(id),
                                  ", which was written manually and is not ACTIVE yet"));
-}
-
-bool Contains(const std::vector<std::string>& names, const std::string& name) {
-  return std::find(names.begin(), names.end(), name) != names.end();
 }
 
 }  // namespace
@@ -332,7 +329,9 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
   std::vector<std::string> lacking;
   for (const LivingMember& member : living) {
     // Who has just said that it holds the key needs no row that says so.
-    if (Contains(order.skip, member.name) || member.held.value_or(0) >= order.generation) continue;
+    if (absl::c_linear_search(order.skip, member.name) ||
+        member.held.value_or(0) >= order.generation)
+      continue;
     (rows.FindMember(member.name) != nullptr ? *must : lacking).push_back(member.name);
   }
   if (lacking.empty()) return absl::OkStatus();
@@ -382,7 +381,7 @@ absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveO
   std::sort(known.begin(), known.end());
   for (const std::string& name : known) {
     const bool counts = name != keys_.context().options.node && rows.FindMember(name) == nullptr;
-    if (!counts || Contains(order.lock_out, name)) continue;
+    if (!counts || absl::c_linear_search(order.lock_out, name)) continue;
     const auto answer = answers.find(name);
     const KeyRow* sealing =
         answer == answers.end() ? nullptr : rows.FindLive(answer->second.claim.sealing_id);

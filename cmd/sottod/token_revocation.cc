@@ -21,7 +21,7 @@ namespace {
 // "pending" and "none".
 constexpr char kRevoked[] = "revoked";
 constexpr char kFailed[] = "failed";
-constexpr char kPending[] = "pending";
+constexpr char kRevocationPending[] = "pending";
 constexpr char kNoIssuer[] = "none";
 // Leaves room in one datagram for the names of both nodes and a signature.
 constexpr size_t kNamesBytesMax = 700;
@@ -70,7 +70,7 @@ TokenRevocation AskTokenRevocation(Node& node, const std::string& name,
   for (const MemberInfo& member : view->members) {
     if (member.state > MemberState::kSuspect || member.name == name) continue;
     const auto answer = answers.find(member.name);
-    AddAnswer(member.name, answer == answers.end() ? kPending : answer->second, &result);
+    AddAnswer(member.name, answer == answers.end() ? kRevocationPending : answer->second, &result);
   }
   const std::set<std::string> admitted(result.admitted.begin(), result.admitted.end());
   result.admitted.assign(admitted.begin(), admitted.end());
@@ -89,7 +89,7 @@ std::string AnswerTokenRevocation(Node& node, JoinServer& server, const std::str
   int64_t until_ms = 0;
   if (!absl::SimpleAtoi(words.second, &until_ms) || until_ms <= 0 ||
       node.Trust()->evictions().UntilMs(name) < until_ms) {
-    return kPending;
+    return kRevocationPending;
   }
   const absl::StatusOr<RevokedTokens> revoked = server.RevokeTokensOf(name);
   if (!revoked.ok()) return absl::StrCat(kFailed, " ", ErrorCode(revoked.status()));

@@ -26,7 +26,7 @@ constexpr char kCiphers[] =
     "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384:"
     "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305";
 
-absl::Status Invalid(const std::string& source, std::string_view what) {
+absl::Status InvalidTls(const std::string& source, std::string_view what) {
   ERR_clear_error();
   return CodedError(absl::StatusCode::kInvalidArgument, "WEB_TLS_INVALID",
                     absl::StrCat(source, ": ", std::string(what)));
@@ -55,19 +55,21 @@ absl::StatusOr<std::string> ReadPublicPem(const std::string& source) {
 absl::StatusOr<std::vector<internal::X509Ptr>> ReadCertificates(const std::string& source) {
   SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPublicPem(source));
   const internal::PemText text(pem);
-  if (!text.status().ok()) return Invalid(source, internal::MessageOf(text.status()));
+  if (!text.status().ok()) return InvalidTls(source, internal::MessageOf(text.status()));
   std::vector<internal::X509Ptr> all;
   for (const internal::PemBlock& block : text.blocks()) {
     if (!block.IsCertificate()) continue;
     const absl::StatusOr<std::string> der = internal::DecodePemBlock(block);
-    if (!der.ok()) return Invalid(source, internal::MessageOf(der.status()));
+    if (!der.ok()) return InvalidTls(source, internal::MessageOf(der.status()));
     const auto* at = reinterpret_cast<const uint8_t*>(der->data());
     all.emplace_back(d2i_X509(nullptr, &at, static_cast<long>(der->size())));
     if (all.back() == nullptr) {
-      return Invalid(source, absl::StrCat("the certificate in line ", block.line, " is damaged"));
+      return InvalidTls(source,
+                        absl::StrCat("the certificate in line ", block.line, " is damaged"));
     }
   }
-  if (all.empty()) return Invalid(source, "expected a certificate, but found " + text.Contents());
+  if (all.empty())
+    return InvalidTls(source, "expected a certificate, but found " + text.Contents());
   return all;
 }
 
@@ -75,7 +77,7 @@ absl::StatusOr<internal::EvpPkeyPtr> ReadKey(const std::string& source) {
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes pem, ReadSecretPem(source));
   absl::StatusOr<internal::EvpPkeyPtr> key =
       internal::PrivateKeyFromPem({reinterpret_cast<const char*>(pem.view().data()), pem.size()});
-  if (!key.ok()) return Invalid(source, internal::MessageOf(key.status()));
+  if (!key.ok()) return InvalidTls(source, internal::MessageOf(key.status()));
   return key;
 }
 
@@ -94,7 +96,7 @@ absl::StatusOr<std::shared_ptr<ssl::context>> MakeWebTls(const std::string& cert
   const auto leaf = std::ranges::find_if(chain, [&secret](const internal::X509Ptr& one) {
     return X509_check_private_key(one.get(), secret.get()) == 1;
   });
-  if (leaf == chain.end()) return Invalid(key, "the private key does not match " + certificate);
+  if (leaf == chain.end()) return InvalidTls(key, "the private key does not match " + certificate);
   ERR_clear_error();
   auto context = std::make_shared<ssl::context>(ssl::context::tls_server);
   SSL_CTX* const raw = context->native_handle();
@@ -106,7 +108,7 @@ absl::StatusOr<std::shared_ptr<ssl::context>> MakeWebTls(const std::string& cert
   for (const internal::X509Ptr& one : chain) {
     if (is_accepted && one != *leaf) is_accepted = SSL_CTX_add1_chain_cert(raw, one.get()) == 1;
   }
-  if (!is_accepted) return Invalid(certificate, "OpenSSL rejected it: " + LastOpenSslReason());
+  if (!is_accepted) return InvalidTls(certificate, "OpenSSL rejected it: " + LastOpenSslReason());
   return context;
 }
 

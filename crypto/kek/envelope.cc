@@ -51,7 +51,7 @@ std::optional<uint64_t> ParseGeneration(std::string_view text) {
   return generation;
 }
 
-absl::Status Corrupt(std::string_view what) {
+absl::Status CorruptEnvelope(std::string_view what) {
   return CodedError(StatusCode::kDataLoss, "KEY_CORRUPT",
                     absl::StrCat("the encrypted cluster key is damaged: ",
                                  absl::string_view(what.data(), what.size())));
@@ -80,7 +80,7 @@ absl::StatusOr<WrappedKey> ParseWrappedKey(std::string_view text) {
                                    kKeyTextCharsMax));
   }
   const std::optional<std::string_view> version = VersionOf(text);
-  if (!version.has_value()) return Corrupt("its prefix is invalid");
+  if (!version.has_value()) return CorruptEnvelope("its prefix is invalid");
   if (*version != kVersion) {
     return CodedError(StatusCode::kUnimplemented, "KEY_UNSUPPORTED_VERSION",
                       "the cluster key was encrypted by a newer version of sotto, in a format that "
@@ -89,14 +89,15 @@ absl::StatusOr<WrappedKey> ParseWrappedKey(std::string_view text) {
   text.remove_prefix(kPrefix.size() + kVersion.size() + 1);
   const size_t first = text.find(':');
   const size_t second = first == std::string_view::npos ? first : text.find(':', first + 1);
-  if (second == std::string_view::npos) return Corrupt("a field is missing");
+  if (second == std::string_view::npos) return CorruptEnvelope("a field is missing");
   const std::optional<KekId> kek = ParseKekId(text.substr(0, first));
-  if (!kek.has_value()) return Corrupt("its second field is not a key-encryption key fingerprint");
+  if (!kek.has_value())
+    return CorruptEnvelope("its second field is not a key-encryption key fingerprint");
   const std::optional<uint64_t> generation =
       ParseGeneration(text.substr(first + 1, second - first - 1));
-  if (!generation.has_value()) return Corrupt("its third field is not a generation number");
+  if (!generation.has_value()) return CorruptEnvelope("its third field is not a generation number");
   const std::string_view body = text.substr(second + 1);
-  if (body.find(':') != std::string_view::npos) return Corrupt("it has too many fields");
+  if (body.find(':') != std::string_view::npos) return CorruptEnvelope("it has too many fields");
   const absl::StatusOr<SecretBytes> box = DecodeBase64(body);
   if (!box.ok()) {
     return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_BASE64",
@@ -105,7 +106,8 @@ absl::StatusOr<WrappedKey> ParseWrappedKey(std::string_view text) {
                                    "exact padding, no whitespace and no stray bits"));
   }
   if (box->size() < kKekBoxOverheadBytes || !IsKeyLength(box->size() - kKekBoxOverheadBytes)) {
-    return Corrupt(absl::StrCat("its body has an invalid length of ", box->size(), " bytes"));
+    return CorruptEnvelope(
+        absl::StrCat("its body has an invalid length of ", box->size(), " bytes"));
   }
   return WrappedKey{*kek, *generation, {box->view().begin(), box->view().end()}};
 }
@@ -141,7 +143,8 @@ absl::StatusOr<ClusterKeyRef> UnwrapKey(std::string_view text, std::string_view 
       {kLogicalName, cluster, IdBytes(wrapped.kek), GenerationBytes(wrapped.generation)},
       wrapped.box);
   if (ErrorCode(bytes.status()) == "KEY_CORRUPT") {
-    return Corrupt("it was modified, or it was encrypted for another cluster or generation");
+    return CorruptEnvelope(
+        "it was modified, or it was encrypted for another cluster or generation");
   }
   if (!bytes.ok()) return WithContext(bytes.status(), "the encrypted cluster key");
   return ClusterKey::Create(*std::move(bytes), cluster, wrapped.generation, options.allow_weak);

@@ -8,6 +8,7 @@
 #include "crypto/base64.h"
 #include "crypto/hkdf.h"
 #include "crypto/keyring.h"
+#include "crypto/openssl_internal.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -15,13 +16,11 @@
 namespace sotto {
 namespace {
 
+using internal::BytesOf;
+
 using absl::StatusCode;
 
 constexpr std::string_view kKekIdLabel = "sotto/1 kek-id";
-
-std::span<const uint8_t> BytesOf(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
-}
 
 absl::Status BadText(std::string_view text) {
   std::string_view hint = "expected 32 random bytes as base64 on one line";

@@ -19,6 +19,8 @@
 namespace sotto {
 namespace {
 
+using internal::BytesOf;
+
 using absl::StatusCode;
 
 constexpr size_t kCommitmentBytes = 32;
@@ -45,10 +47,6 @@ Labels LabelsOf(KekUse use) {
 const EVP_CIPHER* Cipher() {
   static EVP_CIPHER* const cipher = EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
   return cipher;
-}
-
-std::span<const uint8_t> BytesOf(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
 
 std::string AdditionalData(std::string_view label, BoundFields fields) {

@@ -13,12 +13,10 @@
 namespace sotto {
 namespace {
 
+using internal::BytesOf;
+
 using internal::EvpPkeyCtxPtr;
 using internal::EvpPkeyPtr;
-
-std::span<const uint8_t> BytesOf(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
-}
 
 absl::Status Failed() {
   return internal::OpenSslError(absl::StatusCode::kInternal, "CRYPTO_FAILED",

@@ -309,7 +309,7 @@ absl::StatusOr<X509Ptr> SignLeaf(const Issuer& issuer, const IssueRequest& reque
 
 using RevokedPtr = std::unique_ptr<X509_REVOKED, OpenSslFree<X509_REVOKED_free>>;
 
-std::string BytesOf(const ASN1_INTEGER* serial) {
+std::string SerialBytes(const ASN1_INTEGER* serial) {
   return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(serial)),
           static_cast<size_t>(ASN1_STRING_length(serial))};
 }
@@ -319,7 +319,7 @@ std::set<std::string> ListedSerials(X509_CRL* crl) {
   std::set<std::string> listed;
   STACK_OF(X509_REVOKED)* revoked = X509_CRL_get_REVOKED(crl);
   for (int i = 0; i < sk_X509_REVOKED_num(revoked); ++i) {
-    listed.insert(BytesOf(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(revoked, i))));
+    listed.insert(SerialBytes(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(revoked, i))));
   }
   return listed;
 }
@@ -335,7 +335,7 @@ absl::Status AddSerial(X509_CRL* crl, const std::string& hex, const ASN1_TIME* w
                       "a serial number must have 1 to 40 hexadecimal digits");
   }
   const IntegerPtr serial(BN_to_ASN1_INTEGER(number.get(), nullptr));
-  if (serial && !listed->insert(BytesOf(serial.get())).second) return absl::OkStatus();
+  if (serial && !listed->insert(SerialBytes(serial.get())).second) return absl::OkStatus();
   RevokedPtr entry(X509_REVOKED_new());
   if (!entry || !serial || X509_REVOKED_set_serialNumber(entry.get(), serial.get()) != 1 ||
       X509_REVOKED_set_revocationDate(entry.get(), const_cast<ASN1_TIME*>(when)) != 1 ||

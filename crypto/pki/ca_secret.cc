@@ -18,12 +18,10 @@
 namespace sotto {
 namespace {
 
+using internal::BytesOf;
+
 constexpr std::string_view kLabel = "sotto/1 secret under the CA";
 constexpr size_t kPrivateKeyBytes = 32;
-
-std::span<const uint8_t> BytesOf(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
-}
 
 // The raw key, because two issuers may store one key in different PEM formats.
 bool ReadRawKey(EVP_PKEY* key, std::span<uint8_t> out) {

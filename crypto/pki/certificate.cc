@@ -154,6 +154,8 @@ absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509) {
 
 namespace {
 
+using BnPtr = std::unique_ptr<BIGNUM, internal::OpenSslFree<BN_free>>;
+
 constexpr std::string_view kScheme = "sotto://";
 
 absl::Status Unreadable(std::string_view what) {
@@ -170,7 +172,6 @@ absl::Status CheckSize(size_t der_bytes) {
 // r || s to the DER that OpenSSL verifies; empty unless both are in range and s is low.
 std::string EcdsaDer(std::string_view raw, const BIGNUM* order) {
   const auto* bytes = reinterpret_cast<const uint8_t*>(raw.data());
-  using BnPtr = std::unique_ptr<BIGNUM, internal::OpenSslFree<BN_free>>;
   BnPtr r(BN_bin2bn(bytes, 32, nullptr));
   BnPtr s(BN_bin2bn(bytes + 32, 32, nullptr));
   BnPtr half(BN_new());

@@ -47,7 +47,7 @@ std::string Line(const RecordEntry& entry, const std::string& signature) {
   return absl::StrCat(Unsigned(entry), " ", signature, "\n");
 }
 
-std::string SignedText(std::string_view cluster, const RecordEntry& entry) {
+std::string SignedEntryText(std::string_view cluster, const RecordEntry& entry) {
   return absl::StrCat("sotto/1 record\n", std::string(cluster), "\n", Unsigned(entry));
 }
 
@@ -56,7 +56,7 @@ struct Parsed {
   std::string signature;  // raw bytes
 };
 
-std::optional<Parsed> Parse(absl::string_view line) {
+std::optional<Parsed> ParseEntryLine(absl::string_view line) {
   if (line.empty() || line.front() != '+') return std::nullopt;
   const std::vector<std::string> words = absl::StrSplit(line.substr(1), ' ');
   if (words.size() != kEntryWords || !words[3].starts_with(':')) return std::nullopt;
@@ -73,13 +73,13 @@ std::vector<absl::string_view> LinesOf(std::string_view text) {
 
 // ---- CA rotation; ca_rotation.h describes its entries -------------------------------------------
 
-constexpr size_t kFingerprintDigits = 64;
+constexpr size_t kSignerDigits = 64;
 
 // Whether the entry only links a retired CA to its successor. A host needs such entries if its
 // configured CA is that old. Hosts that joined later cannot verify them, so they are not compared.
 bool IsCaHistory(const ClusterRecord& record, const RecordEntry& entry) {
   return (entry.kind == "ca-new" || entry.kind == "ca-retired") &&
-         record.Find("ca-retired", entry.value.substr(0, kFingerprintDigits)) != nullptr;
+         record.Find("ca-retired", entry.value.substr(0, kSignerDigits)) != nullptr;
 }
 
 // During a rotation the new CA signs every line again, and members must agree on the signatures.
@@ -120,7 +120,8 @@ absl::StatusOr<std::string> SignRecordEntry(const Credentials& authority, std::s
                       "a new entry for the cluster record (the signed list of CAs, CA key holders "
                       "and evicted hosts) is malformed or too large");
   }
-  SOTTO_ASSIGN_OR_RETURN(const std::string signature, authority.Sign(SignedText(cluster, entry)));
+  SOTTO_ASSIGN_OR_RETURN(const std::string signature,
+                         authority.Sign(SignedEntryText(cluster, entry)));
   return Line(entry, absl::Base64Escape(signature));
 }
 
@@ -128,9 +129,9 @@ bool ClusterRecord::Merge(std::string_view text, std::string_view cluster,
                           std::span<const CertificateRef> authorities) {
   bool changed = evictions_.Add(text, cluster, authorities);
   for (const absl::string_view line : LinesOf(text)) {
-    std::optional<Parsed> parsed = Parse(line);
+    std::optional<Parsed> parsed = ParseEntryLine(line);
     if (!parsed || !IsNews(parsed->entry)) continue;
-    const std::string content = SignedText(cluster, parsed->entry);
+    const std::string content = SignedEntryText(cluster, parsed->entry);
     const bool is_signed =
         std::any_of(authorities.begin(), authorities.end(), [&](const CertificateRef& authority) {
           return authority->VerifySignature(content, parsed->signature);
@@ -142,13 +143,13 @@ bool ClusterRecord::Merge(std::string_view text, std::string_view cluster,
     // TrustStore lists the newest CA last.
     const CertificateRef& newest = authorities.back();
     for (const absl::string_view line : LinesOf(text)) {
-      const std::optional<Parsed> parsed = Parse(line);
+      const std::optional<Parsed> parsed = ParseEntryLine(line);
       const RecordEntry* same = parsed ? Find(parsed->entry.kind, parsed->entry.subject) : nullptr;
       if (same == nullptr || *same != parsed->entry) continue;
       std::string& held = kinds_[same->kind][same->subject].signature;
       std::string former;
       if (!absl::Base64Unescape(held, &former) || former == parsed->signature) continue;
-      const std::string content = SignedText(cluster, *same);
+      const std::string content = SignedEntryText(cluster, *same);
       if (!newest->VerifySignature(content, parsed->signature)) continue;
       if (former > parsed->signature && newest->VerifySignature(content, former)) continue;
       held = absl::Base64Escape(parsed->signature);
@@ -188,7 +189,7 @@ bool ClusterRecord::Insert(Signed added) {
 bool ClusterRecord::Covers(std::string_view text) const {
   bool has_line = false;
   for (const absl::string_view line : LinesOf(text)) {
-    if (const std::optional<Parsed> parsed = Parse(line)) {
+    if (const std::optional<Parsed> parsed = ParseEntryLine(line)) {
       if (IsNews(parsed->entry) && !IsCaHistory(*this, parsed->entry)) return false;
       has_line = true;
     } else if (std::count(line.begin(), line.end(), ' ') == 2) {

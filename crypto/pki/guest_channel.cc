@@ -35,7 +35,7 @@ absl::Status Cut(std::string_view why) {
   return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", why);
 }
 
-absl::StatusOr<std::array<uint8_t, 16>> FingerprintOf(X509* x509) {
+absl::StatusOr<std::array<uint8_t, 16>> KeyFingerprint(X509* x509) {
   uint8_t* der = nullptr;
   const int size = x509 == nullptr ? 0 : i2d_X509_PUBKEY(X509_get_X509_PUBKEY(x509), &der);
   if (size <= 0) return Cut("the peer presented no public key");
@@ -148,7 +148,7 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Connect(
   std::unique_ptr<GuestChannel> channel(new GuestChannel(std::move(tls), deadline));
   SOTTO_RETURN_IF_ERROR(channel->Begin(/*is_host=*/false));
   SOTTO_ASSIGN_OR_RETURN(const auto shown,
-                         FingerprintOf(SSL_get0_peer_certificate(channel->tls_->ssl.get())));
+                         KeyFingerprint(SSL_get0_peer_certificate(channel->tls_->ssl.get())));
   if (shown != host_key) {
     return CodedError(absl::StatusCode::kPermissionDenied, "GUEST_WRONG_HOST",
                       "the host at this address is not the one that issued the join token");
@@ -204,7 +204,7 @@ absl::StatusOr<std::string> GuestChannel::Read(size_t bytes_max) {
 absl::StatusOr<std::array<uint8_t, 16>> HostKeyOf(const PemPair& host_key) {
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef shown,
                          Certificate::FromPem(host_key.certificate_pem));
-  return FingerprintOf(shown->native().x509.get());
+  return KeyFingerprint(shown->native().x509.get());
 }
 
 }  // namespace sotto

@@ -11,7 +11,7 @@ namespace sotto {
 namespace {
 
 // The value is "until_ms rekey store". Later versions may append words.
-std::optional<Removal> Parse(const RecordEntry& entry) {
+std::optional<Removal> ParseRemoval(const RecordEntry& entry) {
   const std::vector<std::string> words = absl::StrSplit(entry.value, ' ');
   Removal removal{entry.subject};
   if (words.size() < 3 || !absl::SimpleAtoi(words[0], &removal.until_ms) ||
@@ -35,13 +35,13 @@ RecordEntry EntryFor(const Removal& removal, const ClusterRecord& record) {
 
 std::optional<Removal> FindRemoval(const ClusterRecord& record, std::string_view name) {
   const RecordEntry* entry = record.Find(ClusterRecord::kRemovalKind, name);
-  return entry == nullptr ? std::nullopt : Parse(*entry);
+  return entry == nullptr ? std::nullopt : ParseRemoval(*entry);
 }
 
 std::vector<Removal> Removals(const ClusterRecord& record) {
   std::vector<Removal> removals;
   for (const RecordEntry& entry : record.Entries(ClusterRecord::kRemovalKind)) {
-    std::optional<Removal> removal = Parse(entry);
+    std::optional<Removal> removal = ParseRemoval(entry);
     if (removal && record.evictions().UntilMs(removal->name) >= removal->until_ms) {
       removals.push_back(*std::move(removal));
     }

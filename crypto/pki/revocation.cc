@@ -16,7 +16,7 @@
 namespace sotto::internal {
 namespace {
 
-absl::Status Unreadable(std::string_view text) {
+absl::Status UnreadableCrl(std::string_view text) {
   ERR_clear_error();
   return CodedError(absl::StatusCode::kInvalidArgument, "CRL_UNREADABLE", text);
 }
@@ -43,12 +43,13 @@ bool ClaimsKeyOf(const X509_CRL* crl, X509* issuer) {
 
 absl::StatusOr<X509CrlPtr> ReadOne(const PemBlock& block) {
   const absl::StatusOr<std::string> der = DecodePemBlock(block);
-  if (!der.ok()) return Unreadable(MessageOf(der.status()));
+  if (!der.ok()) return UnreadableCrl(MessageOf(der.status()));
   const auto* at = reinterpret_cast<const uint8_t*>(der->data());
   const uint8_t* end = at + der->size();
   X509CrlPtr crl(d2i_X509_CRL(nullptr, &at, static_cast<long>(der->size())));
   if (crl && at == end) return crl;
-  return Unreadable(MessageOf(DamagedPemBlock(block, "it cannot be parsed as a revocation list")));
+  return UnreadableCrl(
+      MessageOf(DamagedPemBlock(block, "it cannot be parsed as a revocation list")));
 }
 
 std::string HexOf(const ASN1_INTEGER* number) {
@@ -85,7 +86,7 @@ RevocationListInfo DescribeOne(X509_CRL* crl) {
 absl::Status RevocationLists::Read(std::string_view pem,
                                    std::span<const CertificateRef> authorities) {
   const PemText text(pem);
-  if (!text.status().ok()) return Unreadable(MessageOf(text.status()));
+  if (!text.status().ok()) return UnreadableCrl(MessageOf(text.status()));
   for (const PemBlock& block : text.blocks()) {
     if (!block.IsRevocationList()) continue;
     absl::StatusOr<X509CrlPtr> crl = ReadOne(block);
@@ -95,14 +96,14 @@ absl::Status RevocationLists::Read(std::string_view pem,
       // An authority that was renamed has the key of its former name.
       if (!HasNameOf(crl->get(), issuer) || !ClaimsKeyOf(crl->get(), issuer)) continue;
       if (IsSignedBy(crl->get(), issuer)) continue;
-      return Unreadable(
+      return UnreadableCrl(
           absl::StrCat("line ", block.line, ": the revocation list of ", authority->SubjectText(),
                        " has an invalid signature, so it was modified after signing"));
     }
     lists_.push_back(*std::move(crl));
   }
   if (lists_.empty()) {
-    return Unreadable(absl::StrCat("expected a revocation list, but found ", text.Contents()));
+    return UnreadableCrl(absl::StrCat("expected a revocation list, but found ", text.Contents()));
   }
   return absl::OkStatus();
 }
@@ -141,14 +142,14 @@ std::vector<RevocationListInfo> RevocationLists::Describe(
 absl::StatusOr<X509CrlPtr> ReadOwnRevocationList(std::string_view pem,
                                                  const CertificateRef& issuer) {
   const PemText text(pem);
-  if (!text.status().ok()) return Unreadable(MessageOf(text.status()));
+  if (!text.status().ok()) return UnreadableCrl(MessageOf(text.status()));
   if (text.blocks().size() != 1 || !text.blocks().front().IsRevocationList()) {
-    return Unreadable(absl::StrCat("expected exactly one revocation list, but found ",
-                                   text.blocks().size(), " PEM blocks"));
+    return UnreadableCrl(absl::StrCat("expected exactly one revocation list, but found ",
+                                      text.blocks().size(), " PEM blocks"));
   }
   SOTTO_ASSIGN_OR_RETURN(X509CrlPtr crl, ReadOne(text.blocks().front()));
   if (!IsSignedBy(crl.get(), issuer->native().x509.get())) {
-    return Unreadable(
+    return UnreadableCrl(
         absl::StrCat("the revocation list is not signed by this CA, ", issuer->SubjectText()));
   }
   return crl;

@@ -107,7 +107,7 @@ int SelectAlpn(SSL* ssl, const uint8_t** out, uint8_t* out_size, const uint8_t* 
   return SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
-absl::Status Failed(std::string_view what) {
+absl::Status SelfTestFailed(std::string_view what) {
   return internal::OpenSslError(absl::StatusCode::kInternal, "TLS_SELF_TEST", what);
 }
 
@@ -127,7 +127,7 @@ std::vector<CertificateRef> CrossCertificatesFor(const Credentials& own, const T
 absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
                             const std::vector<CertificateRef>& crosses = {}) {
   if (SSL_use_certificate(ssl, credentials.certificate()->native().x509.get()) != 1) {
-    return Failed("cannot load the certificate for TLS");
+    return SelfTestFailed("cannot load the certificate for TLS");
   }
   const internal::X509StackView chain(sk_X509_new_null());
   for (const CertificateRef& intermediate : credentials.chain()) {
@@ -135,7 +135,7 @@ absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
   }
   for (const CertificateRef& cross : crosses) sk_X509_push(chain.get(), cross->native().x509.get());
   if (SSL_set1_chain(ssl, chain.get()) != 1) {
-    return Failed("cannot load an intermediate certificate for TLS");
+    return SelfTestFailed("cannot load an intermediate certificate for TLS");
   }
   // SSL_use_certificate drops a key that does not fit, and returns 1: hence the order, and the
   // check at the end.
@@ -151,7 +151,7 @@ absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
 absl::StatusOr<SslCtxPtr> MakeContext() {
   ERR_clear_error();
   SslCtxPtr context(SSL_CTX_new(TLS_method()));
-  if (!context) return Failed("cannot create a TLS context");
+  if (!context) return SelfTestFailed("cannot create a TLS context");
   SSL_CTX* ctx = context.get();
   std::string groups(kGroups);  // OpenSSL's macro casts away const
   SSL_CTX_set_security_level(ctx, internal::kSecurityLevel);
@@ -160,7 +160,7 @@ absl::StatusOr<SslCtxPtr> MakeContext() {
       SSL_CTX_set_max_proto_version(ctx, TLS1_3_VERSION) != 1 ||
       SSL_CTX_set_ciphersuites(ctx, kSuites) != 1 ||
       SSL_CTX_set1_groups_list(ctx, groups.data()) != 1) {
-    return Failed("cannot set the TLS versions, cipher suites or groups");
+    return SelfTestFailed("cannot set the TLS versions, cipher suites or groups");
   }
   SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
                                SSL_OP_CIPHER_SERVER_PREFERENCE);
@@ -172,7 +172,7 @@ absl::StatusOr<SslCtxPtr> MakeContext() {
   constexpr std::string_view kSessionContext = "sotto";
   if (SSL_CTX_set_session_id_context(ctx, reinterpret_cast<const uint8_t*>(kSessionContext.data()),
                                      kSessionContext.size()) != 1) {
-    return Failed("cannot set the TLS session context");
+    return SelfTestFailed("cannot set the TLS session context");
   }
   SSL_CTX_set_max_cert_list(ctx, kChainBytesMax);
   SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
@@ -225,7 +225,7 @@ absl::Status SelfTest(const TlsContext& tls, int64_t now_unix_s) {
   BIO* near_end = nullptr;
   BIO* far_end = nullptr;
   if (!client || !server || BIO_new_bio_pair(&near_end, 0, &far_end, 0) != 1) {
-    return Failed("cannot start the TLS self-test");
+    return SelfTestFailed("cannot start the TLS self-test");
   }
   SSL_set_bio(client.get(), near_end, near_end);
   SSL_set_bio(server.get(), far_end, far_end);
@@ -243,14 +243,14 @@ absl::Status SelfTest(const TlsContext& tls, int64_t now_unix_s) {
   if (client_done != 1 || server_done != 1) {
     if (!of_client.verdict.ok() && !ErrorCode(of_client.verdict).empty()) return of_client.verdict;
     if (!of_server.verdict.ok() && !ErrorCode(of_server.verdict).empty()) return of_server.verdict;
-    return Failed("the handshake in the TLS self-test failed");
+    return SelfTestFailed("the handshake in the TLS self-test failed");
   }
   SOTTO_RETURN_IF_ERROR(tls.CheckHandshake(client.get(), of_client));
   SOTTO_RETURN_IF_ERROR(tls.CheckHandshake(server.get(), of_server));
   char byte = 's';
   if (SSL_write(server.get(), &byte, 1) != 1 || SSL_read(client.get(), &byte, 1) != 1 ||
       SSL_write(client.get(), &byte, 1) != 1 || SSL_read(server.get(), &byte, 1) != 1) {
-    return Failed("the data transfer in the TLS self-test failed");
+    return SelfTestFailed("the data transfer in the TLS self-test failed");
   }
   return absl::OkStatus();
 }

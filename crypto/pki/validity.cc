@@ -34,9 +34,9 @@ std::string Left(int64_t seconds) {
                              : absl::StrCat(seconds / kDayS, " days");
 }
 
-class Judge {
+class ValidityChecker {
  public:
-  Judge(std::span<const ValidityItem> items, std::string_view node, int64_t now)
+  ValidityChecker(std::span<const ValidityItem> items, std::string_view node, int64_t now)
       : items_(items), node_(node), now_(now) {
     // The names that lead up from the node's certificate.
     for (const ValidityItem& item : items_) {
@@ -199,7 +199,7 @@ int64_t RenewalDueAt(const Certificate& certificate) {
 
 std::vector<ValidityFinding> JudgeValidity(std::span<const ValidityItem> items,
                                            std::string_view node, int64_t now_unix_s) {
-  return Judge(items, node, now_unix_s).Run();
+  return ValidityChecker(items, node, now_unix_s).Run();
 }
 
 std::vector<ValidityItem> ValidityItemsOf(const Credentials& credentials, const TrustStore& trust) {

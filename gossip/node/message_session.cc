@@ -36,7 +36,7 @@ absl::Status Malformed(const std::string& peer) {
                     absl::StrCat(peer, " sent an invalid reply to a message"));
 }
 
-absl::Status StatusOf(Verdict verdict, const std::string& peer) {
+absl::Status DeliveryStatus(Verdict verdict, const std::string& peer) {
   switch (verdict) {
     case Verdict::kDelivered:
       return absl::OkStatus();
@@ -87,7 +87,7 @@ awaitable<absl::Status> SendMessage(std::shared_ptr<Conversation> talk, std::str
     if (!sent.ok()) co_return Unreachable(sent);
     const absl::StatusOr<Verdict> verdict = co_await NextReceipt(talk);
     if (!verdict.ok()) co_return Unreachable(verdict.status());
-    if (*verdict != Verdict::kGoOn) co_return StatusOf(*verdict, peer);
+    if (*verdict != Verdict::kGoOn) co_return DeliveryStatus(*verdict, peer);
   }
   message.payload = std::move(payload);
   StreamMessage whole = std::move(message);
@@ -99,7 +99,7 @@ awaitable<absl::Status> SendMessage(std::shared_ptr<Conversation> talk, std::str
   const absl::StatusOr<Verdict> verdict = co_await NextReceipt(talk);
   talk->channel().AllowSteps(StreamChannel::kStepTimeout);
   if (!verdict.ok()) co_return Unconfirmed(verdict.status());
-  co_return StatusOf(*verdict, peer);
+  co_return DeliveryStatus(*verdict, peer);
 }
 
 awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation> talk, AppMessage message) {

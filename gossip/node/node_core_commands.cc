@@ -25,7 +25,7 @@ using boost::system::error_code;
 
 namespace {
 
-absl::Status Invalid(std::string_view code, std::string_view message) {
+absl::Status InvalidCommand(std::string_view code, std::string_view message) {
   return CodedError(absl::StatusCode::kInvalidArgument, code, message);
 }
 
@@ -35,7 +35,7 @@ absl::Status Invalid(std::string_view code, std::string_view message) {
 
 void NodeCore::Join(const std::vector<std::string>& contacts, std::chrono::milliseconds timeout,
                     std::function<void(absl::StatusOr<int>)> done) {
-  if (contacts.empty()) return done(Invalid("ADDRESS_INVALID", "no seed address was given"));
+  if (contacts.empty()) return done(InvalidCommand("ADDRESS_INVALID", "no seed address was given"));
   for (const std::string& contact : contacts) {
     const absl::Status status = SplitHostPort(contact).status();
     if (!status.ok()) return done(status);
@@ -162,9 +162,10 @@ absl::Status NodeCore::Forget(std::string_view name) {
 absl::Status NodeCore::SetTags(std::vector<Tag> tags) {
   std::sort(tags.begin(), tags.end());
   if (!AreValidTags(tags)) {
-    return Invalid("TAGS_INVALID",
-                   "tags must have distinct keys made of [A-Za-z0-9._-], printable values, and at "
-                   "most 512 bytes in total");
+    return InvalidCommand(
+        "TAGS_INVALID",
+        "tags must have distinct keys made of [A-Za-z0-9._-], printable values, and at "
+        "most 512 bytes in total");
   }
   protocol_->SetTags(Now(), std::move(tags));
   Pump();

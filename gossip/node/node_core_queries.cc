@@ -10,7 +10,7 @@
 namespace sotto {
 namespace {
 
-absl::Status Invalid(std::string_view code, std::string_view message) {
+absl::Status InvalidQuery(std::string_view code, std::string_view message) {
   return CodedError(absl::StatusCode::kInvalidArgument, code, message);
 }
 
@@ -22,22 +22,23 @@ absl::Status StatusOf(const SayResult& result, std::string_view kind, std::strin
       return absl::OkStatus();
     case SayVerdict::kInvalid:
       return kind == "query"
-                 ? Invalid("QUERY_INVALID",
-                           absl::StrCat(
-                               what, " has an invalid name, filter, timeout or number of relays"))
-                 : Invalid(
+                 ? InvalidQuery(
+                       "QUERY_INVALID",
+                       absl::StrCat(what,
+                                    " has an invalid name, filter, timeout or number of relays"))
+                 : InvalidQuery(
                        "EVENT_INVALID",
                        absl::StrCat(
                            what, ": the name must have 1 to ", kSaidNameBytesMax,
                            " characters from [A-Za-z0-9._:/-] and begin with a letter or a digit"));
     case SayVerdict::kReserved:
-      return Invalid("SAID_NAME_RESERVED",
-                     absl::StrCat(what, ": names that begin with ", std::string(kInternalPrefix),
-                                  " are reserved for sotto"));
+      return InvalidQuery("SAID_NAME_RESERVED",
+                          absl::StrCat(what, ": names that begin with ",
+                                       std::string(kInternalPrefix), " are reserved for sotto"));
     case SayVerdict::kTooLarge:
-      return Invalid(kind == "answer" ? "ANSWER_TOO_LARGE" : "EVENT_TOO_LARGE",
-                     absl::StrCat(what, " is too large: the payload limit on this node is ",
-                                  result.payload_max, " bytes"));
+      return InvalidQuery(kind == "answer" ? "ANSWER_TOO_LARGE" : "EVENT_TOO_LARGE",
+                          absl::StrCat(what, " is too large: the payload limit on this node is ",
+                                       result.payload_max, " bytes"));
     case SayVerdict::kRateLimited:
       return CodedError(absl::StatusCode::kResourceExhausted, "EVENT_RATE_LIMITED",
                         absl::StrCat(what, " exceeds the rate limit; try again in ",

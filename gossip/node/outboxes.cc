@@ -25,7 +25,7 @@ constexpr std::chrono::seconds kStreamLeftMin{20};
 // And after so many parts of messages: the other end reads four times as many from one stream.
 constexpr int kStreamSendsMax = Conversation::kMessagesMax / 4;
 
-absl::Status Unreachable(std::string_view why) {
+absl::Status NotDelivered(std::string_view why) {
   return CodedError(absl::StatusCode::kUnavailable, "MEMBER_UNREACHABLE",
                     absl::StrCat("the message was not delivered: ", std::string(why)));
 }
@@ -125,7 +125,7 @@ void Outboxes::Start() {
                      --running_;
                      const auto it = boxes_.find(name);
                      it->second.running = false;
-                     if (error) Fail(&it->second, Unreachable("out of resources"));
+                     if (error) Fail(&it->second, NotDelivered("out of resources"));
                      if (it->second.waiting.empty()) boxes_.erase(it);
                      Start();
                    });
@@ -179,14 +179,14 @@ awaitable<absl::Status> Outboxes::SendNext(std::shared_ptr<SyncHost> host, std::
 awaitable<absl::Status> Outboxes::Open(std::shared_ptr<SyncHost> host, std::string member,
                                        std::shared_ptr<Conversation>* talk) {
   const absl::StatusOr<StreamTarget> target = locate_(member);
-  if (!target.ok()) co_return Unreachable(Describe(target.status()));
+  if (!target.ok()) co_return NotDelivered(Describe(target.status()));
   absl::Status status;
   *talk = co_await Dial(host, executor_, *target, &status);
   if (*talk && (*talk)->is_self()) {
     talk->reset();
     status = absl::UnavailableError("the member's address points to this node");
   }
-  co_return *talk ? absl::OkStatus() : Unreachable(Describe(status));
+  co_return *talk ? absl::OkStatus() : NotDelivered(Describe(status));
 }
 
 }  // namespace sotto

@@ -12,12 +12,12 @@ namespace sotto {
 namespace {
 
 // The body is the CA's fingerprint, then one name on each line.
-constexpr char kHeader[] = "sotto-awaited-hosts 1";
+constexpr char kAwaitedHostsHeader[] = "sotto-awaited-hosts 1";
 
 }  // namespace
 
 AwaitedHosts::AwaitedHosts(std::string path) : path_(std::move(path)) {
-  const std::string body = ReadCheckedFile(path_, kHeader).value_or("");
+  const std::string body = ReadCheckedFile(path_, kAwaitedHostsHeader).value_or("");
   const std::vector<std::string> lines = absl::StrSplit(body, '\n', absl::SkipEmpty());
   if (lines.empty()) return;
   ca_ = lines.front();
@@ -28,7 +28,7 @@ absl::Status AwaitedHosts::Set(std::string ca, std::set<std::string> names) {
   if (names == names_ && (ca == ca_ || names.empty())) return absl::OkStatus();
   std::string body = ca + "\n";
   for (const std::string& name : names) absl::StrAppend(&body, name, "\n");
-  SOTTO_RETURN_IF_ERROR(WriteCheckedFile(path_, kHeader, body, 0600));
+  SOTTO_RETURN_IF_ERROR(WriteCheckedFile(path_, kAwaitedHostsHeader, body, 0600));
   ca_ = std::move(ca);
   names_ = std::move(names);
   return absl::OkStatus();

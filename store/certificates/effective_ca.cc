@@ -19,9 +19,9 @@ namespace sotto {
 namespace {
 
 // The body has one line for each replaced certificate, then the CA, the certificate and its key.
-constexpr char kHeader[] = "sotto-replaced-ca 1";
+constexpr char kReplacedCaHeader[] = "sotto-replaced-ca 1";
 
-std::string PathIn(const std::string& state_dir) { return state_dir + "/replaced-ca.pem"; }
+std::string ReplacedCaPath(const std::string& state_dir) { return state_dir + "/replaced-ca.pem"; }
 
 std::vector<CertificateRef> CertificatesIn(std::string_view pem) {
   return Certificate::AllFromPem(pem).value_or(std::vector<CertificateRef>());
@@ -63,8 +63,8 @@ absl::Status KeepReplacedCa(const std::string& state_dir, std::string_view confi
     for (const CertificateRef& replaced : CertificatesIn(pem)) body += LineFor(*replaced);
   }
   absl::StrAppend(&body, std::string(ca_pem), pair.certificate_pem, pair.key_pem);
-  std::string text = WithChecksum(kHeader, body);
-  const absl::Status written = AtomicWrite(PathIn(state_dir), text, 0600);
+  std::string text = WithChecksum(kReplacedCaHeader, body);
+  const absl::Status written = AtomicWrite(ReplacedCaPath(state_dir), text, 0600);
   WipeText(&body);
   WipeText(&text);
   return written;
@@ -72,13 +72,13 @@ absl::Status KeepReplacedCa(const std::string& state_dir, std::string_view confi
 
 absl::Status UseReplacedCa(const std::string& state_dir, std::string* ca_pem, PemPair* pair,
                            std::optional<uid_t> also_owner) {
-  const std::string path = PathIn(state_dir);
+  const std::string path = ReplacedCaPath(state_dir);
   // A user who cannot enter the state directory cannot run the node either.
   if (access(path.c_str(), F_OK) != 0) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes file, ReadSecretFile(path, {.also_owner = also_owner}));
-  std::string body =
-      CheckedBody(kHeader, {reinterpret_cast<const char*>(file.view().data()), file.size()})
-          .value_or("");
+  std::string body = CheckedBody(kReplacedCaHeader,
+                                 {reinterpret_cast<const char*>(file.view().data()), file.size()})
+                         .value_or("");
   const absl::Cleanup wipe = [&body] { WipeText(&body); };
   const size_t key = body.find("-----BEGIN PRIVATE KEY-----");
   const std::vector<CertificateRef> stored = CertificatesIn(std::string_view(body).substr(0, key));

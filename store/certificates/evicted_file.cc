@@ -16,8 +16,9 @@ constexpr size_t kBytesMax = 16 << 20;
 
 std::string PathIn(const std::string& state_dir) { return state_dir + "/evicted"; }
 
-// A second copy of the entries that replace CAs (crypto/pki/ca_rotation.h). The loss of one file must
-// neither make a retired CA trusted again nor leave the node without the CA of its certificate.
+// A second copy of the entries that replace CAs (crypto/pki/ca_rotation.h). The loss of one file
+// must neither make a retired CA trusted again nor leave the node without the CA of its
+// certificate.
 std::string CaCopyIn(const std::string& state_dir) { return state_dir + "/ca-history"; }
 
 std::string CaLinesOf(const std::string& text) {

@@ -1,5 +1,6 @@
 // The file `evicted` in the state directory, which stores the cluster record
-// (crypto/pki/cluster_record.h). Release de741cc wrote the same file without a header and a checksum.
+// (crypto/pki/cluster_record.h). Release de741cc wrote the same file without a header and a
+// checksum.
 //
 // Threads: as plain functions; they block on the disk.
 #ifndef SOTTO_STORE_CERTIFICATES_EVICTED_FILE_H_

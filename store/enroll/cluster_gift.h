@@ -14,6 +14,9 @@ struct ClusterGift {
   std::string profile, store_url;
 };
 
+// The version of the messages in invite.proto.
+inline constexpr uint32_t kEnrollVersion = 1;
+
 }  // namespace sotto
 
 #endif  // SOTTO_STORE_ENROLL_CLUSTER_GIFT_H_

@@ -94,7 +94,7 @@ absl::Status AddHostKey(invite::InvitationBook* book, int64_t now_unix_s) {
   return absl::OkStatus();
 }
 
-absl::Status Refused(std::string_view code, std::string_view message) {
+absl::Status TokenRefused(std::string_view code, std::string_view message) {
   return CodedError(absl::StatusCode::kPermissionDenied, code, message);
 }
 
@@ -167,23 +167,24 @@ absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::stri
   const auto found = std::find_if(all->begin(), all->end(),
                                   [&](const auto& one) { return one.secret_hash() == hash; });
   if (found == all->end()) {
-    return Refused("TOKEN_UNKNOWN", "the inviting host does not recognize this token");
+    return TokenRefused("TOKEN_UNKNOWN", "the inviting host does not recognize this token");
   }
-  if (found->revoked_ends_unix_s() != 0) return Refused("TOKEN_ENDED", "the token was revoked");
+  if (found->revoked_ends_unix_s() != 0)
+    return TokenRefused("TOKEN_ENDED", "the token was revoked");
   if (now_unix_s >= found->ends_unix_s()) {
-    return Refused("TOKEN_ENDED",
-                   absl::StrCat("the token expired ", (now_unix_s - found->ends_unix_s()) / 60,
-                                " minutes ago"));
+    return TokenRefused("TOKEN_ENDED",
+                        absl::StrCat("the token expired ", (now_unix_s - found->ends_unix_s()) / 60,
+                                     " minutes ago"));
   }
   if (!found->name().empty() && found->name() != guest.name) {
-    return Refused("TOKEN_OTHER_NAME", absl::StrCat("the token was issued for ", found->name(),
-                                                    ", not for ", guest.name));
+    return TokenRefused("TOKEN_OTHER_NAME", absl::StrCat("the token was issued for ", found->name(),
+                                                         ", not for ", guest.name));
   }
   if (IsIn(*found, guest)) return &*found;
   if (IsUsedUp(*found)) {
-    return Refused("TOKEN_USED_UP",
-                   absl::StrCat("the token is valid for ", found->uses(),
-                                found->uses() == 1 ? " host" : " hosts", " and has been used up"));
+    return TokenRefused("TOKEN_USED_UP", absl::StrCat("the token is valid for ", found->uses(),
+                                                      found->uses() == 1 ? " host" : " hosts",
+                                                      " and has been used up"));
   }
   const bool is_taken = std::any_of(all->begin(), all->end(), [&](const auto& one) {
     return std::any_of(one.guests().begin(), one.guests().end(), [&](const auto& other) {
@@ -191,7 +192,8 @@ absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::stri
     });
   });
   if (is_taken && found->name().empty() && !guest.reuses_name) {
-    return Refused("NAME_TAKEN", absl::StrCat("another host has already joined as ", guest.name));
+    return TokenRefused("NAME_TAKEN",
+                        absl::StrCat("another host has already joined as ", guest.name));
   }
   return &*found;
 }

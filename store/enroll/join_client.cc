@@ -29,7 +29,6 @@ namespace {
 using boost::asio::ip::tcp;
 using boost::system::error_code;
 
-constexpr uint32_t kVersion = 1;
 // As long as files of authorities and of revoked certificates may be.
 constexpr size_t kAnswerBytesMax = size_t{20} << 20;
 constexpr size_t kAddressesPerNameMax = 16;
@@ -71,7 +70,7 @@ absl::StatusOr<invite::JoinAnswer> Ask(int fd, const InviteToken& token, const s
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<GuestChannel> channel,
                          GuestChannel::Connect(fd, token.host_key, deadline, selector));
   invite::JoinRequest request;
-  request.set_version(kVersion);
+  request.set_version(kEnrollVersion);
   request.set_secret(std::string(token.secret.begin(), token.secret.end()));
   request.set_name(name);
   request.set_unix_s(UnixSeconds());

@@ -40,7 +40,6 @@
 namespace sotto {
 namespace {
 
-constexpr uint32_t kVersion = 1;
 constexpr size_t kThreads = 4;
 constexpr int kGuestsMax = 32;
 // Who only connects holds up those behind him for a second, and others not for long.
@@ -468,7 +467,7 @@ absl::Status JoinServer::Impl::TellMembers(const std::string& name,
 // Changes nothing for the guest: a refusal costs no token.
 absl::StatusOr<Applicant> JoinServer::Impl::CheckRequest(const invite::JoinRequest& request,
                                                          const std::string& session) {
-  if (request.version() != kVersion) {
+  if (request.version() != kEnrollVersion) {
     return Refused("JOIN_VERSION", "the two hosts use different versions of the join protocol");
   }
   if (!IsValidMemberName(request.name())) {

@@ -101,8 +101,8 @@ absl::StatusOr<KekRef> ParseIn(std::span<const uint8_t> bytes, const std::string
   return kek;
 }
 
-absl::StatusOr<KekRef> ReadFile(const std::string& path, const KekSettings& settings,
-                                bool is_credential) {
+absl::StatusOr<KekRef> ReadKekFile(const std::string& path, const KekSettings& settings,
+                                   bool is_credential) {
   const FileRules rules{.bytes_max = kKekFileBytesMax,
                         .also_owner = settings.also_owner,
                         .root_may_share = is_credential};
@@ -197,7 +197,7 @@ absl::StatusOr<KekRingRef> ReadFolder(const std::string& folder, const KekSettin
   std::vector<KekRef> keks;
   for (const std::string& name : names) {
     SOTTO_ASSIGN_OR_RETURN(const std::string path, FollowLink(folder, name));
-    SOTTO_ASSIGN_OR_RETURN(KekRef kek, ReadFile(path, settings, /*is_credential=*/false));
+    SOTTO_ASSIGN_OR_RETURN(KekRef kek, ReadKekFile(path, settings, /*is_credential=*/false));
     keks.push_back(std::move(kek));
   }
   absl::StatusOr<KekRingRef> ring = KekRing::Create(keks[active], keks);
@@ -214,7 +214,7 @@ absl::StatusOr<KekRef> ReadCredential(const std::string& name, const KekSettings
                       absl::StrCat("encryption.kek = \"credential:", name,
                                    "\", but systemd passed no credentials to this process"));
   }
-  return ReadFile(absl::StrCat(folder, "/", name), settings, /*is_credential=*/true);
+  return ReadKekFile(absl::StrCat(folder, "/", name), settings, /*is_credential=*/true);
 }
 
 absl::StatusOr<KekRef> ReadVariable(const std::string& name, const KekSettings& settings) {
@@ -274,7 +274,7 @@ absl::StatusOr<KekRingRef> LookAtKeks(const KekSettings& settings) {
   SOTTO_ASSIGN_OR_RETURN(const KekSource source, ParseKekSource(settings.source));
   switch (source.kind) {
     case Kind::kFile:
-      return RingOfOne(ReadFile(source.name, settings, /*is_credential=*/false), settings);
+      return RingOfOne(ReadKekFile(source.name, settings, /*is_credential=*/false), settings);
     case Kind::kFolder:
       return ReadFolder(source.name, settings);
     case Kind::kCredential:

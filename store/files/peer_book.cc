@@ -19,7 +19,7 @@
 namespace sotto {
 namespace {
 
-constexpr char kFileName[] = "peers";
+constexpr char kPeersFileName[] = "peers";
 constexpr char kHead[] = "sotto-peers 1";
 
 std::string AddressesText(const std::vector<Endpoint>& addresses) {
@@ -31,7 +31,7 @@ std::string AddressesText(const std::vector<Endpoint>& addresses) {
 }  // namespace
 
 PeerBook::PeerBook(const std::string& folder, std::string_view cluster, std::string_view name)
-    : path_(absl::StrCat(folder, "/", kFileName)), cluster_(cluster), name_(name) {
+    : path_(absl::StrCat(folder, "/", kPeersFileName)), cluster_(cluster), name_(name) {
   const absl::StatusOr<std::string> text = ReadPlainFile(path_, kFileBytesMax);
   const std::string code = ErrorCode(text.status());
   if (code == "FILE_MISSING") return;

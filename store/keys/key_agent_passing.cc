@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
@@ -17,10 +18,6 @@ using absl::StatusCode;
 // How far the number of a key from a member may be ahead: more rotations than a cluster ever sees,
 // and room for as many again.
 constexpr uint64_t kNumberAheadMax = 1'000'000;
-
-bool Contains(const std::vector<KeyId>& ids, KeyId id) {
-  return std::find(ids.begin(), ids.end(), id) != ids.end();
-}
 
 }  // namespace
 
@@ -201,7 +198,7 @@ std::string KeyAgent::OfferTo(KeyId id, const KeyPeer& peer) const {
   const std::lock_guard lock(mutex_);
   const NodeKey* key = ring_.Find(id);
   // Who knows it and does not hold it has removed it.
-  if (key == nullptr || !MayLeave(*key) || Contains(peer.known, id)) return {};
+  if (key == nullptr || !MayLeave(*key) || absl::c_linear_search(peer.known, id)) return {};
   const KekRef kek =
       policy_.keks != nullptr ? policy_.keks->active() : lineage_.NewestOf(peer.known);
   if (kek == nullptr) return {};

@@ -17,11 +17,11 @@
 namespace sotto {
 namespace {
 
-constexpr char kHead[] = "sotto-apart 1";
+constexpr char kApartHeader[] = "sotto-apart 1";
 
-std::string Format(const std::set<std::string>& names) {
+std::string FormatNames(const std::set<std::string>& names) {
   if (names.empty()) return {};
-  return absl::StrCat(kHead, "\n", absl::StrJoin(names, "\n"), "\n");
+  return absl::StrCat(kApartHeader, "\n", absl::StrJoin(names, "\n"), "\n");
 }
 
 absl::Status Unwritable(absl::StatusCode code, const std::string& why) {
@@ -49,7 +49,7 @@ absl::Status KeyApart::Set(std::set<std::string> names) {
     names.erase(std::next(names.begin(), static_cast<std::ptrdiff_t>(kNamesMax)), names.end());
   }
   names_ = std::move(names);
-  std::string text = Format(names_);
+  std::string text = FormatNames(names_);
   if (path_.empty() || text == on_disk_) return absl::OkStatus();
   if (text.empty()) {
     if (unlink(path_.c_str()) != 0 && errno != ENOENT) {

@@ -107,7 +107,7 @@ absl::Status Corrupt(const std::string& path, std::string_view why) {
                                  absl::string_view(why.data(), why.size())));
 }
 
-absl::StatusOr<std::string> ReadText(const std::string& path) {
+absl::StatusOr<std::string> ReadCacheText(const std::string& path) {
   const absl::StatusOr<SecretBytes> bytes = ReadSecretFile(path, {.bytes_max = kCacheBytesMax});
   const std::string code = ErrorCode(bytes.status());
   if (code == "FILE_MISSING") {
@@ -191,7 +191,7 @@ absl::Status WriteKeyCache(const KeyCachePlace& place, const KekRing& keks, cons
 absl::StatusOr<KeyCache> ReadKeyCache(const KeyCachePlace& place, const KekRing& keks,
                                       int64_t now_unix_s) {
   const std::string path = place.path();
-  SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadText(path));
+  SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadCacheText(path));
   const std::optional<Head> head = ParseHead(text);
   if (!head.has_value()) return Corrupt(path, "its format or checksum is wrong");
   if (head->cluster != place.cluster || head->node != place.node) {

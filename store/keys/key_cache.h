@@ -2,13 +2,13 @@
 // (`store.when_down = "cached"`).
 //
 // One small text file, key.cache, replaced whole: a head in clear (cluster, node, KEK id), the
-// sealed part, a checksum. The sealed part is a box of crypto/kek/kek_box.h under the active KEK, bound
-// to cluster, node and KEK id; it holds when it was written, and each key with its generation and
-// state, wrapped once more as it would stand in a row. Written only where a KEK is configured: with
-// plain keys, a copy beside the database would be the key itself, in one more file that nobody
-// thinks of, and would save a start only where the database lies on another machine.
-// Threads: no state; calls block on the disk.  Errors: a file that is damaged, foreign or too old
-// is told by its code and used for nothing; it is never a reason to end.
+// sealed part, a checksum. The sealed part is a box of crypto/kek/kek_box.h under the active KEK,
+// bound to cluster, node and KEK id; it holds when it was written, and each key with its generation
+// and state, wrapped once more as it would stand in a row. Written only where a KEK is configured:
+// with plain keys, a copy beside the database would be the key itself, in one more file that nobody
+// thinks of, and would save a start only where the database lies on another machine. Threads: no
+// state; calls block on the disk.  Errors: a file that is damaged, foreign or too old is told by
+// its code and used for nothing; it is never a reason to end.
 #ifndef SOTTO_STORE_KEYS_KEY_CACHE_H_
 #define SOTTO_STORE_KEYS_KEY_CACHE_H_
 

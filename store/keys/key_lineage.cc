@@ -18,8 +18,8 @@
 namespace sotto {
 namespace {
 
-constexpr char kHead[] = "sotto-known-keys 1";
-constexpr char kFileName[] = "/known-keys";
+constexpr char kKnownKeysHeader[] = "sotto-known-keys 1";
+constexpr char kKnownKeysFileName[] = "/known-keys";
 
 std::span<const uint8_t> BytesOf(const std::string& text) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
@@ -100,7 +100,7 @@ KekRef KeyLineage::FindSecret(const KekId& id) const {
 // ---- on disk ------------------------------------------------------------------------------------
 
 std::string KeyLineage::Format() const {
-  std::string text = absl::StrCat(kHead, "\n");
+  std::string text = absl::StrCat(kKnownKeysHeader, "\n");
   for (const KeyId id : ids()) {
     const Known& known = keys_.at(id);
     absl::StrAppend(&text, ToString(id), " ", known.number, " ",
@@ -130,7 +130,7 @@ absl::StatusOr<KeyLineage> KeyLineage::Parse(const std::string& text) {
 
 KeyLineage KeyLineage::Load(const std::string& folder, absl::Status* problem) {
   if (folder.empty()) return {};
-  const absl::StatusOr<SecretBytes> bytes = ReadSecretFile(folder + kFileName);
+  const absl::StatusOr<SecretBytes> bytes = ReadSecretFile(folder + kKnownKeysFileName);
   absl::StatusOr<KeyLineage> lineage = bytes.ok() ? Damaged() : bytes.status();
   if (bytes.ok()) {
     std::string text(bytes->view().begin(), bytes->view().end());
@@ -142,7 +142,7 @@ KeyLineage KeyLineage::Load(const std::string& folder, absl::Status* problem) {
 }
 
 absl::Status KeyLineage::Save(const std::string& folder, const std::string& text) {
-  const absl::Status written = AtomicWrite(folder + kFileName, text, 0600);
+  const absl::Status written = AtomicWrite(folder + kKnownKeysFileName, text, 0600);
   if (written.ok()) return written;
   return CodedError(written.code(), "STATE_UNWRITABLE",
                     absl::StrCat("cannot write the file known-keys: ", written.message()));

@@ -11,7 +11,7 @@ namespace sotto {
 namespace {
 
 // Frames under the old key that are still in flight arrive within this time.
-constexpr int64_t kFlightMs = 500;
+constexpr int64_t kInFlightWaitMs = 500;
 
 }  // namespace
 
@@ -159,7 +159,7 @@ void LeakCleanup::Finish(const KeyRows& rows) {
   const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.host.SteadyMs());
   if (leaked.empty()) return Inform(rows, lasted_ms);
   const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
-  if (lasted_ms < (is_ordered_here ? kFlightMs : TakeOverDelayMs(rank))) {
+  if (lasted_ms < (is_ordered_here ? kInFlightWaitMs : TakeOverDelayMs(rank))) {
     return context_.host.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
   }
   KeyQuery query = survey_.QueryFor(rows);

@@ -2,11 +2,11 @@
 //
 //   sottop1:<flags>:<wrapped key>
 //
-// The wrapped key is one of crypto/kek/envelope.h whose generation is the key's number in the order of
-// all members (key_lineage.h). It is wrapped under the KEK where the sender has one, else under the
-// secret of the newest key that both ends know. Flags: `a` it is to be activated once all hold it;
-// `s` it succeeds the key that the receiver seals with; `-` none of these.
-// Threads: as plain functions.
+// The wrapped key is one of crypto/kek/envelope.h whose generation is the key's number in the order
+// of all members (key_lineage.h). It is wrapped under the KEK where the sender has one, else under
+// the secret of the newest key that both ends know. Flags: `a` it is to be activated once all hold
+// it; `s` it succeeds the key that the receiver seals with; `-` none of these. Threads: as plain
+// functions.
 #ifndef SOTTO_STORE_KEYS_PASSED_KEY_H_
 #define SOTTO_STORE_KEYS_PASSED_KEY_H_
 

@@ -14,7 +14,7 @@
 namespace sotto {
 namespace {
 
-constexpr char kHeader[] = "sotto-roster 1";
+constexpr char kRosterHeader[] = "sotto-roster 1";
 // The stored time of absence is this coarse, so that a node rarely writes while a host is down.
 constexpr int64_t kAbsenceStepMs = 600'000;
 // One such host is enough to pause the schedule, and the key history must fit into one message.
@@ -30,7 +30,8 @@ bool Roster::Exists(const std::string& state_dir) {
 
 Roster::Roster(Options options) : options_(std::move(options)) {
   if (!options_.state_dir.empty()) {
-    const absl::StatusOr<std::string> body = ReadCheckedFile(PathIn(options_.state_dir), kHeader);
+    const absl::StatusOr<std::string> body =
+        ReadCheckedFile(PathIn(options_.state_dir), kRosterHeader);
     if (body.ok()) {
       Parse(*body);
       is_new_ = hosts_.empty();
@@ -237,7 +238,7 @@ absl::Status Roster::Save() {
     }
   }
   if (text == on_disk_) return absl::OkStatus();
-  absl::Status status = WriteCheckedFile(PathIn(options_.state_dir), kHeader, text, 0600);
+  absl::Status status = WriteCheckedFile(PathIn(options_.state_dir), kRosterHeader, text, 0600);
   if (status.ok()) on_disk_ = std::move(text);
   return status;
 }

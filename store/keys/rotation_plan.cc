@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/coded_error.h"
@@ -34,11 +35,7 @@ const KeyRow* Overdue(const KeyRows& rows, int64_t now_ms) {
   return nullptr;
 }
 
-bool Contains(const std::vector<std::string>& names, const std::string& name) {
-  return std::find(names.begin(), names.end(), name) != names.end();
-}
-
-bool IsLiving(const std::vector<LivingMember>& living, const std::string& name) {
+bool IsListed(const std::vector<LivingMember>& living, const std::string& name) {
   return std::any_of(living.begin(), living.end(),
                      [&name](const LivingMember& member) { return member.name == name; });
 }
@@ -75,7 +72,7 @@ bool MayMakeRoom(const KeyRows& rows, const std::vector<LivingMember>& living, i
   const std::vector<std::string> needing = NeededBy(rows, oldest->generation);
   return oldest->retire_at_ms <= retired_ms &&
          std::none_of(needing.begin(), needing.end(),
-                      [&](const std::string& name) { return IsLiving(living, name); });
+                      [&](const std::string& name) { return IsListed(living, name); });
 }
 
 // `retired_ms`: keys that retire up to this time may be removed to make room.
@@ -98,7 +95,7 @@ RotationPlan PlanPreparation(const KeyRows& rows, const std::vector<LivingMember
 absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSharing& sharing) {
   std::vector<std::string> down;
   for (const std::string& name : sharing.legacy) {
-    if (!IsLiving(living, name)) down.push_back(name);
+    if (!IsListed(living, name)) down.push_back(name);
   }
   if (down.empty()) return absl::OkStatus();
   return Blocked("STORE_NOT_SHARED",
@@ -165,10 +162,10 @@ absl::Status CheckShared(const KeyRows& rows, const std::vector<LivingMember>& l
   std::vector<std::string> here;
   std::vector<std::string> programs;
   for (const std::string& name : apart) {
-    if (!IsLiving(living, name) || sharing.takers.contains(name)) continue;
+    if (!IsListed(living, name) || sharing.takers.contains(name)) continue;
     if (!sharing.programs.contains(name)) {
       here.push_back(name);
-    } else if (!Contains(skip, name)) {
+    } else if (!absl::c_linear_search(skip, name)) {
       programs.push_back(name);
     }
   }

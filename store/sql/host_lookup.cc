@@ -24,7 +24,7 @@ struct Answer {
   std::vector<std::string> addresses;
 };
 
-Answer Ask(const std::string& host) {
+Answer ResolveHost(const std::string& host) {
   Answer answer;
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
@@ -68,7 +68,7 @@ absl::StatusOr<std::vector<std::string>> LookUpHost(const std::string& host,
   if (IsIp(host)) return std::vector<std::string>{host};
   const auto question = std::make_shared<Question>();
   std::thread([question, host] {
-    Answer answer = Ask(host);
+    Answer answer = ResolveHost(host);
     const std::lock_guard<std::mutex> lock(question->mutex);
     question->answer = std::move(answer);
     question->done.notify_all();

@@ -236,7 +236,7 @@ absl::Status FromNumber(unsigned number, const std::string& where, const std::st
                             : absl::StrCat(text, " (MySQL ", number, ")"));
 }
 
-SqlValue ValueOf(const MYSQL_FIELD& field, const char* data, size_t size) {
+SqlValue MysqlValue(const MYSQL_FIELD& field, const char* data, size_t size) {
   if (data == nullptr) return SqlValue();
   const std::string_view text(data, size);
   switch (field.type) {
@@ -340,18 +340,18 @@ class SocketWatchdog {
   std::thread thread_;
 };
 
-using Result = std::unique_ptr<MYSQL_RES, decltype(&::mysql_free_result)>;
+using MysqlResult = std::unique_ptr<MYSQL_RES, decltype(&::mysql_free_result)>;
 
 // A handle of libmariadb whose calls end by a deadline.
-class Handle {
+class MysqlHandle {
  public:
-  explicit Handle(const Libmariadb& lib) : lib_(lib), mysql_(lib.mysql_init(nullptr)) {
+  explicit MysqlHandle(const Libmariadb& lib) : lib_(lib), mysql_(lib.mysql_init(nullptr)) {
     SOTTO_CHECK(mysql_ != nullptr);
   }
-  ~Handle() { Close(); }
-  Handle(Handle&& other) noexcept
+  ~MysqlHandle() { Close(); }
+  MysqlHandle(MysqlHandle&& other) noexcept
       : lib_(other.lib_), mysql_(std::exchange(other.mysql_, nullptr)) {}
-  Handle& operator=(Handle&&) = delete;
+  MysqlHandle& operator=(MysqlHandle&&) = delete;
 
   MYSQL* get() const { return mysql_; }
 
@@ -412,7 +412,7 @@ class Handle {
 
 class MysqlConnection : public SqlConnection {
  public:
-  MysqlConnection(const Libmariadb& lib, std::string where, Handle handle)
+  MysqlConnection(const Libmariadb& lib, std::string where, MysqlHandle handle)
       : lib_(lib), where_(std::move(where)), handle_(std::move(handle)) {
     is_mariadb_ = lib_.mariadb_connection(handle_.get()) != 0;
   }
@@ -505,7 +505,7 @@ class MysqlConnection : public SqlConnection {
                        deadline)) {
       return Late();
     }
-    const Result result(raw, lib_.mysql_free_result);
+    const MysqlResult result(raw, lib_.mysql_free_result);
     SqlResult out;
     if (result == nullptr) {
       if (lib_.mysql_errno(mysql) != 0) return LastError(has_values);
@@ -523,7 +523,7 @@ class MysqlConnection : public SqlConnection {
       const unsigned long* lengths = lib_.mysql_fetch_lengths(result);
       SqlRow values;
       for (unsigned column = 0; column < columns; ++column) {
-        values.push_back(ValueOf(fields[column], row[column], lengths[column]));
+        values.push_back(MysqlValue(fields[column], row[column], lengths[column]));
         // It may be a secret, and libmariadb does not wipe what it frees.
         if (row[column] != nullptr) explicit_bzero(row[column], lengths[column]);
       }
@@ -533,7 +533,7 @@ class MysqlConnection : public SqlConnection {
 
   const Libmariadb& lib_;
   const std::string where_;
-  Handle handle_;
+  MysqlHandle handle_;
   bool is_mariadb_ = false;
   bool logs_statements_ = false;
   bool is_lost_ = false;
@@ -562,7 +562,7 @@ class MysqlDriver : public SqlDriver {
  private:
   absl::StatusOr<std::unique_ptr<SqlConnection>> ConnectTo(const ServerPlace& place,
                                                            SqlTime deadline) const {
-    Handle handle(lib_);
+    MysqlHandle handle(lib_);
     SetOptions(handle.get());
     std::string password(password_.view().begin(), password_.view().end());
     MYSQL* connected = nullptr;

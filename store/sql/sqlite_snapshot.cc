@@ -14,7 +14,7 @@
 namespace sotto {
 namespace {
 
-using Handle = std::unique_ptr<sqlite3, int (*)(sqlite3*)>;
+using SnapshotHandle = std::unique_ptr<sqlite3, int (*)(sqlite3*)>;
 
 constexpr int kBusyMs = 5'000;
 constexpr size_t kHeaderBytes = 100;
@@ -23,10 +23,10 @@ constexpr size_t kJournalModeAt = 18;
 // A hostile schema must not keep the check busy forever.
 constexpr int kCheckStepsMax = 1'000'000'000;
 
-Handle Open(const std::string& path, int flags) {
+SnapshotHandle Open(const std::string& path, int flags) {
   sqlite3* db = nullptr;
   const int rc = sqlite3_open_v2(path.c_str(), &db, flags, nullptr);
-  Handle handle(db, &sqlite3_close_v2);
+  SnapshotHandle handle(db, &sqlite3_close_v2);
   if (rc != SQLITE_OK) handle.reset();
   return handle;
 }
@@ -68,8 +68,8 @@ absl::StatusOr<std::string> SnapshotSqlite(const std::string& path, size_t bytes
                       absl::StrCat(path, ": the file is larger than ", bytes_max, " bytes"));
   }
   // A read-only connection would leave journal files behind when no other connection is open.
-  const Handle source = Open(path, SQLITE_OPEN_READWRITE);
-  const Handle copy = Open(":memory:", SQLITE_OPEN_READWRITE);
+  const SnapshotHandle source = Open(path, SQLITE_OPEN_READWRITE);
+  const SnapshotHandle copy = Open(":memory:", SQLITE_OPEN_READWRITE);
   if (source == nullptr || copy == nullptr) return CopyError(path, SQLITE_CANTOPEN);
   sqlite3_busy_timeout(source.get(), kBusyMs);
   sqlite3_backup* backup = sqlite3_backup_init(copy.get(), "main", source.get(), "main");
@@ -93,7 +93,7 @@ absl::StatusOr<std::string> SnapshotSqlite(const std::string& path, size_t bytes
 absl::Status CheckSqliteImage(std::string image) {
   if (image.size() < kHeaderBytes) return Corrupt("it is too short");
   image.replace(kJournalModeAt, 2, "\1\1");  // a database in memory cannot use WAL
-  const Handle db = Open(":memory:", SQLITE_OPEN_READWRITE);
+  const SnapshotHandle db = Open(":memory:", SQLITE_OPEN_READWRITE);
   const auto size = static_cast<sqlite3_int64>(image.size());
   if (db == nullptr ||
       sqlite3_deserialize(db.get(), "main", reinterpret_cast<unsigned char*>(image.data()), size,

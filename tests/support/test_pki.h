@@ -15,8 +15,8 @@
 
 namespace sotto {
 
-// A certificate beyond what crypto/pki/authority.h makes. Signed by `issuer`, or by itself if that is
-// null.
+// A certificate beyond what crypto/pki/authority.h makes. Signed by `issuer`, or by itself if that
+// is null.
 struct OddCertificate {
   const PemPair* issuer = nullptr;
   std::string organization = "edge-prod";

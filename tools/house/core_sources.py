@@ -23,9 +23,6 @@ def _targets_of(root, package):
     found = {}
     folder = os.path.join(root, package)
 
-    def cc_library(name, srcs=(), hdrs=(), deps=(), **_):
-        found[name] = (list(srcs) + list(hdrs), list(deps))
-
     def glob(patterns, exclude=(), **_):
         names = set()
         for pattern in patterns:
@@ -34,8 +31,15 @@ def _targets_of(root, package):
             names.difference_update(_glob.glob(os.path.join(folder, pattern), recursive=True))
         return sorted(os.path.relpath(name, folder) for name in names)
 
-    scope = _Quiet(cc_library=cc_library, glob=glob, load=lambda *a, **k: None,
-                   package=lambda *a, **k: None, select=lambda choices: [])
+    def cc_library(name, srcs=(), hdrs=(), deps=(), **_):
+        found[name] = (list(srcs) + list(hdrs), list(deps))
+
+    def sotto_library(name, files=("**/*.cc", "**/*.h"), exclude=(), deps=(), **_):
+        cc_library(name, srcs=glob(files, exclude), deps=deps)
+
+    scope = _Quiet(cc_library=cc_library, sotto_library=sotto_library, glob=glob,
+                   load=lambda *a, **k: None, package=lambda *a, **k: None,
+                   select=lambda choices: [])
     path = os.path.join(folder, "BUILD.bazel")
     with open(path, encoding="utf-8") as file:
         exec(compile(file.read(), path, "exec"), scope)  # pylint: disable=exec-used

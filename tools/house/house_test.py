@@ -102,7 +102,7 @@ class Includes(unittest.TestCase):
         line = "#include <openssl/evp.h>\n"
         self.assertEqual(messages("crypto/frame/frame_codec.cc", line), [])
         self.assertTrue(messages("gossip/node.cc", line))
-        self.assertTrue(messages("crypto/frame/frame_codec.h", header("crypto/frame/frame_codec.h", line)))
+        self.assertTrue(messages("crypto/keyring.h", header("crypto/keyring.h", line)))
         path = "crypto/openssl_internal.h"
         self.assertEqual(messages(path, header(path, line)), [])
 

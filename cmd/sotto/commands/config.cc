@@ -38,7 +38,7 @@ namespace {
 
 namespace json = boost::json;
 
-struct Flags {
+struct ConfigFlags {
   DefaultConfigParams params;
   std::string cluster;
   std::string bind;
@@ -64,7 +64,7 @@ json::array FindingsJson(const std::vector<ConfigFinding>& findings) {
   return out;
 }
 
-int CheckFile(Context& context, const Flags& flags) {
+int CheckFile(Context& context, const ConfigFlags& flags) {
   const std::vector<ConfigFinding> findings = FindingsOf(context, flags.shallow);
   const json::value envelope = LocalEnvelope("sotto.findings/1", FindingsJson(findings));
   const size_t errors = CountFindings(findings, FindingLevel::kError);
@@ -98,7 +98,7 @@ std::string Shown(const ConfigValue& value) {
   return "\"" + RedactStoreUrl(value.value.substr(1, value.value.size() - 2)) + "\"";
 }
 
-int ShowSettings(Context& context, const Flags& flags) {
+int ShowSettings(Context& context, const ConfigFlags& flags) {
   // Without the file, every value shown would be a default.
   if (const absl::Status readable = LoadSettings(context).status();
       absl::IsPermissionDenied(readable)) {
@@ -182,7 +182,7 @@ std::string CheckLine(const std::string& path) {
   return "sotto --config " + ShellQuote(path) + " config check";
 }
 
-int InitFile(Context& context, Flags flags) {
+int InitFile(Context& context, ConfigFlags flags) {
   if (flags.cluster.empty() || flags.bind.empty()) {
     Complaint complaint{kExitUsage,
                         "USAGE",
@@ -236,7 +236,7 @@ int InitFile(Context& context, Flags flags) {
 
 void AddConfig(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<ConfigFlags>();
   Verb verb = root.Sub("config", "Create, check or show the sottod configuration");
   verb.Example("sotto config init --cluster edge-prod --bind 10.0.3.11:7950",
                "Write a new configuration file")

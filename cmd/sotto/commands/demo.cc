@@ -17,13 +17,13 @@ namespace sotto::cli {
 
 namespace {
 
-struct Flags {
+struct DemoFlags {
   bool once = false;
   bool keep = false;
   std::string sottod;
 };
 
-int Demo(Context& context, const Flags& flags) {
+int Demo(Context& context, const DemoFlags& flags) {
   DemoOptions options;
   options.sottod = flags.sottod;
   if (options.sottod.empty()) {
@@ -51,7 +51,7 @@ int Demo(Context& context, const Flags& flags) {
 }  // namespace
 
 void AddDemo(CLI::App& root, Context& context) {
-  auto flags = std::make_shared<Flags>();
+  auto flags = std::make_shared<DemoFlags>();
   Verb(&root, &context)
       .Sub("demo", "Run a five-node demo cluster on this machine")
       .Details(

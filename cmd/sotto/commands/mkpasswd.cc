@@ -27,7 +27,7 @@ constexpr size_t kPipedBytesMax = 4096;
 constexpr size_t kPasswordLetters = 20;
 constexpr size_t kTokenLetters = 43;  // more than 2^240 of them
 
-struct Flags {
+struct MkpasswdFlags {
   std::string name;
   bool generate = false;
   bool token = false;
@@ -93,7 +93,7 @@ absl::StatusOr<std::string> AskPassword(Context& context, const std::string& nam
                     "the two passwords do not match");
 }
 
-int Make(Context& context, const Flags& flags) {
+int Make(Context& context, const MkpasswdFlags& flags) {
   const size_t letters = flags.token ? kTokenLetters : kPasswordLetters;
   const bool is_drawn = flags.generate || flags.token;
   absl::StatusOr<std::string> secret =
@@ -130,7 +130,7 @@ int Make(Context& context, const Flags& flags) {
 
 void AddMkpasswd(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<MkpasswdFlags>();
   Verb verb = root.Sub("mkpasswd", "Hash a password or create an API token for sotto-web")
                   .Details(
                       "Prints a line to add to sotto-web's configuration file. If standard input "

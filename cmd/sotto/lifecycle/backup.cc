@@ -35,7 +35,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kRetryPause{20};
 
-struct Flags {
+struct BackupFlags {
   std::string file, dir;
 };
 
@@ -160,7 +160,8 @@ std::vector<std::string> NotIncluded(const Config& config) {
   return items;
 }
 
-void Report(Context& context, const Flags& flags, const Config& config, const Archive& archive) {
+void Report(Context& context, const BackupFlags& flags, const Config& config,
+            const Archive& archive) {
   const bool has_ca_key = archive.contains("state/authority/ca.key");
   const std::vector<std::string> missing = NotIncluded(config);
   if (flags.file != "-") {
@@ -178,7 +179,7 @@ void Report(Context& context, const Flags& flags, const Config& config, const Ar
   if (!missing.empty()) context.Note("Back up separately: " + JoinWords(missing) + ".");
 }
 
-absl::Status Backup(Context& context, const Flags& flags) {
+absl::Status Backup(Context& context, const BackupFlags& flags) {
   if (flags.file.empty() || (flags.file == "-" && context.streams().out_is_terminal)) {
     return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
                       "\"sotto backup\" needs a file name, or - with standard output redirected");
@@ -209,7 +210,7 @@ absl::Status Backup(Context& context, const Flags& flags) {
 
 void AddBackup(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<BackupFlags>();
   root.Sub("backup", "Write a consistent backup of this node to one file")
       .Details(
           "sottod can keep running. The file has mode 0600 and is not encrypted. It contains the "

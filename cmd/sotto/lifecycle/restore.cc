@@ -32,7 +32,7 @@
 namespace sotto::cli {
 namespace {
 
-struct Flags {
+struct RestoreFlags {
   std::string file, dir;
   bool no_start = false;
 };
@@ -96,7 +96,8 @@ absl::Status CheckVacant(const HostPlace& place, const RestorePlan& plan) {
                       "`, or restore to another directory with --dir DIR.");
 }
 
-absl::StatusOr<RestorePlan> Prepare(Context& context, const Flags& flags, const HostPlace& place) {
+absl::StatusOr<RestorePlan> Prepare(Context& context, const RestoreFlags& flags,
+                                    const HostPlace& place) {
   SOTTO_RETURN_IF_ERROR(CheckTarget(context, flags.dir, place.socket));
   SOTTO_RETURN_IF_ERROR(CheckSocketPath(place.socket));
   SOTTO_ASSIGN_OR_RETURN(const Archive archive, ReadArchive(context, flags.file));
@@ -108,7 +109,7 @@ absl::StatusOr<RestorePlan> Prepare(Context& context, const Flags& flags, const 
 
 // The checksum does not prove who wrote a backup, and these settings reach beyond the node's files.
 // The database is contacted even with --no-start, by the check of the restored configuration.
-bool ConfirmSettings(Context& context, const Flags& flags, const Config& config) {
+bool ConfirmSettings(Context& context, const RestoreFlags& flags, const Config& config) {
   const Config::Store& store = config.store;
   const std::string& password = store.password_file.empty() ? store.password : store.password_file;
   const bool sends_password = IsServerStore(config) && !password.empty();
@@ -157,7 +158,7 @@ absl::Status WriteFiles(const RestorePlan& plan, const HostPlace& place) {
 }
 
 // The backup may depend on things that this host lacks: a KEK, a password or an address.
-absl::Status Start(Context& context, const Flags& flags, HostPlace place) {
+absl::Status Start(Context& context, const RestoreFlags& flags, HostPlace place) {
   context.flags().config = place.config;
   for (const ConfigFinding& finding : FindingsOf(context, /*shallow=*/false)) {
     if (finding.level != FindingLevel::kError) continue;
@@ -180,7 +181,7 @@ absl::Status Start(Context& context, const Flags& flags, HostPlace place) {
   return StartHost(context, place);
 }
 
-int RunRestore(Context& context, const Flags& flags) {
+int RunRestore(Context& context, const RestoreFlags& flags) {
   const absl::StatusOr<HostPlace> place = DefaultPlace(context, flags.dir);
   if (!place.ok()) return context.Fail(place.status());
   const absl::StatusOr<RestorePlan> plan = Prepare(context, flags, *place);
@@ -215,7 +216,7 @@ int RunRestore(Context& context, const Flags& flags) {
 
 void AddRestore(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<RestoreFlags>();
   root.Sub("restore", "Restore a node from a backup and start it")
       .Details(
           "The original node must not be running. The backup is checked before anything is "

@@ -38,7 +38,7 @@ struct Call {
 
 using Answer = absl::StatusOr<std::string>;
 
-Observer ObserverOf(const AdminBackend& backend) {
+Observer CurrentObserver(const AdminBackend& backend) {
   const DaemonSnapshot snapshot = backend.Look();
   return {snapshot.node, snapshot.unix_ms};
 }
@@ -75,12 +75,12 @@ Answer GetPing(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const PingResult outcome, reverse.value_or(0) != 0
                                                        ? call.backend.ReversePing(name, timeout)
                                                        : call.backend.Ping(name, timeout));
-  return PingJson(ObserverOf(call.backend), name, outcome);
+  return PingJson(CurrentObserver(call.backend), name, outcome);
 }
 
 Answer GetRtt(const Call& call) {
   SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({"a", "b"}));
-  const Observer observer = ObserverOf(call.backend);
+  const Observer observer = CurrentObserver(call.backend);
   const std::string a = call.target.Text("a");
   if (a.empty()) {
     return BadRequest(
@@ -102,7 +102,7 @@ Answer GetReach(const Call& call) {
 Answer PostEvent(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const EventParams params, ParseEventBody(call.request.body));
   SOTTO_RETURN_IF_ERROR(call.backend.SendEvent(params));
-  return EventSentJson(ObserverOf(call.backend), params);
+  return EventSentJson(CurrentObserver(call.backend), params);
 }
 
 Answer GetEvents(const Call& call) {
@@ -113,12 +113,12 @@ Answer GetEvents(const Call& call) {
       std::min<uint64_t>(asked.value_or(EventRing::kCapacity), EventRing::kCapacity);
   const EventRing::Page page =
       since ? call.events.Read(*since, limit) : call.events.ReadLast(limit);
-  return EventsJson(ObserverOf(call.backend), page);
+  return EventsJson(CurrentObserver(call.backend), page);
 }
 
 Answer GetTags(const Call& call) {
   SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({}));
-  return TagsJson(ObserverOf(call.backend), call.backend.Tags());
+  return TagsJson(CurrentObserver(call.backend), call.backend.Tags());
 }
 
 absl::StatusOr<KeyOverview> KeysOf(const Call& call) {
@@ -130,12 +130,12 @@ absl::StatusOr<KeyOverview> KeysOf(const Call& call) {
 
 Answer GetKeys(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys, KeysOf(call));
-  return KeysJson(ObserverOf(call.backend), keys);
+  return KeysJson(CurrentObserver(call.backend), keys);
 }
 
 Answer GetKeyStatus(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys, KeysOf(call));
-  return KeyStatusJson(ObserverOf(call.backend), keys);
+  return KeyStatusJson(CurrentObserver(call.backend), keys);
 }
 
 Answer GetKeyHistory(const Call& call) {
@@ -144,7 +144,7 @@ Answer GetKeyHistory(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(
       const std::vector<KeyEvent> rows,
       call.backend.keys().KeyHistory(std::min<uint64_t>(limit.value_or(100), 10'000)));
-  return KeyHistoryJson(ObserverOf(call.backend), rows);
+  return KeyHistoryJson(CurrentObserver(call.backend), rows);
 }
 
 // Who gave the order, as the history shows it.
@@ -154,35 +154,35 @@ Answer PostKeyPrepare(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(PrepareOrder order, ParsePrepareBody(call.request.body));
   order.actor = ActorOf(call);
   SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().PrepareKey(order));
-  return KeyPrepareJson(ObserverOf(call.backend), outcome);
+  return KeyPrepareJson(CurrentObserver(call.backend), outcome);
 }
 
 Answer PostKeyReplace(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(ReplaceOrder order, ParseReplaceBody(call.request.body));
   order.actor = ActorOf(call);
   SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().ReplaceKey(order));
-  return KeyPrepareJson(ObserverOf(call.backend), outcome);
+  return KeyPrepareJson(CurrentObserver(call.backend), outcome);
 }
 
 Answer PostKeyActivate(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(ActivateOrder order, ParseActivateBody(call.request.body));
   order.actor = ActorOf(call);
   SOTTO_RETURN_IF_ERROR(call.backend.keys().ActivateKey(order));
-  return KeyStepJson("sotto.key_activate/1", ObserverOf(call.backend), order.generation);
+  return KeyStepJson("sotto.key_activate/1", CurrentObserver(call.backend), order.generation);
 }
 
 Answer PostKeyRemove(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(RemoveOrder order, ParseRemoveBody(call.request.body));
   order.actor = ActorOf(call);
   SOTTO_RETURN_IF_ERROR(call.backend.keys().RemoveKey(order));
-  return KeyStepJson("sotto.key_remove/1", ObserverOf(call.backend), order.generation);
+  return KeyStepJson("sotto.key_remove/1", CurrentObserver(call.backend), order.generation);
 }
 
 Answer PostKeyVerify(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const bool repair, ParseVerifyBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyCheck> checks,
                          call.backend.keys().VerifyKeys(repair, ActorOf(call)));
-  return KeyVerifyJson(ObserverOf(call.backend), checks);
+  return KeyVerifyJson(CurrentObserver(call.backend), checks);
 }
 
 Answer GetCerts(const Call& call) {
@@ -192,13 +192,13 @@ Answer GetCerts(const Call& call) {
 
 Answer GetMemberCerts(const Call& call) {
   SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({}));
-  return MemberCertsJson(ObserverOf(call.backend), call.backend.MemberCertificates());
+  return MemberCertsJson(CurrentObserver(call.backend), call.backend.MemberCertificates());
 }
 
 Answer PostJoin(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const JoinBody body, ParseJoinBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const int answered, call.backend.Join(body.contacts, body.timeout));
-  return JoinJson(ObserverOf(call.backend), answered);
+  return JoinJson(CurrentObserver(call.backend), answered);
 }
 
 // What takes the authority's key, or gives the cluster's, is more than admin.group has.
@@ -216,41 +216,41 @@ Answer PostEvict(const Call& call) {
   SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
   SOTTO_ASSIGN_OR_RETURN(const EvictOrder order, ParseEvictBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const EvictOutcome outcome, call.backend.Evict(order));
-  return EvictJson(ObserverOf(call.backend), order.name, outcome);
+  return EvictJson(CurrentObserver(call.backend), order.name, outcome);
 }
 
 Answer PostInvite(const Call& call) {
   SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
   SOTTO_ASSIGN_OR_RETURN(const InviteParams params, ParseInviteBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.Invite(params));
-  return InviteJson(ObserverOf(call.backend), params, token);
+  return InviteJson(CurrentObserver(call.backend), params, token);
 }
 
 Answer GetTokens(const Call& call) {
   SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
   SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({}));
   SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, call.backend.ListTokens());
-  return TokensJson(ObserverOf(call.backend), tokens);
+  return TokensJson(CurrentObserver(call.backend), tokens);
 }
 
 Answer PostTokenRevoke(const Call& call) {
   SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
   SOTTO_ASSIGN_OR_RETURN(const std::string id, ParseTokenIdBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const UnconfirmedIssuers unconfirmed, call.backend.RevokeToken(id));
-  return TokenRevokedJson(ObserverOf(call.backend), id, unconfirmed);
+  return TokenRevokedJson(CurrentObserver(call.backend), id, unconfirmed);
 }
 
 Answer PostInviteEnd(const Call& call) {
   SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
   SOTTO_ASSIGN_OR_RETURN(const size_t ended, call.backend.EndInvitations());
-  return InvitationsEndedJson(ObserverOf(call.backend), ended);
+  return InvitationsEndedJson(CurrentObserver(call.backend), ended);
 }
 
 Answer PostIssuer(const Call& call) {
   SOTTO_RETURN_IF_ERROR(CheckIsOwner(call));
   SOTTO_ASSIGN_OR_RETURN(const std::string name, ParseNameBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const IssuerOutcome outcome, call.backend.AddIssuer(name));
-  return IssuerAddedJson(ObserverOf(call.backend), name, outcome);
+  return IssuerAddedJson(CurrentObserver(call.backend), name, outcome);
 }
 
 absl::StatusOr<CaAdmin*> CaOf(const Call& call) {
@@ -262,54 +262,54 @@ absl::StatusOr<CaAdmin*> CaOf(const Call& call) {
 Answer GetCa(const Call& call) {
   SOTTO_RETURN_IF_ERROR(call.target.CheckQuery({}));
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
-  return CaJson(ObserverOf(call.backend), ca->Status());
+  return CaJson(CurrentObserver(call.backend), ca->Status());
 }
 
 Answer PostCaPrepare(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
   SOTTO_ASSIGN_OR_RETURN(const bool is_compromised, ParseCaPrepareBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Prepare(is_compromised));
-  return CaRecoveryJson(ObserverOf(call.backend), recovery);
+  return CaRecoveryJson(CurrentObserver(call.backend), recovery);
 }
 
 Answer PostCaRotate(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
   SOTTO_ASSIGN_OR_RETURN(const CaRotateOrder order, ParseCaRotateBody(call.request.body));
   SOTTO_RETURN_IF_ERROR(ca->Rotate(order));
-  return CaJson(ObserverOf(call.backend), ca->Status());
+  return CaJson(CurrentObserver(call.backend), ca->Status());
 }
 
 Answer PostCaRecovery(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
   SOTTO_RETURN_IF_ERROR(ParseEmptyBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Recovery());
-  return CaRecoveryJson(ObserverOf(call.backend), recovery);
+  return CaRecoveryJson(CurrentObserver(call.backend), recovery);
 }
 
 Answer PostLeave(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds timeout,
                          ParseTimeoutBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const bool heard, call.backend.Leave(timeout));
-  return LeaveJson(ObserverOf(call.backend), heard);
+  return LeaveJson(CurrentObserver(call.backend), heard);
 }
 
 Answer PostForget(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const std::string name, ParseNameBody(call.request.body));
   SOTTO_RETURN_IF_ERROR(call.backend.Forget(name));
-  return ForgetJson(ObserverOf(call.backend), name);
+  return ForgetJson(CurrentObserver(call.backend), name);
 }
 
 Answer PostTags(const Call& call) {
   SOTTO_ASSIGN_OR_RETURN(const TagsBody body, ParseTagsBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const std::vector<Tag> tags,
                          call.backend.ChangeTags(body.set, body.unset));
-  return TagsJson(ObserverOf(call.backend), tags);
+  return TagsJson(CurrentObserver(call.backend), tags);
 }
 
 Answer PostReload(const Call& call) {
   SOTTO_RETURN_IF_ERROR(ParseEmptyBody(call.request.body));
   SOTTO_ASSIGN_OR_RETURN(const ReloadSummary summary, call.backend.Reload());
-  return ReloadJson(ObserverOf(call.backend), summary);
+  return ReloadJson(CurrentObserver(call.backend), summary);
 }
 
 struct Route {
@@ -506,8 +506,8 @@ std::string QueryReplyEvent(const QueryReply& reply) {
 
 std::string QueryEndEvent(const AdminBackend& backend, const QueryParams& params,
                           const QuerySummary& outcome) {
-  return absl::StrCat("event: summary\ndata: ", QueryEndJson(ObserverOf(backend), params, outcome),
-                      "\n\n");
+  return absl::StrCat(
+      "event: summary\ndata: ", QueryEndJson(CurrentObserver(backend), params, outcome), "\n\n");
 }
 
 ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const EventRing& events,

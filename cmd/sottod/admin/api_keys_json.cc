@@ -17,7 +17,7 @@ namespace json = boost::json;
 constexpr size_t kNamesMax = 4'096;
 constexpr int64_t kRetireAfterMax = int64_t{3650} * 86'400;
 
-json::value TimeOf(int64_t ms) {
+json::value TimeOrNull(int64_t ms) {
   return ms == 0 ? json::value(nullptr) : json::value(Text(UtcMillis(ms)));
 }
 
@@ -72,9 +72,9 @@ json::object KeyJson(const KeyRowView& key, const KeyOverview& keys) {
           {"generation", key.generation},
           {"kek", NullIfEmpty(key.kek)},
           {"frames_sealed", NumberOr(key.frames_sealed)},
-          {"created_at", TimeOf(key.created_ms)},
-          {"activated_at", TimeOf(key.activated_ms)},
-          {"retire_at", TimeOf(key.retire_at_ms)},
+          {"created_at", TimeOrNull(key.created_ms)},
+          {"activated_at", TimeOrNull(key.activated_ms)},
+          {"retire_at", TimeOrNull(key.retire_at_ms)},
           {"actor", NullIfEmpty(key.actor)},
           {"automatic", key.automatic},
           {"held_here", key.held_here},
@@ -160,16 +160,19 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
       in_use = &key;
       active = json::object{{"generation", key.generation},
                             {"id", Text(ToString(key.id))},
-                            {"activated_at", TimeOf(key.activated_ms)}};
+                            {"activated_at", TimeOrNull(key.activated_ms)}};
     } else if (key.state == "prepared" && next.is_null() && in_use == nullptr) {
       // Newest first: one below the active key never comes to be.
-      next = json::object{{"generation", key.generation},         {"id", Text(ToString(key.id))},
-                          {"automatic", key.automatic},           {"actor", NullIfEmpty(key.actor)},
-                          {"created_at", TimeOf(key.created_ms)}, {"kek", NullIfEmpty(key.kek)}};
+      next = json::object{{"generation", key.generation},
+                          {"id", Text(ToString(key.id))},
+                          {"automatic", key.automatic},
+                          {"actor", NullIfEmpty(key.actor)},
+                          {"created_at", TimeOrNull(key.created_ms)},
+                          {"kek", NullIfEmpty(key.kek)}};
     } else if (key.state == "retired") {
       retiring.push_back(json::object{{"generation", key.generation},
                                       {"id", Text(ToString(key.id))},
-                                      {"retire_at", TimeOf(key.retire_at_ms)}});
+                                      {"retire_at", TimeOrNull(key.retire_at_ms)}});
     }
   }
   json::array members;
@@ -191,7 +194,7 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
                                          {"next", std::move(next)},
                                          {"retiring", std::move(retiring)},
                                          {"members", std::move(members)},
-                                         {"next_rotation_at", TimeOf(keys.next_rotation_ms)},
+                                         {"next_rotation_at", TimeOrNull(keys.next_rotation_ms)},
                                          {"retire_after_s", keys.retire_after_s},
                                          {"blocked", ProblemOf(keys.blocked)},
                                          {"remark", ProblemOf(keys.remark)},
@@ -218,7 +221,7 @@ std::string KeyStepJson(std::string_view schema, const Observer& observer, uint6
 std::string KeyHistoryJson(const Observer& observer, const std::vector<KeyEvent>& rows) {
   json::array out;
   for (const KeyEvent& row : rows) {
-    out.push_back(json::object{{"at", TimeOf(row.at_ms)},
+    out.push_back(json::object{{"at", TimeOrNull(row.at_ms)},
                                {"actor", NullIfEmpty(row.actor)},
                                {"action", Text(row.action)},
                                {"generation", row.generation},

@@ -283,7 +283,7 @@ std::optional<int64_t> FirstAuthorityEnd(const std::vector<CertificateSummary>& 
   return first;
 }
 
-void AddCertificates(const std::vector<CertificateSummary>& certificates, Families& out) {
+void AddCertificateMetrics(const std::vector<CertificateSummary>& certificates, Families& out) {
   out.Gauge("sotto_cert_expiry_timestamp_seconds",
             "Expiry time of the node certificate, its CAs and the earliest revocation list, in "
             "seconds since the Unix epoch");
@@ -336,7 +336,7 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
   AddFrames(snapshot.stats, out);
   AddKeys(snapshot, out);
   AddSyncs(snapshot.stats, out);
-  AddCertificates(snapshot.certificates, out);
+  AddCertificateMetrics(snapshot.certificates, out);
   AddHost(snapshot, out);
   out.Gauge("sotto_watch_clients", "Clients connected to this node's event stream")
       .Add({}, watch_clients);

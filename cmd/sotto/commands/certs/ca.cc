@@ -41,7 +41,7 @@ constexpr std::chrono::milliseconds kPoll{200};
 // That is longer than the daemon waits before it retries a failed step.
 constexpr std::chrono::seconds kStuckAfter{7};
 
-struct Flags {
+struct CaFlags {
   std::string recovery;
   std::vector<std::string> lock_out;
   bool compromised = false, restart = false;
@@ -167,7 +167,7 @@ std::string RecoveryLine(const std::string& path) {
   return "The recovery file " + path + " contains the CA key. Move it off this host.";
 }
 
-int RunExport(Context& context, const Flags& flags) {
+int RunExport(Context& context, const CaFlags& flags) {
   const auto client = ClientOf(context);
   if (!client.ok()) return context.Fail(client.status());
   const auto file = ExportRecovery(context, *client, flags.recovery);
@@ -181,7 +181,8 @@ int RunExport(Context& context, const Flags& flags) {
 // ---- rotate -------------------------------------------------------------------------------------
 
 // Starts a replacement, or joins the one that is in progress.
-absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client, const Flags& flags) {
+absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
+                                   const CaFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const json::value status, client.Get("/v1/ca"));
   const json::value& data = Member(status, "data");
   const std::string phase = TextOf(Member(data, "phase"));
@@ -300,7 +301,7 @@ void PrintAfterCompromise(const json::value& data, std::ostream& out) {
       << "  For a stolen host: sotto evict NAME\n";
 }
 
-int PrintFinished(Context& context, json::value envelope, const Flags& flags,
+int PrintFinished(Context& context, json::value envelope, const CaFlags& flags,
                   const RecoveryFile& file) {
   json::value& data = envelope.as_object()["data"];
   data.as_object()["recovery"] = file.path.empty() ? json::value() : json::value(file.path);
@@ -321,7 +322,7 @@ int PrintFinished(Context& context, json::value envelope, const Flags& flags,
   });
 }
 
-int RunRotate(Context& context, const Flags& flags) {
+int RunRotate(Context& context, const CaFlags& flags) {
   if (flags.compromised && !flags.lock_out.empty()) {
     return context.Fail(
         Complaint{kExitUsage, "USAGE",
@@ -357,7 +358,7 @@ int RunRotate(Context& context, const Flags& flags) {
 
 void AddCa(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<CaFlags>();
   const std::string recovery_help =
       "The recovery file to create (default: CLUSTER-ID.recovery, in the directory of the --config "
       "file, or else in your "

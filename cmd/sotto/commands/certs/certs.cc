@@ -51,7 +51,7 @@ struct Found {
   std::optional<int64_t> revoked_unix_s;
 };
 
-json::object Describe(const Found& found) {
+json::object CertificateJson(const Found& found) {
   const Certificate& certificate = *found.certificate;
   const auto identity = certificate.Identity();
   const bool is_node = identity.ok() && identity->role == CertificateRole::kNode;
@@ -181,7 +181,7 @@ int RunList(Context& context, const CertsFlags& flags) {
   for (const Found& one : found) {
     rows.push_back(
         one.certificate != nullptr
-            ? Describe(one)
+            ? CertificateJson(one)
             : json::object{{"file", one.file}, {"use", "unreadable"}, {"state", "unreadable"}});
   }
   json::object envelope = LocalEnvelope("sotto.cert_files/1", std::move(rows));
@@ -247,7 +247,7 @@ int RunShow(Context& context, const CertsFlags& flags) {
   }
   MarkRevoked(context, lists, std::move(authorities), &*found);
   std::vector<json::object> all;
-  for (const Found& one : *found) all.push_back(Describe(one));
+  for (const Found& one : *found) all.push_back(CertificateJson(one));
   json::object first = all.front();
   if (all.size() > 1) first["others"] = json::array(all.begin() + 1, all.end());
   const json::value envelope = LocalEnvelope("sotto.cert/1", std::move(first));

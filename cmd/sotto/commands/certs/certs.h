@@ -63,6 +63,8 @@ int RunCreateCa(Context& context, const CertsFlags& flags);
 int RunIssue(Context& context, const CertsFlags& flags);
 int RunRevoke(Context& context, const CertsFlags& flags);
 
+inline constexpr int64_t kDayS = 86'400;
+
 }  // namespace sotto::cli
 
 #endif  // SOTTO_CMD_SOTTO_COMMANDS_CERTS_CERTS_H_

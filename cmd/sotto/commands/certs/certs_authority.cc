@@ -27,8 +27,6 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr int64_t kDayS = 86'400;
-
 absl::Status MustNotExist(const std::string& path) {
   if (!FileExists(path)) return absl::OkStatus();
   return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
@@ -66,7 +64,8 @@ absl::StatusOr<std::string> ClusterOf(const Certificate& ca) {
                     "the CA's subject \"" + subject + "\" does not contain a cluster name");
 }
 
-std::vector<std::string> FilesOf(DIR* folder, const std::string& path, const std::string& prefix) {
+std::vector<std::string> FilesWithPrefix(DIR* folder, const std::string& path,
+                                         const std::string& prefix) {
   std::vector<std::string> files;
   while (const dirent* entry = folder != nullptr ? readdir(folder) : nullptr) {
     const std::string name = entry->d_name;
@@ -134,13 +133,13 @@ absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir
                    "the directory " + dir + " does not exist, or this user cannot read it"),
         "do", "sotto certs ls --dir PATH");
   }
-  return FilesOf(folder.get(), dir, "");
+  return FilesWithPrefix(folder.get(), dir, "");
 }
 
 std::vector<std::string> FormerCertificates(const std::string& dir, const std::string& name) {
   const std::string path = dir + "/former";
   const Folder folder(opendir(path.c_str()));
-  std::vector<std::string> files = FilesOf(folder.get(), path, name + "-");
+  std::vector<std::string> files = FilesWithPrefix(folder.get(), path, name + "-");
   // NAME-SERIAL.crt: what begins alike may be another node's, gw-1's beside gw's.
   std::erase_if(files, [&](const std::string& file) {
     const std::string_view serial = std::string_view(file).substr(

@@ -27,8 +27,6 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr int64_t kDayS = 86'400;
-
 absl::Status MustBeFree(const CertsFlags& flags, const std::string& name) {
   const std::string stem = flags.dir + "/" + name;
   for (const char* end : {".key", ".crt"}) {

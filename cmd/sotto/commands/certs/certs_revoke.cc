@@ -29,7 +29,6 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr int64_t kDayS = 86'400;
 // The authority's own serials have 32. A shorter text is rather a name with a slip in it.
 constexpr size_t kSerialCharsMin = 16;
 

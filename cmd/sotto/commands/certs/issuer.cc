@@ -26,7 +26,7 @@
 namespace sotto::cli {
 namespace {
 
-struct Flags {
+struct IssuerFlags {
   std::string name, dir = "ca", recovery;
   bool replace = false;
 };
@@ -73,7 +73,7 @@ void SplitRecovery(std::string_view text, PemPair* pair) {
 }
 
 // The authority's two files, or the one of `sotto init`, which holds both.
-absl::Status ReadAuthority(Context& context, const Flags& flags, Authority* authority) {
+absl::Status ReadAuthority(Context& context, const IssuerFlags& flags, Authority* authority) {
   if (flags.recovery.empty()) return LoadAuthority(flags.dir, authority);
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadRecovery(context, flags.recovery));
   PemPair& pair = authority->pem.pair;
@@ -105,7 +105,7 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
       "if this is a new CA, first add it to " + config.tls.ca + " on every host and reload them");
 }
 
-absl::Status Install(Context& context, const Config& config, const Flags& flags) {
+absl::Status Install(Context& context, const Config& config, const IssuerFlags& flags) {
   Authority authority;
   SOTTO_RETURN_IF_ERROR(ReadAuthority(context, flags, &authority));
   SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));
@@ -125,7 +125,7 @@ absl::StatusOr<boost::json::value> PostIssuer(Context& context, const std::strin
   return client.Post("/v1/issuers", boost::json::object{{"name", name}});
 }
 
-int RunAddThisNode(Context& context, const Flags& flags) {
+int RunAddThisNode(Context& context, const IssuerFlags& flags) {
   const absl::StatusOr<Config> config = LoadSettings(context);
   if (!config.ok()) return context.Fail(config.status());
   const absl::Status status = Install(context, *config, flags);
@@ -143,8 +143,8 @@ int RunAddThisNode(Context& context, const Flags& flags) {
   return exit;
 }
 
-int RunAddMember(Context& context, const Flags& flags) {
-  if (!flags.recovery.empty() || flags.dir != Flags().dir) {
+int RunAddMember(Context& context, const IssuerFlags& flags) {
+  if (!flags.recovery.empty() || flags.dir != IssuerFlags().dir) {
     Complaint complaint{
         kExitUsage, "USAGE", "NAME cannot be combined with --recovery or --ca-dir", {}};
     return context.Fail(
@@ -171,7 +171,7 @@ int RunAddMember(Context& context, const Flags& flags) {
 
 void AddIssuerVerbs(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<IssuerFlags>();
   Verb issuer = root.Sub("issuer", "Manage the members that hold the CA key");
   issuer.Example("sotto issuer add gw-2", "On an issuer: make gw-2 a second issuer");
   issuer.Sub("add", "Give a member the CA key, so that it can renew certificates, invite and evict")

@@ -109,7 +109,7 @@ absl::StatusOr<Limits> ParseLimits(const std::string& flag, const std::string& t
   return limits;
 }
 
-struct Flags {
+struct CheckFlags {
   std::string members_min, key_max_age, cert_within;
 };
 
@@ -117,7 +117,7 @@ struct Thresholds {
   Limits members, key_age, certificate;
 };
 
-absl::StatusOr<Thresholds> ParseThresholds(const Flags& flags) {
+absl::StatusOr<Thresholds> ParseThresholds(const CheckFlags& flags) {
   Thresholds out;
   SOTTO_ASSIGN_OR_RETURN(out.members,
                          ParseLimits("--members-min", flags.members_min, true, ParseMembers));
@@ -257,7 +257,7 @@ int TellFailure(Context& context, State state, const Complaint& complaint) {
   return report.Print(context, advice.empty() ? "sotto explain " + complaint.code : advice);
 }
 
-int RunCheck(Context& context, const Flags& flags) {
+int RunCheck(Context& context, const CheckFlags& flags) {
   const auto thresholds = ParseThresholds(flags);
   if (!thresholds.ok()) return FailCheck(context, ComplaintOf(thresholds.status()));
   auto client = context.Client();
@@ -295,7 +295,7 @@ int FailCheck(Context& context, const Complaint& complaint) {
 
 void AddCheck(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<CheckFlags>();
   Verb verb = root.Sub("check", "Run a health check for Nagios or Icinga")
                   .Details(
                       "Prints one line with performance data. The exit status is 0 for OK, 1 for "

@@ -18,7 +18,7 @@
 namespace sotto::cli {
 namespace {
 
-struct Flags {
+struct DashboardFlags {
   std::vector<std::string> sockets;
   bool no_open = false;
 };
@@ -27,7 +27,7 @@ bool HasDesktop() {
   return std::getenv("DISPLAY") != nullptr || std::getenv("WAYLAND_DISPLAY") != nullptr;
 }
 
-int Show(Context& context, const Flags& flags) {
+int Show(Context& context, const DashboardFlags& flags) {
   std::vector<std::string> sockets = flags.sockets;
   if (sockets.empty()) {
     const absl::StatusOr<std::string> socket = context.SocketPath();
@@ -63,7 +63,7 @@ int Show(Context& context, const Flags& flags) {
 
 void AddDashboard(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<DashboardFlags>();
   Verb verb = root.Sub("dashboard", "Open a read-only web UI for the cluster")
                   .Details(
                       "Serves the web UI on 127.0.0.1 until you press Ctrl-C, and prints a "

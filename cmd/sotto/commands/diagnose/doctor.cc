@@ -329,7 +329,7 @@ class Doctor {
 };
 
 // A daemon that cannot be asked is one failure. The remaining checks that need it are skipped.
-Finding RunCheck(const Check& check, bool* is_daemon_lost) {
+Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
   const bool needs_daemon = check.name != std::string_view("clock");
   if (*is_daemon_lost && needs_daemon) return {Level::kSkipped, "needs an answer from sottod", {}};
   Finding finding = check.look();
@@ -363,7 +363,7 @@ int Examine(Context& context, const std::string& only) {
         ("," + only + ",").find("," + std::string(check.name) + ",") == std::string::npos) {
       continue;
     }
-    const Finding finding = RunCheck(check, &is_daemon_lost);
+    const Finding finding = RunDoctorCheck(check, &is_daemon_lost);
     failures += finding.level == Level::kFailure;
     warnings += finding.level == Level::kWarning;
     rows.push_back(

@@ -34,7 +34,7 @@ using Clock = std::chrono::steady_clock;
 constexpr size_t kNotesMax = 4;
 constexpr size_t kEventsMax = 5;
 
-struct Flags {
+struct TopFlags {
   double interval_s = 1;
   bool end_with_daemon = false;
 };
@@ -218,7 +218,7 @@ int PrintOnce(Context& context, const Look& look) {
 // The screen until q. While sottod is away the last look stays, under a line that says so.
 class Screen {
  public:
-  Screen(Context& context, ApiClient client, const Flags& flags, Look first)
+  Screen(Context& context, ApiClient client, const TopFlags& flags, Look first)
       : context_(context), client_(std::move(client)), flags_(flags), look_(std::move(first)) {}
 
   int Run() {
@@ -279,7 +279,7 @@ class Screen {
 
   Context& context_;
   ApiClient client_;
-  const Flags& flags_;
+  const TopFlags& flags_;
   const double timeout_s_ = client_.timeout_s();
   std::optional<Look> before_;
   Look look_;
@@ -287,7 +287,7 @@ class Screen {
   absl::Status failure_;
 };
 
-int RunTop(Context& context, const Flags& flags) {
+int RunTop(Context& context, const TopFlags& flags) {
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   auto look = TakeLook(*client);
@@ -309,7 +309,7 @@ int RunTop(Context& context, const Flags& flags) {
 
 void AddTop(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<TopFlags>();
   Verb verb = root.Sub("top", "Show a live view of members, health and traffic")
                   .Details(
                       "Suspect and dead members are listed first. \"slowdown\" rises from 0 to 8 "

@@ -24,11 +24,11 @@ namespace {
 
 namespace json = boost::json;
 
-struct Flags {
+struct KekFlags {
   std::string to;
 };
 
-absl::StatusOr<KekRef> GenerateTo(const std::string& file) {
+absl::StatusOr<KekRef> GenerateKekFile(const std::string& file) {
   SOTTO_ASSIGN_OR_RETURN(std::string text, GenerateKeyText(Kek::kKeyBytes));
   absl::StatusOr<KekRef> kek = ParseKekText(text);
   std::string line;
@@ -41,13 +41,13 @@ absl::StatusOr<KekRef> GenerateTo(const std::string& file) {
   return kek;
 }
 
-int Generate(Context& context, const Flags& flags) {
+int Generate(Context& context, const KekFlags& flags) {
   if (flags.to.empty() || flags.to == "-") {
     Complaint complaint{kExitUsage, "USAGE", "\"sotto kek generate\" needs --to FILE", {}};
     complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
     return context.Fail(complaint.Add("do", "sotto kek generate --to /etc/sotto/kek"));
   }
-  const auto kek = GenerateTo(flags.to);
+  const auto kek = GenerateKekFile(flags.to);
   if (!kek.ok()) return context.Fail(kek.status());
   const std::string id = ToString((*kek)->id());
   const json::value envelope = LocalEnvelope("sotto.kek/1", {{"id", id}, {"file", flags.to}});
@@ -63,7 +63,7 @@ int Generate(Context& context, const Flags& flags) {
 
 void AddKek(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<KekFlags>();
   Verb verb = root.Sub("kek", "Manage the key-encryption key (KEK)")
                   .Details(
                       "The KEK encrypts the cluster key in the database. Without a KEK, the "

@@ -34,7 +34,7 @@ namespace json = boost::json;
 constexpr double kLookSeconds = 10;
 constexpr double kRekeySeconds = 60;
 
-struct Flags {
+struct KekStoreFlags {
   StoreFlags store;
   std::string backup, rollback;
   std::vector<std::string> skip;
@@ -52,7 +52,7 @@ struct Looked {
   KekSurvey survey;
 };
 
-absl::StatusOr<Looked> Look(const Context& context, const Flags& flags) {
+absl::StatusOr<Looked> Look(const Context& context, const KekStoreFlags& flags) {
   Looked out;
   SOTTO_ASSIGN_OR_RETURN(out.target, StoreTargetOf(context, flags.store));
   // Whatever the configuration allows: a look makes nothing.
@@ -139,7 +139,7 @@ void SayWhatToDo(Context& context, const KekSurvey& survey, bool is_lacked = fal
   }
 }
 
-int RunList(Context& context, const Flags& flags) {
+int RunList(Context& context, const KekStoreFlags& flags) {
   const auto looked = Look(context, flags);
   if (!looked.ok()) return context.Fail(looked.status());
   const json::value envelope = LocalEnvelope("sotto.keks/1", RowsOf(looked->survey));
@@ -205,7 +205,7 @@ void PrintCheck(std::ostream& out, const KekSurvey& survey, const json::array& r
   }
 }
 
-int RunCheck(Context& context, const Flags& flags) {
+int RunCheck(Context& context, const KekStoreFlags& flags) {
   const auto looked = Look(context, flags);
   if (!looked.ok()) return context.Fail(looked.status());
   const auto holders = KekHolders::Ask(context, looked->target.cluster);
@@ -241,7 +241,7 @@ int RunCheck(Context& context, const Flags& flags) {
   return holders && !holders->Silent().empty() ? kExitPartial : kExitOk;
 }
 
-absl::StatusOr<RekeyReport> Change(Context& context, const Flags& flags,
+absl::StatusOr<RekeyReport> Change(Context& context, const KekStoreFlags& flags,
                                    const StoreTarget& target) {
   SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
   const std::string& file = flags.rollback.empty() ? flags.backup : flags.rollback;
@@ -273,7 +273,8 @@ absl::StatusOr<RekeyReport> Change(Context& context, const Flags& flags,
   return flags.rollback.empty() ? RekeyStore(*database, params) : RollBackStore(*database, params);
 }
 
-std::string SentenceOf(const Flags& flags, const StoreTarget& target, const RekeyReport& report) {
+std::string SentenceOf(const KekStoreFlags& flags, const StoreTarget& target,
+                       const RekeyReport& report) {
   const std::string count = Plural(report.changed, "value");
   const std::string rest = report.as_they_were == 0
                                ? ""
@@ -285,7 +286,7 @@ std::string SentenceOf(const Flags& flags, const StoreTarget& target, const Reke
          ToString(target.policy.keks->active()->id()) + rest;
 }
 
-int RunRekey(Context& context, const Flags& flags) {
+int RunRekey(Context& context, const KekStoreFlags& flags) {
   if (!flags.backup.empty() && !flags.rollback.empty()) {
     Complaint complaint{kExitUsage, "USAGE", "--backup and --rollback cannot be used together", {}};
     return context.Fail(complaint.Add("do", "Pass either --backup FILE or --rollback FILE."));
@@ -341,7 +342,7 @@ Verb& AddStoreFlags(Verb& verb, StoreFlags* flags) {
 
 void AddKekStoreVerbs(Verb& kek) {
   Context& context = kek.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<KekStoreFlags>();
   Verb list =
       kek.Sub("ls", "List key-encryption keys and the cluster keys that each one encrypts")
           .Details(

@@ -8,7 +8,7 @@
 namespace sotto::cli {
 namespace {
 
-constexpr size_t kNamesMax = 8;
+constexpr size_t kCutOffNamesMax = 8;
 
 bool Has(const KeyHolder& member, const KeyStatus& status, const std::string& id) {
   if (member.held_id == id || member.sealing_id == id) return true;
@@ -44,7 +44,7 @@ std::vector<std::string> CutOffBy(const Context& context, const StoreTarget& tar
 
 std::string CutOffText(const std::vector<std::string>& names, const std::string& id) {
   const std::string who =
-      names.size() > kNamesMax ? Plural(names.size(), "live member") : JoinWords(names);
+      names.size() > kCutOffNamesMax ? Plural(names.size(), "live member") : JoinWords(names);
   return "this host cannot communicate with " + who + ", which " +
          (names.size() == 1 ? "does" : "do") + " not have key " + id;
 }

@@ -34,7 +34,7 @@ namespace {
 
 namespace json = boost::json;
 
-struct Flags {
+struct KeysFilesFlags {
   std::string to, from;
   StoreFlags store;
   std::string bits = "256";
@@ -62,7 +62,7 @@ absl::Status WriteKeyFile(const std::string& path, const SecretText& secret) {
   return AtomicCreate(path, line.text, 0600);
 }
 
-absl::StatusOr<ClusterKeyRef> GenerateTo(const Flags& flags, const std::string& cluster) {
+absl::StatusOr<ClusterKeyRef> GenerateTo(const KeysFilesFlags& flags, const std::string& cluster) {
   const size_t bytes = flags.bits == "128" ? 16 : flags.bits == "192" ? 24 : 32;
   // Chance makes a text that could be taken for hex, or bytes that look weak, about never; drawing
   // again costs nothing.
@@ -84,7 +84,7 @@ int FailWithoutFile(Context& context, const std::string& verb) {
   return context.Fail(complaint.Add("do", "sotto keys " + verb + " --to cluster.key"));
 }
 
-int GenerateKey(Context& context, const Flags& flags) {
+int GenerateKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "generate");
   const auto cluster =
       ClusterOf(context, flags.store.cluster, "the key's fingerprint depends on the cluster name");
@@ -168,8 +168,9 @@ absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context) {
 }
 
 // The host gives up its own key for that of the others.
-absl::StatusOr<StoredKey> ReplaceKey(Context& context, const Flags& flags, UsedStore& store,
-                                     const ClusterKeyRef& key, const StoreTarget& target) {
+absl::StatusOr<StoredKey> ReplaceKey(Context& context, const KeysFilesFlags& flags,
+                                     UsedStore& store, const ClusterKeyRef& key,
+                                     const StoreTarget& target) {
   const KeyRow* same = store.rows.Find(key->id());
   const bool was_removed = same != nullptr && same->state == KeyState::kRemoved;
   std::unique_ptr<NodeState> memory;
@@ -187,8 +188,8 @@ absl::StatusOr<StoredKey> ReplaceKey(Context& context, const Flags& flags, UsedS
 
 // Before a key is given up that living members use: they would not understand this host any more.
 // Whoever has `deleted` its row has decided already, and is only told.
-absl::Status ConsentToReplace(Context& context, const Flags& flags, const StoreTarget& target,
-                              const std::string& id, bool deleted) {
+absl::Status ConsentToReplace(Context& context, const KeysFilesFlags& flags,
+                              const StoreTarget& target, const std::string& id, bool deleted) {
   const std::vector<std::string> names = CutOffBy(context, target, id);
   if (names.empty()) return absl::OkStatus();
   const std::string text = CutOffText(names, id);
@@ -210,7 +211,8 @@ absl::Status ConsentToReplace(Context& context, const Flags& flags, const StoreT
   return absl::OkStatus();
 }
 
-absl::StatusOr<StoredKey> Import(Context& context, const Flags& flags, const StoreTarget& target) {
+absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
+                                 const StoreTarget& target) {
   SecretText secret;
   SOTTO_RETURN_IF_ERROR(ReadKeyText(context, flags.from, &secret));
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
@@ -239,7 +241,7 @@ absl::StatusOr<StoredKey> Import(Context& context, const Flags& flags, const Sto
 
 // The next key of a running cluster whose hosts share no database: it lies beside the
 // one in use until `sotto keys activate`.
-absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const Flags& flags,
+absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const KeysFilesFlags& flags,
                                                   const StoreTarget& target) {
   SecretText secret;
   SOTTO_RETURN_IF_ERROR(ReadKeyText(context, flags.from, &secret));
@@ -257,13 +259,13 @@ absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const Flags&
 }
 
 // The end of an import: nothing needs the file here any more.
-void TellToRemove(Context& context, const Flags& flags, const std::string& until) {
+void TellToRemove(Context& context, const KeysFilesFlags& flags, const std::string& until) {
   if (flags.from == "-") return;
   context.Note("The file still contains the key. Once " + until + ", delete it: shred -u " +
                ShellQuote(flags.from));
 }
 
-int ImportKeyPrepared(Context& context, const Flags& flags, const StoreTarget& target) {
+int ImportKeyPrepared(Context& context, const KeysFilesFlags& flags, const StoreTarget& target) {
   const auto prepared = ImportPrepared(context, flags, target);
   if (!prepared.ok()) return context.Fail(prepared.status());
   const std::string id = ToString(prepared->id);
@@ -284,7 +286,7 @@ int ImportKeyPrepared(Context& context, const Flags& flags, const StoreTarget& t
   return exit;
 }
 
-int ImportKey(Context& context, const Flags& flags) {
+int ImportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.from.empty()) {
     Complaint complaint{
         kExitUsage, "USAGE", "\"sotto keys import\" needs --from FILE, or --from -", {}};
@@ -337,7 +339,7 @@ absl::StatusOr<ClusterKeyRef> KeyInUse(const StoreTarget& target) {
   return stored.key;
 }
 
-int ExportKey(Context& context, const Flags& flags) {
+int ExportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "export");
   auto target = StoreTargetOf(context, flags.store);
   if (!target.ok()) return context.Fail(target.status());
@@ -364,7 +366,7 @@ int ExportKey(Context& context, const Flags& flags) {
   return exit;
 }
 
-void AddStoreFlags(Verb& verb, Flags* flags) {
+void AddKeyStoreFlags(Verb& verb, KeysFilesFlags* flags) {
   verb.Text("--store", &flags->store.store, "URL",
             "Database URL (default: store.url in the configuration)")
       .Text("--password-file", &flags->store.password_file, "FILE",
@@ -377,7 +379,7 @@ void AddStoreFlags(Verb& verb, Flags* flags) {
 
 void AddKeysFiles(Verb& keys) {
   Context& context = keys.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<KeysFilesFlags>();
   keys.Sub("generate", "Write a new cluster key to a file and print its fingerprint")
       .Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)")
       .Choice("--bits", &flags->bits, {"128", "192", "256"},
@@ -391,7 +393,7 @@ void AddKeysFiles(Verb& keys) {
                    .Details("An existing key is not overwritten unless you pass --replace.");
   bring.Text("--from", &flags->from, "FILE",
              "File that contains the key; - reads standard input (required)");
-  AddStoreFlags(bring, flags.get());
+  AddKeyStoreFlags(bring, flags.get());
   bring
       .Text("--kek", &flags->store.kek, "SOURCE",
             "Source of the key-encryption key that encrypts the stored key (default: "
@@ -409,7 +411,7 @@ void AddKeysFiles(Verb& keys) {
   Verb copy =
       keys.Sub("export", "Write the active cluster key to a file, to import on another host");
   copy.Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)");
-  AddStoreFlags(copy, flags.get());
+  AddKeyStoreFlags(copy, flags.get());
   copy.Text("--kek", &flags->store.kek, "SOURCE",
             "Source of the key-encryption key that decrypts the stored key (default: "
             "encryption.kek in the configuration)")

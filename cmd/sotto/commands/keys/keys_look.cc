@@ -18,10 +18,6 @@ namespace {
 
 namespace json = boost::json;
 
-// The daemon asks members for 2 s and its database for 5 s.
-constexpr double kLookTimeoutS = 10;
-constexpr size_t kNamesMax = 4;
-
 std::string Upper(std::string text) {
   for (char& c : text) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
   return text;
@@ -61,7 +57,7 @@ std::string MissingText(const json::value& row, bool heard) {
   }
   const std::string head = heard ? "missing on: " : "may be missing on: ";
   for (size_t i = 0; i < missing.size(); ++i) {
-    if (i + 1 >= kNamesMax && missing.size() > kNamesMax) {
+    if (i + 1 >= kHolderNamesMax && missing.size() > kHolderNamesMax) {
       return text + " and " + std::to_string(missing.size() - i) + " more";
     }
     const std::string trouble = TextOf(Member(missing[i], "trouble"));

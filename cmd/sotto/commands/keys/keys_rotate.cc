@@ -27,7 +27,7 @@ namespace json = boost::json;
 
 constexpr double kTimeoutS = 60;
 
-struct Flags {
+struct KeysRotateFlags {
   std::vector<std::string> skip;
   std::vector<std::string> lock_out;
   std::string retire_after;
@@ -35,7 +35,7 @@ struct Flags {
   bool dry_run = false;
 };
 
-std::vector<std::string> NamesOf(const RotationProgress& progress, NodeProgress::Kind kind) {
+std::vector<std::string> NamesOfKind(const RotationProgress& progress, NodeProgress::Kind kind) {
   std::vector<std::string> names;
   for (const NodeProgress* node : progress.Of(kind)) names.push_back(node->member.name);
   return names;
@@ -76,9 +76,9 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
       resumes ? status->next.generation
               : std::max(status->active.generation, status->next.generation) + 1;
   const RotationProgress progress = ProgressOf(*status, Step::kSpread, generation, order.skip);
-  const std::vector<std::string> absent = NamesOf(progress, NodeProgress::Kind::kAbsent);
-  const std::vector<std::string> waiting = NamesOf(progress, NodeProgress::Kind::kWaiting);
-  const std::vector<std::string> skipped = NamesOf(progress, NodeProgress::Kind::kSkipped);
+  const std::vector<std::string> absent = NamesOfKind(progress, NodeProgress::Kind::kAbsent);
+  const std::vector<std::string> waiting = NamesOfKind(progress, NodeProgress::Kind::kWaiting);
+  const std::vector<std::string> skipped = NamesOfKind(progress, NodeProgress::Kind::kSkipped);
   std::vector<std::string> lacking = absent;
   lacking.insert(lacking.end(), skipped.begin(), skipped.end());
   const std::string obstacle = ObstacleOf(*status);
@@ -137,7 +137,7 @@ int Finish(Context& context, const RotationRecord& record, const RotationOrder& 
                    DoneText(record));
 }
 
-int RunRotate(Context& context, const Flags& flags) {
+int RunRotate(Context& context, const KeysRotateFlags& flags) {
   const auto retire_after = ParseRetireAfter(flags.retire_after);
   if (!retire_after.ok()) return context.Fail(retire_after.status());
   absl::Status named = CheckMemberWords(flags.skip);
@@ -193,7 +193,7 @@ int RotateToNewKey(Context& context) {
 
 void AddKeysRotate(Verb& keys) {
   Context& context = keys.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<KeysRotateFlags>();
   keys.Sub("rotate", "Change the cluster key while the cluster runs")
       .List("--skip", &flags->skip, "MEMBER",
             "Switch to the new key without waiting for MEMBER to receive it; can be repeated")

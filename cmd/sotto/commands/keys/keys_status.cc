@@ -27,10 +27,7 @@ namespace {
 
 namespace json = boost::json;
 
-// The daemon asks members for 2 s and its database for 5 s.
-constexpr double kLookTimeoutS = 10;
 constexpr double kPollInterval = 0.5;
-constexpr size_t kNamesMax = 4;
 
 // Whether this store has the key.
 bool IsHere(const KeyStatus& status, const std::string& id) {
@@ -96,7 +93,7 @@ std::string OtherStoresText(const KeyStatus& status) {
   if (!status.store_ok || names.empty()) return "";
   const bool is_one = names.size() == 1;
   const std::string who =
-      names.size() > kNamesMax ? Plural(names.size(), "member") : JoinWords(names);
+      names.size() > kHolderNamesMax ? Plural(names.size(), "member") : JoinWords(names);
   return who + (is_one ? " uses a separate database" : " use separate databases") +
          ". Generation numbers refer to this node's database. Keys are compared by fingerprint";
 }
@@ -180,9 +177,9 @@ std::vector<std::string> Pending(const KeyStatus& status) {
     for (const NodeProgress* node : progress.Of(NodeProgress::Kind::kWaiting)) {
       names.push_back(node->member.name);
     }
-    if (names.size() > kNamesMax) {
-      const size_t rest = names.size() - kNamesMax;
-      names.resize(kNamesMax);
+    if (names.size() > kHolderNamesMax) {
+      const size_t rest = names.size() - kHolderNamesMax;
+      names.resize(kHolderNamesMax);
       names.push_back(std::to_string(rest) + " more");
     }
     if (!names.empty()) {

@@ -29,9 +29,8 @@ namespace {
 namespace json = boost::json;
 
 constexpr double kStepTimeoutS = 15;  // the daemon waits 5 s for its database, more than once
-constexpr size_t kNamesMax = 4;
 
-struct Flags {
+struct KeysStepsFlags {
   std::string key, retire_after;
   std::vector<std::string> skip, lock_out;
 };
@@ -109,13 +108,13 @@ std::vector<std::string> NamesOf(const std::vector<KeyHolder>& members) {
 std::vector<std::string> NamesWhere(const ApiClient& client,
                                     const std::function<bool(const KeyHolder&)>& where) {
   std::vector<std::string> names = NamesOf(MembersWhere(client, where));
-  if (names.size() > kNamesMax) names.clear();
+  if (names.size() > kHolderNamesMax) names.clear();
   return names;
 }
 
 // "gw-2 and gw-3"; where they are many, how many.
 std::string Who(const std::vector<std::string>& names) {
-  return names.size() > kNamesMax ? Plural(names.size(), "member") : JoinWords(names);
+  return names.size() > kHolderNamesMax ? Plural(names.size(), "member") : JoinWords(names);
 }
 
 void ReplaceDo(Complaint* complaint, const std::vector<std::string>& lines) {
@@ -140,7 +139,7 @@ void TellWhoLacksIt(Context& context, const ApiClient& client, uint64_t generati
       "here, then `sotto keys import --prepared --from FILE` on that host.");
 }
 
-int ActivateRefused(Context& context, const ApiClient& client, const Flags& flags,
+int ActivateRefused(Context& context, const ApiClient& client, const KeysStepsFlags& flags,
                     uint64_t generation, const absl::Status& status) {
   Complaint complaint = ComplaintOf(status);
   if (complaint.code == "KEY_NOT_SPREAD") {
@@ -158,7 +157,7 @@ int ActivateRefused(Context& context, const ApiClient& client, const Flags& flag
       return context.Fail(complaint);
     }
     std::vector<std::string> lacking = NamesOf(members);
-    if (lacking.size() > kNamesMax) lacking.clear();
+    if (lacking.size() > kHolderNamesMax) lacking.clear();
     std::vector<std::string> lines = {
         "run `sotto keys status --wait`, then run this command again"};
     if (!lacking.empty()) {
@@ -175,7 +174,7 @@ int ActivateRefused(Context& context, const ApiClient& client, const Flags& flag
   return context.Fail(complaint);
 }
 
-int RunActivate(Context& context, const Flags& flags) {
+int RunActivate(Context& context, const KeysStepsFlags& flags) {
   const auto retire_after = ParseRetireAfter(flags.retire_after);
   if (!retire_after.ok()) return context.Fail(retire_after.status());
   const absl::Status named = CheckMemberWords(flags.skip);
@@ -198,7 +197,7 @@ int RunActivate(Context& context, const Flags& flags) {
   return exit;
 }
 
-int RemoveRefused(Context& context, const ApiClient& client, const Flags& flags,
+int RemoveRefused(Context& context, const ApiClient& client, const KeysStepsFlags& flags,
                   uint64_t generation, const absl::Status& status) {
   Complaint complaint = ComplaintOf(status);
   if (complaint.code == "KEY_STILL_NEEDED") {
@@ -223,7 +222,7 @@ int RemoveRefused(Context& context, const ApiClient& client, const Flags& flags,
   return context.Fail(complaint);
 }
 
-int RunRemove(Context& context, const Flags& flags) {
+int RunRemove(Context& context, const KeysStepsFlags& flags) {
   const absl::Status named = CheckMemberWords(flags.lock_out);
   if (!named.ok()) return context.Fail(named);
   const auto client = StepClient(context);
@@ -281,7 +280,7 @@ void AddKeysPrepare(Verb& keys) {
 
 void AddKeysActivate(Verb& keys) {
   Context& context = keys.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<KeysStepsFlags>();
   keys.Sub("activate", "Make all members encrypt with a prepared key (step 3 of a manual rotation)")
       .Word("GEN", &flags->key, true,
             "The key's generation number or fingerprint, as `sotto keys ls` shows them")
@@ -298,7 +297,7 @@ void AddKeysActivate(Verb& keys) {
 
 void AddKeysRemove(Verb& keys) {
   Context& context = keys.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<KeysStepsFlags>();
   keys.Sub("remove", "Destroy a retired key on every member, or abandon a prepared key")
       .Word("GEN", &flags->key, true,
             "The key's generation number or fingerprint, as `sotto keys ls` shows them")

@@ -29,7 +29,7 @@ namespace json = boost::json;
 
 constexpr double kCopySeconds = 60;
 
-struct Flags {
+struct StoreCommandFlags {
   std::string from, to, password_from, password_to, cluster;
 };
 
@@ -64,8 +64,9 @@ struct Copied {
   StoreCopyReport report;
 };
 
-absl::StatusOr<Copied> Copy(Context& context, const Flags& flags, const std::string& cluster,
-                            const std::string& from, const std::string& to) {
+absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
+                            const std::string& cluster, const std::string& from,
+                            const std::string& to) {
   const auto limit =
       std::chrono::milliseconds(static_cast<int64_t>(context.TimeoutOr(kCopySeconds) * 1000));
   SOTTO_ASSIGN_OR_RETURN(const auto source,
@@ -84,7 +85,7 @@ absl::StatusOr<Copied> Copy(Context& context, const Flags& flags, const std::str
   return Copied{source->display_url(), target->display_url(), std::move(report)};
 }
 
-int RunCopy(Context& context, const Flags& flags) {
+int RunCopy(Context& context, const StoreCommandFlags& flags) {
   if (flags.from.empty() || flags.to.empty()) {
     Complaint complaint{
         kExitUsage, "USAGE", "\"sotto store copy\" needs --from URL and --to URL", {}};
@@ -150,7 +151,7 @@ int PrintSchema(Context& context, const std::string& given) {
 
 void AddStore(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<StoreCommandFlags>();
   Verb verb = root.Sub("store", "Copy or prepare the database that stores the cluster keys");
   verb.Example(
       "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to postgres://sotto@db/app",

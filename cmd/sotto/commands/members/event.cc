@@ -15,14 +15,14 @@
 namespace sotto::cli {
 namespace {
 
-struct Flags {
+struct EventFlags {
   std::string name;
   std::string payload;
   std::string file;
   bool no_coalesce = false;
 };
 
-int RunEvent(Context& context, const Flags& flags) {
+int RunEvent(Context& context, const EventFlags& flags) {
   const auto payload = ReadPayload(context, flags.payload, flags.file);
   if (!payload.ok()) return context.Fail(payload.status());
   const auto client = context.Client();
@@ -41,7 +41,7 @@ int RunEvent(Context& context, const Flags& flags) {
 
 void AddEvent(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<EventFlags>();
   Verb verb =
       root.Sub("event", "Send a user event to all members")
           .Details("Each member runs its matching handlers and shows the event in `sotto watch`.");

@@ -29,7 +29,7 @@ namespace json = boost::json;
 constexpr int64_t kPageEvents = 1000;
 constexpr int64_t kRingEvents = 10'000;
 
-struct Flags {
+struct EventsFlags {
   std::string since;
   bool follow = false;
   int64_t last = 50;
@@ -92,7 +92,8 @@ absl::StatusOr<json::value> FetchFrom(const ApiClient& client, uint64_t seq) {
   return whole;
 }
 
-absl::StatusOr<json::value> Fetch(const ApiClient& client, const Flags& flags, const Since& since) {
+absl::StatusOr<json::value> Fetch(const ApiClient& client, const EventsFlags& flags,
+                                  const Since& since) {
   if (since.seq.has_value()) return FetchFrom(client, *since.seq);
   const int64_t limit = since.age_s.has_value() ? kRingEvents : std::max<int64_t>(flags.last, 1);
   SOTTO_ASSIGN_OR_RETURN(json::value envelope,
@@ -157,7 +158,8 @@ void PrintFollowed(Context& context, const json::value& event) {
   }
 }
 
-int Follow(Context& context, const ApiClient& client, const Flags& flags, const Since& since) {
+int Follow(Context& context, const ApiClient& client, const EventsFlags& flags,
+           const Since& since) {
   const auto past = Fetch(client, flags, since);
   if (!past.ok()) return context.Fail(past.status());
   for (const json::value& event : ArrayOf(Member(*past, "data"))) PrintFollowed(context, event);
@@ -180,7 +182,7 @@ int Follow(Context& context, const ApiClient& client, const Flags& flags, const 
   return status.ok() ? kExitOk : context.Fail(status);
 }
 
-int RunEvents(Context& context, const Flags& flags) {
+int RunEvents(Context& context, const EventsFlags& flags) {
   const auto since = ParseSince(flags.since);
   if (!since.has_value()) {
     Complaint complaint{
@@ -204,7 +206,7 @@ int RunEvents(Context& context, const Flags& flags) {
 
 void AddEvents(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<EventsFlags>();
   Verb verb = root.Sub("events", "Show the history of membership changes and user events");
   verb.Text("--since", &flags->since, "AGE|SEQ",
             "Show events newer than AGE (such as 10m), or starting at sequence number SEQ")

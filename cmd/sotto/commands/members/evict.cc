@@ -34,7 +34,7 @@ constexpr double kTimeoutS = 60;
 constexpr double kCallTimeoutS = 20;
 constexpr double kCheckEveryS = 0.5;
 
-struct Flags {
+struct EvictFlags {
   std::string name, ca_dir;
   bool keep_key = false;
   bool forgotten = false;
@@ -75,7 +75,7 @@ absl::Status Unknown(const std::string& name, const std::string& near) {
 }
 
 // The lines for the cluster record, signed with a CA directory that the operator keeps.
-absl::StatusOr<std::string> SignWith(const Flags& flags, const KeyStatus& keys) {
+absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& keys) {
   Authority authority;
   SOTTO_RETURN_IF_ERROR(LoadAuthority(flags.ca_dir, &authority));
   SOTTO_ASSIGN_OR_RETURN(
@@ -100,7 +100,8 @@ absl::StatusOr<std::string> SignWith(const Flags& flags, const KeyStatus& keys) 
   return lines + line;
 }
 
-absl::StatusOr<json::value> Order(const ApiClient& client, const Flags& flags, bool* can_check) {
+absl::StatusOr<json::value> Order(const ApiClient& client, const EvictFlags& flags,
+                                  bool* can_check) {
   SOTTO_ASSIGN_OR_RETURN(const json::value status, client.Get("/v1/keys/status"));
   const KeyStatus keys = ReadKeyStatus(status);
   *can_check = keys.security.has_value();
@@ -175,7 +176,8 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const json::value
   }
 }
 
-Complaint UnconfirmedComplaint(const Flags& flags, const json::value& data, bool is_automatic) {
+Complaint UnconfirmedComplaint(const EvictFlags& flags, const json::value& data,
+                               bool is_automatic) {
   const std::vector<std::string> unheard = TextsOf(Member(data, "unheard"));
   Complaint complaint{kExitPartial,
                       "EVICTION_UNCONFIRMED",
@@ -201,7 +203,7 @@ Complaint UnconfirmedComplaint(const Flags& flags, const json::value& data, bool
   return complaint.Add("do", "run `sotto status` on those members");
 }
 
-int RunEvict(Context& context, const Flags& flags) {
+int RunEvict(Context& context, const EvictFlags& flags) {
   const absl::Status named = CheckMemberWord(flags.name);
   if (!named.ok()) return context.Fail(named);
   if (flags.access_removed && flags.keep_key) {
@@ -246,7 +248,7 @@ int RunEvict(Context& context, const Flags& flags) {
 
 void AddEvict(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<EvictFlags>();
   Verb evict = root.Sub("evict", "Remove a host permanently, and change the cluster key");
   evict
       .Word("MEMBER", &flags->name, true,

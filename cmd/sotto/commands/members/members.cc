@@ -26,7 +26,7 @@ namespace {
 namespace json = boost::json;
 using Clock = std::chrono::steady_clock;
 
-struct Flags {
+struct MembersFlags {
   bool watch = false;
   bool all = false;
   std::string columns;
@@ -35,7 +35,7 @@ struct Flags {
   bool end_with_daemon = false;
 };
 
-absl::StatusOr<json::value> FetchMembers(const ApiClient& client, const Flags& flags) {
+absl::StatusOr<json::value> FetchMembers(const ApiClient& client, const MembersFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(json::value envelope,
                          client.Get(flags.all ? "/v1/members?all=1" : "/v1/members"));
   SOTTO_RETURN_IF_ERROR(FilterMembers(flags.filters, &envelope));
@@ -55,7 +55,7 @@ absl::Status WithNearest(const ApiClient& client, const std::string& name, absl:
   return near.empty() ? status : WithLine(status, "what", "did you mean \"" + near + "\"?");
 }
 
-int ShowMember(Context& context, const Flags& flags) {
+int ShowMember(Context& context, const MembersFlags& flags) {
   const absl::Status named = CheckMemberWord(flags.name);
   if (!named.ok()) return context.Fail(named);
   const auto client = context.Client();
@@ -70,7 +70,7 @@ int ShowMember(Context& context, const Flags& flags) {
 // answer on one line after each change.
 class Watch {
  public:
-  Watch(Context& context, const ApiClient& client, const Flags& flags)
+  Watch(Context& context, const ApiClient& client, const MembersFlags& flags)
       : context_(context), client_(client), flags_(flags) {
     const Format format = context.format();
     json_ = format == Format::kJson || format == Format::kJsonl;
@@ -134,7 +134,7 @@ class Watch {
 
   Context& context_;
   const ApiClient& client_;
-  const Flags& flags_;
+  const MembersFlags& flags_;
   bool json_ = false;
   bool live_ = false;
   bool dirty_ = false;
@@ -143,7 +143,7 @@ class Watch {
   absl::Status failure_;
 };
 
-int ListMembers(Context& context, const Flags& flags) {
+int ListMembers(Context& context, const MembersFlags& flags) {
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   if (flags.watch) return Watch(context, *client, flags).Run();
@@ -152,7 +152,7 @@ int ListMembers(Context& context, const Flags& flags) {
   return PrintList(context, *envelope, MembersView(*envelope, flags.columns));
 }
 
-void AddListFlags(Verb& verb, Flags* flags) {
+void AddListFlags(Verb& verb, MembersFlags* flags) {
   verb.Switch("-w,--watch", &flags->watch, "Keep running and show changes as they happen")
       .Switch("--all", &flags->all,
               "Also list members that were removed with sotto forget, or have been gone for a long "
@@ -169,7 +169,7 @@ void AddListFlags(Verb& verb, Flags* flags) {
 
 void AddMembers(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<MembersFlags>();
   Verb verb = root.Sub("members", "List the cluster's members as this node sees them");
   const auto list = [&context, flags] { return ListMembers(context, *flags); };
   AddListFlags(verb, flags.get());

@@ -24,7 +24,7 @@ namespace {
 
 namespace json = boost::json;
 
-struct Flags {
+struct QueryFlags {
   std::string name;
   std::string payload;
   std::string file;
@@ -161,7 +161,7 @@ class Asking {
   json::value summary_;
 };
 
-int RunQuery(Context& context, const Flags& flags) {
+int RunQuery(Context& context, const QueryFlags& flags) {
   const auto payload = ReadPayload(context, flags.payload, flags.file);
   if (!payload.ok()) return context.Fail(payload.status());
   const auto tags = TagsOf(flags.tags);
@@ -191,7 +191,7 @@ int RunQuery(Context& context, const Flags& flags) {
 
 void AddQuery(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<QueryFlags>();
   Verb verb = root.Sub("query", "Send a query to members and print their answers")
                   .Details(
                       "The exit status is 0 if all queried members answered, 3 if only some did, "

@@ -31,7 +31,7 @@ constexpr auto kAskInterval = std::chrono::seconds(1);
 constexpr double kAnswerSeconds = 2;
 constexpr size_t kFaultsShown = 3;
 
-struct Flags {
+struct WaitFlags {
   int64_t members = 0;
   bool key_agreed = false;
   bool views_agree = false;
@@ -115,7 +115,7 @@ bool HasJoined(const json::value& data) {
 }
 
 // `keys`: the daemon's word on the keys, where it was asked.
-Standing Judge(const json::value& data, const json::value& keys, const Flags& flags) {
+Standing Judge(const json::value& data, const json::value& keys, const WaitFlags& flags) {
   Standing standing;
   const uint64_t alive = CountOf(Member(Member(data, "members"), "alive"));
   const json::value& views = Member(data, "views");
@@ -148,8 +148,8 @@ Standing Judge(const json::value& data, const json::value& keys, const Flags& fl
   return standing;
 }
 
-int DeadlinePassed(Context& context, const Flags& flags, double timeout_s, const Standing& standing,
-                   const absl::Status& last_error) {
+int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
+                   const Standing& standing, const absl::Status& last_error) {
   std::vector<std::string> asked;
   if (flags.members > 0) asked.push_back(Plural(static_cast<uint64_t>(flags.members), "member"));
   if (flags.key_agreed) asked.emplace_back("agreement on the cluster key");
@@ -176,7 +176,7 @@ int DeadlinePassed(Context& context, const Flags& flags, double timeout_s, const
   return context.Fail(complaint);
 }
 
-int RunWait(Context& context, Flags flags) {
+int RunWait(Context& context, WaitFlags flags) {
   if (flags.members == 0 && !flags.key_agreed && !flags.views_agree && !flags.healthy) {
     Complaint complaint{
         kExitUsage,
@@ -235,7 +235,7 @@ int RunWait(Context& context, Flags flags) {
 
 void AddWait(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<WaitFlags>();
   Verb verb = root.Sub("wait", "Wait until the cluster reaches a given state")
                   .Details(
                       "Waits until all given conditions hold. The exit status is 6 if --timeout "

@@ -22,7 +22,7 @@ namespace {
 
 namespace json = boost::json;
 
-struct Flags {
+struct WatchFlags {
   std::vector<std::string> only;
   int64_t count = 0;
   bool end_with_daemon = false;
@@ -30,7 +30,7 @@ struct Flags {
 
 class Watching {
  public:
-  Watching(Context& context, const Flags& flags) : context_(context), flags_(flags) {
+  Watching(Context& context, const WatchFlags& flags) : context_(context), flags_(flags) {
     json_ = context.format() == Format::kJson || context.format() == Format::kJsonl;
   }
 
@@ -90,12 +90,12 @@ class Watching {
   }
 
   Context& context_;
-  const Flags& flags_;
+  const WatchFlags& flags_;
   bool json_ = false;
   int64_t seen_ = 0;
 };
 
-int RunWatch(Context& context, Flags flags) {
+int RunWatch(Context& context, WatchFlags flags) {
   std::vector<std::string> known;
   for (const EventWord& word : EventWords()) known.emplace_back(word.word);
   std::vector<std::string> words;
@@ -131,7 +131,7 @@ int RunWatch(Context& context, Flags flags) {
 
 void AddWatch(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<WatchFlags>();
   Verb verb = root.Sub("watch", "Print membership changes, user events and queries as they happen");
   verb.ListOfWords(
           "--only", &flags->only, "TYPE",

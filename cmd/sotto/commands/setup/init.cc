@@ -40,7 +40,7 @@
 namespace sotto::cli {
 namespace {
 
-struct Flags : HostOptions {
+struct InitFlags : HostOptions {
   std::string cluster, recovery, store_url, profile;
   int64_t hosts = 8;
 };
@@ -50,7 +50,7 @@ struct Founded {
   std::string name, recovery, address_choice;
 };
 
-SetupRequest RequestOf(const Flags& flags) {
+SetupRequest RequestOf(const InitFlags& flags) {
   return {"init", flags, flags.store_url, flags.profile};
 }
 
@@ -94,7 +94,7 @@ absl::Status MakeCertificate(const HostPlace& place, const std::string& cluster,
 }
 
 // The authority once more, for the day on which this host's disk is gone.
-absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const Flags& flags) {
+absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const InitFlags& flags) {
   std::string path = flags.recovery;
   if (path.empty()) path = RecoveryDirectory(place) + "/" + flags.cluster + ".recovery";
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer,
@@ -114,7 +114,7 @@ absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const Flags& f
 }
 
 // A relative SQLite path would mean another file in the configuration than on the command line.
-absl::StatusOr<std::string> StoreUrlOf(const Flags& flags) {
+absl::StatusOr<std::string> StoreUrlOf(const InitFlags& flags) {
   if (flags.store_url.empty()) return "";
   const absl::StatusOr<StoreUrl> url = ParseStoreUrl(flags.store_url);
   if (!url.ok()) return WithContext(url.status(), "--store");
@@ -128,7 +128,7 @@ void RemoveFiles(const std::vector<std::string>& paths) {
 }
 
 // A killed `init` may have left a copy of a private key in a temporary file.
-void RemoveUnfinishedWrites(const HostPlace& place, const Flags& flags) {
+void RemoveUnfinishedWrites(const HostPlace& place, const InitFlags& flags) {
   RemoveFiles(UnfinishedSetupWrites(place));
   if (!flags.recovery.empty()) RemoveFiles(UnfinishedWritesOf(flags.recovery));
   if (place.keeps_config) return;  // sottod may be writing to the state directory
@@ -165,7 +165,7 @@ absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster
                   "another database.");
 }
 
-absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
+absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const std::string name,
                          flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
   SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
@@ -208,7 +208,7 @@ absl::StatusOr<Founded> Found(Context& context, const Flags& flags) {
 }
 
 // What keeps `sotto init` from being a repeat of the command that has set this host up.
-std::vector<std::string> InitDifferences(const ConfiguredHost& host, const Flags& flags) {
+std::vector<std::string> InitDifferences(const ConfiguredHost& host, const InitFlags& flags) {
   const Config& config = host.config;
   if (flags.cluster != config.node.cluster) {
     return {"The command names cluster " + flags.cluster + "."};
@@ -222,7 +222,7 @@ std::vector<std::string> InitDifferences(const ConfiguredHost& host, const Flags
 }
 
 // It creates no token and no recovery file.
-int RepeatInit(Context& context, const Flags& flags, const std::string& config_path) {
+int RepeatInit(Context& context, const InitFlags& flags, const std::string& config_path) {
   const AuthorityLock one_command_at_a_time(FolderOf(config_path));
   const absl::StatusOr<ConfiguredHost> host = FindConfiguredHost(config_path);
   if (!host.ok()) return context.Fail(host.status());
@@ -245,7 +245,7 @@ int RepeatInit(Context& context, const Flags& flags, const std::string& config_p
   });
 }
 
-std::string FoundedLine(const Flags& flags, const std::string& name) {
+std::string FoundedLine(const InitFlags& flags, const std::string& name) {
   return "Created cluster " + flags.cluster + ". This host is " + name;
 }
 
@@ -255,7 +255,7 @@ std::string RecoveryLine(const std::string& recovery) {
          "Move it to safe storage; you need it if this host is lost.\n";
 }
 
-int PrintNotStarted(Context& context, const Flags& flags, const Founded& founded) {
+int PrintNotStarted(Context& context, const InitFlags& flags, const Founded& founded) {
   const HostPlace& place = founded.place;
   const std::string &name = founded.name, &recovery = founded.recovery;
   const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
@@ -272,7 +272,7 @@ int PrintNotStarted(Context& context, const Flags& flags, const Founded& founded
   });
 }
 
-int RunInit(Context& context, const Flags& flags) {
+int RunInit(Context& context, const InitFlags& flags) {
   IgnoreOtherConfig(context, flags);
   const std::string config =
       flags.dir.empty() ? std::string(kDefaultConfigPath) : flags.dir + "/sottod.toml";
@@ -317,7 +317,7 @@ int RunInit(Context& context, const Flags& flags) {
 
 void AddInit(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<InitFlags>();
   Verb verb = root.Sub("init", "Create a cluster on this host and print a join token");
   verb.Word("CLUSTER", &flags->cluster, true,
             "Name of the cluster; it appears in every certificate");

@@ -29,7 +29,7 @@ namespace json = boost::json;
 
 constexpr int64_t kDayS = 86'400;
 
-struct Flags {
+struct InviteFlags {
   std::string name, group, valid, revoke;
   int64_t hosts = 0;  // 0: not given
   double ephemeral_s = 0;
@@ -37,36 +37,37 @@ struct Flags {
   bool list = false, end = false, revoke_all = false;
 };
 
-absl::Status Usage(const std::string& message) {
+absl::Status InviteUsage(const std::string& message) {
   return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message), "do",
                   "sotto invite --help");
 }
 
-absl::StatusOr<int64_t> ValidSeconds(const Flags& flags) {
+absl::StatusOr<int64_t> ValidSeconds(const InviteFlags& flags) {
   if (flags.valid.empty()) {
     if (flags.group.empty()) return 3'600;
-    return Usage("--group needs --valid, such as --valid 365d");
+    return InviteUsage("--group needs --valid, such as --valid 365d");
   }
   const absl::StatusOr<Duration> time = ParseDuration(flags.valid, BareNumber::kSeconds);
-  if (!time.ok()) return Usage("--valid: " + std::string(time.status().message()));
+  if (!time.ok()) return InviteUsage("--valid: " + std::string(time.status().message()));
   const auto seconds = static_cast<int64_t>(std::ceil(ToSeconds(*time)));
   if (seconds >= 1 && seconds <= (flags.group.empty() ? 7 : 36'500) * kDayS) return seconds;
-  return Usage("--valid: expected a duration above 0 and at most 7d, or 36500d with --group");
+  return InviteUsage("--valid: expected a duration above 0 and at most 7d, or 36500d with --group");
 }
 
 // Sends the newer fields only when they are used, so that an older daemon accepts the rest.
-absl::StatusOr<json::object> BodyOf(const Flags& flags) {
+absl::StatusOr<json::object> BodyOf(const InviteFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const int64_t valid_s, ValidSeconds(flags));
   json::object body = InviteBody(flags.hosts == 0 ? 1 : flags.hosts, valid_s, flags.name);
   if (!flags.group.empty()) {
     if (flags.hosts != 0 || !flags.name.empty()) {
-      return Usage("a group token admits any number of hosts, so it takes no --hosts and no NAME");
+      return InviteUsage(
+          "a group token admits any number of hosts, so it takes no --hosts and no NAME");
     }
     body.erase("uses");
     body["group"] = flags.group;
   }
   if (flags.ephemeral_s > 0) {
-    if (flags.group.empty()) return Usage("--ephemeral needs --group");
+    if (flags.group.empty()) return InviteUsage("--ephemeral needs --group");
     body["ephemeral_s"] = static_cast<int64_t>(std::ceil(flags.ephemeral_s));
   }
   json::array addresses;
@@ -78,7 +79,7 @@ absl::StatusOr<json::object> BodyOf(const Flags& flags) {
   return body;
 }
 
-int Create(Context& context, const Flags& flags) {
+int Create(Context& context, const InviteFlags& flags) {
   const absl::StatusOr<json::object> body = BodyOf(flags);
   if (!body.ok()) return context.Fail(body.status());
   const auto client = context.Client();
@@ -144,7 +145,8 @@ int Revoke(Context& context, const ApiClient& client, const std::string& text) {
   const absl::StatusOr<InviteToken> token = ParseToken(text);
   const std::string id = token.ok() ? TokenIdOf(*token) : text;
   if (id.size() != kTokenIdDigits) {
-    return context.Fail(Usage("--revoke: expected a token, or an id from `sotto invite --list`"));
+    return context.Fail(
+        InviteUsage("--revoke: expected a token, or an id from `sotto invite --list`"));
   }
   const auto envelope = client.Post("/v1/invite/revoke", json::object{{"id", id}});
   if (!envelope.ok()) return context.Fail(envelope.status());
@@ -201,12 +203,12 @@ int RevokeAll(Context& context, const ApiClient& client) {
   return is_confirmed ? exit : kExitPartial;
 }
 
-int RunInvite(Context& context, const Flags& flags) {
+int RunInvite(Context& context, const InviteFlags& flags) {
   const bool revoke_all = flags.end || flags.revoke_all;
   const int actions = (flags.list ? 1 : 0) + (revoke_all ? 1 : 0) + (flags.revoke.empty() ? 0 : 1);
   if (actions == 0) return Create(context, flags);
   if (actions > 1 || !flags.group.empty()) {
-    return context.Fail(Usage("use only one of --group, --list, --revoke and --revoke-all"));
+    return context.Fail(InviteUsage("use only one of --group, --list, --revoke and --revoke-all"));
   }
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
@@ -218,7 +220,7 @@ int RunInvite(Context& context, const Flags& flags) {
 
 void AddInvite(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<InviteFlags>();
   root.Sub("invite", "Create a token that lets a host join or rejoin the cluster")
       .Word("NAME", &flags->name, false,
             "Restrict the token to this node name; it can replace or rejoin an existing member")

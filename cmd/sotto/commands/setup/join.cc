@@ -47,12 +47,12 @@ int RunJoin(Context& context, const std::vector<std::string>& contacts) {
                        " of " + std::to_string(contacts.size()) + " answered");
 }
 
-struct Flags : JoinHostFlags {
+struct JoinFlags : JoinHostFlags {
   std::vector<std::string> words;
   std::string token_file;
 };
 
-int Run(Context& context, const Flags& flags) {
+int Run(Context& context, const JoinFlags& flags) {
   const auto token = ReadToken(context, flags.words, flags.token_file);
   if (!token.ok()) return context.Fail(token.status());
   return token->has_value() ? RunJoinHost(context, **token, flags) : RunJoin(context, flags.words);
@@ -62,7 +62,7 @@ int Run(Context& context, const Flags& flags) {
 
 void AddJoin(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<Flags>();
+  const auto flags = std::make_shared<JoinFlags>();
   Verb verb = root.Sub("join", "Join or rejoin a cluster with a token, or contact more members");
   verb.Details(
           "Without an argument, the token comes from --token-file, the variable SOTTO_TOKEN or "

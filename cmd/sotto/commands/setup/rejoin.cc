@@ -27,7 +27,7 @@
 namespace sotto::cli {
 namespace {
 
-constexpr std::chrono::seconds kAskWithin{20};
+constexpr std::chrono::seconds kRejoinTimeout{20};
 
 using Host = ConfiguredHost;
 
@@ -199,10 +199,10 @@ std::string ExistingConfig(const Context& context, const JoinHostFlags& flags) {
 
 absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
                                   PendingKey* key, const JoinOptions& options) {
-  absl::StatusOr<Joined> joined = AskToJoin(token, name, key->pem(), kAskWithin, options);
+  absl::StatusOr<Joined> joined = AskToJoin(token, name, key->pem(), kRejoinTimeout, options);
   if (ErrorCode(joined.status()) != "CERT_REVOKED" || key->is_new()) return joined;
   SOTTO_RETURN_IF_ERROR(key->Replace());
-  return AskToJoin(token, name, key->pem(), kAskWithin, options);
+  return AskToJoin(token, name, key->pem(), kRejoinTimeout, options);
 }
 
 void UseAnsweringAddress(Joined* joined) {
