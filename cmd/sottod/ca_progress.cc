@@ -5,14 +5,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "crypto/ca_rotation.h"
-#include "crypto/succession.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {
 namespace {
 
-constexpr size_t kNamesShownMax = 5;
+constexpr size_t kPendingNamesMax = 5;
 
 struct Advice {
   CaStep step;
@@ -39,7 +39,7 @@ std::string AdviceFor(const CaStatus& status) {
   for (const Advice& advice : kAdvice) {
     std::vector<std::string> names = HostsAt(status, advice.step);
     if (names.empty()) continue;
-    const size_t more = names.size() - std::min(names.size(), kNamesShownMax);
+    const size_t more = names.size() - std::min(names.size(), kPendingNamesMax);
     names.resize(names.size() - more);
     const std::string hosts =
         absl::StrJoin(names, ", ") + (more > 0 ? absl::StrCat(" and ", more, " more") : "");

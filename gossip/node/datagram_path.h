@@ -17,8 +17,8 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/drop_reason.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/drop_reason.h"
+#include "crypto/frame/frame_codec.h"
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
 #include "gossip/node/certificate_fetcher.h"

@@ -13,7 +13,7 @@
 #include <unordered_map>
 
 #include "absl/status/statusor.h"
-#include "crypto/frame_codec.h"
+#include "crypto/frame/frame_codec.h"
 #include "crypto/keyring.h"
 #include "gossip/base/boot_id_hash.h"
 #include "gossip/base/member.h"

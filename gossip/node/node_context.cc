@@ -3,7 +3,7 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/post.hpp>
 
-#include "crypto/authority.h"
+#include "crypto/pki/authority.h"
 
 namespace sotto {
 

@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/time.h"
 #include "gossip/node.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "crypto/certificate.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/member.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/statement.h"

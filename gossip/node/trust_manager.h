@@ -16,8 +16,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/certificate.h"
-#include "crypto/tls_context.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/tls_context.h"
 #include "gossip/certificate_courier.h"
 #include "gossip/node.h"
 #include "gossip/node/record_writer.h"
