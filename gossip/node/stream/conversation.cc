@@ -1,0 +1,538 @@
+#include "gossip/node/stream/conversation.h"
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+#include <boost/asio/redirect_error.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <chrono>
+#include <numeric>
+#include <set>
+#include <utility>
+#include <variant>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/network/udp_transport.h"
+#include "gossip/network/uninherited.h"
+
+namespace sotto {
+
+namespace asio = boost::asio;
+using asio::awaitable;
+using asio::redirect_error;
+using asio::use_awaitable;
+using asio::ip::tcp;
+using boost::system::error_code;
+
+namespace {
+
+constexpr std::chrono::seconds kConnectTimeout{3};
+// Statements checked before other work of the strand has its turn.
+constexpr size_t kStatementsPerTurn = 32;
+constexpr Duration kTurn = Duration::Millis(1);  // … and after so long
+// The parts of a table, and the tombstones behind it, that may come while certificates are awaited.
+constexpr size_t kAsideMax = 8;
+
+// Connects to the first endpoint that answers.
+awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
+                                               StreamTarget target) {
+  absl::Status last = CodedError(absl::StatusCode::kUnavailable, "DIAL_NO_ADDRESS",
+                                 absl::StrCat(target.text, " has no usable address"));
+  bool unsent = true;
+  bool refused = !target.routes.empty();
+  for (const StreamTarget::Route& route : target.routes) {
+    // Shared with the timer's handler, which may still be queued when this coroutine has gone on.
+    struct Attempt {
+      explicit Attempt(asio::any_io_executor e) : socket(e), timer(e, kConnectTimeout) {}
+      tcp::socket socket;
+      asio::steady_timer timer;
+      bool late = false;
+    };
+    const auto attempt = std::make_shared<Attempt>(executor);
+    error_code ec;
+    OpenUninherited(attempt->socket, route.to.protocol(), ec);
+    if (!ec) attempt->socket.bind(route.from, ec);
+    if (!ec) {
+      attempt->timer.async_wait([attempt](const error_code& cancelled) {
+        if (cancelled) return;
+        attempt->late = true;
+        error_code ignored;
+        attempt->socket.close(ignored);
+      });
+      co_await attempt->socket.async_connect(route.to, redirect_error(use_awaitable, ec));
+      attempt->timer.cancel();
+      if (!ec && !attempt->late && attempt->socket.is_open()) {
+        if (target.on_host) target.on_host(true);
+        co_return std::move(attempt->socket);
+      }
+      if (attempt->late) ec = asio::error::timed_out;
+    }
+    unsent = unsent && IsOwnRefusal(ec);
+    refused = refused && ec == asio::error::connection_refused;
+    last = CodedError(
+        absl::StatusCode::kUnavailable,
+        unsent ? "DIAL_UNSENT" : (ec == asio::error::timed_out ? "DIAL_TIMEOUT" : "DIAL_FAILED"),
+        absl::StrCat("cannot connect to ", AddressText(route.to), ": ", ec.message()));
+  }
+  if (refused && target.on_host) target.on_host(false);
+  co_return last;
+}
+
+bool Lists(const Preamble& preamble, KeyId id) { return absl::c_linear_search(preamble.keys, id); }
+
+// Release de741cc knows evictions only, and release 4a81758 has no record.
+bool HasOtherRecord(const Preamble& theirs, const ClusterRecord& record) {
+  if (theirs.record_digest != 0) return theirs.record_digest != record.Digest();
+  return theirs.evicted_digest != 0 && theirs.evicted_digest != record.evictions().Digest();
+}
+
+// Whole lines off the front, of no more than `bytes_max` in all.
+std::string TakeLines(std::string* text, size_t bytes_max) {
+  const size_t end =
+      text->size() <= bytes_max ? text->size() : text->rfind('\n', bytes_max - 1) + 1;
+  std::string lines = text->substr(0, end);
+  text->erase(0, end);
+  return lines;
+}
+
+}  // namespace
+
+std::string AddressText(const tcp::endpoint& endpoint) {
+  return ToString(FromAsio(endpoint.address(), endpoint.port()));
+}
+
+Preamble Conversation::MakePreamble(const Preamble& theirs) const {
+  Preamble preamble;
+  preamble.cluster = identity_->cluster();
+  preamble.name = identity_->name();
+  preamble.boot_nonce = identity_->nonce();
+  if (const ClusterKeyRef key = StreamKey(theirs)) preamble.sealing_key = key->id();
+  parts_->keys.DescribeKeys(&preamble);
+  preamble.evicted_digest = parts_->context.cache().trust()->evictions().Digest();
+  preamble.record_digest = parts_->context.cache().trust()->record().Digest();
+  return preamble;
+}
+
+absl::Status Conversation::AcceptPreamble(const Preamble& preamble) {
+  const absl::StatusOr<BootId> boot_id =
+      CheckPreamble(preamble, identity_->cluster(), channel_->peer().identity.name);
+  if (!boot_id.ok()) return boot_id.status();
+  peer_ = Source{preamble.name, *boot_id};
+  parts_->keys.NoteKeyNumber(preamble);
+  return absl::OkStatus();
+}
+
+// Who lacks ours may seal with a newer one that we hold: this stream is sealed with that. What this
+// node itself seals with is not changed by a mere preamble.
+ClusterKeyRef Conversation::StreamKey(const Preamble& theirs) const {
+  ClusterKeyRef own = parts_->cipher.keyring().sealing();
+  if (!own || !theirs.sealing_key || Lists(theirs, own->id())) return own;
+  ClusterKeyRef named = parts_->cipher.keyring().Find(*theirs.sealing_key);
+  return named && named->generation() > own->generation() ? named : own;
+}
+
+bool Conversation::LacksKeyOf(const Preamble& theirs) const {
+  // Who seals with one that we lack may hold ours, and names it once it has read our preamble.
+  if (theirs.sealing_key && !parts_->cipher.keyring().Find(*theirs.sealing_key)) return true;
+  return std::any_of(theirs.can_offer.begin(), theirs.can_offer.end(),
+                     [this](KeyId id) { return parts_->cipher.keyring().Find(id) == nullptr; });
+}
+
+absl::Status Conversation::BeginSealed(const Preamble& preamble) {
+  if (is_self()) return absl::OkStatus();
+  const Keyring& ring = parts_->cipher.keyring();
+  const ClusterKeyRef key = StreamKey(preamble);
+  const ClusterKeyRef named = preamble.sealing_key ? ring.Find(*preamble.sealing_key) : nullptr;
+  const bool we_hold = named != nullptr;
+  const bool they_hold = key && Lists(preamble, key->id());
+  if (!we_hold && preamble.sealing_key) parts_->keys.NoteUnknownKey(*preamble.sealing_key);
+  // Who was offered our key seals with it by now, if it could take it; else the first frame tells.
+  const bool offered = key && !they_hold && !parts_->keys.OfferKey(key->id(), preamble).empty();
+  if (!offered && (!we_hold || !they_hold)) {
+    return CodedError(absl::StatusCode::kUnauthenticated, "KEY_MISMATCH",
+                      absl::StrCat(peer_.name, " encrypts with cluster key ",
+                                   preamble.sealing_key ? ToString(*preamble.sealing_key) : "none",
+                                   " and this node with ", key ? ToString(key->id()) : "none", "; ",
+                                   we_hold ? "the peer does not have this node's key"
+                                           : "this node does not have the peer's key"));
+  }
+  absl::StatusOr<std::unique_ptr<StreamSealer>> sealer = StreamSealer::Create(
+      key, identity_->boot_id(), peer_.boot_id, parts_->cipher.NextStreamSequence());
+  if (!sealer.ok()) return sealer.status();
+  const bool is_newer = we_hold && named->generation() > ring.sealing()->generation();
+  if (is_newer) SOTTO_RETURN_IF_ERROR(unproven_.Install(named));
+  channel_->BeginSealed(*std::move(sealer),
+                        std::make_unique<StreamOpener>(is_newer ? &unproven_ : &ring,
+                                                       identity_->boot_id(), peer_.boot_id));
+  return absl::OkStatus();
+}
+
+awaitable<absl::StatusOr<Preamble>> Conversation::ReadPreamble() {
+  const absl::StatusOr<std::string> bytes = co_await channel_->ReadPreamble();
+  if (!bytes.ok()) co_return bytes.status();
+  co_return DecodePreamble(*bytes);
+}
+
+awaitable<absl::Status> Conversation::HearPreamble(Preamble* theirs) {
+  absl::StatusOr<Preamble> preamble = co_await ReadPreamble();
+  if (!preamble.ok()) co_return preamble.status();
+  *theirs = *std::move(preamble);
+  co_return AcceptPreamble(*theirs);
+}
+
+awaitable<absl::Status> Conversation::TellEvicted(Preamble* theirs) {
+  if (++evicted_told_ > kEvictedPreamblesMax) {
+    co_return CodedError(
+        absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
+        absl::StrCat(peer_.name, " sent too many messages about evicted hosts on one connection"));
+  }
+  if (evicted_told_ == 1) {
+    const ClusterRecord& record = parts_->context.cache().trust()->record();
+    evicted_left_ = theirs->record_digest == 0 ? record.evictions().Text() : record.Text();
+  }
+  Preamble own = MakePreamble(*theirs);
+  own.tells_evicted = true;
+  own.evicted = TakeLines(&evicted_left_, kPreambleEvictedBytesMax);
+  own.more_evicted = !evicted_left_.empty();
+  co_return co_await channel_->WritePreamble(EncodePreamble(own));
+}
+
+// The server speaks first. A client that lacks a key says so, and only then speaks it again.
+awaitable<absl::Status> Conversation::OpenAsServer(Preamble* theirs) {
+  Preamble own = MakePreamble({});
+  absl::Status status = co_await channel_->WritePreamble(EncodePreamble(own));
+  if (!status.ok()) co_return status;
+  status = co_await HearPreamble(theirs);
+  // No key passes before both know who is out: it may be the other end.
+  while (status.ok() && theirs->tells_evicted) {
+    parts_->trust.MergeRecord(theirs->evicted);
+    status = co_await TellEvicted(theirs);
+    if (status.ok()) status = co_await HearPreamble(theirs);
+  }
+  if (!status.ok() || is_self()) co_return status;
+  parts_->keys.TakeOffers(peer_.name, *theirs);
+  if (!theirs->wants_keys) co_return absl::OkStatus();
+  own = MakePreamble(*theirs);
+  own.offers = parts_->keys.OffersTo(*theirs);
+  co_return co_await channel_->WritePreamble(EncodePreamble(own));
+}
+
+awaitable<absl::Status> Conversation::OpenAsClient(Preamble* theirs) {
+  absl::Status status = co_await HearPreamble(theirs);
+  const bool differs = HasOtherRecord(*theirs, parts_->context.cache().trust()->record());
+  for (bool more = differs && !is_self(); status.ok() && more;) {
+    status = co_await TellEvicted(theirs);
+    if (status.ok()) status = co_await HearPreamble(theirs);
+    if (status.ok()) parts_->trust.MergeRecord(theirs->evicted);
+    more = !evicted_left_.empty() || theirs->more_evicted;
+  }
+  if (!status.ok()) co_return status;
+  Preamble own = MakePreamble(*theirs);
+  if (!is_self()) {
+    own.offers = parts_->keys.OffersTo(*theirs);
+    own.wants_keys = LacksKeyOf(*theirs);
+  }
+  status = co_await channel_->WritePreamble(EncodePreamble(own));
+  if (!status.ok() || !own.wants_keys) co_return status;
+  status = co_await HearPreamble(theirs);
+  if (status.ok()) parts_->keys.TakeOffers(peer_.name, *theirs);
+  co_return status;
+}
+
+awaitable<absl::Status> Conversation::Open() {
+  absl::Status status = co_await channel_->Handshake();
+  if (!status.ok()) co_return status;
+  // What the handshake has proven is worth keeping: statements of this node will name it.
+  const auto released =
+      parts_->context.cache().AddCertificate(channel_->peer().certificate, UnixSeconds());
+  Preamble theirs;
+  // Not in one expression: GCC 12 awaits both.
+  if (is_server_) {
+    status = co_await OpenAsServer(&theirs);
+  } else {
+    status = co_await OpenAsClient(&theirs);
+  }
+  if (!status.ok()) co_return status;
+  status = BeginSealed(theirs);
+  if (status.ok() && released.ok()) parts_->context.Release(*released);
+  if (status.ok() && !is_self()) status = co_await SendKeyHistory(theirs.history_digest);
+  co_return status;
+}
+
+awaitable<absl::Status> Conversation::SendKeyHistory(uint64_t their_digest) {
+  std::string history = their_digest == 0 ? std::string() : parts_->keys.HistoryFor(their_digest);
+  if (history.empty()) co_return absl::OkStatus();
+  StreamMessage message = KeyHistoryMessage{std::move(history)};
+  co_return co_await Send(std::move(message));
+}
+
+awaitable<absl::Status> Conversation::Send(StreamMessage message) {
+  absl::StatusOr<std::string> bytes = EncodeStreamMessage(message);
+  if (!bytes.ok()) co_return bytes.status();
+  ++sent_;
+  co_return co_await channel_->Write(*std::move(bytes));
+}
+
+CertificateBundle Conversation::Bundle(const WantCertificates& want) {
+  // The intermediates first: without them who asks can't judge what stands under them.
+  std::vector<std::string> issuers;
+  std::vector<std::string> leaves;
+  for (const Hash256& hash : want.hashes) {
+    const CertificateRef certificate = parts_->context.cache().FindCertificate(hash);
+    if (!certificate) continue;
+    leaves.push_back(certificate->der());
+    for (const CertificateRef& issuer : parts_->context.cache().trust()->IssuersOf(*certificate)) {
+      if (std::find(issuers.begin(), issuers.end(), issuer->der()) == issuers.end()) {
+        issuers.push_back(issuer->der());
+      }
+    }
+  }
+  CertificateBundle bundle{std::move(issuers)};
+  bundle.ders.insert(bundle.ders.end(), leaves.begin(), leaves.end());
+  if (bundle.ders.size() > kStreamCertificatesMax) bundle.ders.resize(kStreamCertificatesMax);
+  return bundle;
+}
+
+awaitable<absl::StatusOr<StreamMessage>> Conversation::ReadMessage() {
+  while (true) {
+    if (++messages_ > kMessagesMax) {
+      co_return CodedError(absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
+                           absl::StrCat(peer_.name, " sent too many messages on one connection"));
+    }
+    const absl::StatusOr<std::string> bytes = co_await channel_->Read();
+    if (!bytes.ok()) co_return bytes.status();
+    if (messages_ == 1 && unproven_.sealing()) {
+      parts_->keys.ConsiderSealing(unproven_.sealing()->id());
+    }
+    absl::StatusOr<StreamMessage> message = DecodeStreamMessage(*bytes);
+    if (!message.ok()) {
+      if (message.status().code() == absl::StatusCode::kUnimplemented) continue;
+      co_return message.status();
+    }
+    if (const auto* history = std::get_if<KeyHistoryMessage>(&*message)) {
+      if (messages_ == 1) parts_->keys.MergeHistory(history->history);
+      continue;
+    }
+    const auto* want = std::get_if<WantCertificates>(&*message);
+    if (want == nullptr) co_return message;
+    StreamMessage bundle = Bundle(*want);
+    const absl::Status sent = co_await Send(std::move(bundle));
+    if (!sent.ok()) co_return sent;
+  }
+}
+
+awaitable<absl::StatusOr<StreamMessage>> Conversation::Next() {
+  if (!aside_.empty()) {
+    StreamMessage message = std::move(aside_.front());
+    aside_.pop_front();
+    co_return message;
+  }
+  co_return co_await ReadMessage();
+}
+
+awaitable<absl::StatusOr<CertificateBundle>> Conversation::NextBundle() {
+  while (true) {
+    absl::StatusOr<StreamMessage> message = co_await ReadMessage();
+    if (!message.ok()) co_return message.status();
+    if (auto* bundle = std::get_if<CertificateBundle>(&*message)) co_return std::move(*bundle);
+    if (aside_.size() >= kAsideMax) {
+      co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+                           absl::StrCat(peer_.name, " did not answer a request for certificates"));
+    }
+    aside_.push_back(*std::move(message));
+  }
+}
+
+awaitable<absl::Status> Conversation::SendTable(SyncTable table, std::vector<uint64_t> ids) {
+  SyncRows rows;
+  rows.statements = RawOf(table.statements);
+  rows.dead_names = std::move(table.dead_names);
+  rows.ids = std::move(ids);
+  rows.events = parts_->context.protocol().event_digest();
+  rows.clock = parts_->context.protocol().event_clock();
+  std::vector<SyncRows> parts = SplitSyncRows(std::move(rows));
+  for (SyncRows& part : parts) {
+    StreamMessage message = std::move(part);
+    const absl::Status status = co_await Send(std::move(message));
+    if (!status.ok()) co_return status;
+  }
+  co_return absl::OkStatus();
+}
+
+namespace {
+
+// Gives the statements that have waited for these certificates, verified.
+awaitable<absl::StatusOr<std::vector<StatementRef>>> FetchIntoCache(Conversation* talk,
+                                                                    std::vector<Hash256> hashes) {
+  std::vector<StatementRef> released;
+  for (size_t at = 0; at < hashes.size(); at += kStreamCertificatesMax) {
+    const size_t end = std::min(hashes.size(), at + kStreamCertificatesMax);
+    StreamMessage want =
+        WantCertificates{std::vector<Hash256>(hashes.begin() + static_cast<std::ptrdiff_t>(at),
+                                              hashes.begin() + static_cast<std::ptrdiff_t>(end))};
+    const absl::Status sent = co_await talk->Send(std::move(want));
+    if (!sent.ok()) co_return sent;
+    const absl::StatusOr<CertificateBundle> bundle = co_await talk->NextBundle();
+    if (!bundle.ok()) co_return bundle.status();
+    size_t turn = 0;
+    for (const std::string& der : bundle->ders) {
+      const auto more = talk->context().cache().AddCertificate(der, UnixSeconds());
+      if (more.ok()) released.insert(released.end(), more->begin(), more->end());
+      if (++turn % kStatementsPerTurn == 0) {
+        co_await asio::post(co_await asio::this_coro::executor, use_awaitable);
+      }
+    }
+  }
+  co_return released;
+}
+
+}  // namespace
+
+awaitable<absl::Status> Conversation::FetchCertificates(std::vector<Hash256> hashes) {
+  const auto released = co_await FetchIntoCache(this, std::move(hashes));
+  if (released.ok()) parts_->context.Release(*released);
+  co_return released.status();
+}
+
+awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
+    std::vector<std::string> raw) {
+  std::vector<StatementRef> verified(raw.size());
+  std::vector<size_t> waiting(raw.size());
+  std::iota(waiting.begin(), waiting.end(), 0);
+  std::vector<StatementRef> released;
+  for (const bool again : {false, true}) {
+    const std::vector<size_t> open = std::exchange(waiting, {});
+    std::set<Hash256> wanted;
+    size_t turn = 0;
+    Instant turn_began = SteadyNow();
+    for (const size_t at : open) {
+      const StatementResult result = parts_->context.cache().Resolve(raw[at], UnixSeconds());
+      if (const auto* ok = std::get_if<StatementVerified>(&result)) {
+        verified[at] = ok->statement;
+      } else if (const auto* needs = std::get_if<StatementNeedsCertificate>(&result)) {
+        wanted.insert(needs->certificate);
+        waiting.push_back(at);
+      } else {
+        const auto& dropped = std::get<StatementDropped>(result);
+        ++parts_->context.stats().drops[static_cast<size_t>(dropped.reason)];
+        if (!dropped.why.ok()) parts_->context.reporter().Refuse(dropped.why, peer_.name);
+        // Nobody honest passes on what it has not verified.
+        if (dropped.reason == DropReason::kBadSignature) {
+          co_return CodedError(
+              absl::StatusCode::kUnauthenticated, "STATEMENT_FORGED",
+              absl::StrCat(peer_.name, " sent a membership update with an invalid signature"));
+        }
+      }
+      if (++turn % kStatementsPerTurn == 0 && SteadyNow() - turn_began >= kTurn) {
+        co_await asio::post(co_await asio::this_coro::executor, use_awaitable);
+        turn_began = SteadyNow();
+      }
+    }
+    if (wanted.empty()) break;
+    if (again) {
+      parts_->context.stats().drops[static_cast<size_t>(DropReason::kUnknownCertificate)] +=
+          waiting.size();
+      break;
+    }
+    std::vector<Hash256> hashes(wanted.begin(), wanted.end());
+    auto fetched = co_await FetchIntoCache(this, std::move(hashes));
+    if (!fetched.ok()) co_return fetched.status();
+    released = *std::move(fetched);
+  }
+  if (!released.empty()) {
+    // What came by gossip is news. Rows of a table would be told to all as if they were.
+    const std::set<std::string_view> ours(raw.begin(), raw.end());
+    std::erase_if(released, [&ours](const StatementRef& one) { return ours.contains(one->bytes); });
+    parts_->context.Release(released);
+  }
+  std::erase(verified, nullptr);
+  co_return verified;
+}
+
+awaitable<absl::StatusOr<Conversation::Table>> Conversation::ReceiveTable(SyncRows first,
+                                                                          size_t rows_max) {
+  Table whole;
+  SyncTable& table = whole.rows;
+  SyncRows part = std::move(first);
+  size_t rows = 0;
+  while (true) {
+    rows += part.statements.size() + part.dead_names.size();
+    if (rows > rows_max) {
+      co_return CodedError(
+          absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
+          absl::StrCat(peer_.name, " sent a member list with more than ", rows_max, " entries"));
+    }
+    table.dead_names.insert(table.dead_names.end(), part.dead_names.begin(), part.dead_names.end());
+    absl::StatusOr<std::vector<StatementRef>> verified =
+        co_await Resolve(std::move(part.statements));
+    if (!verified.ok()) co_return verified.status();
+    table.statements.insert(table.statements.end(), verified->begin(), verified->end());
+    if (part.last) {
+      whole.ids = std::move(part.ids);
+      whole.events = SyncEqual{part.events, part.clock};
+      co_return whole;
+    }
+    absl::StatusOr<StreamMessage> next = co_await Next();
+    if (!next.ok()) co_return next.status();
+    auto* more = std::get_if<SyncRows>(&*next);
+    if (more == nullptr) {
+      co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+                           absl::StrCat(peer_.name, " sent an incomplete member list"));
+    }
+    part = std::move(*more);
+  }
+}
+
+std::vector<std::string> RawOf(const std::vector<StatementRef>& statements) {
+  std::vector<std::string> raw;
+  raw.reserve(statements.size());
+  for (const StatementRef& statement : statements) raw.push_back(statement->bytes);
+  return raw;
+}
+
+bool IsRefusal(const absl::Status& status) {
+  return status.code() == absl::StatusCode::kUnauthenticated ||
+         status.code() == absl::StatusCode::kPermissionDenied ||
+         status.code() == absl::StatusCode::kFailedPrecondition;
+}
+
+awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarget target,
+                                              absl::Status* status) {
+  absl::StatusOr<tcp::socket> socket = co_await Connect(parts->context.executor(), target);
+  if (!socket.ok()) {
+    *status = socket.status();
+    co_return nullptr;
+  }
+  ++parts->context.stats().tls_dialed;
+  auto channel =
+      StreamChannel::Create(*std::move(socket), parts->trust.tls(), false, target.expected_name);
+  parts->trust.TrackStream(channel);
+  auto talk = std::make_shared<Conversation>(parts, channel, false);
+  *status = co_await talk->Open();
+  if (status->ok()) co_return talk;
+  channel->Close();
+  if (ErrorCode(*status) == "TLS_REFUSED_REVOKED") {
+    // A stranger can send this alert during the handshake. Only a proven member is named.
+    const bool is_proven = !channel->tls_description().empty();
+    parts->context.reporter().Refuse(
+        *status, is_proven ? channel->peer().identity.name : AddressText(channel->remote()));
+  } else if (IsRefusal(*status)) {
+    parts->context.reporter().Refuse(*status, target.text);
+  }
+  co_return nullptr;
+}
+
+awaitable<void> Finish(std::shared_ptr<Conversation> talk) {
+  NodeStats& stats = talk->context().stats();
+  stats.sync_bytes_sent += talk->channel().payload_sent();
+  stats.sync_bytes_received += talk->channel().payload_received();
+  const DropReason drop = talk->channel().last_drop();
+  if (drop != DropReason::kNone) ++stats.drops[static_cast<size_t>(drop)];
+  co_await talk->channel().Shutdown();
+}
+
+}  // namespace sotto

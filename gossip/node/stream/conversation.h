@@ -1,0 +1,146 @@
+// One authenticated, sealed conversation of two nodes over a stream, either side of it: handshake,
+// preambles, messages, certificates on the way. What is said in it is sync_session.h's business.
+//
+// Threads: all on the node's strand. Included by the node's shell only.
+#ifndef SOTTO_GOSSIP_NODE_STREAM_CONVERSATION_H_
+#define SOTTO_GOSSIP_NODE_STREAM_CONVERSATION_H_
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/awaitable.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "crypto/keyring.h"
+#include "crypto/pki/tls_context.h"
+#include "gossip/base/log.h"
+#include "gossip/network/stream_channel.h"
+#include "gossip/node.h"
+#include "gossip/node/stream/session_parts.h"
+#include "gossip/protocol/protocol.h"
+#include "gossip/protocol/protocol_values.h"
+#include "gossip/wire/statement_cache.h"
+#include "gossip/wire/wire.h"
+
+namespace sotto {
+
+// Where to dial, and whom to expect there.
+struct StreamTarget {
+  struct Route {
+    boost::asio::ip::tcp::endpoint to;
+    boost::asio::ip::tcp::endpoint from;  // bound before the dial
+  };
+  std::vector<Route> routes;  // tried in order
+  std::string expected_name;  // empty: any node but ourselves
+  std::string text;           // for the log: "gw-2", or a contact as it is written
+  // Told what the host's kernel says: it takes the stream, or refuses it at every address.
+  std::function<void(bool takes)> on_host{};
+};
+
+// One authenticated conversation, either side.
+class Conversation {
+ public:
+  // So many are read from the other end, far more than a sync needs; then the stream ends. Who has
+  // more to say opens another one in time.
+  static constexpr int kMessagesMax = 1'024;
+
+  Conversation(SessionPartsRef parts, std::shared_ptr<StreamChannel> channel, bool is_server)
+      : parts_(std::move(parts)),
+        identity_(parts_->cipher.identity()),
+        channel_(std::move(channel)),
+        is_server_(is_server) {}
+
+  // Handshake, preambles, keys. Afterwards peer() is who the certificate says it is.
+  boost::asio::awaitable<absl::Status> Open();
+
+  boost::asio::awaitable<absl::Status> Send(StreamMessage message);
+  // The next message; requests for certificates are answered on the way.
+  boost::asio::awaitable<absl::StatusOr<StreamMessage>> Next();
+  // The answer to a request for certificates. What comes before it was sent before the other end
+  // had read the request: it is kept, in order, for Next().
+  boost::asio::awaitable<absl::StatusOr<CertificateBundle>> NextBundle();
+
+  // `ids`: see SyncRows.
+  boost::asio::awaitable<absl::Status> SendTable(SyncTable table, std::vector<uint64_t> ids);
+  // A table, with what its last part says: ids, and the other end's user events.
+  struct Table {
+    SyncTable rows;
+    std::vector<uint64_t> ids;
+    SyncEqual events;
+  };
+  // The rest of a table whose first part is `first`, verified.
+  boost::asio::awaitable<absl::StatusOr<Table>> ReceiveTable(SyncRows first,
+                                                             size_t rows_max = kSyncStatementsMax +
+                                                                               kSyncDeadNamesMax);
+  // Verifies raw statements, fetching certificates from the other end as needed.
+  boost::asio::awaitable<absl::StatusOr<std::vector<StatementRef>>> Resolve(
+      std::vector<std::string> raw);
+  boost::asio::awaitable<absl::Status> FetchCertificates(std::vector<Hash256> hashes);
+
+  const Source& peer() const { return peer_; }
+  // Messages written to the other end so far.
+  int sent() const { return sent_; }
+  bool is_self() const { return peer_.boot_id == identity_->boot_id(); }
+  NodeContext& context() { return parts_->context; }
+  NodeCipher& cipher() { return parts_->cipher; }
+  StreamChannel& channel() { return *channel_; }
+
+ private:
+  boost::asio::awaitable<absl::StatusOr<StreamMessage>> ReadMessage();
+  // `theirs`: what the other end has said before; empty: nothing.
+  Preamble MakePreamble(const Preamble& theirs) const;
+  ClusterKeyRef StreamKey(const Preamble& theirs) const;
+  absl::Status AcceptPreamble(const Preamble& preamble);
+  boost::asio::awaitable<absl::StatusOr<Preamble>> ReadPreamble();
+  // The next of the other end's, accepted.
+  boost::asio::awaitable<absl::Status> HearPreamble(Preamble* theirs);
+  // Our next part of the evictions, and theirs.
+  boost::asio::awaitable<absl::Status> TellEvicted(Preamble* theirs);
+  boost::asio::awaitable<absl::Status> OpenAsServer(Preamble* theirs);
+  boost::asio::awaitable<absl::Status> OpenAsClient(Preamble* theirs);
+  // Whether another preamble of the other end may help: it can offer a key that we lack.
+  bool LacksKeyOf(const Preamble& theirs) const;
+  boost::asio::awaitable<absl::Status> SendKeyHistory(uint64_t their_digest);
+  absl::Status BeginSealed(const Preamble& preamble);
+  CertificateBundle Bundle(const WantCertificates& want);
+
+  const SessionPartsRef parts_;        // first, because the channel refers to the keyring
+  const ProcessIdentityRef identity_;  // one life from end to end, should the node take a new one
+  std::shared_ptr<StreamChannel> channel_;
+  const bool is_server_;
+  Source peer_;
+  // The key that the other end names as its own, where that is newer than ours: nothing else opens
+  // its frames here, so that the first one proves that it has it.
+  Keyring unproven_;
+  std::string evicted_left_;  // to be told
+  int evicted_told_ = 0;      // preambles of it
+  int messages_ = 0;
+  int sent_ = 0;
+  std::deque<StreamMessage> aside_;
+};
+
+// Connects, and opens a conversation; null with `*status` set if that failed.
+boost::asio::awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts,
+                                                           StreamTarget target,
+                                                           absl::Status* status);
+// Counts what passed, and says goodbye.
+boost::asio::awaitable<void> Finish(std::shared_ptr<Conversation> talk);
+
+// Whether a failed conversation was a "no" that this node should be told of, and not just a bad
+// line.
+bool IsRefusal(const absl::Status& status);
+// Their bytes, as they were signed.
+std::vector<std::string> RawOf(const std::vector<StatementRef>& statements);
+std::string AddressText(const boost::asio::ip::tcp::endpoint& endpoint);
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_STREAM_CONVERSATION_H_

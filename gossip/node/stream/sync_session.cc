@@ -1,0 +1,302 @@
+#include "gossip/node/stream/sync_session.h"
+
+#include <boost/asio/redirect_error.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "crypto/secure_random.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/node/stream/message_session.h"
+#include "gossip/node/stream/sync_events.h"
+#include "gossip/node/stream/sync_tables.h"
+#include "gossip/wire/wire.h"
+
+namespace sotto {
+
+namespace asio = boost::asio;
+using asio::awaitable;
+using asio::ip::tcp;
+
+namespace {
+
+constexpr uint32_t kBusyRetryMs = 1'000;
+// How long one that comes in a rush waits for its turn, rather than dial again.
+constexpr std::chrono::milliseconds kTurnWait{3'000};
+constexpr std::chrono::milliseconds kTurnLook{50};
+
+awaitable<std::optional<Duration>> TimePing(std::shared_ptr<Conversation> talk, uint64_t nonce) {
+  const Instant sent_at = SteadyNow();
+  StreamMessage ping = StreamPing{nonce};
+  const absl::Status status = co_await talk->Send(std::move(ping));
+  if (!status.ok()) co_return std::nullopt;
+  const absl::StatusOr<StreamMessage> answer = co_await talk->Next();
+  const StreamAck* ack = answer.ok() ? std::get_if<StreamAck>(&*answer) : nullptr;
+  if (ack == nullptr || ack->nonce != nonce) co_return std::nullopt;
+  co_return SteadyNow() - sent_at;
+}
+
+awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReason reason,
+                                   bool by_ids) {
+  NodeContext& context = talk->context();
+  SyncResult result;
+  result.answered = true;
+  result.peer = talk->peer();
+  if (talk->is_self()) {
+    result.outcome = SyncOutcome::kSelf;
+    co_return result;
+  }
+  // Who runs under our own name is told to the core, once it has shown that it holds the key as
+  // well: a stolen certificate must not silence a node. Nothing more is said to it.
+  if (reason == SyncReason::kTwin || talk->peer().name == context.name()) {
+    const std::optional<Duration> rtt = co_await TimePing(talk, RandomSeed64().value_or(1));
+    result.answered = rtt.has_value();
+    if (result.answered) result.outcome = SyncOutcome::kEqual;
+    co_return result;
+  }
+  result.outcome = SyncOutcome::kUnreachable;
+  if (reason == SyncReason::kEvents) {
+    result.status = co_await ExchangeEvents(talk);
+    if (result.status.ok()) result.outcome = SyncOutcome::kEqual;
+    co_return result;
+  }
+  SyncRequest request;
+  request.set_hash = context.protocol().set_hash();
+  request.reason = reason;
+  request.by_ids = by_ids;
+  StreamMessage message = request;
+  result.status = co_await talk->Send(std::move(message));
+  if (!result.status.ok()) co_return result;
+  absl::StatusOr<StreamMessage> answer = co_await talk->Next();
+  if (!answer.ok()) {
+    result.status = answer.status();
+    co_return result;
+  }
+  if (const auto* busy = std::get_if<StreamBusy>(&*answer)) {
+    result.outcome = SyncOutcome::kBusy;
+    result.retry_after_ms = busy->retry_after_ms;
+    result.status = CodedError(
+        absl::StatusCode::kUnavailable, "SYNC_BUSY",
+        absl::StrCat(talk->peer().name, " is busy; try again in ", busy->retry_after_ms, " ms"));
+  } else if (const auto* equal = std::get_if<SyncEqual>(&*answer)) {
+    result.status = co_await CompareEvents(talk, *equal);
+    if (result.status.ok()) result.outcome = SyncOutcome::kEqual;
+  } else if (auto* rows = std::get_if<SyncRows>(&*answer)) {
+    result.status = co_await ExchangeTables(talk, std::move(*rows));
+    if (result.status.ok()) result.outcome = SyncOutcome::kMerged;
+  } else {
+    result.status =
+        CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+                   absl::StrCat(talk->peer().name, " sent an invalid reply to a member list sync"));
+  }
+  co_return result;
+}
+
+}  // namespace
+
+// ---- the client's side --------------------------------------------------------------------------
+
+awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncReason reason,
+                              bool by_ids) {
+  const auto begun = std::chrono::steady_clock::now();
+  SyncResult result;
+  std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &result.status);
+  std::string tls;
+  if (talk) {
+    tls = talk->channel().tls_description();
+    result = co_await SyncAsClient(talk, reason, by_ids);
+    co_await Finish(talk);
+  } else if (IsRefusal(result.status)) {
+    result.outcome = SyncOutcome::kRefused;
+  }
+  NodeStats& stats = parts->context.stats();
+  const bool merged = result.outcome == SyncOutcome::kMerged;
+  const bool equal = result.outcome == SyncOutcome::kEqual;
+  stats.syncs_merged += merged;
+  stats.syncs_equal += equal;
+  stats.syncs_busy += result.outcome == SyncOutcome::kBusy;
+  stats.syncs_failed += !merged && !equal && result.outcome != SyncOutcome::kBusy &&
+                        result.outcome != SyncOutcome::kSelf;
+  std::vector<std::pair<std::string, std::string>> fields = {
+      {"peer", result.answered ? result.peer.name : target.text},
+      {"reason", std::string(ToString(reason))}};
+  if (!tls.empty()) fields.emplace_back("tls", tls);
+  if (merged || equal) {
+    const auto took = std::chrono::steady_clock::now() - begun;
+    fields.emplace_back("result", merged ? "merged" : "equal");
+    fields.emplace_back(
+        "ms", absl::StrCat(std::chrono::duration_cast<std::chrono::milliseconds>(took).count()));
+    parts->context.reporter().Log(LogLevel::kInfo, "sync", std::move(fields));
+  } else if (result.outcome != SyncOutcome::kSelf) {
+    fields.emplace_back("code", ErrorCode(result.status));
+    fields.emplace_back("error", std::string(result.status.message()));
+    const bool no = result.outcome == SyncOutcome::kRefused;
+    parts->context.reporter().Log(no ? LogLevel::kWarn : LogLevel::kInfo,
+                                  no ? "sync_refused" : "sync_failed", std::move(fields));
+  }
+  co_return result;
+}
+
+awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
+                                          uint64_t nonce) {
+  absl::Status status;
+  StreamPingResult result;
+  std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &status);
+  if (!talk) {
+    const std::string code = ErrorCode(status);
+    result.unsent = code == "DIAL_UNSENT" || code == "DIAL_NO_ADDRESS";
+    co_return result;
+  }
+  if (!talk->is_self()) result.rtt = co_await TimePing(talk, nonce);
+  co_await Finish(talk);
+  co_return result;
+}
+
+awaitable<void> RunCertificateFetch(SessionPartsRef parts, StreamTarget target,
+                                    std::vector<Hash256> hashes) {
+  absl::Status status;
+  std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &status);
+  if (!talk) co_return;
+  if (!talk->is_self()) {
+    status = co_await talk->FetchCertificates(std::move(hashes));
+    parts->context.RunActions();
+  }
+  co_await Finish(talk);
+}
+
+// ---- the server's side --------------------------------------------------------------------------
+
+namespace {
+
+awaitable<StreamAdmission::Place> AwaitSync(std::shared_ptr<Conversation> talk,
+                                            StreamAdmission* admission) {
+  StreamAdmission::Place place = admission->AdmitSync(talk->peer().name);
+  asio::steady_timer pause(co_await asio::this_coro::executor);
+  for (auto waited = kTurnLook; !place && waited <= kTurnWait; waited += kTurnLook) {
+    pause.expires_after(kTurnLook);
+    boost::system::error_code ec;
+    co_await pause.async_wait(asio::redirect_error(asio::use_awaitable, ec));
+    if (ec || !talk->channel().is_open()) break;
+    place = admission->AdmitSync(talk->peer().name);
+  }
+  co_return place;
+}
+
+// Answers one request. OK to go on; CANCELLED when the client is done.
+awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage message,
+                               MessageInbox* inbox, StreamAdmission* admission,
+                               StreamAdmission::Place* sync_place) {
+  NodeContext& context = talk->context();
+  Protocol& protocol = context.protocol();
+  if (const auto* request = std::get_if<SyncRequest>(&message)) {
+    if (!*sync_place) {
+      *sync_place = co_await AwaitSync(talk, admission);
+      if (*sync_place && request->reason == SyncReason::kJoin) talk->cipher().ExpectHello();
+    }
+    if (!*sync_place) {
+      StreamMessage busy = StreamBusy{kBusyRetryMs};
+      co_return co_await talk->Send(std::move(busy));
+    }
+    talk->channel().LimitMessages(kStreamMessageBytesMax);
+    if (request->set_hash == protocol.set_hash()) {
+      StreamMessage equal = SyncEqual{protocol.event_digest(), protocol.event_clock()};
+      co_return co_await talk->Send(std::move(equal));
+    }
+    co_return co_await AnswerWithTable(talk, request->by_ids);
+  }
+  if (auto* rows = std::get_if<SyncRows>(&message)) {
+    if (!*sync_place) co_return absl::CancelledError();
+    co_return co_await AnswerTable(talk, std::move(*rows));
+  }
+  if (const auto* ids = std::get_if<EventIds>(&message)) {
+    if (!*sync_place) *sync_place = co_await AwaitSync(talk, admission);
+    if (!*sync_place) {
+      StreamMessage busy = StreamBusy{kBusyRetryMs};
+      co_return co_await talk->Send(std::move(busy));
+    }
+    co_return co_await AnswerEventIds(talk, *ids);
+  }
+  if (auto* events = std::get_if<EventRows>(&message)) {
+    if (!*sync_place) co_return absl::CancelledError();
+    co_return co_await AnswerEventRows(talk, std::move(*events));
+  }
+  if (auto* told = std::get_if<StreamStatements>(&message)) {
+    absl::StatusOr<std::vector<StatementRef>> verified =
+        co_await talk->Resolve(std::move(told->statements));
+    if (!verified.ok()) co_return verified.status();
+    SyncTable table;
+    table.statements = *std::move(verified);
+    protocol.HandleSyncTable(SteadyNow(), talk->peer(), table);
+    context.RunActions();
+    co_return absl::OkStatus();
+  }
+  if (const auto* ping = std::get_if<StreamPing>(&message)) {
+    StreamMessage ack = StreamAck{ping->nonce, protocol.set_hash().low};
+    co_return co_await talk->Send(std::move(ack));
+  }
+  if (auto* told = std::get_if<AppMessage>(&message)) {
+    co_return co_await ReceiveMessage(talk, inbox, std::move(*told));
+  }
+  if (const auto* want = std::get_if<WantStatement>(&message)) {
+    StreamStatements statements;
+    const std::optional<MemberInfo> member = protocol.Find(want->name);
+    if (member && member->owner) statements.statements.push_back(member->owner->bytes);
+    StreamMessage answer = std::move(statements);
+    co_return co_await talk->Send(std::move(answer));
+  }
+  co_return absl::CancelledError();  // SyncDone, or something out of place: the stream has ended
+}
+
+}  // namespace
+
+awaitable<void> ServeStream(SessionPartsRef parts, MessageInbox* inbox, tcp::socket socket,
+                            std::shared_ptr<StreamAdmission> admission,
+                            std::shared_ptr<StreamAdmission::Place> place) {
+  ++parts->context.stats().tls_accepted;
+  auto channel = StreamChannel::Create(std::move(socket), parts->trust.tls(), true, std::string());
+  parts->trust.TrackStream(channel);
+  const std::string remote = AddressText(channel->remote());
+  auto talk = std::make_shared<Conversation>(parts, channel, true);
+  absl::Status status = co_await talk->Open();
+  if (!status.ok()) {
+    channel->Close();
+    // A peer that went away is no refusal.
+    if (IsRefusal(status) || ErrorCode(status).rfind("TLS_REFUSED", 0) == 0) {
+      parts->context.reporter().Refuse(status,
+                                       talk->peer().name.empty() ? remote : talk->peer().name);
+    }
+    parts->context.reporter().Log(
+        IsRefusal(status) ? LogLevel::kWarn : LogLevel::kInfo, "stream_refused",
+        {{"peer", remote}, {"code", ErrorCode(status)}, {"error", std::string(status.message())}});
+    co_return;
+  }
+  if (talk->is_self()) {
+    // We have dialed ourselves: the client's side knows as well, and there is nothing to say.
+    co_await Finish(talk);
+    co_return;
+  }
+  parts->context.protocol().HandleDialled(SteadyNow());
+  *place = StreamAdmission::Place();  // from here on it counts by name
+  channel->LimitMessages(kStreamRequestBytesMax);
+  StreamAdmission::Place by_name = admission->AdmitName(talk->peer().name);
+  StreamAdmission::Place sync_place;
+  if (!by_name) {
+    StreamMessage busy = StreamBusy{kBusyRetryMs};
+    status = co_await talk->Send(std::move(busy));
+  } else {
+    parts->context.reporter().Log(
+        LogLevel::kInfo, "stream_accepted",
+        {{"peer", talk->peer().name}, {"address", remote}, {"tls", channel->tls_description()}});
+    while (status.ok()) {
+      absl::StatusOr<StreamMessage> message = co_await talk->Next();
+      if (!message.ok()) break;
+      status = co_await Answer(talk, *std::move(message), inbox, admission.get(), &sync_place);
+    }
+  }
+  co_await Finish(talk);
+}
+
+}  // namespace sotto

@@ -1,0 +1,45 @@
+// What two nodes say over a stream: state sync, direct probes, certificates. docs/protocol.md,
+// Streams, has the messages in their order.
+//
+// Threads: all on the node's strand. Included by the node's shell only.
+#ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_
+#define SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_
+
+#include <boost/asio/awaitable.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "gossip/node/stream/conversation.h"
+#include "gossip/node/stream/message_inbox.h"
+#include "gossip/node/stream/stream_admission.h"
+#include "gossip/node/sync_result.h"
+#include "gossip/protocol/action.h"
+
+namespace sotto {
+
+// Dials and syncs. Never throws.
+boost::asio::awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target,
+                                           SyncReason reason, bool by_ids);
+// Dials and pings; how long the ack took, once the stream stood.
+struct StreamPingResult {
+  std::optional<Duration> rtt;  // nothing: no answer
+  bool unsent = false;          // this machine did not even let the connection out
+};
+boost::asio::awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
+                                                       uint64_t nonce);
+// Dials and fetches certificates, into the node's cache.
+boost::asio::awaitable<void> RunCertificateFetch(SessionPartsRef parts, StreamTarget target,
+                                                 std::vector<Hash256> hashes);
+// Serves one accepted connection to its end. `inbox` belongs to the owner of `parts`.
+boost::asio::awaitable<void> ServeStream(SessionPartsRef parts, MessageInbox* inbox,
+                                         boost::asio::ip::tcp::socket socket,
+                                         std::shared_ptr<StreamAdmission> admission,
+                                         std::shared_ptr<StreamAdmission::Place> place);
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_

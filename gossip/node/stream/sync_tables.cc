@@ -1,0 +1,107 @@
+#include "gossip/node/stream/sync_tables.h"
+
+#include <cstdint>
+#include <iterator>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/node/stream/sync_events.h"
+#include "gossip/protocol/statement_ids.h"
+
+namespace sotto {
+
+using boost::asio::awaitable;
+
+namespace {
+
+void TakeTable(Conversation& talk, const SyncTable& table) {
+  NodeContext& context = talk.context();
+  context.protocol().HandleSyncTable(SteadyNow(), talk.peer(), table);
+  context.RunActions();
+}
+
+absl::Status OutOfPlace(const Conversation& talk, const char* missing) {
+  return CodedError(
+      absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+      absl::StrCat(talk.peer().name, " did not send its ", missing, " during a member list sync"));
+}
+
+// The rows that were asked for by their ids, at most `wanted`, into `table`.
+awaitable<absl::Status> ReceiveWanted(std::shared_ptr<Conversation> talk, size_t wanted,
+                                      SyncTable* table) {
+  absl::StatusOr<StreamMessage> answer = co_await talk->Next();
+  if (!answer.ok()) co_return answer.status();
+  auto* rows = std::get_if<SyncRows>(&*answer);
+  if (rows == nullptr) co_return OutOfPlace(*talk, "rows");
+  absl::StatusOr<Conversation::Table> sent = co_await talk->ReceiveTable(std::move(*rows), wanted);
+  if (!sent.ok()) co_return sent.status();
+  TakeTable(*talk, sent->rows);
+  std::move(sent->rows.statements.begin(), sent->rows.statements.end(),
+            std::back_inserter(table->statements));
+  co_return absl::OkStatus();
+}
+
+awaitable<absl::Status> ReceiveTombstones(std::shared_ptr<Conversation> talk) {
+  absl::StatusOr<StreamMessage> message = co_await talk->Next();
+  if (!message.ok()) co_return message.status();
+  auto* tombstones = std::get_if<SyncTombstones>(&*message);
+  if (tombstones == nullptr) co_return OutOfPlace(*talk, "tombstones");
+  absl::StatusOr<std::vector<StatementRef>> verified =
+      co_await talk->Resolve(std::move(tombstones->statements));
+  if (!verified.ok()) co_return verified.status();
+  TakeTable(*talk, SyncTable{*std::move(verified), {}});
+  co_return absl::OkStatus();
+}
+
+}  // namespace
+
+awaitable<absl::Status> ExchangeTables(std::shared_ptr<Conversation> talk, SyncRows first) {
+  NodeContext& context = talk->context();
+  absl::StatusOr<Conversation::Table> theirs = co_await talk->ReceiveTable(std::move(first));
+  if (!theirs.ok()) co_return theirs.status();
+  TakeTable(*talk, theirs->rows);
+  SyncReply reply = context.protocol().ReplyTo(theirs->rows, theirs->ids);
+  const size_t wanted = reply.wanted.size();
+  absl::Status status = co_await talk->SendTable(std::move(reply.lacking), std::move(reply.wanted));
+  if (status.ok() && wanted > 0) status = co_await ReceiveWanted(talk, wanted, &theirs->rows);
+  if (!status.ok()) co_return status;
+  StreamMessage tombstones = SyncTombstones{RawOf(context.protocol().TombstonesFor(theirs->rows))};
+  status = co_await talk->Send(std::move(tombstones));
+  if (status.ok()) status = co_await ReceiveTombstones(talk);
+  if (status.ok()) status = co_await CompareEvents(talk, theirs->events);
+  if (!status.ok()) co_return status;
+  StreamMessage done = SyncDone{};
+  co_return co_await talk->Send(std::move(done));
+}
+
+awaitable<absl::Status> AnswerWithTable(std::shared_ptr<Conversation> talk, bool by_ids) {
+  SyncTable table = talk->context().protocol().MakeSyncTable();
+  std::vector<uint64_t> ids;
+  if (by_ids && table.statements.size() <= kSyncStatementsMax) {
+    ids = IdsOf(table.statements);
+    table.statements.clear();
+  }
+  co_return co_await talk->SendTable(std::move(table), std::move(ids));
+}
+
+awaitable<absl::Status> AnswerTable(std::shared_ptr<Conversation> talk, SyncRows first) {
+  Protocol& protocol = talk->context().protocol();
+  absl::StatusOr<Conversation::Table> theirs = co_await talk->ReceiveTable(std::move(first));
+  if (!theirs.ok()) co_return theirs.status();
+  TakeTable(*talk, theirs->rows);
+  if (!theirs->ids.empty()) {
+    SyncTable wanted{Pick(protocol.MakeSyncTable().statements, theirs->ids), {}};
+    const absl::Status sent = co_await talk->SendTable(std::move(wanted), {});
+    if (!sent.ok()) co_return sent;
+  }
+  // The client tells its tombstones first: two that write at once may wait for each other.
+  const absl::Status told = co_await ReceiveTombstones(talk);
+  if (!told.ok()) co_return told;
+  StreamMessage tombstones = SyncTombstones{RawOf(protocol.TombstonesFor(theirs->rows))};
+  co_return co_await talk->Send(std::move(tombstones));
+}
+
+}  // namespace sotto
