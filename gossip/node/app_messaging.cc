@@ -51,7 +51,7 @@ absl::StatusOr<StreamTarget> LocateMember(const Protocol& protocol, const Dialer
                                           const std::string& member) {
   const std::optional<MemberInfo> info = protocol.Find(member);
   const StatementRef alive = info ? AliveOf(protocol, *info) : nullptr;
-  if (!alive || info->state > MemberState::kSuspect) {
+  if (!alive || !IsLiving(info->state)) {
     return absl::UnavailableError("the member is not alive");
   }
   return dialer.TargetOf(*alive);

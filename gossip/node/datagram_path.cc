@@ -6,6 +6,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/network/udp_transport.h"
@@ -230,9 +231,9 @@ bool DatagramPath::Send(const Statement& to, std::string_view plaintext, bool he
     ++stats.send_errors;
     return false;
   }
-  const std::span bytes(reinterpret_cast<const uint8_t*>(plaintext.data()), plaintext.size());
   const absl::StatusOr<size_t> size =
-      cipher_.Seal({to.alive->boot_id, to.alive->x25519_public}, hello, bytes, seal_buffer_);
+      cipher_.Seal({to.alive->boot_id, to.alive->x25519_public}, hello,
+                   internal::BytesOf(plaintext), seal_buffer_);
   if (!size.ok()) {
     context_.reporter().Log(
         LogLevel::kError, "seal_failed",

@@ -38,7 +38,7 @@ bool Joiner::IsJoined(uint32_t contact) const {
   const auto it = contact_members_.find(contact);
   if (it == contact_members_.end()) return false;
   const std::optional<MemberInfo> member = context_.protocol().Find(it->second);
-  return member && member->state <= MemberState::kSuspect;
+  return member && IsLiving(member->state);
 }
 
 void Joiner::Join(const std::vector<std::string>& addresses, std::chrono::milliseconds timeout,

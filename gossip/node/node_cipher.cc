@@ -103,7 +103,7 @@ bool NodeCipher::HasKeyMismatch(Instant now) const {
   size_t others = 0;
   size_t unreadable = 0;
   for (const MemberInfo& member : context_.protocol().Members()) {
-    if (member.is_self || member.state > MemberState::kSuspect) continue;
+    if (member.is_self || !IsLiving(member.state)) continue;
     ++others;
     const auto it = peers_.find(member.claims->boot_id);
     if (it == peers_.end() || !it->second.has_key_drop) continue;

@@ -46,7 +46,7 @@ bool LeadsTo(const StreamTarget::Route& route, const std::vector<Endpoint>& addr
 std::vector<Endpoint> LiveAddresses(const Protocol& protocol) {
   std::vector<Endpoint> all;
   for (const MemberInfo& member : protocol.Members()) {
-    if (member.state > MemberState::kSuspect) continue;
+    if (!IsLiving(member.state)) continue;
     all.insert(all.end(), member.claims->addresses.begin(), member.claims->addresses.end());
   }
   return all;
