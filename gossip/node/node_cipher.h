@@ -46,7 +46,7 @@ class NodeCipher {
   uint32_t NextStreamSequence() { return stream_sequences_.Next(); }
   // Lets one more hello pass the rate limit. A joining node sends one after its sync.
   void ExpectHello();
-  uint64_t hellos_expected() const { return hellos_expected_; }
+  uint64_t hellos_expected() const { return hellos_expected_; }  // for tests
   // Under the current sealing key.
   uint64_t FramesSealed() const { return codec_.FramesSealed(keyring_.sealing()->id()); }
 

@@ -72,7 +72,7 @@ class NodeContext {
   }
   // Passes statements that waited for a certificate to the protocol.
   void Release(const std::vector<StatementRef>& statements);
-  uint64_t statements_released() const { return statements_released_; }
+  uint64_t statements_released() const { return statements_released_; }  // for tests
 
   // A pointer to `part` that keeps the owner alive. The caller must know that it is alive now.
   template <typename Part>

@@ -1,5 +1,6 @@
 // All parts of one node, wired together. A part refers only to parts that are declared before it,
-// so they are destroyed in a safe order.
+// so they are destroyed in a safe order. The exception is ViewPublisher::Publish, which reads later
+// parts through DescribeNode. No constructor or destructor of a part may publish a view.
 //
 // Ownership: shared between NodeCore and the running coroutines, so the parts can outlive NodeCore.
 // They reach its action loop only through NodeContext::RunActions.
