@@ -55,6 +55,7 @@ def sotto_library(name, files = None, exclude = [], copts = SOTTO_COPTS, **kwarg
         name = name,
         srcs = select({"//tools:no_unity": sources, "//conditions:default": joined}),
         hdrs = [file for file in found if file.endswith(".h")],
-        copts = copts,
+        # After a #line directive, GCC takes a source for a header.
+        copts = copts + ["-Wno-subobject-linkage"],
         **kwargs
     )
