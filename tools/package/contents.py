@@ -10,6 +10,7 @@ from typing import Iterable, NamedTuple, Tuple
 # Public headers; whatever they include goes along.
 FACE = "tools/package/include"
 OURS = ("crypto", "gossip", "store")
+RELEASED_HEADERS = "tools/package/released_headers.txt"
 
 # With these, a Bazel workspace downloads nothing: where they lie in the tree, and in a prefix.
 RULES = "tools/bazel"
@@ -78,18 +79,42 @@ def version(root: str) -> Tuple[int, ...]:
     return numbers
 
 
+def _reached(root: str, header: str, compiler: str = "g++") -> set[str]:
+    """The header and every header of the tree that it reaches, by the compiler's account."""
+    done = subprocess.run([compiler, "-std=c++20", "-x", "c++", "-I.", f"-I{FACE}", "-M", header],
+                          cwd=root, check=False, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise ContentsError(f"{header} does not compile: {done.stderr.strip()}")
+    names = done.stdout.replace("\\\n", " ").split()[1:]
+    return {os.path.normpath(name) for name in names if not os.path.isabs(name)}
+
+
 def headers(root: str, library: Library, compiler: str = "g++") -> list[str]:
-    """Every header of the tree that the library's public ones reach, by the compiler's account."""
-    found = set()
-    for header in library.headers:
-        done = subprocess.run(
-            [compiler, "-std=c++20", "-x", "c++", "-I.", f"-I{FACE}", "-M", f"{FACE}/{header}"],
-            cwd=root, check=False, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        if done.returncode != 0:
-            raise ContentsError(f"{FACE}/{header} does not compile: {done.stderr.strip()}")
-        names = done.stdout.replace("\\\n", " ").split()[1:]
-        found.update(os.path.normpath(name) for name in names if not os.path.isabs(name))
-    return sorted(found)
+    """Every header of the tree that the library's public ones reach."""
+    return sorted({path for header in library.headers
+                   for path in _reached(root, f"{FACE}/{header}", compiler)})
+
+
+def released_headers(root: str) -> dict[str, str]:
+    """{path in a release: path today}"""
+    with open(os.path.join(root, RELEASED_HEADERS), encoding="utf-8") as file:
+        rows = [line.split() for line in file if not line.startswith("#")]
+    return {row[0]: row[-1] for row in rows}
+
+
+def header_files(root: str) -> dict[str, str]:
+    """{path in the prefix: text} of today's public headers, and of those of every release."""
+    paths = {path for library in LIBRARIES for path in headers(root, library)}
+    files = {}
+    for old, new in released_headers(root).items():
+        if new not in paths:
+            paths |= _reached(root, new)
+        if old != new:
+            files[installed_header(old)] = f'// This header has moved.\n#include "sotto/{new}"\n'
+    for path in sorted(paths):
+        with open(os.path.join(root, path), encoding="utf-8") as file:
+            files[installed_header(path)] = installed_text(file.read())
+    return files
 
 
 def installed_header(path: str) -> str:
