@@ -1,6 +1,6 @@
 """Tests of the client against real daemons of this tree: two nodes on loopback.
 
-  cmd/python/sotto_client_test.py      the programs of bazel-bin, or of the folder in SOTTO_PROGRAMS
+  cmd/python/sotto_client_test.py      needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import concurrent.futures
@@ -21,13 +21,12 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from sotto_client import Client, SottoError  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PROGRAMS = os.environ.get("SOTTO_PROGRAMS", "")
+BIN = os.environ.get("SOTTO_BIN", f"{ROOT}/bazel-bin/cmd")
 LIMIT_S = 60
 
 
 def program(name):
-    path = f"{PROGRAMS}/{name}" if PROGRAMS else f"{ROOT}/bazel-bin/cmd/{name}/{name}"
-    return os.path.abspath(path)
+    return os.path.abspath(f"{BIN}/{name}/{name}")
 
 
 class Cluster:
@@ -171,6 +170,7 @@ class RealDaemons(unittest.TestCase):
         self.cluster.kill("gw-2")
         self.cluster.start("gw-2")
         told.expect_event(event="resync", member="gw-2")
+        Told(self.two, since=1).expect_event(event="announced")  # it cannot send before
         self.two.say("after", "restart")
         told.expect_event(event="user_event", name="after")
 

@@ -28,6 +28,8 @@ def bazel(verb: str, *rest: str) -> list[str]:
 
 def build(config: str, targets: Iterable[str]) -> str:
     """Builds the targets; the folder where they lie."""
+    if snapshot := os.environ.get("SOTTO_BUILT"):  # see snapshot.py
+        return snapshot
     # Otherwise an optimised build compiles everything twice, for the programs and for the archive.
     flags = [] if config == "fastbuild" else [f"--config={config}", "--force_pic"]
     flags += stamp.bazel_flags(ROOT)
@@ -67,12 +69,9 @@ def archive(bin_folder: str, library: contents.Library) -> str:
 
 def entries_of_library(bin_folder: str) -> list[prefix.Entry]:
     """Headers, archives and the files for build tools, in the order in which they are told."""
-    found = {}
+    found = {place: prefix.Entry(place, text.encode())
+             for place, text in contents.header_files(ROOT).items()}
     for library in contents.LIBRARIES:
-        for path in contents.headers(ROOT, library):
-            text = contents.installed_text(read(os.path.join(ROOT, path)).decode())
-            place = contents.installed_header(path)
-            found[place] = prefix.Entry(place, text.encode())
         place = f"lib/lib{library.name}.a"
         found[place] = prefix.Entry(place, read(archive(bin_folder, library) + ".a"))
     files = contents.package_files(contents.LIBRARIES, contents.version(ROOT),

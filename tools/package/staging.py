@@ -14,8 +14,9 @@ from email.utils import formatdate
 from package import build, contents, prefix
 
 TEMPLATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "debian")
-MANUAL = "//cmd/manual"
+MANUAL = ("//cmd/manual", "cmd/manual/manual")
 WEB = ("//cmd/web:sotto-web", "cmd/web/sotto-web")
+TARGETS = (*build.LIBRARY_TARGETS, *(target for _, target, _ in build.PROGRAMS), MANUAL[0], WEB[0])
 
 # (a pattern in the tree, the folder that its files go to)
 TREE = (("*.md", "usr/share/doc/sotto"),
@@ -88,7 +89,7 @@ def _stage_tool(place: str, built: str) -> None:
         _write(f"{place}/{path}", _told(f"{place}/usr/bin/sotto", "completion", shell).encode())
     manual = place + "/manual"
     os.mkdir(manual)
-    _told(os.path.join(built, "cmd/manual/manual"), manual)
+    _told(os.path.join(built, MANUAL[1]), manual)
     for name in os.listdir(manual):
         folder = f"man/man{name[-1]}" if name[-1].isdigit() else "doc/sotto/examples"
         _write(f"{place}/usr/share/{folder}/{name}", build.read(f"{manual}/{name}"))

@@ -1,0 +1,31 @@
+"""Builds the programs and libraries as tools/package/deb does, and copies them to a directory.
+
+  python3 tools/package/snapshot.py DIR
+
+With SOTTO_BUILT=DIR, tools/install and tools/package/deb use these copies and do not run Bazel.
+tools/check uses this to test the packages while Bazel runs the other tests.
+"""
+
+import os
+import shutil
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from package import build, contents, staging  # noqa: E402
+
+BENCH = ("//tools/bench:cluster", "tools/bench/cluster")
+
+
+def main(directory: str) -> None:
+    built = build.build("fastbuild", [*staging.TARGETS, BENCH[0]])
+    files = [path for _, _, path in build.PROGRAMS]
+    files += [staging.MANUAL[1], staging.WEB[1], BENCH[1]]
+    files += [build.archive("", library) + suffix
+              for library in contents.LIBRARIES for suffix in (".a", ".links")]
+    for path in files:
+        os.makedirs(os.path.dirname(os.path.join(directory, path)), exist_ok=True)
+        shutil.copy(os.path.join(built, path), os.path.join(directory, path))
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])
