@@ -9,7 +9,7 @@
 #include "absl/status/status.h"
 #include "cmd/demo/lab.h"
 #include "cmd/demo/story.h"
-#include "cmd/sotto/terminal.h"
+#include "cmd/terminal.h"
 
 namespace sotto {
 

@@ -20,7 +20,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
@@ -364,12 +364,12 @@ void Lab::Kill(int node) {
 }
 
 absl::StatusOr<boost::json::value> Lab::Get(int node, const std::string& path) const {
-  return cli::ApiClient(File(node, "admin.sock"), kApiTimeoutS).Get(path);
+  return api::ApiClient(File(node, "admin.sock"), kApiTimeoutS).Get(path);
 }
 
 absl::StatusOr<boost::json::value> Lab::Post(int node, const std::string& path,
                                              const boost::json::value& body) const {
-  return cli::ApiClient(File(node, "admin.sock"), 4 * kApiTimeoutS).Post(path, body);
+  return api::ApiClient(File(node, "admin.sock"), 4 * kApiTimeoutS).Post(path, body);
 }
 
 std::map<std::string, std::string> Lab::StatesAt(int node) const {

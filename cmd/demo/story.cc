@@ -137,7 +137,7 @@ absl::Status Story::Begin() {
           absl::StrCat("the daemon exited with code ", *exit, " (", lab_.name(node), ")");
       say_.Say(absl::StrCat(ended, ". Its log:"));
       say_.Plain(lab_.LogOf(node));
-      return cli::WithLine(CodedError(absl::StatusCode::kInternal, "DEMO_STEP_MISSED", ended),
+      return api::WithLine(CodedError(absl::StatusCode::kInternal, "DEMO_STEP_MISSED", ended),
                            "why", "the daemon's log is printed above");
     }
     return Missed("all five nodes see five members");

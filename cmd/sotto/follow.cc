@@ -8,7 +8,7 @@
 
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
-#include "cmd/sotto/told_events.h"
+#include "cmd/api/client/told_events.h"
 
 namespace sotto::cli {
 namespace {

@@ -10,7 +10,7 @@
 #include <optional>
 
 #include "absl/status/status.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/verb.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cmd/sotto/cli.h"
-#include "cmd/sotto/terminal.h"
+#include "cmd/terminal.h"
 
 int main(int argc, char** argv) {
   const std::vector<std::string> args(argv + (argc > 0 ? 1 : 0), argv + argc);

@@ -111,7 +111,7 @@ void NodeFeed::Ask(Node* node) {
 }
 
 void NodeFeed::Fetch(Node* node, const std::string& part, const std::string& path) {
-  const auto answer = cli::ApiClient(node->socket, kPatience).Get(path);
+  const auto answer = api::ApiClient(node->socket, kPatience).Get(path);
   if (answer.ok()) Keep(node, part, json::serialize(*answer));
   if (part != "status") return;
   // What was told before stays: the page says how old it is.
@@ -142,9 +142,9 @@ void NodeFeed::KeepChange(Node* node, std::string json) {
   on_news_();
 }
 
-uint64_t NodeFeed::ReadHistory(Node* node, cli::ToldEvents* told) {
+uint64_t NodeFeed::ReadHistory(Node* node, api::ToldEvents* told) {
   const auto events =
-      cli::ApiClient(node->socket, kPatience).Get(absl::StrCat("/v1/events?limit=", kChangesMax));
+      api::ApiClient(node->socket, kPatience).Get(absl::StrCat("/v1/events?limit=", kChangesMax));
   if (!events.ok()) return 0;
   for (const json::value& event : cli::ArrayOf(cli::Member(*events, "data"))) {
     std::string text = json::serialize(event);
@@ -157,11 +157,11 @@ uint64_t NodeFeed::ReadHistory(Node* node, cli::ToldEvents* told) {
 // to go on from, as that of each event is.
 void NodeFeed::Listen(Node* node) {
   NameThread("sotto-listens");
-  const cli::ApiClient client(node->socket, kPatience);
-  cli::ToldEvents told;
+  const api::ApiClient client(node->socket, kPatience);
+  api::ToldEvents told;
   uint64_t next = 0;  // of the node's events; 0: none was read yet
-  cli::ApiClient::StreamHandler handler;
-  handler.on_event = [&](const cli::StreamEvent& event) {
+  api::ApiClient::StreamHandler handler;
+  handler.on_event = [&](const api::StreamEvent& event) {
     if (event.event == "event" && !told.IsRepeated(event.data)) KeepChange(node, event.data);
     uint64_t number = 0;
     const char* const end = event.id.data() + event.id.size();

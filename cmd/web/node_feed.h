@@ -17,8 +17,8 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/sotto/api_client.h"
-#include "cmd/sotto/told_events.h"
+#include "cmd/api/client/api_client.h"
+#include "cmd/api/client/told_events.h"
 
 namespace sotto {
 
@@ -62,7 +62,7 @@ class NodeFeed {
   void Keep(Node* node, const std::string& part, std::string json);
   // The node's events of before, so that a new page has some. The number of the next one; 0: no
   // answer.
-  uint64_t ReadHistory(Node* node, cli::ToldEvents* told);
+  uint64_t ReadHistory(Node* node, api::ToldEvents* told);
   void KeepChange(Node* node, std::string json);
   // False: the feed ends.
   bool Sleep(std::chrono::milliseconds span);

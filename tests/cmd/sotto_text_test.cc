@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"

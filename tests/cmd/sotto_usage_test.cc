@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sotto/advice.h"
+#include "cmd/api/client/advice.h"
 #include "cmd/sotto/cli.h"
 #include "cmd/sotto/context.h"
 #include "gossip/protocol/event.h"

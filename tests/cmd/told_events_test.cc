@@ -1,4 +1,4 @@
-#include "cmd/sotto/told_events.h"
+#include "cmd/api/client/told_events.h"
 
 #include <gtest/gtest.h>
 

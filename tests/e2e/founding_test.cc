@@ -21,7 +21,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/lab.h"
 #include "cmd/demo/process.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "tests/support/host_network.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
@@ -108,7 +108,7 @@ class Founding : public testing::Test {
 
   std::string Folder(int host) const { return absl::StrCat(folder_.path(), "/", host); }
   static std::string Name(int host) { return absl::StrCat("gw-", host + 1); }
-  cli::ApiClient Api(int host) const { return {Folder(host) + "/admin.sock", 5}; }
+  api::ApiClient Api(int host) const { return {Folder(host) + "/admin.sock", 5}; }
 
   std::set<std::string> AliveAt(int host) const {
     std::set<std::string> alive;

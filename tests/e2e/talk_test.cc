@@ -7,7 +7,7 @@
 #include <fstream>
 #include <set>
 
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
 
@@ -53,9 +53,9 @@ class Talk : public DaemonTest {
   };
   QueryResult Ask(int node, const json::object& body) {
     QueryResult result;
-    const cli::ApiClient client(lab_->File(node, "admin.sock"), 5);
-    cli::ApiClient::StreamHandler handler;
-    handler.on_event = [&](const cli::StreamEvent& event) {
+    const api::ApiClient client(lab_->File(node, "admin.sock"), 5);
+    api::ApiClient::StreamHandler handler;
+    handler.on_event = [&](const api::StreamEvent& event) {
       const json::value value = json::parse(event.data);
       if (event.event == "summary") {
         result.summary = value.at("data");

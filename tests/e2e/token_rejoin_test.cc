@@ -19,7 +19,7 @@
 #include "absl/strings/str_replace.h"
 #include "cmd/demo/lab.h"
 #include "cmd/demo/process.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 
@@ -104,7 +104,7 @@ class TokenRejoin : public testing::Test {
 
   // The JSON text of an API answer, or of one field; empty if the daemon does not answer.
   std::string Get(int host, const std::string& path, const std::string& field = "data") const {
-    const auto answer = cli::ApiClient(Dir(host) + "/admin.sock", 5).Get(path);
+    const auto answer = api::ApiClient(Dir(host) + "/admin.sock", 5).Get(path);
     const boost::json::value* value = answer.ok() ? At(*answer, field) : nullptr;
     return value == nullptr ? "" : boost::json::serialize(*value);
   }

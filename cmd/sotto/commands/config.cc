@@ -17,7 +17,7 @@
 #include "cmd/config/finding_text.h"
 #include "cmd/config/own_address.h"
 #include "cmd/config/reference.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_setup.h"

@@ -9,7 +9,7 @@
 #include "cmd/config/check_config.h"
 #include "cmd/config/finding_text.h"
 #include "cmd/config/own_address.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "gossip/base/coded_error.h"

@@ -15,7 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/service_user.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/lifecycle/archive.h"

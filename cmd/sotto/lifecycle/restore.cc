@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cmd/config/check_config.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/commands/setup/unfinished_writes.h"

@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "gossip/base/escape.h"
+#include "cmd/api/client/duration_text.h"
 
 namespace sotto::cli {
 
-// "0.4ms", "412ms", "1.2s", "3m 20s", "11m", "4h 12m", "3d 4h". Negative values read as zero.
-std::string HumanDuration(double seconds);
+using api::HumanDuration;
 
 // 91223117 as "91 223 117".
 std::string HumanCount(uint64_t value);

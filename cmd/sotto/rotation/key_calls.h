@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 
 namespace sotto::cli {
 

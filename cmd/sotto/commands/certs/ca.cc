@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs_look.h"
 #include "cmd/sotto/commands/certs/certs_view.h"
 #include "cmd/sotto/commands/commands.h"

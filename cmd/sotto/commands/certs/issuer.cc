@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "cmd/config/check_config.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"

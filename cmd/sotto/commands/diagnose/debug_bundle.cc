@@ -16,7 +16,7 @@
 
 #include "absl/strings/ascii.h"
 #include "cmd/config/config.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/redact.h"
 #include "cmd/sotto/commands/local_files.h"

@@ -3,7 +3,7 @@
 #include <ostream>
 #include <string>
 
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/event_text.h"
 #include "cmd/sotto/commands/members/member_list.h"
@@ -21,7 +21,7 @@
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/output/width.h"
-#include "cmd/sotto/terminal.h"
+#include "cmd/terminal.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/status_macros.h"
 

@@ -1,6 +1,6 @@
 #include "cmd/sotto/commands/keys/keys_cut_off.h"
 
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"

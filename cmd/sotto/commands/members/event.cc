@@ -3,7 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/payload.h"
 #include "cmd/sotto/output/json_text.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/keys/keys.h"

@@ -11,7 +11,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"

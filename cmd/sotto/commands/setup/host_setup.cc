@@ -24,7 +24,7 @@
 #include "cmd/config/finding_text.h"
 #include "cmd/config/own_address.h"
 #include "cmd/demo/demo.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"

@@ -12,7 +12,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "cmd/config/automatic_bind.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/keys/store_target.h"

@@ -9,7 +9,7 @@
 
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/setup/invitation.h"
 #include "cmd/sotto/complaint.h"

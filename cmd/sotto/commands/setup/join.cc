@@ -8,7 +8,7 @@
 
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/commands/setup/token_text.h"

@@ -12,7 +12,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "cmd/config/automatic_bind.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_identity.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"

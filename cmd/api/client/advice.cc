@@ -1,4 +1,4 @@
-#include "cmd/sotto/advice.h"
+#include "cmd/api/client/advice.h"
 
 #include <unistd.h>
 
@@ -6,7 +6,7 @@
 
 #include "cmd/config/config.h"
 
-namespace sotto::cli {
+namespace sotto::api {
 namespace {
 
 // sottod writes this file when it leaves. While it exists, sottod.service does not start at boot.
@@ -63,4 +63,4 @@ std::string LeaveAdvice(DaemonSetup setup) {
   return "The node stays out after a reboot. To rejoin, run `systemctl start sottod`." + reset;
 }
 
-}  // namespace sotto::cli
+}  // namespace sotto::api

@@ -11,8 +11,8 @@
 //   API_BAD_ANSWER      INTERNAL           what answered does not speak this API
 //   SOCKET_PATH_TOO_LONG
 // and the codes of the API's own problems, their `fix` kept as the complaint's `do`.
-#ifndef SOTTO_CMD_SOTTO_API_CLIENT_H_
-#define SOTTO_CMD_SOTTO_API_CLIENT_H_
+#ifndef SOTTO_CMD_API_CLIENT_API_CLIENT_H_
+#define SOTTO_CMD_API_CLIENT_API_CLIENT_H_
 
 #include <boost/json/value.hpp>
 #include <chrono>
@@ -22,8 +22,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/api/codec.h"
+#include "cmd/api/routes.h"
+#include <utility>
 
-namespace sotto::cli {
+namespace sotto::api {
 
 // One event of a text/event-stream.
 struct StreamEvent {
@@ -64,7 +67,14 @@ class ApiClient {
   double timeout_s() const { return timeout_s_; }
   void set_timeout_s(double seconds) { timeout_s_ = seconds; }
 
-  // The whole envelope.
+  template <typename R>
+  absl::StatusOr<Response<typename R::Data>> Call(const R& route, const typename R::Request& request = {}) const {
+    absl::StatusOr<boost::json::value> json = Send(route, &request);
+    if (!json.ok()) return json.status();
+    return ReadResponse(route, *std::move(json));
+  }
+
+  // These return the whole envelope as JSON, for callers that only pass it on.
   absl::StatusOr<boost::json::value> Get(const std::string& path) const;
   absl::StatusOr<boost::json::value> Post(const std::string& path,
                                           const boost::json::value& body) const;
@@ -79,12 +89,12 @@ class ApiClient {
   };
   // Reads a stream until a handler returns false (OK), the daemon ends it (DAEMON_GONE), or
   // nothing, not even a comment, has come for `quiet_s` (DAEMON_TIMEOUT).
-  absl::Status Stream(const std::string& path, const StreamHandler& handler) const;
-  // The same for a call with a body whose answer comes in pieces.
-  absl::Status PostStream(const std::string& path, const boost::json::value& body,
-                          const StreamHandler& handler) const;
+  absl::Status Stream(const StreamRequest& request, const StreamHandler& handler) const;
+  // The same for the replies to a query.
+  absl::Status Query(const QueryRequest& request, const StreamHandler& handler) const;
 
  private:
+  absl::StatusOr<boost::json::value> Send(const Route& route, const void* request) const;
   absl::Status ReadStream(const char* method, const std::string& path, const std::string& body,
                           const StreamHandler& handler) const;
   absl::StatusOr<boost::json::value> Ask(const char* method, const std::string& path,
@@ -97,9 +107,6 @@ class ApiClient {
   double timeout_s_;
 };
 
-// A member's name as one segment of a path.
-std::string PathSegment(std::string_view name);
+}  // namespace sotto::api
 
-}  // namespace sotto::cli
-
-#endif  // SOTTO_CMD_SOTTO_API_CLIENT_H_
+#endif  // SOTTO_CMD_API_CLIENT_API_CLIENT_H_

@@ -1,4 +1,4 @@
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -24,14 +24,14 @@
 #include <thread>
 #include <utility>
 
-#include "cmd/sotto/advice.h"
-#include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
-#include "cmd/sotto/output/text.h"
+#include "cmd/api/client/advice.h"
+#include "cmd/api/client/duration_text.h"
+#include "cmd/api/client/error_lines.h"
+#include "cmd/api/json_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
-namespace sotto::cli {
+namespace sotto::api {
 namespace {
 
 namespace asio = boost::asio;
@@ -257,19 +257,14 @@ absl::StatusCode KindOf(unsigned http_status) {
 }
 
 absl::Status ProblemOf(unsigned http_status, const std::string& body) {
-  error_code error;
-  const json::value problem = json::parse(body, error);
-  const std::string code = error ? "" : TextOf(Member(problem, "code"));
-  if (code.empty()) {
+  const auto problem = FromJson<Problem>(ParseJson(body).value_or(nullptr));
+ if (problem.code.empty()) {
     return CodedError(
         KindOf(http_status), "API_BAD_ANSWER",
         "sottod returned HTTP status " + std::to_string(http_status) + " without an error code");
   }
-  std::string text = TextOf(Member(problem, "detail"));
-  if (text.empty()) text = TextOf(Member(problem, "title"));
-  absl::Status status = CodedError(KindOf(http_status), code, text);
-  const std::string fix = TextOf(Member(problem, "fix"));
-  return fix.empty() ? status : WithLine(status, "do", fix);
+  const absl::Status status = CodedError(KindOf(http_status), problem.code, problem.detail.empty() ? problem.title : problem.detail);
+  return problem.fix.empty() ? status : WithLine(status, "do", problem.fix);
 }
 
 http::request<http::string_body> RequestOf(const char* method, const std::string& path,
@@ -319,6 +314,11 @@ absl::StatusOr<json::value> ApiClient::Post(const std::string& path,
   return Ask("POST", path, JsonLine(body));
 }
 
+absl::StatusOr<json::value> ApiClient::Send(const Route& route, const void* request) const {
+  const std::string target = WriteTarget(route, request);
+  return route.HasBody() ? Post(target, WriteValue(route.request(), request)) : Get(target);
+}
+
 absl::StatusOr<json::value> ApiClient::Ask(const char* method, const std::string& path,
                                            const std::string& body) const {
   const auto deadline = After(timeout_s_);
@@ -349,20 +349,21 @@ absl::StatusOr<json::value> ApiClient::AskOnce(
   if (answer.result_int() / 100 != 2) return ProblemOf(answer.result_int(), answer.body());
   json::value envelope = json::parse(answer.body(), error);
   if (error) return connection.NotTheApi("The response to " + path + " is not JSON.");
-  if (Member(envelope, "schema").is_null()) {
+  if (FromJson<Envelope>(envelope).schema.empty()) {
     return connection.NotTheApi("The response to " + path + " has no \"schema\" field.");
   }
   return envelope;
 }
 
-absl::Status ApiClient::Stream(const std::string& path, const StreamHandler& handler) const {
-  return UntilTaken(After(timeout_s_), [&] { return ReadStream("GET", path, "", handler); });
+absl::Status ApiClient::Stream(const StreamRequest& request, const StreamHandler& handler) const {
+  const std::string target = TargetOf(kGetStream, request);
+  return UntilTaken(After(timeout_s_), [&] { return ReadStream("GET", target, "", handler); });
 }
 
-absl::Status ApiClient::PostStream(const std::string& path, const json::value& body,
-                                   const StreamHandler& handler) const {
-  const std::string text = JsonLine(body);
-  return UntilTaken(After(timeout_s_), [&] { return ReadStream("POST", path, text, handler); });
+absl::Status ApiClient::Query(const QueryRequest& request, const StreamHandler& handler) const {
+  const std::string target = TargetOf(kPostQuery, request);
+  const std::string body = JsonLine(ToJson(request));
+  return UntilTaken(After(timeout_s_), [&] { return ReadStream("POST", target, body, handler); });
 }
 
 absl::Status ApiClient::ReadStream(const char* method, const std::string& path,
@@ -454,22 +455,4 @@ bool EventStreamParser::EndLine(const std::function<bool(const StreamEvent&)>& o
   return true;
 }
 
-std::string PathSegment(std::string_view name) {
-  constexpr char kHex[] = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : name) {
-    const auto byte = static_cast<unsigned char>(c);
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       c == '-' || c == '_' || c == '.' || c == '~';
-    if (plain) {
-      out += c;
-    } else {
-      out += '%';
-      out += kHex[byte >> 4];
-      out += kHex[byte & 15];
-    }
-  }
-  return out;
-}
-
-}  // namespace sotto::cli
+}  // namespace sotto::api

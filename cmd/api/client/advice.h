@@ -1,11 +1,11 @@
 // Advice for errors about the daemon. It names only commands that apply to this host: systemctl is
 // of no use for a node that was started from a directory, or on a host that was never set up.
-#ifndef SOTTO_CMD_SOTTO_ADVICE_H_
-#define SOTTO_CMD_SOTTO_ADVICE_H_
+#ifndef SOTTO_CMD_API_CLIENT_ADVICE_H_
+#define SOTTO_CMD_API_CLIENT_ADVICE_H_
 
 #include <string>
 
-namespace sotto::cli {
+namespace sotto::api {
 
 // How the sottod behind a socket is run.
 enum class DaemonSetup {
@@ -30,6 +30,6 @@ std::string TimeoutAdvice(DaemonSetup setup);
 // How to keep a node out of the cluster after `sotto leave`.
 std::string LeaveAdvice(DaemonSetup setup);
 
-}  // namespace sotto::cli
+}  // namespace sotto::api
 
-#endif  // SOTTO_CMD_SOTTO_ADVICE_H_
+#endif  // SOTTO_CMD_API_CLIENT_ADVICE_H_

@@ -1,7 +1,7 @@
 // The user events that a reader of the daemon's stream has been told: a new process tells those of
 // before anew, as history, and nobody wants to read them twice.
-#ifndef SOTTO_CMD_SOTTO_TOLD_EVENTS_H_
-#define SOTTO_CMD_SOTTO_TOLD_EVENTS_H_
+#ifndef SOTTO_CMD_API_CLIENT_TOLD_EVENTS_H_
+#define SOTTO_CMD_API_CLIENT_TOLD_EVENTS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -10,7 +10,7 @@
 #include <string_view>
 #include <tuple>
 
-namespace sotto::cli {
+namespace sotto::api {
 
 class ToldEvents {
  public:
@@ -26,6 +26,6 @@ class ToldEvents {
   std::deque<Told> told_;  // in the order they came
 };
 
-}  // namespace sotto::cli
+}  // namespace sotto::api
 
-#endif  // SOTTO_CMD_SOTTO_TOLD_EVENTS_H_
+#endif  // SOTTO_CMD_API_CLIENT_TOLD_EVENTS_H_

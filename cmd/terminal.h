@@ -1,6 +1,6 @@
 // The terminal itself: its size, and single keys.
-#ifndef SOTTO_CMD_SOTTO_TERMINAL_H_
-#define SOTTO_CMD_SOTTO_TERMINAL_H_
+#ifndef SOTTO_CMD_TERMINAL_H_
+#define SOTTO_CMD_TERMINAL_H_
 
 #include <termios.h>
 
@@ -38,4 +38,4 @@ class RawTerminal {
 
 }  // namespace sotto
 
-#endif  // SOTTO_CMD_SOTTO_TERMINAL_H_
+#endif  // SOTTO_CMD_TERMINAL_H_

@@ -1,4 +1,4 @@
-#include "cmd/sotto/terminal.h"
+#include "cmd/terminal.h"
 
 #include <poll.h>
 #include <sys/ioctl.h>

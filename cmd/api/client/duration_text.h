@@ -1,0 +1,16 @@
+// Formats a duration for people.
+//
+// Threads: any. Errors: none.
+#ifndef SOTTO_CMD_API_CLIENT_DURATION_TEXT_H_
+#define SOTTO_CMD_API_CLIENT_DURATION_TEXT_H_
+
+#include <string>
+
+namespace sotto::api {
+
+// "0.4ms", "412ms", "1.2s", "3m 20s", "11m", "4h 12m", "3d 4h". Negative values count as zero.
+std::string HumanDuration(double seconds);
+
+}  // namespace sotto::api
+
+#endif  // SOTTO_CMD_API_CLIENT_DURATION_TEXT_H_

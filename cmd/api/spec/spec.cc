@@ -1,0 +1,122 @@
+#include "cmd/api/spec/spec.h"
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "cmd/api/routes.h"
+#include "cmd/api/spec/schema_builder.h"
+
+namespace sotto::api {
+namespace {
+
+namespace json = boost::json;
+
+constexpr char kOverview[] =
+    "sottod serves this API on a Unix socket (admin.socket) and checks the client's user id. "
+    "x-sotto-permission says who may call an operation. `read` is also allowed on "
+    "admin.view_socket, unless the request has the `ask` parameter. `admin` needs admin.socket. "
+    "`owner` also needs root or the daemon's user. x-sotto-events gives the data of each "
+    "server-sent event by its name. Clients must ignore unknown fields in responses.";
+
+const char* PermissionName(Permission permission) {
+  if (permission == Permission::kRead) return "read";
+  return permission == Permission::kAdmin ? "admin" : "owner";
+}
+
+// "GET /v1/keys/status" becomes "getKeysStatus", and "/v1/members/{name}" ends in "ByName".
+std::string OperationId(const Route& route) {
+  std::string id = absl::AsciiStrToLower(std::string(route.method));
+  bool starts_word = true;
+  for (const char c : route.path.substr(std::string_view("/v1/").size())) {
+    if (c == '{') id += "By";
+    const auto byte = static_cast<unsigned char>(c);
+    if (absl::ascii_isalpha(byte)) id += starts_word ? absl::ascii_toupper(byte) : c;
+    starts_word = !absl::ascii_isalpha(byte);
+  }
+  return id;
+}
+
+json::object Content(const char* media_type, json::object schema) {
+  json::object content;
+  content[media_type].emplace_object()["schema"] = std::move(schema);
+  return content;
+}
+
+// The data of a stream's events, by event name.
+json::object StreamEvents(const Route& route, SchemaBuilder& schemas) {
+  if (route.style == Style::kQueryStream) {
+    return {{"reply", schemas.Of(QueryReply::Describe())}, {"summary", schemas.ResponseOf(route)}};
+  }
+  return {{"snapshot", schemas.ResponseOf(route)}, {"event", schemas.Of(Event::Describe())}, {"resync", schemas.Of(Resync::Describe())}};
+}
+
+json::array Parameters(const Route& route, SchemaBuilder& schemas) {
+  json::array parameters;
+  for (const Field& field : route.request().fields) {
+    // A flag is a number in the query: any value but 0 sets it.
+    const Type& type = field.type().kind == Kind::kBool ? TypeOf<uint64_t>() : field.type();
+    parameters.push_back(json::object{{"name", field.name}, {"in", field.Has(kInPath) ? "path" : "query"}, {"required", field.IsRequired()}, {"schema", schemas.Of(type, field)}});
+  }
+  if (route.style == Style::kEventStream) {
+    parameters.push_back(json::object{{"name", "Last-Event-ID"}, {"in", "header"}, {"required", false}, {"schema", schemas.Of(TypeOf<uint64_t>())}});
+  }
+  return parameters;
+}
+
+json::object RequestBody(const Route& route, SchemaBuilder& schemas) {
+  json::object schema = schemas.Of(route.request());
+  schema["additionalProperties"] = false;
+  const bool is_required = !schema.at("required").as_array().empty();
+  return {{"required", is_required}, {"content", Content("application/json", std::move(schema))}};
+}
+
+json::object Operation(const Route& route, SchemaBuilder& schemas) {
+  json::object operation{{"operationId", OperationId(route)}, {"summary", route.summary}, {"x-sotto-permission", PermissionName(route.permission)}};
+  if (!route.HasBody()) {
+    operation["parameters"] = Parameters(route, schemas);
+  } else if (route.style != Style::kIgnoresBody) {
+    operation["requestBody"] = RequestBody(route, schemas);
+  }
+  json::object success{{"description", route.IsStream() ? "Server-sent events" : "The result"}};
+  if (route.IsStream()) {
+    success["content"] = Content("text/event-stream", schemas.Of(TypeOf<std::string>()));
+    success["x-sotto-events"] = StreamEvents(route, schemas);
+  } else {
+    success["content"] = Content("application/json", schemas.ResponseOf(route));
+  }
+  const json::object failure{{"description", "An error"}, {"content", Content("application/problem+json", schemas.Of(Problem::Describe()))}};
+  operation["responses"] = json::object{{"200", success}, {"default", failure}};
+  return operation;
+}
+
+}  // namespace
+
+json::value ResponseSchema() {
+  SchemaBuilder schemas(SchemaBuilder::Document::kJsonSchema);
+  for (const Route* route : AllRoutes()) {
+    schemas.ResponseOf(*route);
+    if (route->IsStream()) StreamEvents(*route, schemas);
+  }
+  schemas.Of(Problem::Describe());
+  return json::object{{"$schema", "https://json-schema.org/draft/2020-12/schema"},
+      {"title", "Responses of sottod's admin API: one definition for each `schema` name, and `problem` for errors"},
+      {"$defs", schemas.definitions()}};
+}
+
+json::value OpenApiDocument() {
+  SchemaBuilder schemas(SchemaBuilder::Document::kOpenApi);
+  json::object paths;
+  for (const Route* route : AllRoutes()) {
+    json::value& path = paths[route->path];
+    if (path.is_null()) path.emplace_object();
+    path.as_object()[absl::AsciiStrToLower(std::string(route->method))] = Operation(*route, schemas);
+  }
+  return json::object{{"openapi", "3.1.0"},
+      {"info", json::object{{"title", "sottod admin API"}, {"version", "1"}, {"description", kOverview}}},
+      {"paths", std::move(paths)},
+      {"components", json::object{{"schemas", schemas.definitions()}}}};
+}
+
+}  // namespace sotto::api
