@@ -125,7 +125,8 @@ std::string PercentEncode(std::string_view text) {
 std::string ParameterText(const Type& type, const void* value) {
   if (type.kind == Kind::kString) return PercentEncode(ValueAs<std::string>(value));
   if (type.kind == Kind::kBool) return ValueAs<bool>(value) ? "1" : "0";
-  return JsonLine(WriteValue(type, value));
+  const json::value number = WriteValue(type, value);
+  return number.is_double() ? std::to_string(number.get_double()) : JsonLine(number);
 }
 
 }  // namespace

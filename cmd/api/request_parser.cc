@@ -58,9 +58,10 @@ void DecodeQuery(std::string_view rest, Target* target) {
 void FindRoute(std::string_view method, Target* target) {
   for (const Route* route : AllRoutes()) {
     const std::string_view prefix = route->Prefix();
-    const bool matches = prefix == route->path ? target->path == prefix : target->path.starts_with(prefix) && target->path != prefix;
-    if (!matches) continue;
+    const bool takes_name = prefix != route->path;
+    if (takes_name ? !target->path.starts_with(prefix) : target->path != prefix) continue;
     if (route->method == method) target->route = route;
+    if (takes_name && target->path == prefix) continue;
     if (!target->allow.empty()) target->allow += ", ";
     target->allow += route->method;
     if (!route->HasBody() && !route->IsStream()) target->allow += ", HEAD";

@@ -23,7 +23,8 @@ struct Target {
   // Not OK if the URL is malformed. The other fields then hold the parts that could be decoded.
   absl::Status status;
   const Route* route = nullptr;  // null: no route has this method and path
-  std::string allow;             // the methods of this path for the Allow header; empty: none
+  // The methods of this path, for the Allow header. Empty if the path is unknown or lacks its name.
+  std::string allow;
   std::string path;
   std::map<std::string, std::string> query;  // a parameter without a value is "1"
 };

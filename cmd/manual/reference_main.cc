@@ -1,15 +1,24 @@
-// reference cli|error-codes: prints that page of docs/.
+// reference FILE: prints that generated file of docs/.
 #include <iostream>
 #include <string_view>
 
+#include "cmd/api/json_text.h"
+#include "cmd/api/spec/spec.h"
 #include "cmd/manual/reference.h"
 
 int main(int argc, char** argv) {
-  const std::string_view page = argc == 2 ? argv[1] : "";
-  if (page != "cli" && page != "error-codes") {
-    std::cerr << "usage: reference cli|error-codes\n";
+  const std::string_view file = argc == 2 ? argv[1] : "";
+  if (file == "cli.md") {
+    std::cout << sotto::CommandReference();
+  } else if (file == "error-codes.md") {
+    std::cout << sotto::ErrorCodeReference();
+  } else if (file == "api.schema.json") {
+    std::cout << sotto::api::JsonPretty(sotto::api::ResponseSchema()) << '\n';
+  } else if (file == "openapi.json") {
+    std::cout << sotto::api::JsonPretty(sotto::api::OpenApiDocument()) << '\n';
+  } else {
+    std::cerr << "usage: reference cli.md|error-codes.md|api.schema.json|openapi.json\n";
     return 2;
   }
-  std::cout << (page == "cli" ? sotto::CommandReference() : sotto::ErrorCodeReference());
   return std::cout.flush() ? 0 : 1;
 }

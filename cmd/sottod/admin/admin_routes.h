@@ -1,10 +1,10 @@
-// The calls of the admin API: from a method, a target and a body to an answer. No sockets, no HTTP
-// syntax: those are the server's.
+// The daemon's handlers for the routes of cmd/api/routes.h. The server owns sockets and HTTP.
+//
+// Threads: any; a handler blocks as long as the backend does. Errors: problem+json responses.
 #ifndef SOTTO_CMD_SOTTOD_ADMIN_ADMIN_ROUTES_H_
 #define SOTTO_CMD_SOTTOD_ADMIN_ADMIN_ROUTES_H_
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,12 +14,13 @@
 #include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/advice.h"
 #include "cmd/sottod/event_ring.h"
+#include "cmd/api/request_parser.h"
+#include "absl/status/statusor.h"
 
 namespace sotto {
 
 struct ApiRequest {
-  std::string method;  // "GET", "POST", …
-  std::string target;  // "/v1/members?all=1"
+  api::Target target;
   std::string body;
   int64_t peer_uid = -1;
   int64_t peer_pid = -1;
@@ -36,28 +37,10 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
 ApiReply Problem(const absl::Status& status, const RealValues& values = {});
 ApiReply Problem(int http_status, std::string_view code, std::string_view message);
 
-// How long answering may take: a look at memory, a question to the node, or up to a timeout.
-enum class Pace : uint8_t { kAtOnce, kSlowLook, kCommand };
-Pace PaceOf(const ApiRequest& request);
-
-// What can be asked for at admin.view_socket: nothing that changes anything, here or at others.
-bool IsLook(const ApiRequest& request);
-
-// A request for the event stream, which the server answers by itself: `since`, or nullopt for "from
-// now on". An error if the query is bad. Nothing for every other request.
-struct StreamRequest {
-  absl::Status status;
-  std::optional<uint64_t> since;
-};
-std::optional<StreamRequest> AsStreamRequest(const ApiRequest& request,
-                                             std::string_view last_event_id);
-
-// A query, which the server answers by itself, in pieces. `order` is sound if `status` is OK.
-struct QueryCall {
-  absl::Status status;
-  QueryParams order;
-};
-std::optional<QueryCall> AsQueryCall(const ApiRequest& request);
+// For api::kGetStream: the first event to send, or nothing for "from now on".
+absl::StatusOr<std::optional<uint64_t>> StreamStartOf(const ApiRequest& request, std::string_view last_event_id);
+// For api::kPostQuery.
+absl::StatusOr<QueryParams> QueryParamsOf(const ApiRequest& request);
 
 // The pieces of an answer to a query, as server-sent events.
 std::string QueryReplyEvent(const QueryReply& reply);

@@ -15,6 +15,7 @@
 #include "cmd/sottod/admin/monitor_handler.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/worker_pool.h"
+#include "cmd/api/json_text.h"
 
 namespace sotto {
 namespace {
@@ -70,7 +71,7 @@ class EventStream final : public HttpStream {
     return absl::StrCat(gap ? Resync(*since_) : "", Snapshot());
   }
   static std::string Resync(uint64_t since) {
-    return absl::StrCat("event: resync\ndata: {\"since\":", since, "}\n\n");
+    return absl::StrCat("event: resync\ndata: ", api::JsonLine(api::ToJson(api::Resync{since})), "\n\n");
   }
   // The picture is taken after the number up to which it holds at least: a change in between is
   // told twice rather than never.
@@ -201,11 +202,12 @@ class AdminServer::Impl final : public HttpHandler {
 void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
   const absl::StatusOr<PeerCredentials> peer = ReadPeerCredentials(call->socket());
   if (!peer.ok()) return;
-  ApiRequest request{std::move(http.method), std::move(http.target), std::move(http.body),
+  ApiRequest request{api::ParseTarget(http.method, http.target), std::move(http.body),
                      peer->uid, peer->pid};
   const std::optional<gid_t> group = only_looks ? options_.view_socket->group() : group_;
   const bool may_ask = MayAdminister(*peer, own_uid_, group);
-  if (!may_ask || (only_looks && !IsLook(request))) {
+  const bool is_read = api::RequiredPermission(request.target) == api::Permission::kRead;
+ if (!may_ask || (only_looks && !is_read)) {
     const absl::Status refusal = CodedError(
         absl::StatusCode::kPermissionDenied, "NOT_PERMITTED",
         may_ask ? "admin.view_socket is read-only: it accepts no changes and no queries to other "
@@ -222,29 +224,32 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
   const auto refuse_stream = [&call] {
     call->Answer(Problem(503, "API_BUSY", "too many event streams are open"));
   };
-  if (const auto stream = AsStreamRequest(request, http.last_event_id); stream && !http.is_head) {
-    if (!stream->status.ok()) return call->Answer(Problem(stream->status));
+  const api::Route* const route = request.target.status.ok() ? request.target.route : nullptr;
+  if (route == &api::kGetStream && !http.is_head) {
+    const auto since = StreamStartOf(request, http.last_event_id);
+    if (!since.ok()) return call->Answer(Problem(since.status()));
     if (!call->ReserveStream()) return refuse_stream();
     return call->Stream(
-        std::make_shared<EventStream>(*events_, *backend_, stream->since, &watch_clients_));
+        std::make_shared<EventStream>(*events_, *backend_, *since, &watch_clients_));
   }
-  if (auto query = AsQueryCall(request)) {
-    if (!query->status.ok()) {
-      backend_->Audit("/v1/query", peer->uid, peer->pid, query->status);
-      return call->Answer(Problem(query->status));
+  if (route == &api::kPostQuery) {
+ absl::StatusOr<QueryParams> query = QueryParamsOf(request);
+ if (!query.ok()) {
+      backend_->Audit(api::kPostQuery.path, peer->uid, peer->pid, query.status());
+      return call->Answer(Problem(query.status()));
     }
     if (!call->ReserveStream()) return refuse_stream();
-    return RunQuery(std::move(query->order), request, std::move(call));
+    return RunQuery(*std::move(query), request, std::move(call));
   }
-  if (only_looks) return Show(std::move(request), std::move(call));
-  switch (PaceOf(request)) {
-    case Pace::kAtOnce:
+  switch (request.target.route == nullptr ? api::Pool::kInline : request.target.route->pool) {
+    case api::Pool::kInline:
       return call->Answer(AnswerRequest(request, *backend_, *events_, options_.real_values));
-    case Pace::kSlowLook:
+    case api::Pool::kStatus:
       return RunOn(looks_, std::move(request), std::move(call));
-    case Pace::kCommand:
-      break;
-  }
+    case api::Pool::kCommands:
+ break;
+ }
+ if (only_looks) return Show(std::move(request), std::move(call));
   if (commands_ >= options_.commands_max) {
     return call->Answer(Problem(503, "API_BUSY", "sottod is busy: too many commands are waiting"));
   }
@@ -254,13 +259,7 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
 
 // However many look, they take one of the commands' threads at most.
 void AdminServer::Impl::Show(ApiRequest request, Call call) {
-  if (PaceOf(request) == Pace::kAtOnce) {
-    return call->Answer(AnswerRequest(request, *backend_, *events_, options_.real_values));
-  }
-  if (PaceOf(request) == Pace::kSlowLook) {
-    return RunOn(looks_, std::move(request), std::move(call));
-  }
-  const bool is_reach = request.target.starts_with("/v1/reach");
+  const bool is_reach = request.target.route == &api::kGetReach;
   const auto now = std::chrono::steady_clock::now();
   if (is_reach && !reach_.body.empty() && (is_showing_ || now - reached_ < kReachKept)) {
     return call->Answer(reach_);
@@ -270,7 +269,7 @@ void AdminServer::Impl::Show(ApiRequest request, Call call) {
         503, "API_BUSY", "another request on the read-only socket is in progress; try again"));
   }
   is_showing_ = true;
-  if (is_reach) request.target = "/v1/reach?timeout_s=2";
+  if (is_reach) request.target = api::ParseTarget("GET", api::TargetOf(api::kGetReach, {.timeout_s = 2}));
   RunOn(pool_, std::move(request), std::move(call), [this, is_reach](const HttpResponse& reply) {
     is_showing_ = false;
     if (!is_reach || reply.http_status != 200) return;
@@ -322,7 +321,7 @@ void AdminServer::Impl::RunQuery(QueryParams params, const ApiRequest& request, 
             http_.WakeStreams();
           });
         });
-    backend_->Audit("/v1/query", uid, pid, status);
+    backend_->Audit(api::kPostQuery.path, uid, pid, status);
     --running_;
     loop->Post([this, call = std::move(call), pieces, status] {
       if (status.ok()) return call->Stream(pieces);

@@ -1,8 +1,6 @@
 #include "cmd/sottod/admin/api_json.h"
 
 #include <algorithm>
-#include <boost/json.hpp>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -14,209 +12,135 @@
 #include "cmd/version.h"
 #include "crypto/frame/frame_codec.h"
 #include "gossip/base/coded_error.h"
+#include "cmd/api/json_text.h"
+#include <optional>
 
 namespace sotto {
 namespace {
 
-namespace json = boost::json;
-
-constexpr int kApiVersion = 1;
+constexpr uint64_t kApiVersion = 1;
 
 Observer ObserverOf(const DaemonSnapshot& s) { return {s.node, s.unix_ms}; }
 
-json::array Endpoints(const std::vector<Endpoint>& endpoints) {
-  json::array out;
-  for (const Endpoint& endpoint : endpoints) out.push_back(Text(ToString(endpoint)));
+api::Strings AddressesOf(const std::vector<Endpoint>& endpoints) {
+  api::Strings out;
+  for (const Endpoint& endpoint : endpoints) out.push_back(ToString(endpoint));
   return out;
 }
 
-json::object MemberObject(const DaemonSnapshot& s, const MemberInfo& member) {
-  json::object out;
-  out["name"] = Text(member.name);
-  out["self"] = member.is_self;
-  out["state"] = Text(ToString(member.state));
-  out["since_s"] = std::max(0.0, Seconds(s.now - member.since));
-  out["addresses"] = Endpoints(member.claims->addresses);
-  out["tags"] = TagsObject(member.claims->tags);
-  out["incarnation"] = IncarnationJson(member.incarnation);
-  out["boot_id"] = Text(Hex(member.claims->boot_id.bytes));
-  out["rtt_s"] = member.rtt ? json::value(Seconds(*member.rtt)) : json::value(nullptr);
-  out["suspected_by"] = Texts(member.accusers);
-  out["dies_in_s"] = member.dies_at ? json::value(std::max(0.0, Seconds(*member.dies_at - s.now)))
-                                    : json::value(nullptr);
-  out["certificate_sha256"] =
-      member.owner ? json::value(Text(Hex(member.owner->certificate.bytes))) : json::value(nullptr);
-  out["certificate_not_after"] =
-      member.claims->not_after_unix_s != 0
-          ? json::value(Text(UtcSeconds(member.claims->not_after_unix_s)))
-          : json::value(nullptr);
-  out["version"] = member.claims->software.empty() ? json::value(nullptr)
-                                                   : json::value(Text(member.claims->software));
+api::Incarnation ToApi(Incarnation incarnation) { return {incarnation.boot_number(), incarnation.counter()}; }
+
+api::Map<std::string> ToApi(const std::vector<Tag>& tags) {
+  api::Map<std::string> out;
+  for (const Tag& tag : tags) out.emplace_back(tag.key, tag.value);
   return out;
 }
 
-json::object CertificateObject(const CertificateSummary& c, int64_t now_unix_ms) {
-  return {{"use", Text(c.use)},
-          {"subject", Text(c.subject)},
-          {"issuer", Text(c.issuer)},
-          {"serial", Text(c.serial)},
-          {"key", Text(c.key)},
-          {"not_before", Text(UtcSeconds(c.not_before_unix_s))},
-          {"not_after", Text(UtcSeconds(c.not_after_unix_s))},
-          {"valid_s", c.not_after_unix_s - now_unix_ms / 1000},
-          {"sha256", Text(Hex(c.sha256.bytes))}};
+api::Member ToApi(const DaemonSnapshot& s, const MemberInfo& member) {
+  api::Member out{.name = member.name, .self = member.is_self, .state = std::string(ToString(member.state)),
+      .since_s = std::max(0.0, Seconds(s.now - member.since)), .addresses = AddressesOf(member.claims->addresses),
+      .tags = ToApi(member.claims->tags), .incarnation = ToApi(member.incarnation), .boot_id = Hex(member.claims->boot_id.bytes),
+      .suspected_by = member.accusers, .version = member.claims->software};
+  if (member.rtt) out.rtt_s = Seconds(*member.rtt);
+  if (member.dies_at) out.dies_in_s = std::max(0.0, Seconds(*member.dies_at - s.now));
+  if (member.owner) out.certificate_sha256 = Hex(member.owner->certificate.bytes);
+  if (member.claims->not_after_unix_s != 0) out.certificate_not_after = UtcSeconds(member.claims->not_after_unix_s);
+  return out;
 }
 
-json::object CountMembers(const NodeView& view) {
+api::Certificate ToApi(const CertificateSummary& c, int64_t now_unix_ms) {
+  return {.use = c.use, .subject = c.subject, .issuer = c.issuer, .serial = c.serial, .key = c.key,
+          .not_before = UtcSeconds(c.not_before_unix_s), .not_after = UtcSeconds(c.not_after_unix_s),
+          .valid_s = c.not_after_unix_s - now_unix_ms / 1000, .sha256 = Hex(c.sha256.bytes)};
+}
+
+api::MemberCounts CountMembers(const NodeView& view) {
   uint64_t counts[5] = {};
   for (const MemberInfo& member : view.members) ++counts[static_cast<size_t>(member.state)];
-  json::object out;
-  for (const MemberState state : {MemberState::kAlive, MemberState::kSuspect, MemberState::kDead,
-                                  MemberState::kLeft, MemberState::kForgotten}) {
-    out[ToString(state)] = counts[static_cast<size_t>(state)];
-  }
-  return out;
+  const auto of = [&counts](MemberState state) { return counts[static_cast<size_t>(state)]; };
+  return {.alive = of(MemberState::kAlive), .suspect = of(MemberState::kSuspect), .dead = of(MemberState::kDead),
+          .left = of(MemberState::kLeft), .forgotten = of(MemberState::kForgotten)};
 }
 
-json::object StandingJson(const Standing& standing) {
-  return {
-      {"announced", standing.announced},       {"isolated", standing.isolated},
-      {"minority", standing.minority},         {"name_conflict", standing.name_conflict},
-      {"leaving", standing.leaving},           {"left", standing.left},
-      {"health_score", standing.health_score}, {"broadcasts_queued", standing.broadcasts_queued}};
+api::Standing ToApi(const Standing& standing) {
+  return {.announced = standing.announced, .isolated = standing.isolated, .minority = standing.minority,
+      .name_conflict = standing.name_conflict, .leaving = standing.leaving, .left = standing.left,
+      .health_score = static_cast<uint64_t>(standing.health_score), .broadcasts_queued = standing.broadcasts_queued};
 }
 
-json::object FramesJson(const NodeStats& stats) {
-  json::object dropped;
+api::FrameCounts FramesOf(const NodeStats& stats) {
+  api::FrameCounts out{.sent = stats.frames_sent, .received = stats.frames_received, .hellos_sent = stats.hellos_sent,
+      .hellos_received = stats.hellos_received, .bytes_sent = stats.udp_bytes_sent, .bytes_received = stats.udp_bytes_received,
+      .send_errors = stats.send_errors};
   for (size_t i = 1; i < kDropReasons; ++i) {
-    dropped[ToString(static_cast<DropReason>(i))] = stats.drops[i];
+    out.dropped.emplace_back(ToString(static_cast<DropReason>(i)), stats.drops[i]);
   }
-  return {{"sent", stats.frames_sent},          {"received", stats.frames_received},
-          {"hellos_sent", stats.hellos_sent},   {"hellos_received", stats.hellos_received},
-          {"bytes_sent", stats.udp_bytes_sent}, {"bytes_received", stats.udp_bytes_received},
-          {"send_errors", stats.send_errors},   {"dropped", std::move(dropped)}};
+  return out;
 }
 
-json::object SyncJson(const NodeStats& stats) {
-  json::object refused;
-  for (const auto& [code, count] : stats.refusals) refused[ValidUtf8(code)] = count;
-  return {{"equal", stats.syncs_equal},          {"merged", stats.syncs_merged},
-          {"failed", stats.syncs_failed},        {"busy", stats.syncs_busy},
-          {"bytes_sent", stats.sync_bytes_sent}, {"bytes_received", stats.sync_bytes_received},
-          {"tls_accepted", stats.tls_accepted},  {"tls_dialed", stats.tls_dialed},
-          {"refused", std::move(refused)}};
+api::SyncCounts SyncsOf(const NodeStats& stats) {
+  return {.equal = stats.syncs_equal, .merged = stats.syncs_merged, .failed = stats.syncs_failed, .busy = stats.syncs_busy,
+      .bytes_sent = stats.sync_bytes_sent, .bytes_received = stats.sync_bytes_received, .tls_accepted = stats.tls_accepted,
+      .tls_dialed = stats.tls_dialed, .refused = {stats.refusals.begin(), stats.refusals.end()}};
 }
 
-json::object StoreJson(const StoreSummary& store) {
-  return {{"url", Text(store.url)},
-          {"ok", store.ok},
-          {"code", NullIfEmpty(store.code)},
-          {"message", NullIfEmpty(Shorten(store.message))},
-          {"last_read_s_ago", NullOr(store.last_read_s_ago)},
-          {"read_ms", NullOr(store.read_ms)}};
+api::StoreStatus ToApi(const StoreSummary& store) {
+  return {{.url = store.url, .ok = store.ok, .code = store.code, .message = Shorten(store.message)}, store.last_read_s_ago, store.read_ms};
 }
 
-json::object KeyObject(const DaemonSnapshot& s) {
+api::KeyInUse KeyInUseOf(const DaemonSnapshot& s) {
   const NodeView& view = *s.view;
-  uint64_t generation = 0;
+  api::KeyInUse out{.id = ToString(view.sealing_key), .algorithm = std::string(ToString(view.algorithm)),
+      .frames_sealed = s.stats.frames_sealed, .held = view.keys.size()};
   for (const KeySummary& key : s.keys) {
-    if (key.id == view.sealing_key) generation = key.generation;
-  }
-  return {{"id", Text(ToString(view.sealing_key))},
-          {"algorithm", Text(ToString(view.algorithm))},
-          {"generation", generation},
-          {"frames_sealed", s.stats.frames_sealed},
-          {"held", view.keys.size()}};
-}
-
-json::value CertificateBrief(const DaemonSnapshot& s) {
-  for (const CertificateSummary& certificate : s.certificates) {
-    if (certificate.use != "node") continue;
-    return {{"subject", Text(certificate.subject)},
-            {"not_after", Text(UtcSeconds(certificate.not_after_unix_s))},
-            {"valid_s", certificate.not_after_unix_s - s.unix_ms / 1000}};
-  }
-  return nullptr;
-}
-
-json::array HandlersJson(const std::vector<HandlerStats>& handlers) {
-  json::array out;
-  for (const HandlerStats& handler : handlers) {
-    out.push_back(json::object{{"on", Texts(handler.on)},
-                               {"program", Text(handler.program)},
-                               {"runs", handler.runs},
-                               {"failed", handler.failed},
-                               {"dropped", handler.dropped},
-                               {"waiting", handler.waiting},
-                               {"last_error", NullIfEmpty(handler.last_error)}});
+    if (key.id == view.sealing_key) out.generation = key.generation;
   }
   return out;
 }
 
-// The node's clock as wall clock.
-json::string TimeOf(const DaemonSnapshot& s, Instant at) {
-  return Text(UtcMillis(s.unix_ms - (s.now - at).nanos() / 1'000'000));
+std::optional<api::NodeCertificate> NodeCertificateOf(const DaemonSnapshot& s) {
+  for (const CertificateSummary& summary : s.certificates) {
+    if (summary.use != "node") continue;
+    const api::Certificate full = ToApi(summary, s.unix_ms);
+    return api::NodeCertificate{full.subject, full.not_after, full.valid_s};
+  }
+  return std::nullopt;
 }
 
-json::value EvidenceJson(const std::optional<Evidence>& evidence) {
-  if (!evidence) return nullptr;
-  const bool stream_failed = evidence->stream == Evidence::Stream::kFailed;
-  return json::object{{"direct_failed", evidence->direct_failed},
-                      {"relays_asked", evidence->relays_asked},
-                      {"relays_nacked", evidence->relays_nacked},
-                      {"stream", Text(stream_failed ? "failed" : "not_tried")},
-                      {"silent_s", Seconds(evidence->silent_for)},
-                      {"health_score", evidence->health_score}};
+api::Handler ToApi(const HandlerStats& handler) {
+  return {.on = handler.on, .program = handler.program, .runs = handler.runs, .failed = handler.failed,
+      .dropped = handler.dropped, .waiting = handler.waiting, .last_error = handler.last_error};
 }
 
-json::array CasesJson(const DaemonSnapshot& s, const std::vector<SuspicionCase>& cases) {
-  json::array out;
-  for (const SuspicionCase& one : cases) {
-    json::array accusers;
-    for (const Accuser& accuser : one.accusers) {
-      accusers.push_back(
-          json::object{{"name", Text(accuser.name)},
-                       {"said", Text(accuser.kind == StatementKind::kDead ? "dead" : "suspect")},
-                       {"heard", TimeOf(s, accuser.heard)},
-                       {"evidence", EvidenceJson(accuser.evidence)},
-                       {"text", Text(EvidenceText(accuser))}});
-    }
-    out.push_back(json::object{
-        {"began", TimeOf(s, one.began)},
-        {"ended", one.ended ? json::value(TimeOf(s, *one.ended)) : json::value(nullptr)},
-        {"incarnation", IncarnationJson(one.incarnation)},
-        {"end", Text(ToString(one.end))},
-        {"answered_with", one.answered_with ? json::value(IncarnationJson(*one.answered_with))
-                                            : json::value(nullptr)},
-        {"accusers", std::move(accusers)}});
+// Converts an instant of the node's clock to wall-clock time.
+std::string WallTimeOf(const DaemonSnapshot& s, Instant at) {
+  return UtcMillis(s.unix_ms - (s.now - at).nanos() / 1'000'000);
+}
+
+api::Evidence ToApi(const Evidence& evidence) {
+  return {.direct_failed = evidence.direct_failed, .relays_asked = evidence.relays_asked, .relays_nacked = evidence.relays_nacked,
+      .stream = evidence.stream == Evidence::Stream::kFailed ? "failed" : "not_tried",
+      .silent_s = Seconds(evidence.silent_for), .health_score = evidence.health_score};
+}
+
+api::Suspicion ToApi(const DaemonSnapshot& s, const SuspicionCase& one) {
+  api::Suspicion out{.began = WallTimeOf(s, one.began), .incarnation = ToApi(one.incarnation), .end = std::string(ToString(one.end))};
+  if (one.ended) out.ended = WallTimeOf(s, *one.ended);
+  if (one.answered_with) out.answered_with = ToApi(*one.answered_with);
+  for (const Accuser& accuser : one.accusers) {
+    out.accusers.push_back({.name = accuser.name, .said = accuser.kind == StatementKind::kDead ? "dead" : "suspect",
+        .heard = WallTimeOf(s, accuser.heard), .text = EvidenceText(accuser)});
+    if (accuser.evidence) out.accusers.back().evidence = ToApi(*accuser.evidence);
   }
   return out;
 }
 
-json::array RefusalsJson(const std::vector<Refusal>& refusals) {
-  json::array out;
-  for (const Refusal& refusal : refusals) {
-    out.push_back(json::object{{"at", Text(UtcMillis(refusal.unix_ms))},
-                               {"code", Text(refusal.code)},
-                               {"peer", Text(refusal.peer)},
-                               {"message", ShortText(refusal.message)}});
-  }
-  return out;
-}
-
-json::object EventObject(const RingEvent& event) {
-  json::object out{{"seq", event.seq},
-                   {"t", Text(UtcMillis(event.unix_ms))},
-                   {"event", Text(event.event)},
-                   {"member", Text(event.member)},
-                   {"by", Texts(event.by)},
-                   {"incarnation", IncarnationJson(event.incarnation)},
-                   {"detail", ShortText(event.detail)}};
+api::Event ToApi(const RingEvent& event) {
+  api::Event out{.seq = event.seq, .t = UtcMillis(event.unix_ms), .event = event.event, .member = event.member,
+      .by = event.by, .incarnation = ToApi(event.incarnation), .detail = Shorten(event.detail)};
   if (event.said) {
-    out["name"] = Text(event.said->name);
-    AddPayload(event.said->payload, out);
-    out["lamport"] = event.said->lamport;
-    out["replayed"] = event.said->replayed;
+    out.message = {.name = event.said->name, .content = api::EncodePayload(event.said->payload),
+        .lamport = event.said->lamport, .replayed = event.said->replayed};
   }
   return out;
 }
@@ -224,172 +148,92 @@ json::object EventObject(const RingEvent& event) {
 }  // namespace
 
 std::string VersionJson(const Observer& observer, std::string_view version) {
-  return Serialize(
-      Envelope("sotto.version/1", observer,
-               json::object{{"version", Text(version)},
-                            {"api", kApiVersion},
-                            {"frame_version", kFrameVersion},
-                            {"commit", BuildCommit().empty() ? json::value(nullptr)
-                                                             : json::value(Text(BuildCommit()))}}));
+  return Respond(api::kGetVersion, observer, {.version = std::string(version), .api = kApiVersion,
+      .frame_version = kFrameVersion, .commit = std::string(BuildCommit())});
 }
 
 std::string StatusJson(const DaemonSnapshot& s) {
   const NodeView& view = *s.view;
   const std::vector<HealthNote> notes = FindHealthNotes(s);
-  json::array notes_json;
+  api::Status out{.cluster = s.cluster, .node = s.node, .version = s.version, .pid = static_cast<uint64_t>(s.pid), .up_s = s.up_s,
+      .health = std::string(OverallHealth(notes)), .members = CountMembers(view),
+      .views = {.agree = view.views_agree, .known = view.views_known, .set_hash = absl::StrFormat("%016x", view.set_hash.low)},
+      .standing = ToApi(view.standing), .incarnation = ToApi(view.incarnation), .boot_id = Hex(view.boot_id.bytes),
+      .bound = AddressesOf(view.bound), .advertised = AddressesOf(view.advertised), .key = KeyInUseOf(s),
+      .frames = FramesOf(s.stats), .sync = SyncsOf(s.stats), .store = ToApi(s.store), .certificate = NodeCertificateOf(s)};
   for (const HealthNote& note : notes) {
-    notes_json.push_back(json::object{{"code", Text(note.code)},
-                                      {"level", Text(ToString(note.level))},
-                                      {"text", ShortText(note.text)}});
+    out.notes.push_back({note.code, std::string(ToString(note.level)), Shorten(note.text)});
   }
-  json::object data;
-  data["cluster"] = Text(s.cluster);
-  data["node"] = Text(s.node);
-  data["version"] = Text(s.version);
-  data["pid"] = s.pid;
-  data["up_s"] = s.up_s;
-  data["health"] = Text(OverallHealth(notes));
-  data["notes"] = std::move(notes_json);
-  data["members"] = CountMembers(view);
-  data["views"] = json::object{{"agree", view.views_agree},
-                               {"known", view.views_known},
-                               {"set_hash", Text(absl::StrFormat("%016x", view.set_hash.low))}};
-  data["standing"] = StandingJson(view.standing);
-  data["incarnation"] = IncarnationJson(view.incarnation);
-  data["boot_id"] = Text(Hex(view.boot_id.bytes));
-  data["bound"] = Endpoints(view.bound);
-  data["advertised"] = Endpoints(view.advertised);
-  data["key"] = KeyObject(s);
-  data["frames"] = FramesJson(s.stats);
-  data["sync"] = SyncJson(s.stats);
-  data["store"] = StoreJson(s.store);
-  data["certificate"] = CertificateBrief(s);
-  data["refusals"] = RefusalsJson(s.refusals);
-  data["handlers"] = HandlersJson(s.handlers);
-  return Serialize(Envelope("sotto.status/1", ObserverOf(s), std::move(data)));
+  for (const Refusal& refusal : s.refusals) {
+    out.refusals.push_back({UtcMillis(refusal.unix_ms), refusal.code, refusal.peer, Shorten(refusal.message)});
+  }
+  for (const HandlerStats& handler : s.handlers) out.handlers.push_back(ToApi(handler));
+  return Respond(api::kGetStatus, ObserverOf(s), out);
 }
 
 std::string MembersJson(const DaemonSnapshot& s, bool all) {
-  json::array members;
+  std::vector<api::Member> members;
   for (const MemberInfo& member : s.view->members) {
-    if (all || IsShown(s, member)) members.push_back(MemberObject(s, member));
+    if (all || IsShown(s, member)) members.push_back(ToApi(s, member));
   }
-  return Serialize(Envelope("sotto.members/1", ObserverOf(s), std::move(members)));
+  return Respond(api::kGetMembers, ObserverOf(s), members);
 }
 
 absl::StatusOr<std::string> MemberJson(const DaemonSnapshot& s, std::string_view name,
                                        const std::vector<SuspicionCase>& cases) {
   for (const MemberInfo& member : s.view->members) {
     if (member.name != name) continue;
-    json::object data = MemberObject(s, member);
-    data["cases"] = CasesJson(s, cases);
-    return Serialize(Envelope("sotto.member/1", ObserverOf(s), std::move(data)));
+    api::Member out = ToApi(s, member);
+    std::vector<api::Suspicion>& suspicions = out.cases.emplace();
+    for (const SuspicionCase& one : cases) suspicions.push_back(ToApi(s, one));
+    return Respond(api::kGetMember, ObserverOf(s), out);
   }
   return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
                     absl::StrCat("this node knows no member named \"", std::string(name), "\""));
 }
 
 std::string EventsJson(const Observer& observer, const EventRing::Page& page) {
-  json::array events;
-  for (const RingEvent& event : page.events) events.push_back(EventObject(event));
-  json::object out = Envelope("sotto.events/1", observer, std::move(events), !page.gap);
-  out["next"] = page.next;
-  return Serialize(out);
+  decltype(api::kGetEvents)::Data events;
+  for (const RingEvent& event : page.events) events.push_back(ToApi(event));
+  api::Envelope envelope = EnvelopeOf(observer, !page.gap);
+  envelope.next = page.next;
+  return api::WriteResponse(api::kGetEvents, envelope, &events);
 }
 
-std::string EventJson(const RingEvent& event) { return Serialize(EventObject(event)); }
+std::string EventJson(const RingEvent& event) { return api::JsonLine(api::ToJson(ToApi(event))); }
 
-std::string JoinJson(const Observer& observer, int answered) {
-  return Serialize(Envelope("sotto.join/1", observer, json::object{{"answered", answered}}));
-}
-
-std::string InvitationsEndedJson(const Observer& observer, size_t ended) {
-  return Serialize(Envelope("sotto.invitations_ended/1", observer, json::object{{"ended", ended}}));
-}
-
-std::string LeaveJson(const Observer& observer, bool heard) {
-  return Serialize(Envelope("sotto.leave/1", observer, json::object{{"heard", heard}}));
-}
-
-std::string ForgetJson(const Observer& observer, std::string_view name) {
-  return Serialize(Envelope("sotto.forget/1", observer, json::object{{"name", Text(name)}}));
-}
-
-std::string EvictJson(const Observer& observer, std::string_view name,
-                      const EvictOutcome& outcome) {
-  const auto texts = [](const std::vector<std::string>& values) {
-    json::array out;
-    for (const std::string& value : values) out.push_back(Text(value));
-    return out;
-  };
-  return Serialize(
-      Envelope("sotto.evict/1", observer,
-               json::object{{"name", Text(name)},
-                            {"refused_by", texts(outcome.refused_by)},
-                            {"unheard", texts(outcome.unheard)},
-                            {"ended_invitations", outcome.ended_invitations},
-                            {"still_knows", texts(outcome.still_knows)},
-                            {"unwritable", texts(outcome.unwritable)},
-                            {"down", texts(outcome.down)},
-                            {"earlier_release", texts(outcome.earlier_release)},
-                            {"was_issuer", outcome.was_issuer},
-                            {"has_store_access", outcome.has_store_access},
-                            {"admitted_hosts", texts(outcome.admitted_hosts)},
-                            {"admitted_hosts_truncated", outcome.admitted_hosts_truncated},
-                            {"issuers_pending", texts(outcome.issuers_pending)}}));
+std::string EvictJson(const Observer& observer, std::string_view name, const EvictOutcome& outcome) {
+  return Respond(api::kPostEvict, observer, {.name = std::string(name), .refused_by = outcome.refused_by, .unheard = outcome.unheard, .ended_invitations = outcome.ended_invitations, .still_knows = outcome.still_knows, .unwritable = outcome.unwritable, .down = outcome.down, .earlier_release = outcome.earlier_release, .was_issuer = outcome.was_issuer, .has_store_access = outcome.has_store_access, .admitted_hosts = outcome.admitted_hosts, .admitted_hosts_truncated = outcome.admitted_hosts_truncated, .issuers_pending = outcome.issuers_pending});
 }
 
 std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags) {
-  return Serialize(Envelope("sotto.tags/1", observer, TagsObject(tags)));
+  return Respond(api::kGetTags, observer, ToApi(tags));
 }
 
 std::string CertsJson(const DaemonSnapshot& s) {
-  json::array certs;
-  for (const CertificateSummary& c : s.certificates) {
-    certs.push_back(CertificateObject(c, s.unix_ms));
-  }
-  return Serialize(Envelope("sotto.certs/1", ObserverOf(s), std::move(certs)));
+  std::vector<api::Certificate> rows;
+  for (const CertificateSummary& c : s.certificates) rows.push_back(ToApi(c, s.unix_ms));
+  return Respond(api::kGetCerts, ObserverOf(s), rows);
 }
 
 std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCertificate>& all) {
-  json::array certs;
+  std::vector<api::MemberCertificate> rows;
   for (const MemberCertificate& one : all) {
-    json::object row = CertificateObject(one.certificate, observer.unix_ms);
-    row["member"] = Text(one.member);
-    row["self"] = one.is_self;
-    row["state"] = Text(ToString(one.state));
-    row["renewal"] = Text(UtcSeconds(one.renewal_unix_s));
-    row["ca_key"] = Text(one.ca_key);
-    certs.push_back(std::move(row));
+    rows.push_back({ToApi(one.certificate, observer.unix_ms), one.member, one.is_self, std::string(ToString(one.state)),
+        UtcSeconds(one.renewal_unix_s), one.ca_key});
   }
-  return Serialize(Envelope("sotto.member_certs/1", observer, std::move(certs)));
-}
-
-std::string IssuerAddedJson(const Observer& observer, std::string_view name,
-                            const IssuerOutcome& outcome) {
-  const json::object data{{"name", Text(name)}, {"waiting_for", NullIfEmpty(outcome.waiting_for)}};
-  return Serialize(Envelope("sotto.issuer_added/1", observer, data, outcome.is_done));
-}
-
-std::string ReloadJson(const Observer& observer, const ReloadSummary& summary) {
-  return Serialize(Envelope("sotto.reload/1", observer,
-                            json::object{{"applied", Texts(summary.applied)},
-                                         {"unchanged", Texts(summary.unchanged)},
-                                         {"needs_restart", Texts(summary.needs_restart)}}));
+  return Respond(api::kGetMemberCerts, observer, rows);
 }
 
 std::string ProblemJson(int http_status, const absl::Status& status, const RealValues& values) {
   std::string code = ErrorCode(status);
   if (code.empty()) code = "INTERNAL";
-  const CodeInfo* info = FindCode(code);
-  json::object out;
-  out["status"] = http_status;
-  out["code"] = Text(code);
-  out["title"] = info != nullptr ? Text(info->what) : Text(code);
-  out["detail"] = ShortText(std::string_view(status.message().data(), status.message().size()));
-  out["fix"] =
-      info != nullptr ? json::value(Text(Advise(info->fix, values))) : json::value(nullptr);
-  return Serialize(out);
+  api::Problem out{.status = http_status, .code = code, .title = code, .detail = Shorten(std::string(status.message()))};
+  if (const CodeInfo* info = FindCode(code)) {
+    out.title = info->what;
+    out.fix = Advise(info->fix, values);
+  }
+  return api::JsonLine(api::ToJson(out));
 }
 
 }  // namespace sotto

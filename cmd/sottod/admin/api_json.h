@@ -28,17 +28,10 @@ absl::StatusOr<std::string> MemberJson(const DaemonSnapshot& snapshot, std::stri
 std::string EventsJson(const Observer& observer, const EventRing::Page& page);
 // One event without an envelope, as the stream sends it.
 std::string EventJson(const RingEvent& event);
-std::string JoinJson(const Observer& observer, int answered);
-std::string InvitationsEndedJson(const Observer& observer, size_t ended);
-std::string LeaveJson(const Observer& observer, bool heard);
 std::string EvictJson(const Observer& observer, std::string_view name, const EvictOutcome& outcome);
-std::string ForgetJson(const Observer& observer, std::string_view name);
 std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags);
 std::string CertsJson(const DaemonSnapshot& snapshot);
 std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCertificate>& all);
-std::string IssuerAddedJson(const Observer& observer, std::string_view name,
-                            const IssuerOutcome& outcome);
-std::string ReloadJson(const Observer& observer, const ReloadSummary& summary);
 
 // A problem+json text; `title` and `fix` come from the page of the status's code, with `values`
 // where the page has examples.

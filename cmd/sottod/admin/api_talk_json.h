@@ -10,14 +10,12 @@
 
 namespace sotto {
 
-std::string EventSentJson(const Observer& observer, const EventParams& params);
 // Pieces of the stream that answers a query, without an envelope.
 std::string QueryReplyJson(const QueryReply& reply);
 // The last piece, in an envelope; not complete where somebody was silent.
 std::string QueryEndJson(const Observer& observer, const QueryParams& params,
                          const QuerySummary& outcome);
 std::string PingJson(const Observer& observer, std::string_view member, const PingResult& outcome);
-std::string RttJson(const Observer& observer, std::string_view a, std::string_view b, Duration rtt);
 std::string ReachJson(const DaemonSnapshot& snapshot, const ReachReport& report);
 
 }  // namespace sotto

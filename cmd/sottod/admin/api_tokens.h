@@ -12,17 +12,13 @@
 
 namespace sotto {
 
-// {"uses":8,"valid_s":3600,"name":"gw-4"} or {"group":"web","valid_s":86400,"ephemeral_s":600},
-// either with "addresses":["seeds.example.com:7950"]. Each may be left out.
-absl::StatusOr<InviteParams> ParseInviteBody(std::string_view text);
-// {"id":"0123456789abcdef"}
-absl::StatusOr<std::string> ParseTokenIdBody(std::string_view text);
+// These checks go beyond the limits of each field. INVALID_ARGUMENT API_BAD_REQUEST.
+absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request);
+absl::Status CheckTokenId(std::string_view id);
 
 std::string InviteJson(const Observer& observer, const InviteParams& params,
                        std::string_view token);
 std::string TokensJson(const Observer& observer, const std::vector<TokenInfo>& tokens);
-std::string TokenRevokedJson(const Observer& observer, std::string_view id,
-                             const UnconfirmedIssuers& unconfirmed);
 
 }  // namespace sotto
 

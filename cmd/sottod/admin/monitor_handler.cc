@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/health.h"
-#include "cmd/sottod/admin/json_parts.h"
+#include "gossip/base/escape.h"
 #include "cmd/sottod/admin/metrics.h"
 
 namespace sotto {
@@ -25,9 +25,9 @@ HttpResponse AnswerChecks(const DaemonSnapshot& snapshot, const std::vector<Heal
   json::array shown;
   for (const HealthCheck& check : checks) {
     shown.push_back(json::object{
-        {"check", Text(check.name)}, {"ok", check.ok}, {"reason", Text(check.reason)}});
+        {"check", ValidUtf8(check.name)}, {"ok", check.ok}, {"reason", ValidUtf8(check.reason)}});
   }
-  const json::object body{{"ok", ok}, {"node", Text(snapshot.node)}, {"checks", std::move(shown)}};
+  const json::object body{{"ok", ok}, {"node", ValidUtf8(snapshot.node)}, {"checks", std::move(shown)}};
   return {ok ? 200 : 503, "application/json", json::serialize(body) + "\n", ""};
 }
 
