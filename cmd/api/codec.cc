@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <boost/json/parse.hpp>
+#include <cmath>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_format.h"
 #include "cmd/api/json_text.h"
 #include "gossip/base/escape.h"
-#include <cmath>
 
 namespace sotto::api {
 namespace {
@@ -104,7 +104,8 @@ void ReadInteger(const json::value& json, Integer* out) {
 
 void ReadFields(const json::value& json, const Type& type, void* message) {
   for (const Field& field : type.fields) {
-    const json::value* value = field.Has(kInline) ? &json : json.get_object().if_contains(field.name);
+    const json::value* value =
+        field.Has(kInline) ? &json : json.get_object().if_contains(field.name);
     if (value != nullptr) ReadValue(*value, field.type(), field.address(message));
   }
 }
@@ -225,7 +226,8 @@ std::optional<json::value> ParseJson(std::string_view text) {
 
 const json::value& DataOf(const json::value& envelope) {
   static const json::value kNull;
-  const json::value* data = envelope.is_object() ? envelope.get_object().if_contains("data") : nullptr;
+  const json::value* data =
+      envelope.is_object() ? envelope.get_object().if_contains("data") : nullptr;
   return data == nullptr ? kNull : *data;
 }
 

@@ -11,12 +11,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "cmd/api/responses.h"
 #include "cmd/api/routes.h"
 #include "cmd/api/type.h"
-#include <utility>
-#include <vector>
 
 namespace sotto::api {
 

@@ -8,25 +8,26 @@
 
 #include "cmd/api/type.h"
 
-#define SOTTO_MESSAGE(Message, schema_name, ...)                     \
-  const Type& Message::Describe() {                                  \
-    using Self = Message;                                            \
-    static constexpr Field kFields[] = {__VA_ARGS__};                \
+#define SOTTO_MESSAGE(Message, schema_name, ...)                           \
+  const Type& Message::Describe() {                                        \
+    using Self = Message;                                                  \
+    static constexpr Field kFields[] = {__VA_ARGS__};                      \
     static constexpr Type kType{.name = (schema_name), .fields = kFields}; \
-    return kType;                                                    \
+    return kType;                                                          \
   }
 
 // The optional arguments are the flags and the rules.
-#define SOTTO_FIELD(member, ...)                                              \
-  Field {                                                                     \
-    #member, TypeOf<decltype(Self::member)>,                                  \
+#define SOTTO_FIELD(member, ...)                                                           \
+  Field {                                                                                  \
+#member, TypeOf < decltype(Self::member)>,                                             \
         [](void* self) -> void* { return &static_cast<Self*>(self)->member; }, __VA_ARGS__ \
   }
 
 // The fields of a base class.
-#define SOTTO_BASE(Base)                                                      \
-  Field {                                                                     \
-    "", TypeOf<Base>, [](void* self) -> void* { return static_cast<Base*>(static_cast<Self*>(self)); }, kInline \
+#define SOTTO_BASE(Base)                                                                          \
+  Field {                                                                                         \
+    "", TypeOf<Base>,                                                                             \
+        [](void* self) -> void* { return static_cast<Base*>(static_cast<Self*>(self)); }, kInline \
   }
 
 #endif  // SOTTO_CMD_API_DESCRIBE_INTERNAL_H_

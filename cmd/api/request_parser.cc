@@ -33,7 +33,8 @@ absl::Status BadField(std::string_view name, std::string_view complaint) {
 std::string DecodePart(std::string_view text, absl::Status* status) {
   std::optional<std::string> out = PercentDecode(text);
   if (!out) {
-    status->Update(BadRequest("the request URL has a percent sign that is not followed by two hex digits"));
+    status->Update(
+        BadRequest("the request URL has a percent sign that is not followed by two hex digits"));
     return std::string(text);
   }
   const auto is_control = [](char c) { return static_cast<unsigned char>(c) < 0x20; };
@@ -50,8 +51,11 @@ void DecodeQuery(std::string_view rest, Target* target) {
     if (pair.empty()) continue;
     const size_t equals = pair.find('=');
     const std::string key = DecodePart(pair.substr(0, equals), &target->status);
-    const std::string value = equals == std::string_view::npos ? "1" : DecodePart(pair.substr(equals + 1), &target->status);
-    if (!target->query.emplace(key, value).second) target->status.Update(BadField(key, "is given twice"));
+    const std::string value = equals == std::string_view::npos
+                                  ? "1"
+                                  : DecodePart(pair.substr(equals + 1), &target->status);
+    if (!target->query.emplace(key, value).second)
+      target->status.Update(BadField(key, "is given twice"));
   }
 }
 
@@ -70,7 +74,8 @@ void FindRoute(std::string_view method, Target* target) {
 
 bool HasField(const Type& type, std::string_view name) {
   return std::any_of(type.fields.begin(), type.fields.end(), [name](const Field& field) {
-    return field.Has(kInline) ? HasField(field.type(), name) : field.name == name && !field.Has(kInPath);
+    return field.Has(kInline) ? HasField(field.type(), name)
+                              : field.name == name && !field.Has(kInPath);
   });
 }
 
@@ -87,7 +92,8 @@ absl::Status CheckNumber(const json::value& value, Kind kind, const Field& field
   if (is_valid) return absl::OkStatus();
   if (!rules.complaint.empty()) return BadField(field.name, rules.complaint);
   if (!rules.maximum) return BadField(field.name, "must be a positive integer");
-  return BadField(field.name, absl::StrCat("must be an integer from ", rules.minimum.value_or(0), " to ", *rules.maximum));
+  return BadField(field.name, absl::StrCat("must be an integer from ", rules.minimum.value_or(0),
+                                           " to ", *rules.maximum));
 }
 
 absl::Status CheckString(const json::value& value, std::string_view name, const Rules& rules) {
@@ -101,7 +107,8 @@ absl::Status CheckValue(const json::value& value, const Type& type, const Field&
 absl::Status CheckList(const json::value& value, const Type& type, const Field& field) {
   if (!value.is_array()) return BadField(field.name, "must be an array");
   const size_t size = value.get_array().size();
-  if (size < field.rules.items_min) return BadField(field.name, "is empty: give at least one entry");
+  if (size < field.rules.items_min)
+    return BadField(field.name, "is empty: give at least one entry");
   if (field.rules.items_max != 0 && size > field.rules.items_max) {
     return BadField(field.name, absl::StrCat("has more than ", field.rules.items_max, " entries"));
   }
@@ -126,7 +133,8 @@ absl::Status CheckFields(const json::object& object, const Type& type) {
 
 absl::Status CheckMessage(const json::object& object, const Type& type) {
   for (const auto& entry : object) {
-    if (!HasField(type, entry.key())) return BadRequest("unknown JSON field " + Quoted(entry.key()));
+    if (!HasField(type, entry.key()))
+      return BadRequest("unknown JSON field " + Quoted(entry.key()));
   }
   return CheckFields(object, type);
 }
@@ -176,7 +184,8 @@ absl::StatusOr<json::value> ParameterJson(const Field& field, const std::string&
     return absl::SimpleAtod(text, &number) ? json::value(number) : json::value(text);
   }
   SOTTO_ASSIGN_OR_RETURN(const uint64_t number, ParseWholeNumber(field.name, text));
-  return type.kind == Kind::kBool ? json::value(number != 0) : json::value(static_cast<int64_t>(number));
+  return type.kind == Kind::kBool ? json::value(number != 0)
+                                  : json::value(static_cast<int64_t>(number));
 }
 
 // The query and the name in the path as a JSON object, so that the checks of a body apply.
@@ -185,7 +194,8 @@ absl::StatusOr<json::value> QueryJson(const Target& target, const Type& type) {
   for (const Field& field : type.fields) {
     if (field.Has(kInPath)) {
       object[field.name] = target.path.substr(target.route->Prefix().size());
-    } else if (const auto found = target.query.find(std::string(field.name)); found != target.query.end()) {
+    } else if (const auto found = target.query.find(std::string(field.name));
+               found != target.query.end()) {
       SOTTO_ASSIGN_OR_RETURN(object[field.name], ParameterJson(field, found->second));
     }
   }
@@ -244,7 +254,8 @@ absl::Status ParseRequest(const Target& target, std::string_view body, void* req
   const Route& route = *target.route;
   if (route.style == Style::kIgnoresBody) return absl::OkStatus();
   const Type& type = route.request();
-  SOTTO_ASSIGN_OR_RETURN(const json::value fields, route.HasBody() ? BodyJson(body, type) : QueryJson(target, type));
+  SOTTO_ASSIGN_OR_RETURN(const json::value fields,
+                         route.HasBody() ? BodyJson(body, type) : QueryJson(target, type));
   ReadValue(fields, type, request);
   return absl::OkStatus();
 }

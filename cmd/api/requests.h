@@ -95,7 +95,7 @@ struct EventRequest {
 
 struct QueryRequest {
   std::string name;
-  Strings names;  // globs
+  Strings names;          // globs
   Map<std::string> tags;  // the values are globs
   bool acks = true;
   int64_t relays = 0;

@@ -419,18 +419,18 @@ struct RetiringKey {
 // What is known about the keys of one member.
 struct KeyHolder {
   std::string name;
-  std::string state;  // empty: gossip does not know the member
-  bool living = false;  // alive or suspect
-  std::optional<uint64_t> held;  // the newest generation that it can decrypt
+  std::string state;                // empty: gossip does not know the member
+  bool living = false;              // alive or suspect
+  std::optional<uint64_t> held;     // the newest generation that it can decrypt
   std::optional<uint64_t> sealing;  // the generation that it encrypts with
   std::string held_id;
   std::string sealing_id;
-  std::string trouble;  // the error code that keeps it from a newer key
-  std::optional<double> seen_s;  // the age of this information
-  bool in_store = false;  // it uses the daemon's database
-  bool answered = false;  // it has just reported its keys
+  std::string trouble;                // the error code that keeps it from a newer key
+  std::optional<double> seen_s;       // the age of this information
+  bool in_store = false;              // it uses the daemon's database
+  bool answered = false;              // it has just reported its keys
   std::optional<uint64_t> key_drops;  // frames that it dropped because of a key, since it started
-  std::optional<Strings> keks;  // the ids of its loaded KEKs, if it answered
+  std::optional<Strings> keks;        // the ids of its loaded KEKs, if it answered
   static const Type& Describe();
 };
 

@@ -2,49 +2,136 @@
 
 namespace sotto::api {
 
-
-
-constinit const decltype(kGetVersion) kGetVersion({"GET", "/v1/version", Permission::kRead, Pool::kInline, "sotto.version/1", "Get the versions of the daemon, the API and the frame format"});
-constinit const decltype(kGetStatus) kGetStatus({"GET", "/v1/status", Permission::kRead, Pool::kStatus, "sotto.status/1", "Get the health and counters of this node"});
-constinit const decltype(kGetMembers) kGetMembers({"GET", "/v1/members", Permission::kRead, Pool::kInline, "sotto.members/1", "List the members"});
-constinit const decltype(kGetMember) kGetMember({"GET", "/v1/members/{name}", Permission::kRead, Pool::kStatus, "sotto.member/1", "Get one member and its suspicions"});
-constinit const decltype(kGetTags) kGetTags({"GET", "/v1/tags", Permission::kRead, Pool::kInline, "sotto.tags/1", "Get this node's tags"});
-constinit const decltype(kPostTags) kPostTags({"POST", "/v1/tags", Permission::kAdmin, Pool::kCommands, "sotto.tags/1", "Change this node's tags"});
-constinit const decltype(kPostJoin) kPostJoin({"POST", "/v1/join", Permission::kAdmin, Pool::kCommands, "sotto.join/1", "Connect to the given members"});
-constinit const decltype(kPostLeave) kPostLeave({"POST", "/v1/leave", Permission::kAdmin, Pool::kCommands, "sotto.leave/1", "Leave the cluster and stop the daemon"});
-constinit const decltype(kPostForget) kPostForget({"POST", "/v1/forget", Permission::kAdmin, Pool::kCommands, "sotto.forget/1", "Remove a member from the list"});
-constinit const decltype(kPostEvict) kPostEvict({"POST", "/v1/evict", Permission::kOwner, Pool::kCommands, "sotto.evict/1", "Evict a host permanently"});
-constinit const decltype(kPostReload) kPostReload({"POST", "/v1/reload", Permission::kAdmin, Pool::kCommands, "sotto.reload/1", "Reload the configuration"});
-constinit const decltype(kGetEvents) kGetEvents({"GET", "/v1/events", Permission::kRead, Pool::kInline, "sotto.events/1", "List recent events", Style::kPaged});
-constinit const decltype(kGetStream) kGetStream({"GET", "/v1/stream", Permission::kRead, Pool::kInline, "sotto.members/1", "Follow events as they happen", Style::kEventStream});
-constinit const decltype(kPostEvent) kPostEvent({"POST", "/v1/event", Permission::kAdmin, Pool::kCommands, "sotto.event/1", "Broadcast a user event"});
-constinit const decltype(kPostQuery) kPostQuery({"POST", "/v1/query", Permission::kAdmin, Pool::kCommands, "sotto.query/1", "Send a query and follow the replies", Style::kQueryStream});
-constinit const decltype(kGetPing) kGetPing({"GET", "/v1/ping/{name}", Permission::kAdmin, Pool::kCommands, "sotto.ping/1", "Ping a member over UDP and TCP"});
-constinit const decltype(kGetRtt) kGetRtt({"GET", "/v1/rtt", Permission::kAdmin, Pool::kStatus, "sotto.rtt/1", "Estimate the round-trip time between two members"});
-constinit const decltype(kGetReach) kGetReach({"GET", "/v1/reach", Permission::kRead, Pool::kCommands, "sotto.reach/1", "Check which members can reach each other"});
-constinit const decltype(kGetKeys) kGetKeys({"GET", "/v1/keys", Permission::kAdmin, Pool::kCommands, "sotto.keys/1", "List the cluster keys"});
-constinit const decltype(kGetKeyStatus) kGetKeyStatus({"GET", "/v1/keys/status", Permission::kRead, Pool::kCommands, "sotto.key_status/1", "Get the state of key rotation"});
-constinit const decltype(kGetKeyHistory) kGetKeyHistory({"GET", "/v1/keys/history", Permission::kRead, Pool::kCommands, "sotto.key_history/1", "List key changes"});
-constinit const decltype(kPostKeyPrepare) kPostKeyPrepare({"POST", "/v1/keys/prepare", Permission::kAdmin, Pool::kCommands, "sotto.key_prepare/1", "Store a new key"});
-constinit const decltype(kPostKeyReplace) kPostKeyReplace({"POST", "/v1/keys/replace", Permission::kAdmin, Pool::kCommands, "sotto.key_prepare/1", "Store the key that replaces the exposed keys"});
-constinit const decltype(kPostKeyActivate) kPostKeyActivate({"POST", "/v1/keys/activate", Permission::kAdmin, Pool::kCommands, "sotto.key_activate/1", "Activate a key"});
-constinit const decltype(kPostKeyRemove) kPostKeyRemove({"POST", "/v1/keys/remove", Permission::kAdmin, Pool::kCommands, "sotto.key_remove/1", "Remove a key"});
-constinit const decltype(kPostKeyVerify) kPostKeyVerify({"POST", "/v1/keys/verify", Permission::kAdmin, Pool::kCommands, "sotto.key_verify/1", "Check the stored keys for consistency"});
-constinit const decltype(kGetCerts) kGetCerts({"GET", "/v1/certs", Permission::kRead, Pool::kInline, "sotto.certs/1", "List the certificates that this node uses"});
-constinit const decltype(kGetMemberCerts) kGetMemberCerts({"GET", "/v1/certs/members", Permission::kRead, Pool::kStatus, "sotto.member_certs/1", "List the members' certificates"});
-constinit const decltype(kPostIssuer) kPostIssuer({"POST", "/v1/issuers", Permission::kOwner, Pool::kCommands, "sotto.issuer_added/1", "Make a member an issuer"});
-constinit const decltype(kGetCa) kGetCa({"GET", "/v1/ca", Permission::kAdmin, Pool::kCommands, "sotto.ca/1", "Get the state of CA rotation"});
-constinit const decltype(kPostCaPrepare) kPostCaPrepare({"POST", "/v1/ca/prepare", Permission::kOwner, Pool::kCommands, "sotto.ca_recovery/1", "Create the next CA"});
-constinit const decltype(kPostCaRotate) kPostCaRotate({"POST", "/v1/ca/rotate", Permission::kOwner, Pool::kCommands, "sotto.ca/1", "Start or continue a CA rotation"});
-constinit const decltype(kPostCaRecovery) kPostCaRecovery({"POST", "/v1/ca/recovery", Permission::kOwner, Pool::kCommands, "sotto.ca_recovery/1", "Export the CA and its private key"});
-constinit const decltype(kPostInvite) kPostInvite({"POST", "/v1/invite", Permission::kOwner, Pool::kCommands, "sotto.invite/1", "Create a join token"});
-constinit const decltype(kGetTokens) kGetTokens({"GET", "/v1/invite/tokens", Permission::kOwner, Pool::kCommands, "sotto.tokens/1", "List the join tokens"});
-constinit const decltype(kPostTokenRevoke) kPostTokenRevoke({"POST", "/v1/invite/revoke", Permission::kOwner, Pool::kCommands, "sotto.token_revoked/1", "Revoke one join token"});
-constinit const decltype(kPostInviteEnd) kPostInviteEnd({"POST", "/v1/invite/end", Permission::kOwner, Pool::kCommands, "sotto.invitations_ended/1", "Revoke all join tokens of this issuer", Style::kIgnoresBody});
+constinit const decltype(kGetVersion) kGetVersion(
+    {"GET", "/v1/version", Permission::kRead, Pool::kInline, "sotto.version/1",
+     "Get the versions of the daemon, the API and the frame format"});
+constinit const decltype(kGetStatus) kGetStatus({"GET", "/v1/status", Permission::kRead,
+                                                 Pool::kStatus, "sotto.status/1",
+                                                 "Get the health and counters of this node"});
+constinit const decltype(kGetMembers) kGetMembers({"GET", "/v1/members", Permission::kRead,
+                                                   Pool::kInline, "sotto.members/1",
+                                                   "List the members"});
+constinit const decltype(kGetMember) kGetMember({"GET", "/v1/members/{name}", Permission::kRead,
+                                                 Pool::kStatus, "sotto.member/1",
+                                                 "Get one member and its suspicions"});
+constinit const decltype(kGetTags) kGetTags({"GET", "/v1/tags", Permission::kRead, Pool::kInline,
+                                             "sotto.tags/1", "Get this node's tags"});
+constinit const decltype(kPostTags) kPostTags({"POST", "/v1/tags", Permission::kAdmin,
+                                               Pool::kCommands, "sotto.tags/1",
+                                               "Change this node's tags"});
+constinit const decltype(kPostJoin) kPostJoin({"POST", "/v1/join", Permission::kAdmin,
+                                               Pool::kCommands, "sotto.join/1",
+                                               "Connect to the given members"});
+constinit const decltype(kPostLeave) kPostLeave({"POST", "/v1/leave", Permission::kAdmin,
+                                                 Pool::kCommands, "sotto.leave/1",
+                                                 "Leave the cluster and stop the daemon"});
+constinit const decltype(kPostForget) kPostForget({"POST", "/v1/forget", Permission::kAdmin,
+                                                   Pool::kCommands, "sotto.forget/1",
+                                                   "Remove a member from the list"});
+constinit const decltype(kPostEvict) kPostEvict({"POST", "/v1/evict", Permission::kOwner,
+                                                 Pool::kCommands, "sotto.evict/1",
+                                                 "Evict a host permanently"});
+constinit const decltype(kPostReload) kPostReload({"POST", "/v1/reload", Permission::kAdmin,
+                                                   Pool::kCommands, "sotto.reload/1",
+                                                   "Reload the configuration"});
+constinit const decltype(kGetEvents) kGetEvents({"GET", "/v1/events", Permission::kRead,
+                                                 Pool::kInline, "sotto.events/1",
+                                                 "List recent events", Style::kPaged});
+constinit const decltype(kGetStream) kGetStream({"GET", "/v1/stream", Permission::kRead,
+                                                 Pool::kInline, "sotto.members/1",
+                                                 "Follow events as they happen",
+                                                 Style::kEventStream});
+constinit const decltype(kPostEvent) kPostEvent({"POST", "/v1/event", Permission::kAdmin,
+                                                 Pool::kCommands, "sotto.event/1",
+                                                 "Broadcast a user event"});
+constinit const decltype(kPostQuery) kPostQuery({"POST", "/v1/query", Permission::kAdmin,
+                                                 Pool::kCommands, "sotto.query/1",
+                                                 "Send a query and follow the replies",
+                                                 Style::kQueryStream});
+constinit const decltype(kGetPing) kGetPing({"GET", "/v1/ping/{name}", Permission::kAdmin,
+                                             Pool::kCommands, "sotto.ping/1",
+                                             "Ping a member over UDP and TCP"});
+constinit const decltype(kGetRtt) kGetRtt({"GET", "/v1/rtt", Permission::kAdmin, Pool::kStatus,
+                                           "sotto.rtt/1",
+                                           "Estimate the round-trip time between two members"});
+constinit const decltype(kGetReach) kGetReach({"GET", "/v1/reach", Permission::kRead,
+                                               Pool::kCommands, "sotto.reach/1",
+                                               "Check which members can reach each other"});
+constinit const decltype(kGetKeys) kGetKeys({"GET", "/v1/keys", Permission::kAdmin, Pool::kCommands,
+                                             "sotto.keys/1", "List the cluster keys"});
+constinit const decltype(kGetKeyStatus) kGetKeyStatus({"GET", "/v1/keys/status", Permission::kRead,
+                                                       Pool::kCommands, "sotto.key_status/1",
+                                                       "Get the state of key rotation"});
+constinit const decltype(kGetKeyHistory) kGetKeyHistory({"GET", "/v1/keys/history",
+                                                         Permission::kRead, Pool::kCommands,
+                                                         "sotto.key_history/1",
+                                                         "List key changes"});
+constinit const decltype(kPostKeyPrepare) kPostKeyPrepare({"POST", "/v1/keys/prepare",
+                                                           Permission::kAdmin, Pool::kCommands,
+                                                           "sotto.key_prepare/1",
+                                                           "Store a new key"});
+constinit const decltype(kPostKeyReplace) kPostKeyReplace(
+    {"POST", "/v1/keys/replace", Permission::kAdmin, Pool::kCommands, "sotto.key_prepare/1",
+     "Store the key that replaces the exposed keys"});
+constinit const decltype(kPostKeyActivate) kPostKeyActivate({"POST", "/v1/keys/activate",
+                                                             Permission::kAdmin, Pool::kCommands,
+                                                             "sotto.key_activate/1",
+                                                             "Activate a key"});
+constinit const decltype(kPostKeyRemove) kPostKeyRemove({"POST", "/v1/keys/remove",
+                                                         Permission::kAdmin, Pool::kCommands,
+                                                         "sotto.key_remove/1", "Remove a key"});
+constinit const decltype(kPostKeyVerify) kPostKeyVerify({"POST", "/v1/keys/verify",
+                                                         Permission::kAdmin, Pool::kCommands,
+                                                         "sotto.key_verify/1",
+                                                         "Check the stored keys for consistency"});
+constinit const decltype(kGetCerts) kGetCerts({"GET", "/v1/certs", Permission::kRead, Pool::kInline,
+                                               "sotto.certs/1",
+                                               "List the certificates that this node uses"});
+constinit const decltype(kGetMemberCerts) kGetMemberCerts({"GET", "/v1/certs/members",
+                                                           Permission::kRead, Pool::kStatus,
+                                                           "sotto.member_certs/1",
+                                                           "List the members' certificates"});
+constinit const decltype(kPostIssuer) kPostIssuer({"POST", "/v1/issuers", Permission::kOwner,
+                                                   Pool::kCommands, "sotto.issuer_added/1",
+                                                   "Make a member an issuer"});
+constinit const decltype(kGetCa) kGetCa({"GET", "/v1/ca", Permission::kAdmin, Pool::kCommands,
+                                         "sotto.ca/1", "Get the state of CA rotation"});
+constinit const decltype(kPostCaPrepare) kPostCaPrepare({"POST", "/v1/ca/prepare",
+                                                         Permission::kOwner, Pool::kCommands,
+                                                         "sotto.ca_recovery/1",
+                                                         "Create the next CA"});
+constinit const decltype(kPostCaRotate) kPostCaRotate({"POST", "/v1/ca/rotate", Permission::kOwner,
+                                                       Pool::kCommands, "sotto.ca/1",
+                                                       "Start or continue a CA rotation"});
+constinit const decltype(kPostCaRecovery) kPostCaRecovery({"POST", "/v1/ca/recovery",
+                                                           Permission::kOwner, Pool::kCommands,
+                                                           "sotto.ca_recovery/1",
+                                                           "Export the CA and its private key"});
+constinit const decltype(kPostInvite) kPostInvite({"POST", "/v1/invite", Permission::kOwner,
+                                                   Pool::kCommands, "sotto.invite/1",
+                                                   "Create a join token"});
+constinit const decltype(kGetTokens) kGetTokens({"GET", "/v1/invite/tokens", Permission::kOwner,
+                                                 Pool::kCommands, "sotto.tokens/1",
+                                                 "List the join tokens"});
+constinit const decltype(kPostTokenRevoke) kPostTokenRevoke({"POST", "/v1/invite/revoke",
+                                                             Permission::kOwner, Pool::kCommands,
+                                                             "sotto.token_revoked/1",
+                                                             "Revoke one join token"});
+constinit const decltype(kPostInviteEnd) kPostInviteEnd(
+    {"POST", "/v1/invite/end", Permission::kOwner, Pool::kCommands, "sotto.invitations_ended/1",
+     "Revoke all join tokens of this issuer", Style::kIgnoresBody});
 
 std::span<const Route* const> AllRoutes() {
- static constexpr const Route* kAll[] = {&kGetVersion, &kGetStatus, &kGetMembers, &kGetMember, &kGetTags, &kPostTags, &kPostJoin, &kPostLeave, &kPostForget, &kPostEvict, &kPostReload, &kGetEvents, &kGetStream, &kPostEvent, &kPostQuery, &kGetPing, &kGetRtt, &kGetReach, &kGetKeys, &kGetKeyStatus, &kGetKeyHistory, &kPostKeyPrepare, &kPostKeyReplace, &kPostKeyActivate, &kPostKeyRemove, &kPostKeyVerify, &kGetCerts, &kGetMemberCerts, &kPostIssuer, &kGetCa, &kPostCaPrepare, &kPostCaRotate, &kPostCaRecovery, &kPostInvite, &kGetTokens, &kPostTokenRevoke, &kPostInviteEnd};
- return kAll;
+  static constexpr const Route* kAll[] = {
+      &kGetVersion,      &kGetStatus,      &kGetMembers,     &kGetMember,       &kGetTags,
+      &kPostTags,        &kPostJoin,       &kPostLeave,      &kPostForget,      &kPostEvict,
+      &kPostReload,      &kGetEvents,      &kGetStream,      &kPostEvent,       &kPostQuery,
+      &kGetPing,         &kGetRtt,         &kGetReach,       &kGetKeys,         &kGetKeyStatus,
+      &kGetKeyHistory,   &kPostKeyPrepare, &kPostKeyReplace, &kPostKeyActivate, &kPostKeyRemove,
+      &kPostKeyVerify,   &kGetCerts,       &kGetMemberCerts, &kPostIssuer,      &kGetCa,
+      &kPostCaPrepare,   &kPostCaRotate,   &kPostCaRecovery, &kPostInvite,      &kGetTokens,
+      &kPostTokenRevoke, &kPostInviteEnd};
+  return kAll;
 }
 
 }  // namespace sotto::api

@@ -3,9 +3,6 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 
@@ -52,7 +49,7 @@ void Keyboard::Leave() {
   const int node = Victim();
   if (node < 0) return say_.Say("Only one node is running. Press [r] to restart the others.");
   say_.Step(absl::StrCat(lab_.name(node), " is leaving the cluster gracefully."));
-  const auto left = lab_.Post(node, "/v1/leave", boost::json::object{{"timeout_s", 5}});
+  const auto left = lab_.CommandClient(node).Call(api::kPostLeave, {.timeout_s = 5});
   if (!left.ok()) say_.Say(Describe(left.status()));
 }
 
@@ -123,22 +120,13 @@ bool Keyboard::Act(char key) {
 void Keyboard::PrintNews() {
   for (const int node : story_.Running()) {
     if (frozen_.contains(node)) continue;
-    const int64_t since = next_event_.contains(node) ? next_event_[node] : 0;
-    const auto answer = lab_.Get(node, absl::StrCat("/v1/events?since=", since, "&limit=200"));
-    if (!answer.ok() || !answer->is_object()) continue;
-    const auto* data = answer->as_object().if_contains("data");
-    const auto* next = answer->as_object().if_contains("next");
-    if (next == nullptr || !next->is_number() || data == nullptr || !data->is_array()) continue;
-    next_event_[node] = next->to_number<int64_t>();
-    if (since == 0) continue;  // what was before the keys is told already
-    for (const auto& event : data->as_array()) {
-      const auto* object = event.if_object();
-      const auto* word = object == nullptr ? nullptr : object->if_contains("event");
-      const auto* member = object == nullptr ? nullptr : object->if_contains("member");
-      if (word == nullptr || !word->is_string()) continue;
-      const bool named = member != nullptr && member->is_string();
-      say_.Say(absl::StrCat(lab_.name(node), ": ", named ? member->as_string().c_str() : "", " ",
-                            word->as_string().c_str()));
+    const auto since = static_cast<uint64_t>(next_event_[node]);
+    const auto answer = lab_.Client(node).Call(api::kGetEvents, {.since = since, .limit = 200});
+    if (!answer.ok() || !answer->next) continue;
+    next_event_[node] = static_cast<int64_t>(*answer->next);
+    if (since == 0) continue;  // the story has already shown the earlier events
+    for (const api::Event& event : answer->data) {
+      say_.Say(absl::StrCat(lab_.name(node), ": ", event.member, " ", event.event));
     }
   }
 }

@@ -256,10 +256,8 @@ absl::StatusOr<int> Lab::AddMember(const LabNodeSpec& spec) {
 }
 
 absl::StatusOr<std::string> Lab::Invite() const {
-  SOTTO_ASSIGN_OR_RETURN(const boost::json::value answer,
-                         Post(0, "/v1/invite", boost::json::object{{"uses", 1}}));
-  const boost::json::value* token = At(answer, "data.token");
-  return token == nullptr || !token->is_string() ? "" : std::string(token->as_string().c_str());
+  SOTTO_ASSIGN_OR_RETURN(const auto answer, CommandClient(0).Call(api::kPostInvite, {.uses = 1}));
+  return answer.data.token;
 }
 
 absl::Status Lab::RunTool(const Node& node, std::vector<std::string> words) const {
@@ -363,29 +361,31 @@ void Lab::Kill(int node) {
   running->Wait(Millis(5000));
 }
 
+api::ApiClient Lab::Client(int node) const { return {File(node, "admin.sock"), kApiTimeoutS}; }
+
+api::ApiClient Lab::CommandClient(int node) const {
+  return {File(node, "admin.sock"), 4 * kApiTimeoutS};
+}
+
+api::Status Lab::StatusAt(int node) const {
+  const auto answer = Client(node).Call(api::kGetStatus);
+  return answer.ok() ? answer->data : api::Status();
+}
+
 absl::StatusOr<boost::json::value> Lab::Get(int node, const std::string& path) const {
-  return api::ApiClient(File(node, "admin.sock"), kApiTimeoutS).Get(path);
+  return Client(node).Get(path);
 }
 
 absl::StatusOr<boost::json::value> Lab::Post(int node, const std::string& path,
                                              const boost::json::value& body) const {
-  return api::ApiClient(File(node, "admin.sock"), 4 * kApiTimeoutS).Post(path, body);
+  return CommandClient(node).Post(path, body);
 }
 
 std::map<std::string, std::string> Lab::StatesAt(int node) const {
   std::map<std::string, std::string> out;
-  const auto answer = Get(node, "/v1/members?all=1");
-  if (!answer.ok() || !answer->is_object()) return out;
-  const boost::json::value* data = answer->as_object().if_contains("data");
-  if (data == nullptr || !data->is_array()) return out;
-  for (const boost::json::value& member : data->as_array()) {
-    const boost::json::object* object = member.if_object();
-    if (object == nullptr) continue;
-    const boost::json::value* name = object->if_contains("name");
-    const boost::json::value* state = object->if_contains("state");
-    if (name == nullptr || state == nullptr || !name->is_string() || !state->is_string()) continue;
-    out.emplace(name->as_string().c_str(), state->as_string().c_str());
-  }
+  const auto answer = Client(node).Call(api::kGetMembers, {.all = true});
+  if (!answer.ok()) return out;
+  for (const api::Member& member : answer->data) out.emplace(member.name, member.state);
   return out;
 }
 

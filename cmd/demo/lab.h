@@ -24,6 +24,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/demo/process.h"
 #include "cmd/demo/relay.h"
 #include "crypto/pki/authority.h"
@@ -107,7 +108,12 @@ class Lab {
   // A certificate of the cluster's CA for `name`, valid for 30 days.
   absl::StatusOr<PemPair> Issue(std::string_view name) const;
 
-  // The admin API of a node: the envelope, or the error.
+  // Clients of a node's admin API. The one for commands has a longer timeout.
+  api::ApiClient Client(int node) const;
+  api::ApiClient CommandClient(int node) const;
+  // The node's status, or default values if it does not answer.
+  api::Status StatusAt(int node) const;
+  // For tests of the JSON itself: the envelope, or the error.
   absl::StatusOr<boost::json::value> Get(int node, const std::string& path) const;
   absl::StatusOr<boost::json::value> Post(int node, const std::string& path,
                                           const boost::json::value& body) const;

@@ -3,9 +3,6 @@
 #include <signal.h>
 
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <optional>
 #include <ostream>
 #include <set>
@@ -15,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "cmd/sotto/complaint.h"
+#include "cmd/api/client/error_lines.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
@@ -27,8 +24,6 @@ namespace sotto {
 namespace {
 
 using Millis = Lab::Millis;
-namespace json = boost::json;
-
 // How long each step may take. Together they end within the minute that the demo promises.
 constexpr Millis kStartLimit{10'000};
 constexpr Millis kDeathLimit{15'000};
@@ -39,13 +34,6 @@ constexpr Millis kLeaveLimit{8'000};
 constexpr Millis kRefusedLimit{12'000};
 // How long an outsider's absence is watched.
 constexpr Millis kAbsentFor{1'500};
-
-std::string Text(const json::value& value, std::string_view path) {
-  const json::value* at = At(value, path);
-  if (at == nullptr || at->is_null()) return "-";
-  if (at->is_string()) return at->as_string().c_str();
-  return json::serialize(*at);
-}
 
 std::string Names(const Lab& lab, const std::vector<int>& nodes) {
   return absl::StrJoin(nodes, " ", [&](std::string* out, int node) { *out += lab.name(node); });
@@ -117,7 +105,7 @@ absl::Status Story::Begin() {
     SOTTO_RETURN_IF_ERROR(lab_.Start(node));
     if (node > 0) continue;
     lab_.WaitUntil(kStartLimit, [&] {
-      can_join = lab_.Get(0, "/v1/version").ok();  // the others ask n1
+      can_join = lab_.Client(0).Call(api::kGetVersion).ok();  // the others ask n1
       return can_join || Running().empty();
     });
   }
@@ -149,38 +137,20 @@ absl::Status Story::Begin() {
 }
 
 void Story::ShowMembers(int observer) {
-  const auto answer = lab_.Get(observer, "/v1/members?all=1");
-  const json::value* data = answer.ok() ? At(*answer, "data") : nullptr;
-  if (data == nullptr || !data->is_array()) {
+  const auto answer = lab_.Client(observer).Call(api::kGetMembers, {.all = true});
+  if (!answer.ok()) {
     say_.Say(absl::StrCat(lab_.name(observer), " is not responding."));
     return;
   }
   say_.Plain("");
   say_.Plain(absl::StrFormat("            %-5s %-22s %-8s %-7s %s", "NODE", "ADDRESS", "STATE",
                              "RTT", "TAGS"));
-  for (const json::value& member : data->as_array()) {
-    const json::value* self = At(member, "self");
-    const json::value* rtt = At(member, "rtt_s");
-    const json::value* addresses = At(member, "addresses");
-    std::string address = "-", tags;
-    if (addresses != nullptr && addresses->is_array() && !addresses->as_array().empty() &&
-        addresses->as_array()[0].is_string()) {
-      address = addresses->as_array()[0].as_string().c_str();
-    }
-    if (const json::value* object = At(member, "tags"); object != nullptr && object->is_object()) {
-      for (const auto& [key, value] : object->as_object()) {
-        if (!value.is_string()) continue;
-        absl::StrAppend(&tags, tags.empty() ? "" : ",", std::string(key), "=",
-                        value.as_string().c_str());
-      }
-    }
-    const bool is_self = self != nullptr && self->is_bool() && self->as_bool();
+  for (const api::Member& member : answer->data) {
     say_.Plain(absl::StrFormat(
-        "            %-5s %-22s %-8s %-7s %s", Text(member, "name") + (is_self ? "*" : ""), address,
-        Text(member, "state"),
-        rtt != nullptr && rtt->is_double() ? absl::StrFormat("%.1fms", rtt->as_double() * 1000)
-                                           : "-",
-        tags));
+        "            %-5s %-22s %-8s %-7s %s", member.name + (member.self ? "*" : ""),
+        member.addresses.empty() ? "-" : member.addresses.front(), member.state,
+        member.rtt_s ? absl::StrFormat("%.1fms", *member.rtt_s * 1000) : "-",
+        absl::StrJoin(member.tags, ",", absl::PairFormatter("="))));
   }
   say_.Plain(absl::StrCat("            as seen by ", lab_.name(observer), " (marked *)"));
 }
@@ -189,20 +159,20 @@ absl::Status Story::ShowCipher() {
   say_.Step("Checking the encryption.");
   std::string algorithm, tls;
   lab_.WaitUntil(Millis(3000), [&] {
-    const auto status = lab_.Get(0, "/v1/status");
-    if (status.ok()) algorithm = Text(*status, "data.key.algorithm");
+    const auto status = lab_.Client(0).Call(api::kGetStatus);
+    if (status.ok()) algorithm = status->data.key.algorithm;
     for (const int node : Running()) {
       if (tls.empty()) tls = TlsLineOf(lab_.LogOf(node));
     }
     return algorithm.starts_with("AES-") && !tls.empty();
   });
-  const auto status = lab_.Get(0, "/v1/status");
+  const auto status = lab_.Client(0).Call(api::kGetStatus);
   if (!status.ok() || !algorithm.starts_with("AES-")) return Missed("n1 reports its cipher");
   if (tls.empty()) return Missed("a node logs a TLS 1.3 session");
   say_.Say(absl::StrCat("Every packet is encrypted with ", algorithm, " using cluster key ",
-                        Text(*status, "data.key.id"), " (its fingerprint)."));
+                        status->data.key.id, " (its fingerprint)."));
   say_.Say(absl::StrCat(
-      "n1 has encrypted ", Text(*status, "data.key.frames_sealed"),
+      "n1 has encrypted ", status->data.key.frames_sealed,
       " packets so far. Nodes sync their state over mutual TLS, as this log line shows:"));
   say_.Plain("            " + tls);
   return absl::OkStatus();
@@ -248,7 +218,7 @@ absl::Status Story::Restart(int node) {
   }
   say_.Say(absl::StrCat("All nodes see ", lab_.name(node), " as alive after ",
                         SecondsText(Lab::Clock::now() - begin), ". Its new boot number, ",
-                        lab_.StatusNumber(node, "incarnation.boot_number"),
+                        lab_.StatusAt(node).incarnation.boot_number,
                         ", overrides the reports of its failure."));
   return absl::OkStatus();
 }
@@ -289,10 +259,9 @@ absl::Status Story::CutAndHeal() {
   });
   if (!apart) return Missed("the cluster splits into groups of 2 and 3 members");
   for (const int node : {0, 2}) {
-    const auto status = lab_.Get(node, "/v1/status");
+    const auto status = lab_.Client(node).Call(api::kGetStatus);
     if (!status.ok()) continue;
-    const json::value* minority = At(*status, "data.standing.minority");
-    if (minority != nullptr && minority->is_bool() && minority->as_bool()) {
+    if (status->data.standing.minority) {
       say_.Say(absl::StrCat(lab_.name(node), " reports that it is in the minority partition."));
     }
   }
@@ -302,7 +271,7 @@ absl::Status Story::CutAndHeal() {
 absl::Status Story::LeaveOne(int node) {
   say_.Step(absl::StrCat(lab_.name(node), " is leaving the cluster gracefully."));
   const auto begin = Lab::Clock::now();
-  SOTTO_RETURN_IF_ERROR(lab_.Post(node, "/v1/leave", json::object{{"timeout_s", 5}}).status());
+  SOTTO_RETURN_IF_ERROR(lab_.CommandClient(node).Call(api::kPostLeave, {.timeout_s = 5}).status());
   SOTTO_RETURN_IF_ERROR(WaitState(Without(Running(), node), node, "left", kLeaveLimit, begin));
   const auto code = lab_.process(node)->Wait(kLeaveLimit);
   if (code != 0) return Missed(absl::StrCat(lab_.name(node), " exits with code 0"));
@@ -349,15 +318,11 @@ absl::StatusOr<int> Story::AddForeigner(bool foreign_certificate) {
 std::map<std::string, int64_t> Story::Refusals() {
   std::map<std::string, int64_t> out;
   for (const int node : Running()) {
-    const auto status = lab_.Get(node, "/v1/status");
+    const auto status = lab_.Client(node).Call(api::kGetStatus);
     if (!status.ok()) continue;
-    for (const char* path : {"data.sync.refused", "data.frames.dropped"}) {
-      const json::value* counts = At(*status, path);
-      if (counts == nullptr || !counts->is_object()) continue;
-      for (const auto& [code, count] : counts->as_object()) {
-        if (count.is_number() && count.to_number<int64_t>() > 0) {
-          out[std::string(code)] += count.to_number<int64_t>();
-        }
+    for (const auto* counts : {&status->data.sync.refused, &status->data.frames.dropped}) {
+      for (const auto& [code, count] : *counts) {
+        if (count > 0) out[code] += static_cast<int64_t>(count);
       }
     }
   }

@@ -1,8 +1,5 @@
 // The steps of the demo that change the cluster's key.
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/value.hpp>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
@@ -18,8 +15,6 @@ namespace sotto {
 namespace {
 
 using Millis = Lab::Millis;
-namespace json = boost::json;
-
 constexpr Millis kSpreadLimit{15'000};
 constexpr Millis kSealLimit{15'000};
 constexpr Millis kBackLimit{15'000};
@@ -27,8 +22,10 @@ constexpr Millis kBackLimit{15'000};
 int64_t KeyDrops(const Lab& lab, const std::vector<int>& nodes) {
   int64_t sum = 0;
   for (const int node : nodes) {
-    sum += lab.StatusNumber(node, "frames.dropped.unknown_key") +
-           lab.StatusNumber(node, "frames.dropped.bad_tag");
+    const api::Status status = lab.StatusAt(node);
+    for (const auto& [reason, count] : status.frames.dropped) {
+      if (reason == "unknown_key" || reason == "bad_tag") sum += static_cast<int64_t>(count);
+    }
   }
   return sum;
 }
@@ -39,7 +36,7 @@ absl::Status Story::AwaitSealing(const std::vector<int>& nodes, const std::strin
   const auto begin = Lab::Clock::now();
   const bool all = lab_.WaitUntil(kSealLimit, [&] {
     return std::all_of(nodes.begin(), nodes.end(),
-                       [&](int node) { return lab_.StatusText(node, "key.id") == id; });
+                       [&](int node) { return lab_.StatusAt(node).key.id == id; });
   });
   if (!all) return Missed(absl::StrCat("every running node encrypts with ", id));
   say_.Say(absl::StrCat("All ", nodes.size(), " nodes encrypt with ", id, " after ",
@@ -54,22 +51,22 @@ absl::Status Story::RotateWithoutOne(int absent) {
   const int64_t drops = KeyDrops(lab_, running);
   say_.Step(absl::StrCat("Rotating the cluster key without downtime while ", lab_.name(absent),
                          " is down."));
-  absl::StatusOr<json::value> prepared = absl::UnknownError("no request was sent");
+  absl::StatusOr<api::Response<api::PreparedKey>> prepared =
+      absl::UnknownError("no request was sent");
   // Refused until n1 knows of all that they would take a key from it.
   lab_.WaitUntil(kSpreadLimit, [&] {
-    prepared = lab_.Post(0, "/v1/keys/prepare", json::object{});
+    prepared = lab_.CommandClient(0).Call(api::kPostKeyPrepare);
     return prepared.ok();
   });
   if (!prepared.ok()) return prepared.status();
-  const json::value& made = prepared->at("data");
-  const int64_t generation = made.at("generation").as_int64();
-  const std::string id = made.at("id").as_string().c_str();
+  const uint64_t generation = prepared->data.key.generation;
+  const std::string& id = prepared->data.key.id;
   say_.Say(absl::StrCat("Prepare: key generation ", generation, " (", id,
                         ") is stored in n1's database. No node encrypts with it yet."));
   absl::Status last;
   const auto begin = Lab::Clock::now();
   const bool activated = lab_.WaitUntil(kSpreadLimit, [&] {
-    last = lab_.Post(0, "/v1/keys/activate", json::object{{"generation", generation}}).status();
+    last = lab_.CommandClient(0).Call(api::kPostKeyActivate, {.generation = generation}).status();
     return last.ok();
   });
   if (!activated)
@@ -81,12 +78,12 @@ absl::Status Story::RotateWithoutOne(int absent) {
   say_.Say(absl::StrCat(
       "Packets dropped because of the rotation: ", KeyDrops(lab_, running) - drops, "."));
   const absl::Status refused =
-      lab_.Post(0, "/v1/keys/remove", json::object{{"generation", generation - 1}}).status();
+      lab_.CommandClient(0).Call(api::kPostKeyRemove, {.generation = generation - 1}).status();
   if (ErrorCode(refused) != "KEY_STILL_NEEDED") return Missed("removing the old key is refused");
   say_.Say(absl::StrCat("The old key cannot be removed: ", refused.message(), "."));
   SOTTO_RETURN_IF_ERROR(Restart(absent));
   const auto back = Lab::Clock::now();
-  if (!lab_.WaitUntil(kBackLimit, [&] { return lab_.StatusText(absent, "key.id") == id; })) {
+  if (!lab_.WaitUntil(kBackLimit, [&] { return lab_.StatusAt(absent).key.id == id; })) {
     return Missed(absl::StrCat(lab_.name(absent), " encrypts with ", id));
   }
   say_.Say(absl::StrCat(lab_.name(absent), " received key ", id, " automatically, ",
@@ -114,15 +111,12 @@ absl::Status Story::RawUpdate() {
   SOTTO_RETURN_IF_ERROR(AwaitSealing(Running(), ToString(key->id())));
   const std::vector<int> all = Running();
   if (!lab_.AllAgree(all, all)) return Missed("all members stay alive during the rotation");
-  const auto history = lab_.Get(0, "/v1/keys/history?limit=2");
+  const auto history = lab_.Client(0).Call(api::kGetKeyHistory, {.limit = 2});
   if (!history.ok()) return history.status();
-  for (const json::value& row : history->at("data").as_array()) {
-    const json::value& detail = row.at("detail");
-    say_.Plain(absl::StrCat("            ", row.at("action").as_string().c_str(), " generation ",
-                            row.at("generation").as_int64(), " by ",
-                            row.at("actor").is_string() ? row.at("actor").as_string().c_str() : "-",
-                            detail.is_string() ? ", " : "",
-                            detail.is_string() ? detail.as_string().c_str() : ""));
+  for (const api::KeyChange& row : history->data) {
+    say_.Plain(absl::StrCat("            ", row.action, " generation ", row.generation, " by ",
+                            row.actor.empty() ? "-" : row.actor, row.detail.empty() ? "" : ", ",
+                            row.detail));
   }
   return absl::OkStatus();
 }

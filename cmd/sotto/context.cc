@@ -12,8 +12,8 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
-#include "cmd/config/config.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/config.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
@@ -114,7 +114,7 @@ json::value JsonOf(const Complaint& complaint) {
                      {"exit", static_cast<int>(complaint.exit)}};
   for (const auto& [label, text] : complaint.lines) {
     json::value& value = error[label];
-    value = value.is_string() ? TextOf(value) + "\n" + text : text;
+    value = value.is_string() ? PlainOf(value) + "\n" + text : text;
   }
   return error;
 }

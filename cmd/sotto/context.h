@@ -24,9 +24,13 @@ namespace CLI {
 class App;
 }
 
+namespace sotto::api {
+class ApiClient;
+}
+
 namespace sotto::cli {
 
-class ApiClient;
+using api::ApiClient;
 
 enum class Format { kTable, kWide, kJson, kJsonl, kTsv };
 

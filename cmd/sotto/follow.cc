@@ -6,9 +6,8 @@
 #include <thread>
 #include <utility>
 
-#include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/api/client/told_events.h"
+#include "cmd/sotto/complaint.h"
 
 namespace sotto::cli {
 namespace {
@@ -27,7 +26,7 @@ class Following {
             const ApiClient::StreamHandler& handler)
       : context_(context), client_(client), options_(options), next_(options.since) {
     handler_ = handler;
-    handler_.on_event = [this, &handler](const StreamEvent& event) {
+    handler_.on_event = [this, &handler](const api::StreamEvent& event) {
       Note(event);
       const bool repeated = event.event == "event" && told_.IsRepeated(event.data);
       return repeated || handler.on_event(event);
@@ -40,15 +39,14 @@ class Following {
   absl::Status Run() {
     while (true) {
       is_new_ = true;
-      const absl::Status status = client_.Stream(
-          next_ ? "/v1/stream?since=" + std::to_string(*next_) : "/v1/stream", handler_);
+      const absl::Status status = client_.Stream({.since = next_}, handler_);
       if (status.ok() || !heard_ || options_.end_with_daemon || !MayPass(status)) return status;
       if (!CameBack(status)) return context_.ReaderGone() ? absl::OkStatus() : status;
     }
   }
 
  private:
-  void Note(const StreamEvent& event) {
+  void Note(const api::StreamEvent& event) {
     if (std::exchange(is_new_, false)) heard_ = Clock::now();
     uint64_t seq = 0;
     const char* end = event.id.data() + event.id.size();
@@ -62,9 +60,9 @@ class Following {
     context_.Note("note: " + std::string(why.message()) + "; waiting to reconnect");
     while (!context_.ReaderGone()) {
       std::this_thread::sleep_for(kLookInterval);
-      const auto status = client_.Get("/v1/status");
+      const auto status = client_.Call(api::kGetStatus);
       if (status.ok()) {
-        GoOn(NumberOf(Member(Member(*status, "data"), "up_s")).value_or(0));
+        GoOn(status->data.up_s);
         return true;
       }
       if (!MayPass(status.status()) || SecondsSince(lost) > limit_s) return false;
@@ -88,7 +86,7 @@ class Following {
   const FollowOptions options_;
   ApiClient::StreamHandler handler_;
   std::optional<uint64_t> next_;
-  ToldEvents told_;
+  api::ToldEvents told_;
   bool is_new_ = true;                      // this connection has brought nothing yet
   std::optional<Clock::time_point> heard_;  // the first event of the last one that did
 };

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/sotto/output/json_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/thread_name.h"
 
@@ -25,16 +24,17 @@ constexpr double kPatience = 5;
 // What is asked for, and after how many turns again.
 struct Question {
   const char* part;
-  const char* path;
+  std::string (*target)();
   int every;
 };
 constexpr Question kQuestions[] = {
-    {"status", "/v1/status", 4},
-    {"keys", "/v1/keys/status", 20},
-    {"certificates", "/v1/certs/members", 120},
+    {"status", [] { return api::TargetOf(api::kGetStatus); }, 4},
+    {"keys", [] { return api::TargetOf(api::kGetKeyStatus); }, 20},
+    {"certificates", [] { return api::TargetOf(api::kGetMemberCerts); }, 120},
 };
 // Each member answers this one, so it is asked only while somebody looks.
-constexpr Question kReach = {"reach", "/v1/reach?timeout_s=2", 20};
+constexpr Question kReach = {"reach",
+                             [] { return api::TargetOf(api::kGetReach, {.timeout_s = 2}); }, 20};
 constexpr std::chrono::seconds kWatchedFor{60};
 
 std::string Event(std::string_view kind, size_t node, std::string_view part,
@@ -96,15 +96,16 @@ void NodeFeed::Ask(Node* node) {
       wants_members = std::exchange(node->wants_members, false);
     }
     // Round trips change without an event.
-    if (wants_members || turn % 10 == 0) Fetch(node, "members", "/v1/members?all=1");
+    if (wants_members || turn % 10 == 0)
+      Fetch(node, "members", api::TargetOf(api::kGetMembers, {.all = true}));
     for (const Question& question : kQuestions) {
       if (turn % question.every != 0) continue;
       if (!GoesOn()) return;
-      Fetch(node, question.part, question.path);
+      Fetch(node, question.part, question.target());
     }
     if (turn >= reach_turn && IsWatched()) {
       reach_turn = turn + kReach.every;
-      Fetch(node, kReach.part, kReach.path);
+      Fetch(node, kReach.part, kReach.target());
     }
     if (!Sleep(kTurn)) return;
   }
@@ -144,13 +145,13 @@ void NodeFeed::KeepChange(Node* node, std::string json) {
 
 uint64_t NodeFeed::ReadHistory(Node* node, api::ToldEvents* told) {
   const auto events =
-      api::ApiClient(node->socket, kPatience).Get(absl::StrCat("/v1/events?limit=", kChangesMax));
+      api::ApiClient(node->socket, kPatience).Call(api::kGetEvents, {.limit = kChangesMax});
   if (!events.ok()) return 0;
-  for (const json::value& event : cli::ArrayOf(cli::Member(*events, "data"))) {
-    std::string text = json::serialize(event);
+  for (size_t i = 0; i < events->data.size(); ++i) {
+    std::string text = json::serialize(api::DataOf(events->json).at(i));
     if (!told->IsRepeated(text)) KeepChange(node, std::move(text));
   }
-  return cli::CountOf(cli::Member(*events, "next"));
+  return events->next.value_or(0);
 }
 
 // After a restart the daemon counts anew: it sends "resync" and a snapshot, whose number is the one
@@ -172,7 +173,7 @@ void NodeFeed::Listen(Node* node) {
   do {
     if (next == 0) next = ReadHistory(node, &told);
     if (next == 0) continue;  // nobody answers
-    client.Stream(absl::StrCat("/v1/stream?since=", next), handler).IgnoreError();
+    client.Stream({.since = next}, handler).IgnoreError();
   } while (Sleep(kAfterFailure));
 }
 

@@ -80,18 +80,18 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
     cli::KeyStatus status;
     status.cluster = "edge-prod";
     status.as_of = "2026-11-21T14:02:11.000Z";
-    status.store_ok = store_code.empty();
-    status.store_code = store_code;
-    status.active = NameOf(active);
-    status.activated_at = activated_at;
-    if (next != 0) status.next = NameOf(next);
+    status.store.ok = store_code.empty();
+    status.store.code = store_code;
+    status.active = {NameOf(active)};
+    status.active.activated_at = activated_at;
+    if (next != 0) status.next = {NameOf(next)};
     for (const uint64_t old : retired) {
       const int64_t at = cli::ParseUtc(activated_at).value_or(0) + retire_after_s_ * 1000;
       status.retiring.push_back({NameOf(old), cli::FormatUtc(at)});
     }
     status.retire_after_s = 86'400;
     status.security = security;
-    status.next_automatic = next != 0 && next_automatic_;
+    status.next.automatic = next != 0 && next_automatic_;
     for (const PaperMember& one : members) status.members.push_back(HolderOf(one));
     return status;
   }

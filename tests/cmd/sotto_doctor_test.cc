@@ -23,7 +23,7 @@ class DoctorTest : public ::testing::Test {
   DoctorTest() {
     daemon_.Answer("GET /v1/status", kStatusJson);
     daemon_.Answer("GET /v1/members", kMembersJson);
-    daemon_.Answer("GET /v1/reach?timeout_s=3", kReachJson);
+    daemon_.Answer("GET /v1/reach?timeout_s=3.000000", kReachJson);
     daemon_.Answer("GET /v1/keys/status?ask=1", kKeyStatusJson);
     daemon_.Answer("GET /v1/certs/members", kMemberCertsJson);
   }
@@ -68,13 +68,13 @@ TEST(Doctor, FindsBlockedTcpInEitherDirection) {
     const TempDir dir;
     FakeDaemon daemon(dir.File("s"));
     daemon.Answer("GET /v1/members", kMembersJson);
-    daemon.Answer("GET /v1/reach?timeout_s=3",
+    daemon.Answer("GET /v1/reach?timeout_s=3.000000",
                   R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],"findings":[]}})");
     const std::string ping = R"({"schema":"sotto.ping/1","data":{"udp_s":0.001,"tcp_s":)";
     if (!inbound.empty()) {
-      daemon.Answer("GET /v1/ping/gw-2?timeout_s=3&reverse=1", ping + inbound + "}}");
+      daemon.Answer("GET /v1/ping/gw-2?timeout_s=3.000000&reverse=1", ping + inbound + "}}");
     }
-    daemon.Answer("GET /v1/ping/gw-2?timeout_s=3", ping + outbound + "}}");
+    daemon.Answer("GET /v1/ping/gw-2?timeout_s=3.000000", ping + outbound + "}}");
     return RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor",
                      "--only", "ports"});
   };

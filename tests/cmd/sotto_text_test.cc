@@ -134,10 +134,10 @@ TEST(EventStreamParser, TakesEventsHoweverTheyAreCut) {
       ": hello\n\nevent: snapshot\ndata: {\ndata: }\n\nid: 7\r\nevent: event\r\ndata:x\r\n\r\n"
       "data\n\nevent: none\n\n";
   for (size_t size = 1; size <= stream.size(); ++size) {
-    EventStreamParser parser;
-    std::vector<StreamEvent> events;
+    api::EventStreamParser parser;
+    std::vector<api::StreamEvent> events;
     for (size_t at = 0; at < stream.size(); at += size) {
-      ASSERT_TRUE(parser.Feed(stream.substr(at, size), [&](const StreamEvent& event) {
+      ASSERT_TRUE(parser.Feed(stream.substr(at, size), [&](const api::StreamEvent& event) {
         events.push_back(event);
         return true;
       }));
@@ -154,8 +154,9 @@ TEST(EventStreamParser, TakesEventsHoweverTheyAreCut) {
 }
 
 TEST(PathSegment, LeavesNothingThatEndsASegment) {
-  EXPECT_EQ(PathSegment("gw-1.a_b~"), "gw-1.a_b~");
-  EXPECT_EQ(PathSegment("../x?y#z %\n"), "..%2Fx%3Fy%23z%20%25%0A");
+  EXPECT_EQ(api::TargetOf(api::kGetMember, {"gw-1.a_b~"}), "/v1/members/gw-1.a_b~");
+  EXPECT_EQ(api::TargetOf(api::kGetMember, {"../x?y#z %\n"}),
+            "/v1/members/..%2Fx%3Fy%23z%20%25%0A");
 }
 
 }  // namespace

@@ -219,15 +219,15 @@ TEST(Help, ShowsAliasesAndOnlyTheCommandsOwnDetails) {
 }
 
 TEST(Advice, NamesOnlyCommandsThatApplyToTheHost) {
-  using cli::DaemonSetup;
+  using api::DaemonSetup;
   const std::string service = "/run/sotto/admin.sock", own = "/run/user/7/sotto/admin.sock";
-  EXPECT_EQ(cli::SetupOf(service, {own, true, true}), DaemonSetup::kService);
-  EXPECT_EQ(cli::SetupOf(own, {own, true, true}), DaemonSetup::kService);
-  EXPECT_EQ(cli::SetupOf(service, {own, true, false}), DaemonSetup::kManual);
-  EXPECT_EQ(cli::SetupOf("/srv/a/admin.sock", {own, true, true}), DaemonSetup::kManual);
-  EXPECT_EQ(cli::SetupOf(own, {own, false, true}), DaemonSetup::kNone);
-  EXPECT_NE(cli::StartAdvice(DaemonSetup::kNone).find("sotto init"), std::string::npos);
-  for (const auto advice : {cli::StartAdvice, cli::TimeoutAdvice, cli::LeaveAdvice}) {
+  EXPECT_EQ(api::SetupOf(service, {own, true, true}), DaemonSetup::kService);
+  EXPECT_EQ(api::SetupOf(own, {own, true, true}), DaemonSetup::kService);
+  EXPECT_EQ(api::SetupOf(service, {own, true, false}), DaemonSetup::kManual);
+  EXPECT_EQ(api::SetupOf("/srv/a/admin.sock", {own, true, true}), DaemonSetup::kManual);
+  EXPECT_EQ(api::SetupOf(own, {own, false, true}), DaemonSetup::kNone);
+  EXPECT_NE(api::StartAdvice(DaemonSetup::kNone).find("sotto init"), std::string::npos);
+  for (const auto advice : {api::StartAdvice, api::TimeoutAdvice, api::LeaveAdvice}) {
     EXPECT_NE(advice(DaemonSetup::kService).find("ctl "), std::string::npos);
     EXPECT_EQ(advice(DaemonSetup::kManual).find("ctl "), std::string::npos);
     EXPECT_EQ(advice(DaemonSetup::kNone).find("ctl "), std::string::npos);

@@ -176,7 +176,8 @@ TEST_F(AdminServerTest, AtTheDoorForLookingNothingCanBeChanged) {
   EXPECT_EQ(http.Get("/v1/reach").status, 200);
   EXPECT_EQ(http.Get("/v1/keys/status").status, 200);
   // What asks the members, or has them written down.
-  for (const char* const call : {"/v1/keys/status?ask=1", "/v1/keys?ask=1", "/v1/ping/gw-2"}) {
+  for (const char* const call : {"/v1/keys/status?ask=1", "/v1/keys/status?ask",
+                                 "/v1/keys/status?%61sk=1", "/v1/keys?ask=1", "/v1/ping/gw-2"}) {
     EXPECT_EQ(UnixHttp(path).Get(call).status, 403) << call;
   }
   for (const char* const call : {"/v1/leave", "/v1/invite", "/v1/keys/prepare", "/v1/query"}) {
@@ -423,14 +424,28 @@ TEST_F(AdminServerTest, AWrongMethodHearsTheRightOnesAndHeadHasNoBody) {
   EXPECT_EQ(http.Get("/v1/version").status, 200);
 }
 
+TEST(AdminRoutes, EveryRouteHasAHandlerThatChecksTheOwner) {
+  FakeBackend backend;
+  const EventRing events;
+  for (const api::Route* route : api::AllRoutes()) {
+    if (route->IsStream()) continue;
+    const ApiRequest request{.target = api::ParseTarget(route->method, route->path),
+                             .body = "{",
+                             .peer_uid = int64_t{geteuid()} + 1};
+    const int status = AnswerRequest(request, backend, events).http_status;
+    EXPECT_NE(status, 405) << route->path;
+    EXPECT_EQ(status == 403, route->permission == api::Permission::kOwner) << route->path;
+  }
+}
+
 TEST(AdminRoutes, WhatWaitsForTheNodeKeepsNobodyElseWaiting) {
   for (const char* target :
        {"/v1/status", "/v1/rtt?a=gw-2", "/v1/members/gw-2", "/v1/certs/members"}) {
-    EXPECT_EQ(PaceOf({.method = "GET", .target = target}), Pace::kSlowLook) << target;
+    EXPECT_EQ(api::ParseTarget("GET", target).route->pool, api::Pool::kStatus) << target;
   }
   for (const char* target :
        {"/v1/version", "/v1/members?all=1", "/v1/events", "/v1/tags", "/v1/certs"}) {
-    EXPECT_EQ(PaceOf({.method = "GET", .target = target}), Pace::kAtOnce) << target;
+    EXPECT_EQ(api::ParseTarget("GET", target).route->pool, api::Pool::kInline) << target;
   }
 }
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "cmd/codes/codes.h"
+#include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/api_json.h"
 #include "cmd/sottod/admin/api_keys_json.h"
-#include "cmd/sottod/admin/api_request.h"
 #include "cmd/sottod/admin/health.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/cmd/api_schema.h"
@@ -33,6 +33,15 @@ std::vector<std::string> Names(const std::string& members) {
   return names;
 }
 
+template <typename R>
+absl::StatusOr<typename R::Request> Parsed(const R& route, std::string_view body,
+                                           const std::string& query = "") {
+  typename R::Request request;
+  const api::Target target = api::ParseTarget(route.method, std::string(route.path) + query);
+  if (absl::Status status = api::ParseRequest(target, body, &request); !status.ok()) return status;
+  return request;
+}
+
 TEST(ApiJson, EveryAnswerFitsTheSchema) {
   const DaemonSnapshot s = MakeSnapshot();
   const Observer observer{"gw-1", s.unix_ms};
@@ -43,19 +52,20 @@ TEST(ApiJson, EveryAnswerFitsTheSchema) {
   event.by = {"gw-2"};
   event.unix_ms = s.unix_ms;
   ring.Append(event);
-  const std::vector<std::string> answers = {VersionJson(observer, "0.1.0"),
-                                            StatusJson(s),
-                                            MembersJson(s, false),
-                                            MembersJson(s, true),
-                                            MemberJson(s, "gw-3", {}).value(),
-                                            EventsJson(observer, ring.Read(1, 10)),
-                                            JoinJson(observer, 2),
-                                            LeaveJson(observer, true),
-                                            ForgetJson(observer, "gw-2"),
-                                            TagsJson(observer, {{"k", "v"}}),
-                                            CertsJson(s),
-                                            ReloadJson(observer, {{"log.level"}, {}, {}}),
-                                            ProblemJson(404, MemberJson(s, "gw-9", {}).status())};
+  const std::vector<std::string> answers = {
+      VersionJson(observer, "0.1.0"),
+      StatusJson(s),
+      MembersJson(s, false),
+      MembersJson(s, true),
+      MemberJson(s, "gw-3", {}).value(),
+      EventsJson(observer, ring.Read(1, 10)),
+      Respond(api::kPostJoin, observer, {2}),
+      Respond(api::kPostLeave, observer, {true}),
+      Respond(api::kPostForget, observer, {"gw-2"}),
+      TagsJson(observer, {{"k", "v"}}),
+      CertsJson(s),
+      Respond(api::kPostReload, observer, {{"log.level"}, {}, {}}),
+      ProblemJson(404, MemberJson(s, "gw-9", {}).status())};
   for (const std::string& answer : answers) EXPECT_EQ(CheckAnswer(answer), "") << answer;
 }
 
@@ -78,8 +88,8 @@ TEST(ApiJson, EveryAnswerAboutKeysFitsTheSchema) {
   });
   answers.push_back(KeysJson(observer, overview()));
   answers.push_back(KeyStatusJson(observer, overview()));
-  answers.push_back(KeyStepJson("sotto.key_activate/1", observer, 13));
-  answers.push_back(KeyStepJson("sotto.key_remove/1", observer, 12));
+  answers.push_back(Respond(api::kPostKeyActivate, observer, {13}));
+  answers.push_back(Respond(api::kPostKeyRemove, observer, {12}));
   answers.push_back(KeyHistoryJson(observer, *keys.KeyHistory(10)));
   answers.push_back(KeyVerifyJson(observer, *keys.VerifyKeys(true, "uid 0")));
   for (const std::string& answer : answers) EXPECT_EQ(CheckAnswer(answer), "") << answer;
@@ -110,24 +120,24 @@ TEST(ApiJson, KeyStatusSaysWhereARotationStands) {
 
 TEST(ApiJson, OrdersAboutKeysAreChecked) {
   const auto activate =
-      ParseActivateBody(R"({"generation":13,"skip":["gw-3"],"retire_after_s":0})");
+      Parsed(api::kPostKeyActivate, R"({"generation":13,"skip":["gw-3"],"retire_after_s":0})");
   SOTTO_ASSERT_OK(activate);
   EXPECT_EQ(activate->generation, 13u);
   EXPECT_THAT(activate->skip, ElementsAre("gw-3"));
   EXPECT_EQ(activate->retire_after_s, 0);
-  EXPECT_EQ(ParseActivateBody(R"({"generation":13})")->retire_after_s, std::nullopt);
+  EXPECT_EQ(Parsed(api::kPostKeyActivate, R"({"generation":13})")->retire_after_s, std::nullopt);
   for (const char* body :
        {"", "{}", "[]", R"({"generation":0})", R"({"generation":-1})", R"({"generation":"13"})",
         R"({"generation":1.5})", R"({"generation":13,"skip":"gw-3"})",
         R"({"generation":13,"retire_after_s":-1})", R"({"generation":13,"more":1})"}) {
-    EXPECT_THAT(ParseActivateBody(body), HasCode("API_BAD_REQUEST")) << body;
+    EXPECT_THAT(Parsed(api::kPostKeyActivate, body), HasCode("API_BAD_REQUEST")) << body;
   }
-  EXPECT_THAT(ParseRemoveBody(R"({"generation":12,"lock_out":["gw-6"]})")->lock_out,
+  EXPECT_THAT(Parsed(api::kPostKeyRemove, R"({"generation":12,"lock_out":["gw-6"]})")->lock_out,
               ElementsAre("gw-6"));
-  EXPECT_THAT(ParseRemoveBody(R"({"lock_out":[]})"), HasCode("API_BAD_REQUEST"));
-  EXPECT_TRUE(*ParseVerifyBody(R"({"repair":true})"));
-  EXPECT_FALSE(*ParseVerifyBody("{}"));
-  EXPECT_THAT(ParseVerifyBody(R"({"repair":1})"), HasCode("API_BAD_REQUEST"));
+  EXPECT_THAT(Parsed(api::kPostKeyRemove, R"({"lock_out":[]})"), HasCode("API_BAD_REQUEST"));
+  EXPECT_TRUE(Parsed(api::kPostKeyVerify, R"({"repair":true})")->repair);
+  EXPECT_FALSE(Parsed(api::kPostKeyVerify, "{}")->repair);
+  EXPECT_THAT(Parsed(api::kPostKeyVerify, R"({"repair":1})"), HasCode("API_BAD_REQUEST"));
 }
 
 TEST(ApiJson, TheCheckerFindsWhatIsWrong) {
@@ -446,25 +456,28 @@ TEST(HealthNotes, TellsAThrownOutNodeThatItIs) {
 // ---- what comes in ------------------------------------------------------------------------------
 
 TEST(ApiRequest, TargetsAreDecodedStrictly) {
-  const auto target = ParseTarget("/v1/members/gw%2D1?all=1&x=a%20b&flag");
-  SOTTO_ASSERT_OK(target);
-  EXPECT_EQ(target->path, "/v1/members/gw-1");
-  EXPECT_EQ(target->query.at("x"), "a b");
-  EXPECT_EQ(target->query.at("flag"), "1");
+  const auto target = api::ParseTarget("GET", "/v1/members/gw%2D1?all=1&x=a%20b&flag");
+  SOTTO_ASSERT_OK(target.status);
+  EXPECT_EQ(target.path, "/v1/members/gw-1");
+  EXPECT_EQ(target.query.at("x"), "a b");
+  EXPECT_EQ(target.query.at("flag"), "1");
   for (const char* bad : {"", "v1", "/a%2", "/a%zz", "/a%00", "/a?x=1&x=2", "/a?%0a=1"}) {
-    EXPECT_THAT(ParseTarget(bad), HasCode("API_BAD_REQUEST")) << bad;
+    EXPECT_THAT(api::ParseTarget("GET", bad).status, HasCode("API_BAD_REQUEST")) << bad;
   }
-  EXPECT_THAT(ParseTarget("/" + std::string(2048, 'a')), HasCode("API_BAD_REQUEST"));
+  EXPECT_THAT(api::ParseTarget("GET", "/" + std::string(2048, 'a')).status,
+              HasCode("API_BAD_REQUEST"));
 }
 
 TEST(ApiRequest, NumbersAreWholeAndBounded) {
   for (const char* bad : {"", "-1", "1.5", "0x1", "9999999999999999999", "1 "}) {
-    const ApiTarget target{"/", {{"since", bad}}};
-    EXPECT_THAT(target.Number("since"), HasCode("API_BAD_REQUEST")) << bad;
+    EXPECT_THAT(Parsed(api::kGetEvents, "", std::string("?since=") + bad),
+                HasCode("API_BAD_REQUEST"))
+        << bad;
   }
-  const ApiTarget target{"/", {{"since", "999999999999999999"}}};
-  EXPECT_THAT(target.Number("since"), IsOkAndHolds(testing::Optional(999'999'999'999'999'999u)));
-  EXPECT_THAT(target.Number("limit"), IsOkAndHolds(testing::Eq(std::nullopt)));
+  const auto request = Parsed(api::kGetEvents, "", "?since=999999999999999999");
+  SOTTO_ASSERT_OK(request);
+  EXPECT_EQ(request->since, 999'999'999'999'999'999u);
+  EXPECT_EQ(request->limit, std::nullopt);
 }
 
 TEST(ApiRequest, BodiesThatMakeNoSenseAreRefused) {
@@ -478,18 +491,22 @@ TEST(ApiRequest, BodiesThatMakeNoSenseAreRefused) {
         std::string("{\"contacts\":[\"a:1\"],\"timeout_s\":\"5\"}"),
         std::string("{\"contacts\":[\"a:1\"],\"timeout_s\":1e999}"),
         "{\"contacts\":[\"" + std::string(301, 'a') + "\"]}", "{\"contacts\":" + deep + "}"}) {
-    EXPECT_THAT(ParseJoinBody(bad), HasCode("API_BAD_REQUEST")) << bad;
+    EXPECT_THAT(Parsed(api::kPostJoin, bad), HasCode("API_BAD_REQUEST")) << bad;
   }
-  const auto good = ParseJoinBody("{\"contacts\":[\"a:1\"],\"timeout_s\":0.25}");
+  const auto good = Parsed(api::kPostJoin, "{\"contacts\":[\"a:1\"],\"timeout_s\":0.25}");
   SOTTO_ASSERT_OK(good);
-  EXPECT_EQ(good->timeout, std::chrono::milliseconds(250));
-  EXPECT_THAT(ParseNameBody("{}"), HasCode("API_BAD_REQUEST"));
-  EXPECT_THAT(ParseNameBody("{\"name\":\"" + std::string(129, 'a') + "\"}"),
+  EXPECT_EQ(good->timeout_s, 0.25);
+  const auto query =
+      QueryParamsOf({api::ParseTarget("POST", "/v1/query"), R"({"name":"load","timeout_s":0.25})"});
+  SOTTO_ASSERT_OK(query);
+  EXPECT_EQ(query->timeout, std::chrono::milliseconds(250));
+  EXPECT_THAT(Parsed(api::kPostForget, "{}"), HasCode("API_BAD_REQUEST"));
+  EXPECT_THAT(Parsed(api::kPostForget, "{\"name\":\"" + std::string(129, 'a') + "\"}"),
               HasCode("API_BAD_REQUEST"));
-  EXPECT_THAT(ParseTagsBody("{\"set\":{\"k\":1}}"), HasCode("API_BAD_REQUEST"));
-  EXPECT_THAT(ParseTagsBody("{\"set\":[\"k\"]}"), HasCode("API_BAD_REQUEST"));
-  SOTTO_EXPECT_OK(ParseTimeoutBody(""));
-  EXPECT_THAT(ParseEmptyBody("{\"x\":1}"), HasCode("API_BAD_REQUEST"));
+  EXPECT_THAT(Parsed(api::kPostTags, "{\"set\":{\"k\":1}}"), HasCode("API_BAD_REQUEST"));
+  EXPECT_THAT(Parsed(api::kPostTags, "{\"set\":[\"k\"]}"), HasCode("API_BAD_REQUEST"));
+  SOTTO_EXPECT_OK(Parsed(api::kPostLeave, ""));
+  EXPECT_THAT(Parsed(api::kPostReload, "{\"x\":1}"), HasCode("API_BAD_REQUEST"));
 }
 
 }  // namespace

@@ -4,7 +4,7 @@
 
 #include <string>
 
-namespace sotto::cli {
+namespace sotto::api {
 namespace {
 
 std::string Said(int lamport, bool replayed, const std::string& name = "deploy") {
@@ -39,4 +39,4 @@ TEST(ToldEvents, WhatIsNoUserEventPasses) {
 }
 
 }  // namespace
-}  // namespace sotto::cli
+}  // namespace sotto::api

@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/demo/lab.h"
 #include "cmd/demo/process.h"
-#include "cmd/api/client/api_client.h"
 #include "tests/support/host_network.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"

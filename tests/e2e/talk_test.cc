@@ -69,7 +69,7 @@ class Talk : public DaemonTest {
       }
       return true;
     };
-    const absl::Status status = client.PostStream("/v1/query", body, handler);
+    const absl::Status status = client.Query(api::FromJson<api::QueryRequest>(body), handler);
     EXPECT_TRUE(status.ok()) << status;
     return result;
   }

@@ -17,9 +17,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/demo/lab.h"
 #include "cmd/demo/process.h"
-#include "cmd/api/client/api_client.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 

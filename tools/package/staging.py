@@ -20,6 +20,7 @@ WEB = ("//cmd/web:sotto-web", "cmd/web/sotto-web")
 # (a pattern in the tree, the folder that its files go to)
 TREE = (("*.md", "usr/share/doc/sotto"),
         ("docs/*.md", "usr/share/doc/sotto/docs"),
+        ("docs/*.json", "usr/share/doc/sotto/docs"),
         ("docs/examples/haproxy/*", "usr/share/doc/sotto/examples/haproxy"),
         ("cmd/sottod/monitoring/*", "usr/share/sotto/monitoring"),
         ("cmd/python/sotto_client.py", "usr/lib/python3/dist-packages"))

@@ -258,12 +258,13 @@ absl::StatusCode KindOf(unsigned http_status) {
 
 absl::Status ProblemOf(unsigned http_status, const std::string& body) {
   const auto problem = FromJson<Problem>(ParseJson(body).value_or(nullptr));
- if (problem.code.empty()) {
+  if (problem.code.empty()) {
     return CodedError(
         KindOf(http_status), "API_BAD_ANSWER",
         "sottod returned HTTP status " + std::to_string(http_status) + " without an error code");
   }
-  const absl::Status status = CodedError(KindOf(http_status), problem.code, problem.detail.empty() ? problem.title : problem.detail);
+  const absl::Status status = CodedError(KindOf(http_status), problem.code,
+                                         problem.detail.empty() ? problem.title : problem.detail);
   return problem.fix.empty() ? status : WithLine(status, "do", problem.fix);
 }
 

@@ -19,12 +19,12 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/api/codec.h"
 #include "cmd/api/routes.h"
-#include <utility>
 
 namespace sotto::api {
 
@@ -68,7 +68,8 @@ class ApiClient {
   void set_timeout_s(double seconds) { timeout_s_ = seconds; }
 
   template <typename R>
-  absl::StatusOr<Response<typename R::Data>> Call(const R& route, const typename R::Request& request = {}) const {
+  absl::StatusOr<Response<typename R::Data>> Call(const R& route,
+                                                  const typename R::Request& request = {}) const {
     absl::StatusOr<boost::json::value> json = Send(route, &request);
     if (!json.ok()) return json.status();
     return ReadResponse(route, *std::move(json));

@@ -28,7 +28,8 @@ json::object StringSchema(const Rules& rules) {
 json::object NumberSchema(Kind kind, const Field& field) {
   json::object schema{{"type", kind == Kind::kDouble ? "number" : "integer"}};
   if (field.rules.minimum || kind == Kind::kUint) {
-    schema[field.Has(kAboveMinimum) ? "exclusiveMinimum" : "minimum"] = field.rules.minimum.value_or(0);
+    schema[field.Has(kAboveMinimum) ? "exclusiveMinimum" : "minimum"] =
+        field.rules.minimum.value_or(0);
   }
   if (field.rules.maximum) schema["maximum"] = *field.rules.maximum;
   return schema;
@@ -93,7 +94,8 @@ json::object SchemaBuilder::Expand(const Type& type, const Field& field) {
     case Kind::kMap:
       return {{"type", "object"}, {"additionalProperties", Of(type.element(), element)}};
     case Kind::kMessage: {
-      json::object schema{{"type", "object"}, {"required", json::array()}, {"properties", json::object()}};
+      json::object schema{
+          {"type", "object"}, {"required", json::array()}, {"properties", json::object()}};
       AddFields(type, /*is_required=*/true, &schema);
       return schema;
     }
@@ -116,7 +118,10 @@ void SchemaBuilder::AddFields(const Type& type, bool is_required, json::object* 
       continue;
     }
     // A derived message can repeat a field of its base with stricter rules.
-    const bool is_new = schema->at("properties").as_object().insert_or_assign(field.name, Of(field.type(), field)).second;
+    const bool is_new = schema->at("properties")
+                            .as_object()
+                            .insert_or_assign(field.name, Of(field.type(), field))
+                            .second;
     if (is_new && is_required && field.IsRequired()) {
       schema->at("required").as_array().emplace_back(field.name);
     }

@@ -49,7 +49,9 @@ json::object StreamEvents(const Route& route, SchemaBuilder& schemas) {
   if (route.style == Style::kQueryStream) {
     return {{"reply", schemas.Of(QueryReply::Describe())}, {"summary", schemas.ResponseOf(route)}};
   }
-  return {{"snapshot", schemas.ResponseOf(route)}, {"event", schemas.Of(Event::Describe())}, {"resync", schemas.Of(Resync::Describe())}};
+  return {{"snapshot", schemas.ResponseOf(route)},
+          {"event", schemas.Of(Event::Describe())},
+          {"resync", schemas.Of(Resync::Describe())}};
 }
 
 json::array Parameters(const Route& route, SchemaBuilder& schemas) {
@@ -57,10 +59,16 @@ json::array Parameters(const Route& route, SchemaBuilder& schemas) {
   for (const Field& field : route.request().fields) {
     // A flag is a number in the query: any value but 0 sets it.
     const Type& type = field.type().kind == Kind::kBool ? TypeOf<uint64_t>() : field.type();
-    parameters.push_back(json::object{{"name", field.name}, {"in", field.Has(kInPath) ? "path" : "query"}, {"required", field.IsRequired()}, {"schema", schemas.Of(type, field)}});
+    parameters.push_back(json::object{{"name", field.name},
+                                      {"in", field.Has(kInPath) ? "path" : "query"},
+                                      {"required", field.IsRequired()},
+                                      {"schema", schemas.Of(type, field)}});
   }
   if (route.style == Style::kEventStream) {
-    parameters.push_back(json::object{{"name", "Last-Event-ID"}, {"in", "header"}, {"required", false}, {"schema", schemas.Of(TypeOf<uint64_t>())}});
+    parameters.push_back(json::object{{"name", "Last-Event-ID"},
+                                      {"in", "header"},
+                                      {"required", false},
+                                      {"schema", schemas.Of(TypeOf<uint64_t>())}});
   }
   return parameters;
 }
@@ -73,7 +81,9 @@ json::object RequestBody(const Route& route, SchemaBuilder& schemas) {
 }
 
 json::object Operation(const Route& route, SchemaBuilder& schemas) {
-  json::object operation{{"operationId", OperationId(route)}, {"summary", route.summary}, {"x-sotto-permission", PermissionName(route.permission)}};
+  json::object operation{{"operationId", OperationId(route)},
+                         {"summary", route.summary},
+                         {"x-sotto-permission", PermissionName(route.permission)}};
   if (!route.HasBody()) {
     operation["parameters"] = Parameters(route, schemas);
   } else if (route.style != Style::kIgnoresBody) {
@@ -86,7 +96,9 @@ json::object Operation(const Route& route, SchemaBuilder& schemas) {
   } else {
     success["content"] = Content("application/json", schemas.ResponseOf(route));
   }
-  const json::object failure{{"description", "An error"}, {"content", Content("application/problem+json", schemas.Of(Problem::Describe()))}};
+  const json::object failure{
+      {"description", "An error"},
+      {"content", Content("application/problem+json", schemas.Of(Problem::Describe()))}};
   operation["responses"] = json::object{{"200", success}, {"default", failure}};
   return operation;
 }
@@ -101,8 +113,10 @@ json::value ResponseSchema() {
   }
   schemas.Of(Problem::Describe());
   return json::object{{"$schema", "https://json-schema.org/draft/2020-12/schema"},
-      {"title", "Responses of sottod's admin API: one definition for each `schema` name, and `problem` for errors"},
-      {"$defs", schemas.definitions()}};
+                      {"title",
+                       "Responses of sottod's admin API: one definition for each `schema` name, "
+                       "and `problem` for errors"},
+                      {"$defs", schemas.definitions()}};
 }
 
 json::value OpenApiDocument() {
@@ -111,10 +125,13 @@ json::value OpenApiDocument() {
   for (const Route* route : AllRoutes()) {
     json::value& path = paths[route->path];
     if (path.is_null()) path.emplace_object();
-    path.as_object()[absl::AsciiStrToLower(std::string(route->method))] = Operation(*route, schemas);
+    path.as_object()[absl::AsciiStrToLower(std::string(route->method))] =
+        Operation(*route, schemas);
   }
-  return json::object{{"openapi", "3.1.0"},
-      {"info", json::object{{"title", "sottod admin API"}, {"version", "1"}, {"description", kOverview}}},
+  return json::object{
+      {"openapi", "3.1.0"},
+      {"info",
+       json::object{{"title", "sottod admin API"}, {"version", "1"}, {"description", kOverview}}},
       {"paths", std::move(paths)},
       {"components", json::object{{"schemas", schemas.definitions()}}}};
 }

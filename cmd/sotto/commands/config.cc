@@ -13,11 +13,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/finding_text.h"
 #include "cmd/config/own_address.h"
 #include "cmd/config/reference.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
@@ -66,7 +67,8 @@ json::array FindingsJson(const std::vector<ConfigFinding>& findings) {
 
 int CheckFile(Context& context, const ConfigFlags& flags) {
   const std::vector<ConfigFinding> findings = FindingsOf(context, flags.shallow);
-  const json::value envelope = LocalEnvelope("sotto.findings/1", FindingsJson(findings));
+  const json::array rows = FindingsJson(findings);
+  const json::value envelope = LocalEnvelope("sotto.findings/1", rows);
   const size_t errors = CountFindings(findings, FindingLevel::kError);
   if (context.format() == Format::kTable || context.format() == Format::kWide) {
     for (const ConfigFinding& finding : findings) {
@@ -83,9 +85,7 @@ int CheckFile(Context& context, const ConfigFlags& flags) {
   } else {
     ListView view;
     for (const char* key : {"level", "code", "where", "message", "fix"}) {
-      view.fields.push_back({.name = key, .text = [key](const json::value& row) {
-                               return PlainOf(Member(row, key));
-                             }});
+      view.fields.push_back({.name = key, .text = JsonCells(rows, key)});
     }
     PrintList(context, envelope, view);
   }
@@ -133,19 +133,18 @@ int ShowSettings(Context& context, const ConfigFlags& flags) {
   ListView view;
   const bool for_people = context.format() == Format::kTable || context.format() == Format::kWide;
   for (const std::string key : {"key", "value", "origin", "reloadable"}) {
-    std::string name = key;
-    for (char& c : name) c = static_cast<char>(c - 'a' + 'A');
+    const std::string name = absl::AsciiStrToUpper(key);
     const bool with_chosen = key == "value" && for_people;
-    view.fields.push_back({.name = name, .text = [key, with_chosen](const json::value& row) {
+    view.fields.push_back({.name = name, .text = [&rows, key, with_chosen](size_t row) {
                              // What names came to, as a comment of TOML.
-                             const std::string chosen = TextOf(Member(row, "chosen"));
-                             return PlainOf(Member(row, key)) +
+                             const std::string chosen = PlainOf(rows[row].at("chosen"));
+                             return PlainOf(rows[row].at(key)) +
                                     (with_chosen && !chosen.empty() ? "  # " + chosen : "");
                            }});
   }
   view.fields[2].wide = !flags.origin;
   view.fields[3].wide = true;
-  const int exit = PrintList(context, LocalEnvelope("sotto.settings/1", std::move(rows)), view);
+  const int exit = PrintList(context, LocalEnvelope("sotto.settings/1", rows), view);
   if (loaded.ok()) return exit;
   return context.Fail(WithLine(loaded.status(), "do", "sotto config check"));
 }
@@ -165,10 +164,9 @@ int ShowReference(Context& context) {
   }
   ListView view;
   for (const char* key : {"key", "default", "values", "meaning", "reloadable"}) {
-    view.fields.push_back(
-        {.name = key, .text = [key](const json::value& row) { return PlainOf(Member(row, key)); }});
+    view.fields.push_back({.name = key, .text = JsonCells(rows, key)});
   }
-  return PrintList(context, LocalEnvelope("sotto.reference/1", std::move(rows)), view);
+  return PrintList(context, LocalEnvelope("sotto.reference/1", rows), view);
 }
 
 std::string Absolute(const std::string& path) {

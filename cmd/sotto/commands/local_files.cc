@@ -3,15 +3,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <boost/json/array.hpp>
 #include <cerrno>
 
+#include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/finding_text.h"
 #include "cmd/config/own_address.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto::cli {
@@ -21,15 +19,11 @@ namespace {
 std::optional<std::vector<std::string>> HeldAddresses(const Config& config) {
   constexpr double kPatienceSeconds = 2;
   const ApiClient client(config.admin.socket, kPatienceSeconds);
-  const absl::StatusOr<boost::json::value> status = client.Get("/v1/status");
+  const auto status = client.Call(api::kGetStatus);
   if (!status.ok()) return std::nullopt;
-  const boost::json::value& data = Member(*status, "data");
-  if (TextOf(Member(data, "node")) != config.node.name) return std::nullopt;
-  std::vector<std::string> held;
-  for (const boost::json::value& address : ArrayOf(Member(data, "bound"))) {
-    held.push_back(TextOf(address));
-  }
-  return held;
+  const api::Status& data = status->data;
+  if (data.node != config.node.name) return std::nullopt;
+  return data.bound;
 }
 
 constexpr char kUnreadableFix[] = "Run the command with sudo.";

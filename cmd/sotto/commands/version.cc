@@ -20,22 +20,21 @@ int RunVersion(Context& context) {
                            {"sotto_commit", nullptr},
                            {"sottod_commit", nullptr}};
   if (!BuildCommit().empty()) data["sotto_commit"] = std::string(BuildCommit());
+  api::Version daemon;
   auto client = context.Client();
   if (client.ok()) {
     client->set_timeout_s(context.TimeoutOr(1));
     // That no daemon runs is no error here.
-    const auto answer = client->Get("/v1/version");
-    if (answer.ok()) {
-      data["sottod"] = Member(Member(*answer, "data"), "version");
-      data["sottod_commit"] = Member(Member(*answer, "data"), "commit");
-    }
+    const auto answer = client->Call(api::kGetVersion);
+    if (answer.ok()) daemon = answer->data;
   }
+  if (!daemon.version.empty()) data["sottod"] = daemon.version;
+  if (!daemon.commit.empty()) data["sottod_commit"] = daemon.commit;
   const boost::json::value envelope = LocalEnvelope("sotto.versions/1", std::move(data));
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    const std::string daemon = TextOf(Member(Member(envelope, "data"), "sottod"));
-    const std::string commit = TextOf(Member(Member(envelope, "data"), "sottod_commit"));
     out << "sotto " << BuildVersion() << '\n';
-    if (!daemon.empty()) out << "sottod " << Escape(VersionText(daemon, commit)) << '\n';
+    if (!daemon.version.empty())
+      out << "sottod " << Escape(VersionText(daemon.version, daemon.commit)) << '\n';
   });
 }
 

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/service_user.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/lifecycle/archive.h"

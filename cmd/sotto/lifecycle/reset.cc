@@ -69,13 +69,12 @@ absl::StatusOr<Host> FindHost(const Context& context, const std::string& dir) {
 // Empty unless this host has the CA key and no other live member is known to have it.
 std::string IssuerWarning(const Host& host) {
   if (!FileExists(AuthorityFolderIn(host.config.node.state_dir) + "/ca.key")) return "";
-  const absl::StatusOr<json::value> certificates =
-      host.daemon.pid == 0 ? absl::StatusOr<json::value>(absl::UnavailableError(""))
-                           : ApiClient(host.config.admin.socket, 5).Get("/v1/certs/members");
-  const json::value envelope = certificates.value_or(nullptr);
-  for (const json::value& row : ArrayOf(Member(envelope, "data"))) {
-    if (TextOf(Member(row, "member")) != host.config.node.name &&
-        TextOf(Member(row, "ca_key")) == "yes" && TextOf(Member(row, "state")) == "alive") {
+  absl::StatusOr<api::Response<std::vector<api::MemberCertificate>>> certificates;
+  if (host.daemon.pid != 0)
+    certificates = ApiClient(host.config.admin.socket, 5).Call(api::kGetMemberCerts);
+  for (const api::MemberCertificate& row :
+       certificates.ok() ? certificates->data : std::vector<api::MemberCertificate>()) {
+    if (row.member != host.config.node.name && row.ca_key == "yes" && row.state == "alive") {
       return "";
     }
   }
@@ -98,10 +97,9 @@ absl::StatusOr<bool> StopNode(const Host& host) {
   bool is_known = FileExists(node.state_dir + "/left") || !FileExists(node.state_dir + "/peers");
   HostDaemon daemon = host.daemon;
   if (daemon.pid != 0) {
-    const absl::StatusOr<json::value> left =
-        ApiClient(host.config.admin.socket, 2 * kLeaveWithinS)
-            .Post("/v1/leave", json::object{{"timeout_s", kLeaveWithinS}});
-    is_known = left.ok() && TrueOf(Member(Member(*left, "data"), "heard"));
+    const auto left = ApiClient(host.config.admin.socket, 2 * kLeaveWithinS)
+                          .Call(api::kPostLeave, {.timeout_s = kLeaveWithinS});
+    is_known = left.ok() && left->data.heard;
   }
   if (daemon.unit.empty()) daemon.unit = unit;
   if (!StopDaemon(host.config, daemon).ok()) {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "cmd/config/check_config.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/commands/setup/unfinished_writes.h"

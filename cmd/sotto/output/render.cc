@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <cctype>
 #include <ostream>
 
+#include "absl/strings/ascii.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
@@ -14,11 +14,6 @@ namespace sotto::cli {
 namespace {
 
 namespace json = boost::json;
-
-std::string Lower(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
-}
 
 // What --columns says; on a name that is not there, the complaint is printed and false returned.
 bool ChooseFields(Context& context, const ListView& view, bool all,
@@ -30,10 +25,10 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
     return true;
   }
   std::vector<std::string> names;
-  for (const Field& field : view.fields) names.push_back(Lower(field.name));
+  for (const Field& field : view.fields) names.push_back(absl::AsciiStrToLower(field.name));
   for (size_t at = 0; at <= view.columns.size();) {
     const size_t end = std::min(view.columns.find(',', at), view.columns.size());
-    const std::string name = Lower(view.columns.substr(at, end - at));
+    const std::string name = absl::AsciiStrToLower(view.columns.substr(at, end - at));
     const auto found = std::find(names.begin(), names.end(), name);
     if (found == names.end()) {
       const std::string near = Nearest(name, names);
@@ -55,13 +50,12 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
 }
 
 int CompleteOrNot(Context& context, const json::value& envelope) {
-  const json::value& complete = Member(envelope, "complete");
-  if (!complete.is_bool() || complete.get_bool()) return kExitOk;
+  if (api::FromJson<api::Envelope>(envelope).complete) return kExitOk;
   context.Note("note: the result is incomplete");
   return kExitPartial;
 }
 
-void PrintTsv(Context& context, const json::array& rows, const std::vector<const Field*>& fields) {
+void PrintTsv(Context& context, size_t rows, const std::vector<const Field*>& fields) {
   const auto print = [&](const auto& text_of) {
     for (size_t i = 0; i < fields.size(); ++i) {
       if (i > 0) context.out() << '\t';
@@ -69,30 +63,31 @@ void PrintTsv(Context& context, const json::array& rows, const std::vector<const
     }
     context.out() << '\n';
   };
-  if (!context.flags().no_headers) print([](const Field& field) { return Lower(field.name); });
-  for (const json::value& row : rows) {
+  if (!context.flags().no_headers)
+    print([](const Field& field) { return absl::AsciiStrToLower(field.name); });
+  for (size_t row = 0; row < rows; ++row) {
     print([&](const Field& field) { return field.raw ? field.raw(row) : field.text(row); });
   }
 }
 
-void PrintTable(Context& context, const json::array& rows, const ListView& view,
+void PrintTable(Context& context, size_t rows, const ListView& view,
                 const std::vector<const Field*>& fields) {
   std::vector<TableColumn> columns;
   for (const Field* field : fields) columns.push_back({field->name, field->right, field->cut});
   Table table(std::move(columns));
-  std::vector<const json::value*> order;
+  std::vector<size_t> order;
   const std::vector<std::string> sections =
       view.section ? view.sections : std::vector<std::string>{""};
   std::vector<size_t> section_ends;
   for (const std::string& section : sections) {
-    for (const json::value& row : rows) {
+    for (size_t row = 0; row < rows; ++row) {
       if (view.section && view.section(row) != section) continue;
       std::vector<Cell> cells;
       for (const Field* field : fields) {
         cells.push_back({Escape(field->text(row)), field->color ? field->color(row) : ""});
       }
       table.Add(std::move(cells));
-      order.push_back(&row);
+      order.push_back(row);
     }
     section_ends.push_back(order.size());
   }
@@ -107,7 +102,7 @@ void PrintTable(Context& context, const json::array& rows, const ListView& view,
     for (; row < section_ends[s]; ++row) {
       context.out() << lines[line++] << '\n';
       if (!view.notes) continue;
-      for (const std::string& note : view.notes(*order[row])) {
+      for (const std::string& note : view.notes(order[row])) {
         context.out() << "  " << Escape(note) << '\n';
       }
     }
@@ -142,9 +137,14 @@ void Flatten(std::ostream& out, const std::string& key, const json::value& value
 
 }  // namespace
 
+RowText JsonCells(const json::array& rows, std::string key) {
+  return [&rows, key = std::move(key)](size_t row) { return PlainOf(rows[row].at(key)); };
+}
+
 int PrintList(Context& context, const json::value& envelope, const ListView& view) {
   const Format format = context.format();
-  const json::array& rows = ArrayOf(Member(envelope, "data"));
+  const json::value& data = api::DataOf(envelope);
+  const size_t rows = data.is_array() ? data.get_array().size() : 0;
   std::vector<const Field*> fields;
   if (!ChooseFields(context, view, format != Format::kTable, &fields)) return kExitUsage;
   switch (format) {
@@ -152,7 +152,7 @@ int PrintList(Context& context, const json::value& envelope, const ListView& vie
       context.out() << JsonPretty(envelope) << '\n';
       break;
     case Format::kJsonl:
-      for (const json::value& row : rows) context.out() << JsonLine(row) << '\n';
+      for (size_t row = 0; row < rows; ++row) context.out() << JsonLine(data.at(row)) << '\n';
       break;
     case Format::kTsv:
       PrintTsv(context, rows, fields);
@@ -167,7 +167,7 @@ int PrintList(Context& context, const json::value& envelope, const ListView& vie
 
 int PrintOne(Context& context, const json::value& envelope,
              const std::function<void(std::ostream&)>& text) {
-  const json::value& data = Member(envelope, "data");
+  const json::value& data = api::DataOf(envelope);
   switch (context.format()) {
     case Format::kJson:
       context.out() << JsonPretty(envelope) << '\n';

@@ -9,11 +9,23 @@
 #include <string>
 #include <vector>
 
+#include "cmd/api/codec.h"
 #include "cmd/sotto/context.h"
+#include "cmd/sotto/output/json_text.h"
 
 namespace sotto::cli {
 
-using RowText = std::function<std::string(const boost::json::value& row)>;
+// A text for the row with this index in the envelope's `data`.
+using RowText = std::function<std::string(size_t row)>;
+
+// The cells of typed rows. `get` is a function of a row, or a pointer to one of its members.
+// `rows` must outlive the result.
+template <typename Row, typename Get>
+RowText Cells(const std::vector<Row>& rows, Get get) {
+  return [&rows, get](size_t row) { return PlainOf(std::invoke(get, rows[row])); };
+}
+// The same for a list that the CLI built as JSON. Each row must have `key`.
+RowText JsonCells(const boost::json::array& rows, std::string key);
 
 // One column of a list.
 struct Field {
@@ -33,7 +45,7 @@ struct ListView {
   RowText section;
   std::vector<std::string> sections;
   // Lines below a row, for people.
-  std::function<std::vector<std::string>(const boost::json::value& row)> notes;
+  std::function<std::vector<std::string>(size_t row)> notes;
   std::vector<std::string> footer;  // for people
   std::string empty;                // instead of a table without rows
 };
@@ -49,6 +61,17 @@ int PrintOne(Context& context, const boost::json::value& envelope,
 // The end of every verb that only says that something is done: the sentence for people, the
 // envelope for programs.
 int PrintDone(Context& context, const boost::json::value& envelope, const std::string& sentence);
+
+// The same for the daemon's responses. JSON output includes fields that this release does not know.
+template <typename Data>
+int PrintOne(Context& context, const api::Response<Data>& response,
+             const std::function<void(std::ostream& out)>& text) {
+  return PrintOne(context, response.json, text);
+}
+template <typename Data>
+int PrintDone(Context& context, const api::Response<Data>& response, const std::string& sentence) {
+  return PrintDone(context, response.json, sentence);
+}
 
 }  // namespace sotto::cli
 

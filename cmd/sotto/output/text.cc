@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cmath>
-#include <cstdio>
-#include <ctime>
 
+#include "absl/time/time.h"
 #include "gossip/base/edit_distance.h"
 
 namespace sotto::cli {
@@ -21,52 +19,19 @@ std::string HumanCount(uint64_t value) {
 }
 
 std::string FormatUtc(int64_t unix_ms) {
-  int64_t seconds = unix_ms / 1000, millis = unix_ms % 1000;
-  if (millis < 0) {
-    millis += 1000;
-    --seconds;
-  }
-  const std::time_t when = seconds;
-  std::tm parts{};
-  if (gmtime_r(&when, &parts) == nullptr) return "-";
-  char date[48], buffer[64];
-  std::strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &parts);
-  std::snprintf(buffer, sizeof buffer, "%s.%03dZ", date, static_cast<int>(millis));
-  return buffer;
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms),
+                          absl::UTCTimeZone());
 }
 
 std::optional<int64_t> ParseUtc(std::string_view text) {
-  // 2026-11-21T14:02:11[.120]Z
-  constexpr std::string_view kShape = "dddd-dd-ddTdd:dd:dd";
-  if (text.size() < kShape.size() + 1 || text.back() != 'Z') return std::nullopt;
-  for (size_t i = 0; i < kShape.size(); ++i) {
-    const bool digit = text[i] >= '0' && text[i] <= '9';
-    if (kShape[i] == 'd' ? !digit : text[i] != kShape[i]) return std::nullopt;
+  // ParseTime alone also accepts spaces, short fields and "infinite-future".
+  constexpr size_t kShortest = std::string_view("2026-11-21T14:02:11Z").size();
+  absl::Time time;
+  if (text.size() < kShortest || !text.ends_with('Z') || text.find(' ') != std::string_view::npos ||
+      !absl::ParseTime("%E4Y-%m-%dT%H:%M:%E*SZ", std::string(text), &time, nullptr)) {
+    return std::nullopt;
   }
-  const auto number = [&](size_t at, size_t length) {
-    int value = 0;
-    for (size_t i = at; i < at + length; ++i) value = value * 10 + (text[i] - '0');
-    return value;
-  };
-  std::tm parts{};
-  parts.tm_year = number(0, 4) - 1900;
-  parts.tm_mon = number(5, 2) - 1;
-  parts.tm_mday = number(8, 2);
-  parts.tm_hour = number(11, 2);
-  parts.tm_min = number(14, 2);
-  parts.tm_sec = number(17, 2);
-  int64_t millis = 0;
-  const std::string_view fraction = text.substr(kShape.size(), text.size() - kShape.size() - 1);
-  if (!fraction.empty()) {
-    if (fraction[0] != '.' || fraction.size() < 2 || fraction.size() > 10) return std::nullopt;
-    int64_t scale = 100;
-    for (const char c : fraction.substr(1)) {
-      if (c < '0' || c > '9') return std::nullopt;
-      millis += scale * (c - '0');
-      scale /= 10;
-    }
-  }
-  return static_cast<int64_t>(timegm(&parts)) * 1000 + millis;
+  return absl::ToUnixMillis(time);
 }
 
 std::string FormatDay(int64_t unix_s) {

@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/escape.h"
 #include "cmd/api/client/duration_text.h"
+#include "gossip/base/escape.h"
 
 namespace sotto::cli {
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
@@ -14,10 +15,6 @@ constexpr double kPollInterval = 0.5;
 constexpr double kFirstPollInterval = 0.05;  // most rotations finish within the first second
 // Frames that are under way under the old key arrive before it goes.
 constexpr double kSettle = 1;
-
-bool Contains(const std::vector<std::string>& words, const std::string& word) {
-  return std::find(words.begin(), words.end(), word) != words.end();
-}
 
 bool IsThere(const KeyHolder& member, Step step, uint64_t generation) {
   const auto& has = step == Step::kActivate ? member.sealing : member.held;
@@ -35,7 +32,7 @@ absl::Status CheckNames(const KeyStatus& status, const std::string& flag,
   std::vector<std::string> names;
   for (const KeyHolder& member : status.members) names.push_back(member.name);
   for (const std::string& name : skip) {
-    if (Contains(names, name)) continue;
+    if (absl::c_linear_search(names, name)) continue;
     const std::string near = Nearest(name, names);
     return WithLine(CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
                                flag + " names \"" + name + "\", but there is no such member" +
@@ -65,13 +62,13 @@ RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generat
                             const std::vector<std::string>& skip) {
   RotationProgress progress;
   progress.step = step;
-  if (!status.store_ok) progress.store_code = status.store_code;
+  if (!status.store.ok) progress.store_code = status.store.code;
   for (const KeyHolder& member : status.members) {
     // A host that stopped cleanly is down too, and needs the key when it starts.
     if (member.state == "forgotten") continue;
     using Kind = NodeProgress::Kind;
     const bool there = IsThere(member, step, generation);
-    const bool skipped = Contains(skip, member.name);
+    const bool skipped = absl::c_linear_search(skip, member.name);
     progress.reached += there ? 1 : 0;
     if (member.living && !skipped) {
       ++progress.living;
@@ -133,7 +130,8 @@ bool Rotation::Open() {
   status_ = *std::move(first);
   record_.cluster = status_.cluster;
   record_.retire_after_s = order_.retire_after_s.value_or(status_.retire_after_s);
-  if (!status_.remark.empty()) record_.remark = status_.remark_code + ": " + status_.remark;
+  if (!status_.remark.message.empty())
+    record_.remark = status_.remark.code + ": " + status_.remark.message;
   CountDrops();
   // --yes-lock-out may name a host that only other members know. A wrong name locks out nobody.
   const absl::Status named = CheckNames(status_, "--skip", order_.skip);
@@ -167,7 +165,7 @@ absl::StatusOr<PreparedKey> Rotation::Start() {
   }
   // The daemons would activate the key with their own retention time.
   const bool automatic = status_.security && !order_.retire_after_s;
-  record_.automatic = status_.next.generation == 0 ? automatic : status_.next_automatic;
+  record_.automatic = status_.next.generation == 0 ? automatic : status_.next.automatic;
   return calls_->Prepare(order_.skip, automatic);
 }
 
@@ -176,8 +174,8 @@ absl::StatusOr<PreparedKey> Rotation::Start() {
 bool Rotation::ResumeActivated() {
   if (status_.next.generation != 0 || status_.active.generation == 0) return false;
   // An old backup shows a rotation of long ago as if it were under way; its key never seals again.
-  if (status_.store_code == "KEY_ROLLBACK") return false;
-  const auto at = ParseUtc(status_.activated_at), now = ParseUtc(status_.as_of);
+  if (status_.store.code == "KEY_ROLLBACK") return false;
+  const auto at = ParseUtc(status_.active.activated_at), now = ParseUtc(status_.as_of);
   if (!at || !now || static_cast<double>(*now - *at) > kResumeWithin * 1000) return false;
   const RetiringKey* from = nullptr;
   for (const RetiringKey& old : status_.retiring) {
@@ -228,13 +226,13 @@ bool Rotation::Spread() {
     // The leader, or another operator, was faster.
     bool activated = status_.active.generation >= record_.to.generation;
     // Another one was made at the same time, in a store of its own: the newer key is everybody's.
-    if (!activated && status_.store_ok && status_.next.generation > record_.to.generation) {
+    if (!activated && status_.store.ok && status_.next.generation > record_.to.generation) {
       record_.to = status_.next;
-      record_.kek = status_.next_kek;
+      record_.kek = status_.next.kek;
       view_->Begin(record_);
       continue;
     }
-    if (!activated && status_.store_ok && status_.next.generation != record_.to.generation) {
+    if (!activated && status_.store.ok && status_.next.generation != record_.to.generation) {
       return Stop(RotationEnd::kFailed,
                   CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
                              "generation " + std::to_string(record_.to.generation) +
@@ -283,7 +281,7 @@ bool Rotation::Retire() {
   for (const RetiringKey& old : status_.retiring) {
     if (old.key.generation != record_.from.generation) continue;
     record_.retire_at = old.retire_at;
-    const auto from = ParseUtc(status_.activated_at), to = ParseUtc(old.retire_at);
+    const auto from = ParseUtc(status_.active.activated_at), to = ParseUtc(old.retire_at);
     if (from && to) record_.retire_after_s = std::max<int64_t>(*to - *from, 0) / 1000;
   }
   if (order_.now && status_.security) {
@@ -310,14 +308,14 @@ bool Rotation::AwaitDestruction() {
     const bool is_one_down =
         std::any_of(security.needing.begin(), security.needing.end(), [&](const std::string& name) {
           const KeyHolder* member = status_.Find(name);
-          return member == nullptr || !member->living || Contains(order_.skip, name);
+          return member == nullptr || !member->living || absl::c_linear_search(order_.skip, name);
         });
     if (is_one_down) {
       return Stop(RotationEnd::kFailed,
                   CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
                              "some hosts still need an older key"));
     }
-    if (status_.store_ok && !security.has_leaked_keys && security.unconfirmed.empty()) {
+    if (status_.store.ok && !security.has_leaked_keys && security.unconfirmed.empty()) {
       record_.removed = security.cannot_confirm.empty();
       return record_.removed || Stop(RotationEnd::kStalled);
     }

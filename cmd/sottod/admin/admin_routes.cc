@@ -4,9 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
@@ -18,9 +21,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
-#include "absl/strings/escaping.h"
-#include <cmath>
-#include <type_traits>
 
 namespace sotto {
 namespace {
@@ -52,7 +52,8 @@ void AdviseAbout(const Call& call, const std::string& member) {
 }
 
 std::chrono::milliseconds TimeoutFrom(std::optional<double> seconds) {
-  return std::chrono::milliseconds(std::max<int64_t>(1, std::llround(seconds.value_or(kCommandTimeoutS) * 1000)));
+  return std::chrono::milliseconds(
+      std::max<int64_t>(1, std::llround(seconds.value_or(kCommandTimeoutS) * 1000)));
 }
 
 std::vector<Tag> TagsFrom(const api::Map<std::string>& map) {
@@ -75,201 +76,234 @@ absl::StatusOr<CaAdmin*> CaOf(const Call& call) {
 }
 
 Answer GetVersion(const Call& call, const api::EmptyRequest&) {
-const DaemonSnapshot snapshot = call.backend.Look();
-return VersionJson({snapshot.node, snapshot.unix_ms}, snapshot.version);
+  const DaemonSnapshot snapshot = call.backend.Look();
+  return VersionJson({snapshot.node, snapshot.unix_ms}, snapshot.version);
 }
 
 Answer GetStatus(const Call& call, const api::EmptyRequest&) {
-return StatusJson(call.backend.Snapshot());
+  return StatusJson(call.backend.Snapshot());
 }
 
 Answer GetMembers(const Call& call, const api::MembersRequest& request) {
-return MembersJson(call.backend.Look(), request.all);
+  return MembersJson(call.backend.Look(), request.all);
 }
 
 Answer GetMember(const Call& call, const api::MemberRequest& request) {
-AdviseAbout(call, request.name);
-const std::vector<SuspicionCase> cases = call.backend.Cases(request.name);
-return MemberJson(call.backend.Look(), request.name, cases);
+  AdviseAbout(call, request.name);
+  const std::vector<SuspicionCase> cases = call.backend.Cases(request.name);
+  return MemberJson(call.backend.Look(), request.name, cases);
 }
 
 Answer GetTags(const Call& call, const api::EmptyRequest&) {
-return TagsJson(ObserverOf(call.backend), call.backend.Tags());
+  return TagsJson(ObserverOf(call.backend), call.backend.Tags());
 }
 
 Answer PostTags(const Call& call, const api::TagsRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const std::vector<Tag> tags, call.backend.ChangeTags(TagsFrom(request.set), request.unset));
-return TagsJson(ObserverOf(call.backend), tags);
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<Tag> tags,
+                         call.backend.ChangeTags(TagsFrom(request.set), request.unset));
+  return TagsJson(ObserverOf(call.backend), tags);
 }
 
 Answer PostJoin(const Call& call, const api::JoinRequest& request) {
-if (const auto contact = ParseConfigAddress(request.contacts.front(), kDefaultPort); contact.ok() && request.contacts.size() == 1) {
-call.advice->emplace_back(absl::StrCat("HOST ", kDefaultPort), absl::StrCat(contact->host, " ", contact->port));
-}
-SOTTO_ASSIGN_OR_RETURN(const int answered, call.backend.Join(request.contacts, TimeoutFrom(request.timeout_s)));
-return Respond(api::kPostJoin, ObserverOf(call.backend), {static_cast<uint64_t>(answered)});
+  if (const auto contact = ParseConfigAddress(request.contacts.front(), kDefaultPort);
+      contact.ok() && request.contacts.size() == 1) {
+    call.advice->emplace_back(absl::StrCat("HOST ", kDefaultPort),
+                              absl::StrCat(contact->host, " ", contact->port));
+  }
+  SOTTO_ASSIGN_OR_RETURN(const int answered,
+                         call.backend.Join(request.contacts, TimeoutFrom(request.timeout_s)));
+  return Respond(api::kPostJoin, ObserverOf(call.backend), {static_cast<uint64_t>(answered)});
 }
 
 Answer PostLeave(const Call& call, const api::TimeoutRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const bool heard, call.backend.Leave(TimeoutFrom(request.timeout_s)));
-return Respond(api::kPostLeave, ObserverOf(call.backend), {heard});
+  SOTTO_ASSIGN_OR_RETURN(const bool heard, call.backend.Leave(TimeoutFrom(request.timeout_s)));
+  return Respond(api::kPostLeave, ObserverOf(call.backend), {heard});
 }
 
 Answer PostForget(const Call& call, const api::NameRequest& request) {
-AdviseAbout(call, request.name);
-SOTTO_RETURN_IF_ERROR(call.backend.Forget(request.name));
-return Respond(api::kPostForget, ObserverOf(call.backend), {request.name});
+  AdviseAbout(call, request.name);
+  SOTTO_RETURN_IF_ERROR(call.backend.Forget(request.name));
+  return Respond(api::kPostForget, ObserverOf(call.backend), {request.name});
 }
 
 Answer PostEvict(const Call& call, const api::EvictRequest& request) {
-if (!IsValidMemberName(request.name)) return api::BadRequest("\"name\" is not a valid member name");
-const EvictOrder order{.name = request.name, .line = request.line, .rekey = request.rekey.value_or(false), .access_removed = request.access_removed, .check = request.check};
-SOTTO_ASSIGN_OR_RETURN(const EvictOutcome outcome, call.backend.Evict(order));
-return EvictJson(ObserverOf(call.backend), request.name, outcome);
+  if (!IsValidMemberName(request.name))
+    return api::BadRequest("\"name\" is not a valid member name");
+  const EvictOrder order{.name = request.name,
+                         .line = request.line,
+                         .rekey = request.rekey.value_or(false),
+                         .access_removed = request.access_removed,
+                         .check = request.check};
+  SOTTO_ASSIGN_OR_RETURN(const EvictOutcome outcome, call.backend.Evict(order));
+  return EvictJson(ObserverOf(call.backend), request.name, outcome);
 }
 
 Answer PostReload(const Call& call, const api::EmptyRequest&) {
-SOTTO_ASSIGN_OR_RETURN(const ReloadSummary summary, call.backend.Reload());
-return Respond(api::kPostReload, ObserverOf(call.backend), {summary.applied, summary.unchanged, summary.needs_restart});
+  SOTTO_ASSIGN_OR_RETURN(const ReloadSummary summary, call.backend.Reload());
+  return Respond(api::kPostReload, ObserverOf(call.backend),
+                 {summary.applied, summary.unchanged, summary.needs_restart});
 }
 
 Answer GetEvents(const Call& call, const api::EventsRequest& request) {
-const size_t limit = std::min<uint64_t>(request.limit.value_or(EventRing::kCapacity), EventRing::kCapacity);
-const EventRing::Page page = request.since ? call.events.Read(*request.since, limit) : call.events.ReadLast(limit);
-return EventsJson(ObserverOf(call.backend), page);
+  const size_t limit =
+      std::min<uint64_t>(request.limit.value_or(EventRing::kCapacity), EventRing::kCapacity);
+  const EventRing::Page page =
+      request.since ? call.events.Read(*request.since, limit) : call.events.ReadLast(limit);
+  return EventsJson(ObserverOf(call.backend), page);
 }
 
 Answer PostEvent(const Call& call, const api::EventRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const std::string payload, PayloadFrom(request.content));
-SOTTO_RETURN_IF_ERROR(call.backend.SendEvent({request.name, payload, request.coalesce}));
-return Respond(api::kPostEvent, ObserverOf(call.backend), {request.name, payload.size()});
+  SOTTO_ASSIGN_OR_RETURN(const std::string payload, PayloadFrom(request.content));
+  SOTTO_RETURN_IF_ERROR(call.backend.SendEvent({request.name, payload, request.coalesce}));
+  return Respond(api::kPostEvent, ObserverOf(call.backend), {request.name, payload.size()});
 }
 
 Answer GetPing(const Call& call, const api::PingRequest& request) {
-AdviseAbout(call, request.name);
-const std::chrono::milliseconds timeout = TimeoutFrom(request.timeout_s);
-SOTTO_ASSIGN_OR_RETURN(const PingResult outcome, request.reverse ? call.backend.ReversePing(request.name, timeout) : call.backend.Ping(request.name, timeout));
-return PingJson(ObserverOf(call.backend), request.name, outcome);
+  AdviseAbout(call, request.name);
+  const std::chrono::milliseconds timeout = TimeoutFrom(request.timeout_s);
+  SOTTO_ASSIGN_OR_RETURN(const PingResult outcome,
+                         request.reverse ? call.backend.ReversePing(request.name, timeout)
+                                         : call.backend.Ping(request.name, timeout));
+  return PingJson(ObserverOf(call.backend), request.name, outcome);
 }
 
 Answer GetRtt(const Call& call, const api::RttRequest& request) {
-if (request.a.empty()) return api::BadRequest("the parameter \"a\" is missing: name the member to measure the round-trip time from");
-AdviseAbout(call, request.a);
-const Observer observer = ObserverOf(call.backend);
-const std::string& b = request.b.empty() ? observer.node : request.b;
-SOTTO_ASSIGN_OR_RETURN(const Duration rtt, call.backend.Rtt(request.a, b));
-return Respond(api::kGetRtt, observer, {request.a, b, Seconds(rtt)});
+  if (request.a.empty())
+    return api::BadRequest(
+        "the parameter \"a\" is missing: name the member to measure the round-trip time from");
+  AdviseAbout(call, request.a);
+  const Observer observer = ObserverOf(call.backend);
+  const std::string& b = request.b.empty() ? observer.node : request.b;
+  SOTTO_ASSIGN_OR_RETURN(const Duration rtt, call.backend.Rtt(request.a, b));
+  return Respond(api::kGetRtt, observer, {request.a, b, Seconds(rtt)});
 }
 
 Answer GetReach(const Call& call, const api::TimeoutRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const ReachReport report, call.backend.Reach(TimeoutFrom(request.timeout_s)));
-return ReachJson(call.backend.Look(), report);
+  SOTTO_ASSIGN_OR_RETURN(const ReachReport report,
+                         call.backend.Reach(TimeoutFrom(request.timeout_s)));
+  return ReachJson(call.backend.Look(), report);
 }
 
 Answer GetKeys(const Call& call, const api::KeysRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys, call.backend.keys().Keys(request.ask, request.removed));
-return KeysJson(ObserverOf(call.backend), keys);
+  SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys,
+                         call.backend.keys().Keys(request.ask, request.removed));
+  return KeysJson(ObserverOf(call.backend), keys);
 }
 
 Answer GetKeyStatus(const Call& call, const api::KeysRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys, call.backend.keys().Keys(request.ask, request.removed));
-return KeyStatusJson(ObserverOf(call.backend), keys);
+  SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys,
+                         call.backend.keys().Keys(request.ask, request.removed));
+  return KeyStatusJson(ObserverOf(call.backend), keys);
 }
 
 Answer GetKeyHistory(const Call& call, const api::KeyHistoryRequest& request) {
-const uint64_t limit = std::min<uint64_t>(request.limit.value_or(100), 10'000);
-SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyEvent> rows, call.backend.keys().KeyHistory(limit));
-return KeyHistoryJson(ObserverOf(call.backend), rows);
+  const uint64_t limit = std::min<uint64_t>(request.limit.value_or(100), 10'000);
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyEvent> rows, call.backend.keys().KeyHistory(limit));
+  return KeyHistoryJson(ObserverOf(call.backend), rows);
 }
 
 Answer PostKeyPrepare(const Call& call, const api::PrepareKeyRequest& request) {
-const PrepareOrder order{.actor = ActorOf(call), .skip = request.skip, .automatic = request.automatic};
-SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().PrepareKey(order));
-return KeyPrepareJson(ObserverOf(call.backend), outcome);
+  const PrepareOrder order{
+      .actor = ActorOf(call), .skip = request.skip, .automatic = request.automatic};
+  SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().PrepareKey(order));
+  return KeyPrepareJson(ObserverOf(call.backend), outcome);
 }
 
 Answer PostKeyReplace(const Call& call, const api::ReplaceKeyRequest& request) {
-const ReplaceOrder order{.actor = ActorOf(call), .skip = request.skip, .leaked = request.leaked, .lock_out = request.lock_out};
-SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().ReplaceKey(order));
-return KeyPrepareJson(ObserverOf(call.backend), outcome);
+  const ReplaceOrder order{.actor = ActorOf(call),
+                           .skip = request.skip,
+                           .leaked = request.leaked,
+                           .lock_out = request.lock_out};
+  SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().ReplaceKey(order));
+  return KeyPrepareJson(ObserverOf(call.backend), outcome);
 }
 
 Answer PostKeyActivate(const Call& call, const api::ActivateKeyRequest& request) {
-const ActivateOrder order{.generation = request.generation, .skip = request.skip, .retire_after_s = request.retire_after_s, .actor = ActorOf(call)};
-SOTTO_RETURN_IF_ERROR(call.backend.keys().ActivateKey(order));
-return Respond(api::kPostKeyActivate, ObserverOf(call.backend), {request.generation});
+  const ActivateOrder order{.generation = request.generation,
+                            .skip = request.skip,
+                            .retire_after_s = request.retire_after_s,
+                            .actor = ActorOf(call)};
+  SOTTO_RETURN_IF_ERROR(call.backend.keys().ActivateKey(order));
+  return Respond(api::kPostKeyActivate, ObserverOf(call.backend), {request.generation});
 }
 
 Answer PostKeyRemove(const Call& call, const api::RemoveKeyRequest& request) {
-const RemoveOrder order{.generation = request.generation, .lock_out = request.lock_out, .actor = ActorOf(call)};
-SOTTO_RETURN_IF_ERROR(call.backend.keys().RemoveKey(order));
-return Respond(api::kPostKeyRemove, ObserverOf(call.backend), {request.generation});
+  const RemoveOrder order{
+      .generation = request.generation, .lock_out = request.lock_out, .actor = ActorOf(call)};
+  SOTTO_RETURN_IF_ERROR(call.backend.keys().RemoveKey(order));
+  return Respond(api::kPostKeyRemove, ObserverOf(call.backend), {request.generation});
 }
 
 Answer PostKeyVerify(const Call& call, const api::VerifyKeysRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyCheck> checks, call.backend.keys().VerifyKeys(request.repair, ActorOf(call)));
-return KeyVerifyJson(ObserverOf(call.backend), checks);
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyCheck> checks,
+                         call.backend.keys().VerifyKeys(request.repair, ActorOf(call)));
+  return KeyVerifyJson(ObserverOf(call.backend), checks);
 }
 
 Answer GetCerts(const Call& call, const api::EmptyRequest&) {
-return CertsJson(call.backend.Look());
+  return CertsJson(call.backend.Look());
 }
 
 Answer GetMemberCerts(const Call& call, const api::EmptyRequest&) {
-return MemberCertsJson(ObserverOf(call.backend), call.backend.MemberCertificates());
+  return MemberCertsJson(ObserverOf(call.backend), call.backend.MemberCertificates());
 }
 
 Answer PostIssuer(const Call& call, const api::NameRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const IssuerOutcome outcome, call.backend.AddIssuer(request.name));
-return Respond(api::kPostIssuer, ObserverOf(call.backend), {request.name, outcome.waiting_for}, outcome.is_done);
+  SOTTO_ASSIGN_OR_RETURN(const IssuerOutcome outcome, call.backend.AddIssuer(request.name));
+  return Respond(api::kPostIssuer, ObserverOf(call.backend), {request.name, outcome.waiting_for},
+                 outcome.is_done);
 }
 
 Answer GetCa(const Call& call, const api::EmptyRequest&) {
-SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
-return CaJson(ObserverOf(call.backend), ca->Status());
+  SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
+  return CaJson(ObserverOf(call.backend), ca->Status());
 }
 
 Answer PostCaPrepare(const Call& call, const api::PrepareCaRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
-SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Prepare(request.compromised));
-return Respond(api::kPostCaPrepare, ObserverOf(call.backend), {recovery.fingerprint, recovery.text});
+  SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
+  SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Prepare(request.compromised));
+  return Respond(api::kPostCaPrepare, ObserverOf(call.backend),
+                 {recovery.fingerprint, recovery.text});
 }
 
 Answer PostCaRotate(const Call& call, const api::RotateCaRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
-for (const std::string& name : request.lock_out) {
-if (!IsValidMemberName(name)) return api::BadRequest("\"lock_out\" must contain member names");
-}
-SOTTO_RETURN_IF_ERROR(ca->Rotate({request.fingerprint, request.lock_out}));
-return CaJson(ObserverOf(call.backend), ca->Status());
+  SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
+  for (const std::string& name : request.lock_out) {
+    if (!IsValidMemberName(name)) return api::BadRequest("\"lock_out\" must contain member names");
+  }
+  SOTTO_RETURN_IF_ERROR(ca->Rotate({request.fingerprint, request.lock_out}));
+  return CaJson(ObserverOf(call.backend), ca->Status());
 }
 
 Answer PostCaRecovery(const Call& call, const api::EmptyRequest&) {
-SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
-SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Recovery());
-return Respond(api::kPostCaRecovery, ObserverOf(call.backend), {recovery.fingerprint, recovery.text});
+  SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
+  SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Recovery());
+  return Respond(api::kPostCaRecovery, ObserverOf(call.backend),
+                 {recovery.fingerprint, recovery.text});
 }
 
 Answer PostInvite(const Call& call, const api::InviteRequest& request) {
-SOTTO_ASSIGN_OR_RETURN(const InviteParams params, InviteParamsOf(request));
-SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.Invite(params));
-return InviteJson(ObserverOf(call.backend), params, token);
+  SOTTO_ASSIGN_OR_RETURN(const InviteParams params, InviteParamsOf(request));
+  SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.Invite(params));
+  return InviteJson(ObserverOf(call.backend), params, token);
 }
 
 Answer GetTokens(const Call& call, const api::EmptyRequest&) {
-SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, call.backend.ListTokens());
-return TokensJson(ObserverOf(call.backend), tokens);
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, call.backend.ListTokens());
+  return TokensJson(ObserverOf(call.backend), tokens);
 }
 
 Answer PostTokenRevoke(const Call& call, const api::RevokeTokenRequest& request) {
-SOTTO_RETURN_IF_ERROR(CheckTokenId(request.id));
-SOTTO_ASSIGN_OR_RETURN(const UnconfirmedIssuers unconfirmed, call.backend.RevokeToken(request.id));
-return Respond(api::kPostTokenRevoke, ObserverOf(call.backend), {request.id, unconfirmed}, unconfirmed.empty());
+  SOTTO_RETURN_IF_ERROR(CheckTokenId(request.id));
+  SOTTO_ASSIGN_OR_RETURN(const UnconfirmedIssuers unconfirmed,
+                         call.backend.RevokeToken(request.id));
+  return Respond(api::kPostTokenRevoke, ObserverOf(call.backend), {request.id, unconfirmed},
+                 unconfirmed.empty());
 }
 
 Answer PostInviteEnd(const Call& call, const api::EmptyRequest&) {
-SOTTO_ASSIGN_OR_RETURN(const size_t ended, call.backend.EndInvitations());
-return Respond(api::kPostInviteEnd, ObserverOf(call.backend), {ended});
+  SOTTO_ASSIGN_OR_RETURN(const size_t ended, call.backend.EndInvitations());
+  return Respond(api::kPostInviteEnd, ObserverOf(call.backend), {ended});
 }
 
 struct Binding {
@@ -280,53 +314,55 @@ struct Binding {
 // The compiler checks that the handler takes the route's request type.
 template <const auto& kRoute, auto kHandler>
 constexpr Binding kBind = {&kRoute, [](const Call& call) -> Answer {
-  typename std::remove_cvref_t<decltype(kRoute)>::Request request;
-  const absl::Status parsed = api::ParseRequest(call.request.target, call.request.body, &request);
-  if (!parsed.ok()) return parsed;
-  return kHandler(call, request);
-}};
+                             typename std::remove_cvref_t<decltype(kRoute)>::Request request;
+                             const absl::Status parsed = api::ParseRequest(
+                                 call.request.target, call.request.body, &request);
+                             if (!parsed.ok()) return parsed;
+                             return kHandler(call, request);
+                           }};
 
 // The server handles the two streams itself.
 constexpr Binding kBindings[] = {
-kBind<api::kGetVersion, GetVersion>,
-kBind<api::kGetStatus, GetStatus>,
-kBind<api::kGetMembers, GetMembers>,
-kBind<api::kGetMember, GetMember>,
-kBind<api::kGetTags, GetTags>,
-kBind<api::kPostTags, PostTags>,
-kBind<api::kPostJoin, PostJoin>,
-kBind<api::kPostLeave, PostLeave>,
-kBind<api::kPostForget, PostForget>,
-kBind<api::kPostEvict, PostEvict>,
-kBind<api::kPostReload, PostReload>,
-kBind<api::kGetEvents, GetEvents>,
-kBind<api::kPostEvent, PostEvent>,
-kBind<api::kGetPing, GetPing>,
-kBind<api::kGetRtt, GetRtt>,
-kBind<api::kGetReach, GetReach>,
-kBind<api::kGetKeys, GetKeys>,
-kBind<api::kGetKeyStatus, GetKeyStatus>,
-kBind<api::kGetKeyHistory, GetKeyHistory>,
-kBind<api::kPostKeyPrepare, PostKeyPrepare>,
-kBind<api::kPostKeyReplace, PostKeyReplace>,
-kBind<api::kPostKeyActivate, PostKeyActivate>,
-kBind<api::kPostKeyRemove, PostKeyRemove>,
-kBind<api::kPostKeyVerify, PostKeyVerify>,
-kBind<api::kGetCerts, GetCerts>,
-kBind<api::kGetMemberCerts, GetMemberCerts>,
-kBind<api::kPostIssuer, PostIssuer>,
-kBind<api::kGetCa, GetCa>,
-kBind<api::kPostCaPrepare, PostCaPrepare>,
-kBind<api::kPostCaRotate, PostCaRotate>,
-kBind<api::kPostCaRecovery, PostCaRecovery>,
-kBind<api::kPostInvite, PostInvite>,
-kBind<api::kGetTokens, GetTokens>,
-kBind<api::kPostTokenRevoke, PostTokenRevoke>,
-kBind<api::kPostInviteEnd, PostInviteEnd>,
+    kBind<api::kGetVersion, GetVersion>,
+    kBind<api::kGetStatus, GetStatus>,
+    kBind<api::kGetMembers, GetMembers>,
+    kBind<api::kGetMember, GetMember>,
+    kBind<api::kGetTags, GetTags>,
+    kBind<api::kPostTags, PostTags>,
+    kBind<api::kPostJoin, PostJoin>,
+    kBind<api::kPostLeave, PostLeave>,
+    kBind<api::kPostForget, PostForget>,
+    kBind<api::kPostEvict, PostEvict>,
+    kBind<api::kPostReload, PostReload>,
+    kBind<api::kGetEvents, GetEvents>,
+    kBind<api::kPostEvent, PostEvent>,
+    kBind<api::kGetPing, GetPing>,
+    kBind<api::kGetRtt, GetRtt>,
+    kBind<api::kGetReach, GetReach>,
+    kBind<api::kGetKeys, GetKeys>,
+    kBind<api::kGetKeyStatus, GetKeyStatus>,
+    kBind<api::kGetKeyHistory, GetKeyHistory>,
+    kBind<api::kPostKeyPrepare, PostKeyPrepare>,
+    kBind<api::kPostKeyReplace, PostKeyReplace>,
+    kBind<api::kPostKeyActivate, PostKeyActivate>,
+    kBind<api::kPostKeyRemove, PostKeyRemove>,
+    kBind<api::kPostKeyVerify, PostKeyVerify>,
+    kBind<api::kGetCerts, GetCerts>,
+    kBind<api::kGetMemberCerts, GetMemberCerts>,
+    kBind<api::kPostIssuer, PostIssuer>,
+    kBind<api::kGetCa, GetCa>,
+    kBind<api::kPostCaPrepare, PostCaPrepare>,
+    kBind<api::kPostCaRotate, PostCaRotate>,
+    kBind<api::kPostCaRecovery, PostCaRecovery>,
+    kBind<api::kPostInvite, PostInvite>,
+    kBind<api::kGetTokens, GetTokens>,
+    kBind<api::kPostTokenRevoke, PostTokenRevoke>,
+    kBind<api::kPostInviteEnd, PostInviteEnd>,
 };
 
 absl::Status CheckOwner(const ApiRequest& request) {
-  if (api::RequiredPermission(request.target) != api::Permission::kOwner || request.peer_uid == 0 || request.peer_uid == int64_t{geteuid()}) {
+  if (api::RequiredPermission(request.target) != api::Permission::kOwner || request.peer_uid == 0 ||
+      request.peer_uid == int64_t{geteuid()}) {
     return absl::OkStatus();
   }
   return CodedError(
@@ -336,7 +372,8 @@ absl::Status CheckOwner(const ApiRequest& request) {
 }
 
 Answer RunHandler(const Binding& binding, const Call& call) {
-  if (binding.route->HasBody()) SOTTO_RETURN_IF_ERROR(api::CheckParameterNames(call.request.target));
+  if (binding.route->HasBody())
+    SOTTO_RETURN_IF_ERROR(api::CheckParameterNames(call.request.target));
   SOTTO_RETURN_IF_ERROR(CheckOwner(call.request));
   return binding.run(call);
 }
@@ -380,7 +417,8 @@ ApiReply Problem(int http_status, std::string_view code, std::string_view messag
           ProblemJson(http_status, CodedError(absl::StatusCode::kUnknown, code, message)), ""};
 }
 
-absl::StatusOr<std::optional<uint64_t>> StreamStartOf(const ApiRequest& request, std::string_view last_event_id) {
+absl::StatusOr<std::optional<uint64_t>> StreamStartOf(const ApiRequest& request,
+                                                      std::string_view last_event_id) {
   if (last_event_id.empty()) {
     api::StreamRequest stream;
     SOTTO_RETURN_IF_ERROR(api::ParseRequest(request.target, request.body, &stream));
@@ -388,7 +426,8 @@ absl::StatusOr<std::optional<uint64_t>> StreamStartOf(const ApiRequest& request,
   }
   // A client that reconnects sends the last event that it saw. That overrides `since`.
   SOTTO_RETURN_IF_ERROR(api::CheckParameterNames(request.target));
-  SOTTO_ASSIGN_OR_RETURN(const uint64_t last, api::ParseWholeNumber("Last-Event-ID", last_event_id));
+  SOTTO_ASSIGN_OR_RETURN(const uint64_t last,
+                         api::ParseWholeNumber("Last-Event-ID", last_event_id));
   return std::optional<uint64_t>(last + 1);
 }
 
@@ -413,8 +452,8 @@ std::string QueryReplyEvent(const QueryReply& reply) {
 
 std::string QueryEndEvent(const AdminBackend& backend, const QueryParams& params,
                           const QuerySummary& outcome) {
-  return absl::StrCat(
-      "event: summary\ndata: ", QueryEndJson(CurrentObserver(backend), params, outcome), "\n\n");
+  return absl::StrCat("event: summary\ndata: ", QueryEndJson(ObserverOf(backend), params, outcome),
+                      "\n\n");
 }
 
 ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const EventRing& events,
@@ -426,11 +465,13 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     if (binding.route != target.route) continue;
     RealValues advice = own;
     const Answer answer = RunHandler(binding, {request, backend, events, &advice});
-    if (binding.route->HasBody()) backend.Audit(target.path, request.peer_uid, request.peer_pid, answer.status());
+    if (binding.route->HasBody())
+      backend.Audit(target.path, request.peer_uid, request.peer_pid, answer.status());
     if (!answer.ok()) return Problem(answer.status(), advice);
     return ApiReply{200, "application/json", *answer, ""};
   }
-  ApiReply refusal = Problem(405, "API_METHOD", "HTTP method not allowed; this route accepts " + target.allow);
+  ApiReply refusal =
+      Problem(405, "API_METHOD", "HTTP method not allowed; this route accepts " + target.allow);
   refusal.allow = target.allow;
   return refusal;
 }

@@ -10,12 +10,12 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/api/request_parser.h"
 #include "cmd/http/http_handler.h"
 #include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/advice.h"
 #include "cmd/sottod/event_ring.h"
-#include "cmd/api/request_parser.h"
-#include "absl/status/statusor.h"
 
 namespace sotto {
 
@@ -38,7 +38,8 @@ ApiReply Problem(const absl::Status& status, const RealValues& values = {});
 ApiReply Problem(int http_status, std::string_view code, std::string_view message);
 
 // For api::kGetStream: the first event to send, or nothing for "from now on".
-absl::StatusOr<std::optional<uint64_t>> StreamStartOf(const ApiRequest& request, std::string_view last_event_id);
+absl::StatusOr<std::optional<uint64_t>> StreamStartOf(const ApiRequest& request,
+                                                      std::string_view last_event_id);
 // For api::kPostQuery.
 absl::StatusOr<QueryParams> QueryParamsOf(const ApiRequest& request);
 

@@ -9,13 +9,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/api/json_text.h"
 #include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/admin_socket.h"
 #include "cmd/sottod/admin/api_json.h"
 #include "cmd/sottod/admin/monitor_handler.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/worker_pool.h"
-#include "cmd/api/json_text.h"
 
 namespace sotto {
 namespace {
@@ -71,7 +71,8 @@ class EventStream final : public HttpStream {
     return absl::StrCat(gap ? Resync(*since_) : "", Snapshot());
   }
   static std::string Resync(uint64_t since) {
-    return absl::StrCat("event: resync\ndata: ", api::JsonLine(api::ToJson(api::Resync{since})), "\n\n");
+    return absl::StrCat("event: resync\ndata: ", api::JsonLine(api::ToJson(api::Resync{since})),
+                        "\n\n");
   }
   // The picture is taken after the number up to which it holds at least: a change in between is
   // told twice rather than never.
@@ -202,12 +203,12 @@ class AdminServer::Impl final : public HttpHandler {
 void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
   const absl::StatusOr<PeerCredentials> peer = ReadPeerCredentials(call->socket());
   if (!peer.ok()) return;
-  ApiRequest request{api::ParseTarget(http.method, http.target), std::move(http.body),
-                     peer->uid, peer->pid};
+  ApiRequest request{api::ParseTarget(http.method, http.target), std::move(http.body), peer->uid,
+                     peer->pid};
   const std::optional<gid_t> group = only_looks ? options_.view_socket->group() : group_;
   const bool may_ask = MayAdminister(*peer, own_uid_, group);
   const bool is_read = api::RequiredPermission(request.target) == api::Permission::kRead;
- if (!may_ask || (only_looks && !is_read)) {
+  if (!may_ask || (only_looks && !is_read)) {
     const absl::Status refusal = CodedError(
         absl::StatusCode::kPermissionDenied, "NOT_PERMITTED",
         may_ask ? "admin.view_socket is read-only: it accepts no changes and no queries to other "
@@ -233,8 +234,8 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
         std::make_shared<EventStream>(*events_, *backend_, *since, &watch_clients_));
   }
   if (route == &api::kPostQuery) {
- absl::StatusOr<QueryParams> query = QueryParamsOf(request);
- if (!query.ok()) {
+    absl::StatusOr<QueryParams> query = QueryParamsOf(request);
+    if (!query.ok()) {
       backend_->Audit(api::kPostQuery.path, peer->uid, peer->pid, query.status());
       return call->Answer(Problem(query.status()));
     }
@@ -247,9 +248,9 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
     case api::Pool::kStatus:
       return RunOn(looks_, std::move(request), std::move(call));
     case api::Pool::kCommands:
- break;
- }
- if (only_looks) return Show(std::move(request), std::move(call));
+      break;
+  }
+  if (only_looks) return Show(std::move(request), std::move(call));
   if (commands_ >= options_.commands_max) {
     return call->Answer(Problem(503, "API_BUSY", "sottod is busy: too many commands are waiting"));
   }
@@ -269,7 +270,8 @@ void AdminServer::Impl::Show(ApiRequest request, Call call) {
         503, "API_BUSY", "another request on the read-only socket is in progress; try again"));
   }
   is_showing_ = true;
-  if (is_reach) request.target = api::ParseTarget("GET", api::TargetOf(api::kGetReach, {.timeout_s = 2}));
+  if (is_reach)
+    request.target = api::ParseTarget("GET", api::TargetOf(api::kGetReach, {.timeout_s = 2}));
   RunOn(pool_, std::move(request), std::move(call), [this, is_reach](const HttpResponse& reply) {
     is_showing_ = false;
     if (!is_reach || reply.http_status != 200) return;

@@ -1,6 +1,5 @@
 #include "cmd/sottod/admin/api_ca.h"
 
-
 #include "cmd/sottod/text.h"
 #include "gossip/base/coded_error.h"
 
@@ -16,9 +15,13 @@ constexpr const char* kSteps[] = {"done",       "renewing",        "storing",
 }  // namespace
 
 std::string CaJson(const Observer& observer, const CaStatus& status) {
-  api::CaStatus out{.cluster = status.cluster, .phase = kPhases[static_cast<size_t>(status.phase)], .has_key = status.has_key,
-      .shared_store = status.has_shared_store, .kek = status.has_kek};
-  for (const CaStatus::Ca& ca : status.cas) out.cas.push_back({ca.fingerprint, UtcSeconds(ca.not_after_unix_s)});
+  api::CaStatus out{.cluster = status.cluster,
+                    .phase = kPhases[static_cast<size_t>(status.phase)],
+                    .has_key = status.has_key,
+                    .shared_store = status.has_shared_store,
+                    .kek = status.has_kek};
+  for (const CaStatus::Ca& ca : status.cas)
+    out.cas.push_back({ca.fingerprint, UtcSeconds(ca.not_after_unix_s)});
   for (const CaStatus::Host& host : status.hosts) {
     out.hosts.push_back({host.name, host.ca, kSteps[static_cast<size_t>(host.step)]});
   }

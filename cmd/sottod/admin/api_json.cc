@@ -1,9 +1,11 @@
 #include "cmd/sottod/admin/api_json.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "cmd/api/json_text.h"
 #include "cmd/codes/codes.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/admin/json_parts.h"
@@ -12,8 +14,6 @@
 #include "cmd/version.h"
 #include "crypto/frame/frame_codec.h"
 #include "gossip/base/coded_error.h"
-#include "cmd/api/json_text.h"
-#include <optional>
 
 namespace sotto {
 namespace {
@@ -28,7 +28,9 @@ api::Strings AddressesOf(const std::vector<Endpoint>& endpoints) {
   return out;
 }
 
-api::Incarnation ToApi(Incarnation incarnation) { return {incarnation.boot_number(), incarnation.counter()}; }
+api::Incarnation ToApi(Incarnation incarnation) {
+  return {incarnation.boot_number(), incarnation.counter()};
+}
 
 api::Map<std::string> ToApi(const std::vector<Tag>& tags) {
   api::Map<std::string> out;
@@ -37,41 +39,66 @@ api::Map<std::string> ToApi(const std::vector<Tag>& tags) {
 }
 
 api::Member ToApi(const DaemonSnapshot& s, const MemberInfo& member) {
-  api::Member out{.name = member.name, .self = member.is_self, .state = std::string(ToString(member.state)),
-      .since_s = std::max(0.0, Seconds(s.now - member.since)), .addresses = AddressesOf(member.claims->addresses),
-      .tags = ToApi(member.claims->tags), .incarnation = ToApi(member.incarnation), .boot_id = Hex(member.claims->boot_id.bytes),
-      .suspected_by = member.accusers, .version = member.claims->software};
+  api::Member out{.name = member.name,
+                  .self = member.is_self,
+                  .state = std::string(ToString(member.state)),
+                  .since_s = std::max(0.0, Seconds(s.now - member.since)),
+                  .addresses = AddressesOf(member.claims->addresses),
+                  .tags = ToApi(member.claims->tags),
+                  .incarnation = ToApi(member.incarnation),
+                  .boot_id = Hex(member.claims->boot_id.bytes),
+                  .suspected_by = member.accusers,
+                  .version = member.claims->software};
   if (member.rtt) out.rtt_s = Seconds(*member.rtt);
   if (member.dies_at) out.dies_in_s = std::max(0.0, Seconds(*member.dies_at - s.now));
   if (member.owner) out.certificate_sha256 = Hex(member.owner->certificate.bytes);
-  if (member.claims->not_after_unix_s != 0) out.certificate_not_after = UtcSeconds(member.claims->not_after_unix_s);
+  if (member.claims->not_after_unix_s != 0)
+    out.certificate_not_after = UtcSeconds(member.claims->not_after_unix_s);
   return out;
 }
 
 api::Certificate ToApi(const CertificateSummary& c, int64_t now_unix_ms) {
-  return {.use = c.use, .subject = c.subject, .issuer = c.issuer, .serial = c.serial, .key = c.key,
-          .not_before = UtcSeconds(c.not_before_unix_s), .not_after = UtcSeconds(c.not_after_unix_s),
-          .valid_s = c.not_after_unix_s - now_unix_ms / 1000, .sha256 = Hex(c.sha256.bytes)};
+  return {.use = c.use,
+          .subject = c.subject,
+          .issuer = c.issuer,
+          .serial = c.serial,
+          .key = c.key,
+          .not_before = UtcSeconds(c.not_before_unix_s),
+          .not_after = UtcSeconds(c.not_after_unix_s),
+          .valid_s = c.not_after_unix_s - now_unix_ms / 1000,
+          .sha256 = Hex(c.sha256.bytes)};
 }
 
 api::MemberCounts CountMembers(const NodeView& view) {
   uint64_t counts[5] = {};
   for (const MemberInfo& member : view.members) ++counts[static_cast<size_t>(member.state)];
   const auto of = [&counts](MemberState state) { return counts[static_cast<size_t>(state)]; };
-  return {.alive = of(MemberState::kAlive), .suspect = of(MemberState::kSuspect), .dead = of(MemberState::kDead),
-          .left = of(MemberState::kLeft), .forgotten = of(MemberState::kForgotten)};
+  return {.alive = of(MemberState::kAlive),
+          .suspect = of(MemberState::kSuspect),
+          .dead = of(MemberState::kDead),
+          .left = of(MemberState::kLeft),
+          .forgotten = of(MemberState::kForgotten)};
 }
 
 api::Standing ToApi(const Standing& standing) {
-  return {.announced = standing.announced, .isolated = standing.isolated, .minority = standing.minority,
-      .name_conflict = standing.name_conflict, .leaving = standing.leaving, .left = standing.left,
-      .health_score = static_cast<uint64_t>(standing.health_score), .broadcasts_queued = standing.broadcasts_queued};
+  return {.announced = standing.announced,
+          .isolated = standing.isolated,
+          .minority = standing.minority,
+          .name_conflict = standing.name_conflict,
+          .leaving = standing.leaving,
+          .left = standing.left,
+          .health_score = static_cast<uint64_t>(standing.health_score),
+          .broadcasts_queued = standing.broadcasts_queued};
 }
 
 api::FrameCounts FramesOf(const NodeStats& stats) {
-  api::FrameCounts out{.sent = stats.frames_sent, .received = stats.frames_received, .hellos_sent = stats.hellos_sent,
-      .hellos_received = stats.hellos_received, .bytes_sent = stats.udp_bytes_sent, .bytes_received = stats.udp_bytes_received,
-      .send_errors = stats.send_errors};
+  api::FrameCounts out{.sent = stats.frames_sent,
+                       .received = stats.frames_received,
+                       .hellos_sent = stats.hellos_sent,
+                       .hellos_received = stats.hellos_received,
+                       .bytes_sent = stats.udp_bytes_sent,
+                       .bytes_received = stats.udp_bytes_received,
+                       .send_errors = stats.send_errors};
   for (size_t i = 1; i < kDropReasons; ++i) {
     out.dropped.emplace_back(ToString(static_cast<DropReason>(i)), stats.drops[i]);
   }
@@ -79,19 +106,29 @@ api::FrameCounts FramesOf(const NodeStats& stats) {
 }
 
 api::SyncCounts SyncsOf(const NodeStats& stats) {
-  return {.equal = stats.syncs_equal, .merged = stats.syncs_merged, .failed = stats.syncs_failed, .busy = stats.syncs_busy,
-      .bytes_sent = stats.sync_bytes_sent, .bytes_received = stats.sync_bytes_received, .tls_accepted = stats.tls_accepted,
-      .tls_dialed = stats.tls_dialed, .refused = {stats.refusals.begin(), stats.refusals.end()}};
+  return {.equal = stats.syncs_equal,
+          .merged = stats.syncs_merged,
+          .failed = stats.syncs_failed,
+          .busy = stats.syncs_busy,
+          .bytes_sent = stats.sync_bytes_sent,
+          .bytes_received = stats.sync_bytes_received,
+          .tls_accepted = stats.tls_accepted,
+          .tls_dialed = stats.tls_dialed,
+          .refused = {stats.refusals.begin(), stats.refusals.end()}};
 }
 
 api::StoreStatus ToApi(const StoreSummary& store) {
-  return {{.url = store.url, .ok = store.ok, .code = store.code, .message = Shorten(store.message)}, store.last_read_s_ago, store.read_ms};
+  return {{.url = store.url, .ok = store.ok, .code = store.code, .message = Shorten(store.message)},
+          store.last_read_s_ago,
+          store.read_ms};
 }
 
 api::KeyInUse KeyInUseOf(const DaemonSnapshot& s) {
   const NodeView& view = *s.view;
-  api::KeyInUse out{.id = ToString(view.sealing_key), .algorithm = std::string(ToString(view.algorithm)),
-      .frames_sealed = s.stats.frames_sealed, .held = view.keys.size()};
+  api::KeyInUse out{.id = ToString(view.sealing_key),
+                    .algorithm = std::string(ToString(view.algorithm)),
+                    .frames_sealed = s.stats.frames_sealed,
+                    .held = view.keys.size()};
   for (const KeySummary& key : s.keys) {
     if (key.id == view.sealing_key) out.generation = key.generation;
   }
@@ -108,8 +145,13 @@ std::optional<api::NodeCertificate> NodeCertificateOf(const DaemonSnapshot& s) {
 }
 
 api::Handler ToApi(const HandlerStats& handler) {
-  return {.on = handler.on, .program = handler.program, .runs = handler.runs, .failed = handler.failed,
-      .dropped = handler.dropped, .waiting = handler.waiting, .last_error = handler.last_error};
+  return {.on = handler.on,
+          .program = handler.program,
+          .runs = handler.runs,
+          .failed = handler.failed,
+          .dropped = handler.dropped,
+          .waiting = handler.waiting,
+          .last_error = handler.last_error};
 }
 
 // Converts an instant of the node's clock to wall-clock time.
@@ -118,29 +160,43 @@ std::string WallTimeOf(const DaemonSnapshot& s, Instant at) {
 }
 
 api::Evidence ToApi(const Evidence& evidence) {
-  return {.direct_failed = evidence.direct_failed, .relays_asked = evidence.relays_asked, .relays_nacked = evidence.relays_nacked,
-      .stream = evidence.stream == Evidence::Stream::kFailed ? "failed" : "not_tried",
-      .silent_s = Seconds(evidence.silent_for), .health_score = evidence.health_score};
+  return {.direct_failed = evidence.direct_failed,
+          .relays_asked = evidence.relays_asked,
+          .relays_nacked = evidence.relays_nacked,
+          .stream = evidence.stream == Evidence::Stream::kFailed ? "failed" : "not_tried",
+          .silent_s = Seconds(evidence.silent_for),
+          .health_score = evidence.health_score};
 }
 
 api::Suspicion ToApi(const DaemonSnapshot& s, const SuspicionCase& one) {
-  api::Suspicion out{.began = WallTimeOf(s, one.began), .incarnation = ToApi(one.incarnation), .end = std::string(ToString(one.end))};
+  api::Suspicion out{.began = WallTimeOf(s, one.began),
+                     .incarnation = ToApi(one.incarnation),
+                     .end = std::string(ToString(one.end))};
   if (one.ended) out.ended = WallTimeOf(s, *one.ended);
   if (one.answered_with) out.answered_with = ToApi(*one.answered_with);
   for (const Accuser& accuser : one.accusers) {
-    out.accusers.push_back({.name = accuser.name, .said = accuser.kind == StatementKind::kDead ? "dead" : "suspect",
-        .heard = WallTimeOf(s, accuser.heard), .text = EvidenceText(accuser)});
+    out.accusers.push_back({.name = accuser.name,
+                            .said = accuser.kind == StatementKind::kDead ? "dead" : "suspect",
+                            .heard = WallTimeOf(s, accuser.heard),
+                            .text = EvidenceText(accuser)});
     if (accuser.evidence) out.accusers.back().evidence = ToApi(*accuser.evidence);
   }
   return out;
 }
 
 api::Event ToApi(const RingEvent& event) {
-  api::Event out{.seq = event.seq, .t = UtcMillis(event.unix_ms), .event = event.event, .member = event.member,
-      .by = event.by, .incarnation = ToApi(event.incarnation), .detail = Shorten(event.detail)};
+  api::Event out{.seq = event.seq,
+                 .t = UtcMillis(event.unix_ms),
+                 .event = event.event,
+                 .member = event.member,
+                 .by = event.by,
+                 .incarnation = ToApi(event.incarnation),
+                 .detail = Shorten(event.detail)};
   if (event.said) {
-    out.message = {.name = event.said->name, .content = api::EncodePayload(event.said->payload),
-        .lamport = event.said->lamport, .replayed = event.said->replayed};
+    out.message = {.name = event.said->name,
+                   .content = api::EncodePayload(event.said->payload),
+                   .lamport = event.said->lamport,
+                   .replayed = event.said->replayed};
   }
   return out;
 }
@@ -148,24 +204,42 @@ api::Event ToApi(const RingEvent& event) {
 }  // namespace
 
 std::string VersionJson(const Observer& observer, std::string_view version) {
-  return Respond(api::kGetVersion, observer, {.version = std::string(version), .api = kApiVersion,
-      .frame_version = kFrameVersion, .commit = std::string(BuildCommit())});
+  return Respond(api::kGetVersion, observer,
+                 {.version = std::string(version),
+                  .api = kApiVersion,
+                  .frame_version = kFrameVersion,
+                  .commit = std::string(BuildCommit())});
 }
 
 std::string StatusJson(const DaemonSnapshot& s) {
   const NodeView& view = *s.view;
   const std::vector<HealthNote> notes = FindHealthNotes(s);
-  api::Status out{.cluster = s.cluster, .node = s.node, .version = s.version, .pid = static_cast<uint64_t>(s.pid), .up_s = s.up_s,
-      .health = std::string(OverallHealth(notes)), .members = CountMembers(view),
-      .views = {.agree = view.views_agree, .known = view.views_known, .set_hash = absl::StrFormat("%016x", view.set_hash.low)},
-      .standing = ToApi(view.standing), .incarnation = ToApi(view.incarnation), .boot_id = Hex(view.boot_id.bytes),
-      .bound = AddressesOf(view.bound), .advertised = AddressesOf(view.advertised), .key = KeyInUseOf(s),
-      .frames = FramesOf(s.stats), .sync = SyncsOf(s.stats), .store = ToApi(s.store), .certificate = NodeCertificateOf(s)};
+  api::Status out{.cluster = s.cluster,
+                  .node = s.node,
+                  .version = s.version,
+                  .pid = static_cast<uint64_t>(s.pid),
+                  .up_s = s.up_s,
+                  .health = std::string(OverallHealth(notes)),
+                  .members = CountMembers(view),
+                  .views = {.agree = view.views_agree,
+                            .known = view.views_known,
+                            .set_hash = absl::StrFormat("%016x", view.set_hash.low)},
+                  .standing = ToApi(view.standing),
+                  .incarnation = ToApi(view.incarnation),
+                  .boot_id = Hex(view.boot_id.bytes),
+                  .bound = AddressesOf(view.bound),
+                  .advertised = AddressesOf(view.advertised),
+                  .key = KeyInUseOf(s),
+                  .frames = FramesOf(s.stats),
+                  .sync = SyncsOf(s.stats),
+                  .store = ToApi(s.store),
+                  .certificate = NodeCertificateOf(s)};
   for (const HealthNote& note : notes) {
     out.notes.push_back({note.code, std::string(ToString(note.level)), Shorten(note.text)});
   }
   for (const Refusal& refusal : s.refusals) {
-    out.refusals.push_back({UtcMillis(refusal.unix_ms), refusal.code, refusal.peer, Shorten(refusal.message)});
+    out.refusals.push_back(
+        {UtcMillis(refusal.unix_ms), refusal.code, refusal.peer, Shorten(refusal.message)});
   }
   for (const HandlerStats& handler : s.handlers) out.handlers.push_back(ToApi(handler));
   return Respond(api::kGetStatus, ObserverOf(s), out);
@@ -202,8 +276,22 @@ std::string EventsJson(const Observer& observer, const EventRing::Page& page) {
 
 std::string EventJson(const RingEvent& event) { return api::JsonLine(api::ToJson(ToApi(event))); }
 
-std::string EvictJson(const Observer& observer, std::string_view name, const EvictOutcome& outcome) {
-  return Respond(api::kPostEvict, observer, {.name = std::string(name), .refused_by = outcome.refused_by, .unheard = outcome.unheard, .ended_invitations = outcome.ended_invitations, .still_knows = outcome.still_knows, .unwritable = outcome.unwritable, .down = outcome.down, .earlier_release = outcome.earlier_release, .was_issuer = outcome.was_issuer, .has_store_access = outcome.has_store_access, .admitted_hosts = outcome.admitted_hosts, .admitted_hosts_truncated = outcome.admitted_hosts_truncated, .issuers_pending = outcome.issuers_pending});
+std::string EvictJson(const Observer& observer, std::string_view name,
+                      const EvictOutcome& outcome) {
+  return Respond(api::kPostEvict, observer,
+                 {.name = std::string(name),
+                  .refused_by = outcome.refused_by,
+                  .unheard = outcome.unheard,
+                  .ended_invitations = outcome.ended_invitations,
+                  .still_knows = outcome.still_knows,
+                  .unwritable = outcome.unwritable,
+                  .down = outcome.down,
+                  .earlier_release = outcome.earlier_release,
+                  .was_issuer = outcome.was_issuer,
+                  .has_store_access = outcome.has_store_access,
+                  .admitted_hosts = outcome.admitted_hosts,
+                  .admitted_hosts_truncated = outcome.admitted_hosts_truncated,
+                  .issuers_pending = outcome.issuers_pending});
 }
 
 std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags) {
@@ -219,8 +307,8 @@ std::string CertsJson(const DaemonSnapshot& s) {
 std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCertificate>& all) {
   std::vector<api::MemberCertificate> rows;
   for (const MemberCertificate& one : all) {
-    rows.push_back({ToApi(one.certificate, observer.unix_ms), one.member, one.is_self, std::string(ToString(one.state)),
-        UtcSeconds(one.renewal_unix_s), one.ca_key});
+    rows.push_back({ToApi(one.certificate, observer.unix_ms), one.member, one.is_self,
+                    std::string(ToString(one.state)), UtcSeconds(one.renewal_unix_s), one.ca_key});
   }
   return Respond(api::kGetMemberCerts, observer, rows);
 }
@@ -228,7 +316,10 @@ std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCe
 std::string ProblemJson(int http_status, const absl::Status& status, const RealValues& values) {
   std::string code = ErrorCode(status);
   if (code.empty()) code = "INTERNAL";
-  api::Problem out{.status = http_status, .code = code, .title = code, .detail = Shorten(std::string(status.message()))};
+  api::Problem out{.status = http_status,
+                   .code = code,
+                   .title = code,
+                   .detail = Shorten(std::string(status.message()))};
   if (const CodeInfo* info = FindCode(code)) {
     out.title = info->what;
     out.fix = Advise(info->fix, values);

@@ -1,9 +1,9 @@
 #include "cmd/sottod/admin/api_keys_json.h"
 
+#include <optional>
 
 #include "cmd/sottod/text.h"
 #include "gossip/base/coded_error.h"
-#include <optional>
 
 namespace sotto {
 namespace {
@@ -27,10 +27,20 @@ api::Error ErrorOf(const absl::Status& status) {
 }
 
 api::Key ToApi(const KeyRowView& key, const KeyOverview& keys) {
-  api::Key out{.id = ToString(key.id), .state = key.state, .algorithm = TextOrEmpty(key.algorithm), .generation = key.generation,
-      .kek = key.kek, .frames_sealed = key.frames_sealed, .created_at = TimeOrEmpty(key.created_ms),
-      .activated_at = TimeOrEmpty(key.activated_ms), .retire_at = TimeOrEmpty(key.retire_at_ms), .actor = key.actor,
-      .automatic = key.automatic, .held_here = key.held_here, .seals_here = key.seals_here, .known = keys.members.size()};
+  api::Key out{.id = ToString(key.id),
+               .state = key.state,
+               .algorithm = TextOrEmpty(key.algorithm),
+               .generation = key.generation,
+               .kek = key.kek,
+               .frames_sealed = key.frames_sealed,
+               .created_at = TimeOrEmpty(key.created_ms),
+               .activated_at = TimeOrEmpty(key.activated_ms),
+               .retire_at = TimeOrEmpty(key.retire_at_ms),
+               .actor = key.actor,
+               .automatic = key.automatic,
+               .held_here = key.held_here,
+               .seals_here = key.seals_here,
+               .known = keys.members.size()};
   const bool in_use = key.state == "active" || key.state == "prepared";
   for (const KeyHolderView& member : keys.members) {
     // Only the database shows who else uses it.
@@ -40,24 +50,37 @@ api::Key ToApi(const KeyRowView& key, const KeyOverview& keys) {
     if (holds) ++out.held_by;
     if (member.sealing == key.generation) ++out.seals_for;
     if (holds || !in_use) continue;
-    out.missing.push_back({.name = member.name, .state = TextOrEmpty(member.state), .trouble = member.trouble,
-        .heard = member.held || member.held_id});
+    out.missing.push_back({.name = member.name,
+                           .state = TextOrEmpty(member.state),
+                           .trouble = member.trouble,
+                           .heard = member.held || member.held_id});
   }
   return out;
 }
 
 api::KeyHolder ToApi(const KeyHolderView& member) {
-  api::KeyHolder out{.name = member.name, .state = TextOrEmpty(member.state), .living = IsLiving(member), .held = member.held,
-      .sealing = member.sealing, .held_id = TextOrEmpty(member.held_id), .sealing_id = TextOrEmpty(member.sealing_id),
-      .trouble = member.trouble, .seen_s = member.seen_s_ago, .in_store = member.in_store, .answered = member.answered,
-      .key_drops = member.key_drops};
+  api::KeyHolder out{.name = member.name,
+                     .state = TextOrEmpty(member.state),
+                     .living = IsLiving(member),
+                     .held = member.held,
+                     .sealing = member.sealing,
+                     .held_id = TextOrEmpty(member.held_id),
+                     .sealing_id = TextOrEmpty(member.sealing_id),
+                     .trouble = member.trouble,
+                     .seen_s = member.seen_s_ago,
+                     .in_store = member.in_store,
+                     .answered = member.answered,
+                     .key_drops = member.key_drops};
   if (member.answered) out.keks = member.keks;
   return out;
 }
 
 api::KeySecurity SecurityOf(const KeyOverview& keys) {
-  api::KeySecurity out{.exposed = keys.exposed, .has_leaked_keys = keys.has_leaked_keys, .needing = keys.needing,
-      .unconfirmed = keys.unconfirmed, .cannot_confirm = keys.cannot_confirm};
+  api::KeySecurity out{.exposed = keys.exposed,
+                       .has_leaked_keys = keys.has_leaked_keys,
+                       .needing = keys.needing,
+                       .unconfirmed = keys.unconfirmed,
+                       .cannot_confirm = keys.cannot_confirm};
   for (const Unmet& one : keys.unmet) out.unmet.push_back({{one.code, one.message}, one.members});
   return out;
 }
@@ -72,9 +95,16 @@ std::string KeysJson(const Observer& observer, const KeyOverview& keys) {
 
 std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
   api::KeyStatus out{.cluster = keys.cluster,
-      .store = {.url = keys.store_url, .ok = keys.store.ok(), .code = ErrorCode(keys.store), .message = std::string(keys.store.message())},
-      .leader = keys.leader, .next_rotation_at = TimeOrEmpty(keys.next_rotation_ms), .retire_after_s = keys.retire_after_s,
-      .blocked = ErrorOf(keys.blocked), .remark = ErrorOf(keys.remark), .security = SecurityOf(keys)};
+                     .store = {.url = keys.store_url,
+                               .ok = keys.store.ok(),
+                               .code = ErrorCode(keys.store),
+                               .message = std::string(keys.store.message())},
+                     .leader = keys.leader,
+                     .next_rotation_at = TimeOrEmpty(keys.next_rotation_ms),
+                     .retire_after_s = keys.retire_after_s,
+                     .blocked = ErrorOf(keys.blocked),
+                     .remark = ErrorOf(keys.remark),
+                     .security = SecurityOf(keys)};
   for (const KeyRowView& key : keys.keys) {
     const api::KeyName name{key.generation, ToString(key.id)};
     if (key.state == "active") {
@@ -95,15 +125,22 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
 }
 
 std::string KeyPrepareJson(const Observer& observer, const PrepareOutcome& outcome) {
-  return Respond(api::kPostKeyPrepare, observer, {.key = {outcome.generation, ToString(outcome.id)},
-      .active = {outcome.active_generation, ToString(outcome.active_id)}, .kek = outcome.kek, .resumed = outcome.resumed});
+  return Respond(api::kPostKeyPrepare, observer,
+                 {.key = {outcome.generation, ToString(outcome.id)},
+                  .active = {outcome.active_generation, ToString(outcome.active_id)},
+                  .kek = outcome.kek,
+                  .resumed = outcome.resumed});
 }
 
 std::string KeyHistoryJson(const Observer& observer, const std::vector<KeyEvent>& rows) {
   std::vector<api::KeyChange> out;
   for (const KeyEvent& row : rows) {
-    out.push_back({.at = TimeOrEmpty(row.at_ms), .actor = row.actor, .action = row.action, .generation = row.generation,
-        .id = ToString(row.id), .detail = row.detail});
+    out.push_back({.at = TimeOrEmpty(row.at_ms),
+                   .actor = row.actor,
+                   .action = row.action,
+                   .generation = row.generation,
+                   .id = ToString(row.id),
+                   .detail = row.detail});
   }
   return Respond(api::kGetKeyHistory, observer, out);
 }
@@ -111,8 +148,11 @@ std::string KeyHistoryJson(const Observer& observer, const std::vector<KeyEvent>
 std::string KeyVerifyJson(const Observer& observer, const std::vector<KeyCheck>& checks) {
   std::vector<api::KeyCheck> out;
   for (const KeyCheck& check : checks) {
-    out.push_back({.name = check.name, .ok = check.status.ok(), .code = ErrorCode(check.status),
-        .message = std::string(check.status.message()), .repaired = check.repaired});
+    out.push_back({.name = check.name,
+                   .ok = check.status.ok(),
+                   .code = ErrorCode(check.status),
+                   .message = std::string(check.status.message()),
+                   .repaired = check.repaired});
   }
   return Respond(api::kPostKeyVerify, observer, out);
 }

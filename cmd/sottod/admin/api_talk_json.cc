@@ -2,18 +2,26 @@
 
 #include <utility>
 
-#include "cmd/sottod/reach_findings.h"
 #include "cmd/api/json_text.h"
+#include "cmd/sottod/reach_findings.h"
 
 namespace sotto {
 
 std::string QueryReplyJson(const QueryReply& reply) {
-  return api::JsonLine(api::ToJson(api::QueryReply{reply.from, reply.is_ack, api::EncodePayload(reply.payload)}));
+  return api::JsonLine(
+      api::ToJson(api::QueryReply{reply.from, reply.is_ack, api::EncodePayload(reply.payload)}));
 }
 
-std::string QueryEndJson(const Observer& observer, const QueryParams& params, const QuerySummary& outcome) {
-  return Respond(api::kPostQuery, observer, {.name = params.name, .expected = outcome.expected, .acked = outcome.acked,
-      .answered = outcome.answered, .silent = outcome.silent, .timed_out = outcome.timed_out}, outcome.silent.empty());
+std::string QueryEndJson(const Observer& observer, const QueryParams& params,
+                         const QuerySummary& outcome) {
+  return Respond(api::kPostQuery, observer,
+                 {.name = params.name,
+                  .expected = outcome.expected,
+                  .acked = outcome.acked,
+                  .answered = outcome.answered,
+                  .silent = outcome.silent,
+                  .timed_out = outcome.timed_out},
+                 outcome.silent.empty());
 }
 
 std::string PingJson(const Observer& observer, std::string_view member, const PingResult& outcome) {
@@ -35,7 +43,8 @@ std::string ReachJson(const DaemonSnapshot& s, const ReachReport& report) {
   for (const ReachFinding& finding : FindReachFaults(report, s.view->members)) {
     out.findings.push_back({finding.from, finding.to, finding.what, finding.text, finding.fix});
   }
-  return Respond(api::kGetReach, {s.node, s.unix_ms}, out, report.silent.empty() && report.differs.empty());
+  return Respond(api::kGetReach, {s.node, s.unix_ms}, out,
+                 report.silent.empty() && report.differs.empty());
 }
 
 }  // namespace sotto

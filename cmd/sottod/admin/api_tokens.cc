@@ -1,10 +1,9 @@
 #include "cmd/sottod/admin/api_tokens.h"
 
-
 #include "absl/strings/str_cat.h"
+#include "cmd/api/request_parser.h"
 #include "cmd/sottod/text.h"
 #include "store/enroll/token.h"
-#include "cmd/api/request_parser.h"
 
 namespace sotto {
 
@@ -18,7 +17,8 @@ absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request) {
   params.valid_s = request.valid_s.value_or(params.valid_s);
   // The limit of a group token is checked where the token is created.
   if (!is_group && params.valid_s > api::kTokenNumberMax) {
-    return api::BadRequest(absl::StrCat("\"valid_s\" must be an integer from 1 to ", api::kTokenNumberMax));
+    return api::BadRequest(
+        absl::StrCat("\"valid_s\" must be an integer from 1 to ", api::kTokenNumberMax));
   }
   params.ephemeral_s = request.ephemeral_s.value_or(0);
   params.addresses = request.addresses;
@@ -26,23 +26,36 @@ absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request) {
 }
 
 absl::Status CheckTokenId(std::string_view id) {
-  if (id.size() == kTokenIdDigits && id.find_first_not_of("0123456789abcdef") == id.npos) return absl::OkStatus();
+  if (id.size() == kTokenIdDigits && id.find_first_not_of("0123456789abcdef") == id.npos)
+    return absl::OkStatus();
   return api::BadRequest(absl::StrCat("\"id\" must have ", kTokenIdDigits, " hexadecimal digits"));
 }
 
-std::string InviteJson(const Observer& observer, const InviteParams& params, std::string_view token) {
-  api::Invitation out{.token = std::string(token), .uses = params.uses, .valid_s = params.valid_s, .name = params.name,
-      .group = params.group, .ephemeral_s = params.ephemeral_s};
-  if (const absl::StatusOr<InviteToken> parsed = ParseToken(token); parsed.ok()) out.id = TokenIdOf(*parsed);
+std::string InviteJson(const Observer& observer, const InviteParams& params,
+                       std::string_view token) {
+  api::Invitation out{.token = std::string(token),
+                      .uses = params.uses,
+                      .valid_s = params.valid_s,
+                      .name = params.name,
+                      .group = params.group,
+                      .ephemeral_s = params.ephemeral_s};
+  if (const absl::StatusOr<InviteToken> parsed = ParseToken(token); parsed.ok())
+    out.id = TokenIdOf(*parsed);
   return Respond(api::kPostInvite, observer, out);
 }
 
 std::string TokensJson(const Observer& observer, const std::vector<TokenInfo>& tokens) {
   std::vector<api::Token> rows;
   for (const TokenInfo& token : tokens) {
-    rows.push_back({.id = token.id, .state = token.state, .group = token.group, .name = token.name, .hosts = token.hosts,
-        .address = token.address, .created_by = token.group.empty() ? observer.node : token.created_by,
-        .created = UtcSeconds(token.created_unix_s), .expires = UtcSeconds(token.expires_unix_s)});
+    rows.push_back({.id = token.id,
+                    .state = token.state,
+                    .group = token.group,
+                    .name = token.name,
+                    .hosts = token.hosts,
+                    .address = token.address,
+                    .created_by = token.group.empty() ? observer.node : token.created_by,
+                    .created = UtcSeconds(token.created_unix_s),
+                    .expires = UtcSeconds(token.expires_unix_s)});
     if (token.uses != 0) rows.back().uses = token.uses;
     if (token.ephemeral_s != 0) rows.back().ephemeral_s = token.ephemeral_s;
   }

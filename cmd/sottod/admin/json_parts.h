@@ -24,10 +24,10 @@ double Seconds(Duration duration);
 
 api::Envelope EnvelopeOf(const Observer& observer, bool complete);
 
-
 // The JSON text of a response.
 template <typename R>
-std::string Respond(const R& route, const Observer& observer, const typename R::Data& data, bool complete = true) {
+std::string Respond(const R& route, const Observer& observer, const typename R::Data& data,
+                    bool complete = true) {
   return api::WriteResponse(route, EnvelopeOf(observer, complete), &data);
 }
 

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/health.h"
-#include "gossip/base/escape.h"
 #include "cmd/sottod/admin/metrics.h"
+#include "gossip/base/escape.h"
 
 namespace sotto {
 namespace {
@@ -27,7 +27,8 @@ HttpResponse AnswerChecks(const DaemonSnapshot& snapshot, const std::vector<Heal
     shown.push_back(json::object{
         {"check", ValidUtf8(check.name)}, {"ok", check.ok}, {"reason", ValidUtf8(check.reason)}});
   }
-  const json::object body{{"ok", ok}, {"node", ValidUtf8(snapshot.node)}, {"checks", std::move(shown)}};
+  const json::object body{
+      {"ok", ok}, {"node", ValidUtf8(snapshot.node)}, {"checks", std::move(shown)}};
   return {ok ? 200 : 503, "application/json", json::serialize(body) + "\n", ""};
 }
 

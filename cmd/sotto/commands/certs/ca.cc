@@ -54,20 +54,20 @@ struct RecoveryFile {
 
 std::string Short(const std::string& fingerprint) { return fingerprint.substr(0, 8); }
 
-std::string NewestOf(const json::value& data) {
-  const json::array& cas = ArrayOf(Member(data, "cas"));
-  return cas.empty() ? "" : TextOf(Member(cas.front(), "fingerprint"));
+std::string NewestOf(const api::CaStatus& data) {
+  const std::vector<api::TrustedCa>& cas = data.cas;
+  return cas.empty() ? "" : cas.front().fingerprint;
 }
 
-std::vector<std::string> HostsAt(const json::value& data, std::string_view step) {
+std::vector<std::string> HostsAt(const api::CaStatus& data, std::string_view step) {
   std::vector<std::string> names;
-  for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
-    if (TextOf(Member(host, "step")) == step) names.push_back(TextOf(Member(host, "name")));
+  for (const api::CaHost& host : data.hosts) {
+    if (host.step == step) names.push_back(host.name);
   }
   return names;
 }
 
-std::string StepText(const json::value& host) {
+std::string StepText(const api::CaHost& host) {
   static constexpr std::pair<std::string_view, const char*> kTexts[] = {
       {"renewing", "waiting for a new certificate"},
       {"storing", "has not confirmed the change yet"},
@@ -76,11 +76,11 @@ std::string StepText(const json::value& host) {
       {"down", "down"},
       {"locked_out", "down, locked out"},
       {"must_rejoin", "must rejoin with a token"}};
-  const std::string step = TextOf(Member(host, "step"));
+  const std::string& step = host.step;
   for (const auto& [name, text] : kTexts) {
     if (name == step) return text;
   }
-  const std::string ca = TextOf(Member(host, "ca"));
+  const std::string& ca = host.ca;
   return ca.empty() ? "has a certificate of an intermediate CA"
                     : "has a certificate of CA " + Short(ca);
 }
@@ -93,38 +93,37 @@ absl::StatusOr<ApiClient> ClientOf(const Context& context) {
 
 // ---- status -------------------------------------------------------------------------------------
 
-void PrintStatus(const json::value& data, std::ostream& out) {
-  const std::string phase = TextOf(Member(data, "phase"));
-  for (const json::value& ca : ArrayOf(Member(data, "cas"))) {
-    const std::string fingerprint = TextOf(Member(ca, "fingerprint"));
+void PrintStatus(const api::CaStatus& data, std::ostream& out) {
+  const std::string& phase = data.phase;
+  for (const api::TrustedCa& ca : data.cas) {
+    const std::string& fingerprint = ca.fingerprint;
     const bool is_newest = fingerprint == NewestOf(data);
-    out << "CA " << Short(fingerprint) << "  expires "
-        << TextOf(Member(ca, "not_after")).substr(0, 10) << (is_newest ? "  current" : "  old")
-        << (is_newest && TrueOf(Member(data, "has_key")) ? ", this host has its key" : "") << '\n';
+    out << "CA " << Short(fingerprint) << "  expires " << ca.not_after.substr(0, 10)
+        << (is_newest ? "  current" : "  old")
+        << (is_newest && data.has_key ? ", this host has its key" : "") << '\n';
   }
   out << (phase == "stable"      ? "No rotation is in progress.\n"
           : phase == "rejoining" ? "The CA was replaced after a compromise.\n"
                                  : "A rotation is in progress.\n");
   size_t width = 0;
-  for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
-    width = std::max(width, TextOf(Member(host, "name")).size());
+  for (const api::CaHost& host : data.hosts) {
+    width = std::max(width, host.name.size());
   }
-  for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
-    std::string name = TextOf(Member(host, "name"));
+  for (const api::CaHost& host : data.hosts) {
+    std::string name = host.name;
     name.resize(width, ' ');
     out << "  " << name << "  " << StepText(host) << '\n';
   }
-  const std::string problem = TextOf(Member(data, "problem"));
+  const std::string& problem = data.problem;
   if (!problem.empty()) out << "This host cannot continue: " << problem << '\n';
 }
 
 int RunStatus(Context& context) {
   const auto client = ClientOf(context);
   if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Get("/v1/ca");
+  const auto envelope = client->Call(api::kGetCa);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintOne(context, *envelope,
-                  [&](std::ostream& out) { PrintStatus(Member(*envelope, "data"), out); });
+  return PrintOne(context, *envelope, [&](std::ostream& out) { PrintStatus(envelope->data, out); });
 }
 
 // ---- the recovery file --------------------------------------------------------------------------
@@ -138,14 +137,15 @@ std::string RecoveryDirectory(const Context& context) {
 }
 
 // Never overwrites a file: the old recovery file is needed until the rotation has finished.
-absl::StatusOr<RecoveryFile> WriteRecovery(const Context& context, const json::value& answer,
+absl::StatusOr<RecoveryFile> WriteRecovery(const Context& context,
+                                           const api::Response<api::CaRecovery>& answer,
                                            const std::string& cluster, const std::string& path) {
-  RecoveryFile file{path, TextOf(Member(Member(answer, "data"), "fingerprint"))};
+  RecoveryFile file{path, answer.data.fingerprint};
   if (path.empty()) {
     file.path =
         RecoveryDirectory(context) + "/" + cluster + "-" + Short(file.fingerprint) + ".recovery";
   }
-  std::string text = TextOf(Member(Member(answer, "data"), "recovery"));
+  std::string text = answer.data.recovery;
   const absl::Cleanup wipe = [&text] { WipeText(&text); };
   const absl::Status written = AtomicCreate(file.path, text, 0600);
   if (written.ok()) return file;
@@ -158,9 +158,9 @@ absl::StatusOr<RecoveryFile> WriteRecovery(const Context& context, const json::v
 
 absl::StatusOr<RecoveryFile> ExportRecovery(const Context& context, const ApiClient& client,
                                             const std::string& path) {
-  SOTTO_ASSIGN_OR_RETURN(const json::value status, client.Get("/v1/ca"));
-  SOTTO_ASSIGN_OR_RETURN(const json::value answer, client.Post("/v1/ca/recovery", json::object()));
-  return WriteRecovery(context, answer, TextOf(Member(Member(status, "data"), "cluster")), path);
+  SOTTO_ASSIGN_OR_RETURN(const auto status, client.Call(api::kGetCa));
+  SOTTO_ASSIGN_OR_RETURN(const auto answer, client.Call(api::kPostCaRecovery));
+  return WriteRecovery(context, answer, status.data.cluster, path);
 }
 
 std::string RecoveryLine(const std::string& path) {
@@ -183,10 +183,10 @@ int RunExport(Context& context, const CaFlags& flags) {
 // Starts a replacement, or joins the one that is in progress.
 absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
                                    const CaFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(const json::value status, client.Get("/v1/ca"));
-  const json::value& data = Member(status, "data");
-  const std::string phase = TextOf(Member(data, "phase"));
-  json::object order{{"lock_out", json::array(flags.lock_out.begin(), flags.lock_out.end())}};
+  SOTTO_ASSIGN_OR_RETURN(const auto status, client.Call(api::kGetCa));
+  const api::CaStatus& data = status.data;
+  const std::string& phase = data.phase;
+  api::RotateCaRequest order{.lock_out = flags.lock_out};
   if (flags.compromised && phase == "rejoining" && !flags.restart) {
     return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
                                "this host has already replaced the CA, and hosts are rejoining"),
@@ -195,17 +195,15 @@ absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
   const bool is_open = phase == "rotating" || phase == "retiring";
   if (flags.compromised ? phase == "resetting" : is_open && !flags.restart) {
     context.Note("Continuing the rotation that is in progress.");
-    SOTTO_RETURN_IF_ERROR(client.Post("/v1/ca/rotate", order).status());
+    SOTTO_RETURN_IF_ERROR(client.Call(api::kPostCaRotate, order).status());
     return RecoveryFile();
   }
-  SOTTO_ASSIGN_OR_RETURN(
-      const json::value prepared,
-      client.Post("/v1/ca/prepare", json::object{{"compromised", flags.compromised}}));
-  SOTTO_ASSIGN_OR_RETURN(
-      const RecoveryFile file,
-      WriteRecovery(context, prepared, TextOf(Member(data, "cluster")), flags.recovery));
-  order["fingerprint"] = file.fingerprint;
-  const absl::Status started = client.Post("/v1/ca/rotate", order).status();
+  SOTTO_ASSIGN_OR_RETURN(const auto prepared,
+                         client.Call(api::kPostCaPrepare, {.compromised = flags.compromised}));
+  SOTTO_ASSIGN_OR_RETURN(const RecoveryFile file,
+                         WriteRecovery(context, prepared, data.cluster, flags.recovery));
+  order.fingerprint = file.fingerprint;
+  const absl::Status started = client.Call(api::kPostCaRotate, order).status();
   if (started.ok()) {
     context.Note("Created CA " + Short(file.fingerprint) + " and its recovery file " + file.path);
     return file;
@@ -217,36 +215,36 @@ absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
 }
 
 // Whether only the operator can bring the rotation further.
-bool IsStuck(const json::value& data) {
-  if (!TextOf(Member(data, "problem")).empty() || !HostsAt(data, "earlier_release").empty()) {
+bool IsStuck(const api::CaStatus& data) {
+  if (!data.problem.empty() || !HostsAt(data, "earlier_release").empty()) {
     return true;
   }
-  if (TextOf(Member(data, "phase")) == "resetting") return false;
+  if (data.phase == "resetting") return false;
   return !HostsAt(data, "down").empty() && HostsAt(data, "renewing").empty() &&
          HostsAt(data, "storing").empty() && HostsAt(data, "needs_key").empty();
 }
 
-bool IsFinished(const json::value& data) {
-  const std::string phase = TextOf(Member(data, "phase"));
+bool IsFinished(const api::CaStatus& data) {
+  const std::string& phase = data.phase;
   return phase == "stable" || phase == "rejoining";
 }
 
 // The status once the rotation has finished or is stuck, or at the timeout.
-absl::StatusOr<json::value> Follow(Context& context, const ApiClient& client) {
+absl::StatusOr<api::Response<api::CaStatus>> Follow(Context& context, const ApiClient& client) {
   const auto deadline = Clock::now() + std::chrono::duration<double>(context.TimeoutOr(kWaitS));
   Clock::time_point moving = Clock::now();
   std::map<std::string, std::string> shown;
   while (true) {
-    absl::StatusOr<json::value> envelope = client.Get("/v1/ca");
+    auto envelope = client.Call(api::kGetCa);
     if (!envelope.ok()) {
       return WithLine(envelope.status(), "state",
                       "the daemon continues the rotation when it runs; see sotto ca status");
     }
-    const json::value& data = Member(*envelope, "data");
-    const std::string phase = TextOf(Member(data, "phase"));
-    for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
-      const std::string name = TextOf(Member(host, "name")), text = StepText(host);
-      const bool is_brief = TextOf(Member(host, "step")) == "storing";
+    const api::CaStatus& data = envelope->data;
+    const std::string& phase = data.phase;
+    for (const api::CaHost& host : data.hosts) {
+      const std::string name = host.name, text = StepText(host);
+      const bool is_brief = host.step == "storing";
       if (phase == "resetting" || phase == "rejoining" || is_brief) continue;
       if (std::exchange(shown[name], text) != text) context.Note(name + ": " + text);
     }
@@ -258,14 +256,14 @@ absl::StatusOr<json::value> Follow(Context& context, const ApiClient& client) {
   }
 }
 
-Complaint Unfinished(const json::value& data) {
+Complaint Unfinished(const api::CaStatus& data) {
   std::vector<std::string> waits;
-  for (const json::value& host : ArrayOf(Member(data, "hosts"))) {
-    const std::string step = TextOf(Member(host, "step"));
+  for (const api::CaHost& host : data.hosts) {
+    const std::string& step = host.step;
     if (step == "done" || step == "locked_out") continue;
-    waits.push_back(TextOf(Member(host, "name")) + " (" + StepText(host) + ")");
+    waits.push_back(host.name + " (" + StepText(host) + ")");
   }
-  const std::string problem = TextOf(Member(data, "problem"));
+  const std::string& problem = data.problem;
   Complaint complaint{kExitPartial, problem.empty() ? "CA_ROTATION_PENDING" : "CA_ROTATION_FAILED",
                       "the CA rotation has not finished"};
   complaint.Add("why", !problem.empty() ? problem
@@ -279,21 +277,21 @@ Complaint Unfinished(const json::value& data) {
                             RepeatFlag("--yes-lock-out", down));
   }
   if (down.size() < waits.size()) complaint.Add("do", "run sotto doctor on the live hosts above");
-  if (!TrueOf(Member(data, "has_key"))) {
+  if (!data.has_key) {
     complaint.Add("do", "if the new CA's key is lost, on an issuer: sotto ca rotate --restart");
   }
   return complaint;
 }
 
-void PrintAfterCompromise(const json::value& data, std::ostream& out) {
+void PrintAfterCompromise(const api::CaStatus& data, std::ostream& out) {
   out << "This host has a new CA and a new cluster key. It rejects the old ones and all tokens.\n";
   const std::vector<std::string> hosts = HostsAt(data, "must_rejoin");
-  if (TrueOf(Member(data, "shared_store"))) {
+  if (data.shared_store) {
     out << "The thief can read the new cluster key in the shared database. Change the database "
            "password,\nblock the stolen host there, and then run: sotto keys rotate --now "
            "--yes-lock-out NAME\n";
   }
-  if (TrueOf(Member(data, "kek"))) out << "The thief has the KEK. Replace it: sotto kek --help\n";
+  if (data.kek) out << "The thief has the KEK. Replace it: sotto kek --help\n";
   if (hosts.empty()) return;
   out << "These hosts still trust the old CA: " << JoinWords(hosts) << ".\n"
       << "  For each host that you trust: sotto invite NAME here, and there: sotto join TOKEN "
@@ -301,10 +299,11 @@ void PrintAfterCompromise(const json::value& data, std::ostream& out) {
       << "  For a stolen host: sotto evict NAME\n";
 }
 
-int PrintFinished(Context& context, json::value envelope, const CaFlags& flags,
+int PrintFinished(Context& context, api::Response<api::CaStatus> envelope, const CaFlags& flags,
                   const RecoveryFile& file) {
-  json::value& data = envelope.as_object()["data"];
-  data.as_object()["recovery"] = file.path.empty() ? json::value() : json::value(file.path);
+  const api::CaStatus& data = envelope.data;
+  envelope.json.at("data").as_object()["recovery"] =
+      file.path.empty() ? json::value() : json::value(file.path);
   return PrintOne(context, envelope, [&](std::ostream& out) {
     if (flags.compromised) {
       PrintAfterCompromise(data, out);
@@ -337,11 +336,10 @@ int RunRotate(Context& context, const CaFlags& flags) {
   }
   absl::StatusOr<RecoveryFile> file = Begin(context, *client, flags);
   if (!file.ok()) return context.Fail(file.status());
-  const absl::StatusOr<json::value> envelope = Follow(context, *client);
+  const auto envelope = Follow(context, *client);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const json::value& data = Member(*envelope, "data");
-  if (!file->path.empty() && file->fingerprint != NewestOf(data) &&
-      TextOf(Member(data, "phase")) != "resetting") {
+  const api::CaStatus& data = envelope->data;
+  if (!file->path.empty() && file->fingerprint != NewestOf(data) && data.phase != "resetting") {
     context.Note("Another rotation has won, so " + file->path + " is obsolete and was removed.");
     unlink(file->path.c_str());
     file->path.clear();

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs_look.h"
 #include "cmd/sotto/commands/certs/certs_view.h"
@@ -35,13 +36,7 @@ namespace {
 namespace json = boost::json;
 
 std::string HexOf(const Hash256& hash) {
-  constexpr char kHex[] = "0123456789abcdef";
-  std::string out;
-  for (const uint8_t byte : hash.bytes) {
-    out += kHex[byte >> 4];
-    out += kHex[byte & 15];
-  }
-  return out;
+  return absl::BytesToHexString(std::string(hash.bytes.begin(), hash.bytes.end()));
 }
 
 // One certificate of a file.
@@ -149,20 +144,22 @@ absl::StatusOr<std::vector<std::string>> FilesOf(const CertsPlaces& places) {
 int RunMembers(Context& context) {
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Get("/v1/certs/members");
+  const auto envelope = client->Call(api::kGetMemberCerts);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintList(context, *envelope, MemberCertificatesView(Member(*envelope, "data")));
+  return PrintList(context, envelope->json, MemberCertificatesView(envelope->data));
 }
 
 int RunList(Context& context, const CertsFlags& flags) {
-  ListView view = CertificatesView();
+  std::vector<CertificateRow> shown;
+  ListView view = CertificatesView(shown);
   view.empty = "No certificates found";
   if (flags.running) {
     const auto client = context.Client();
     if (!client.ok()) return context.Fail(client.status());
-    const auto envelope = client->Get("/v1/certs");
+    const auto envelope = client->Call(api::kGetCerts);
     if (!envelope.ok()) return context.Fail(envelope.status());
-    return PrintList(context, *envelope, view);
+    for (const api::Certificate& certificate : envelope->data) shown.push_back({certificate});
+    return PrintList(context, envelope->json, view);
   }
   const auto places = PlacesOf(context, flags);
   if (!places.ok()) return context.Fail(places.status());
@@ -183,6 +180,7 @@ int RunList(Context& context, const CertsFlags& flags) {
         one.certificate != nullptr
             ? CertificateJson(one)
             : json::object{{"file", one.file}, {"use", "unreadable"}, {"state", "unreadable"}});
+    shown.push_back({api::FromJson<api::Certificate>(rows.back()), one.file, one.revoked_unix_s});
   }
   json::object envelope = LocalEnvelope("sotto.cert_files/1", std::move(rows));
   envelope["complete"] = complete;
@@ -214,7 +212,7 @@ void PrintCertificate(std::ostream& out, const json::object& one) {
     label.resize(14, ' ');
     const bool is_time = key == "valid_s";
     if (is_time) label.replace(2, 7, "valid  ");
-    out << label << Escape(is_time ? HumanDuration(NumberOf(value).value_or(0)) : PlainOf(value))
+    out << label << Escape(is_time ? HumanDuration(value.to_number<double>()) : PlainOf(value))
         << '\n';
   }
 }

@@ -175,19 +175,18 @@ int RunIssue(Context& context, const CertsFlags& flags) {
     }
     issued.push_back(*std::move(one));
   }
-  const std::string day = TextOf(Member(issued.front(), "not_after")).substr(0, 10);
-  const json::value envelope = LocalEnvelope("sotto.issued/1", std::move(issued));
+  const std::string day = PlainOf(issued.front().at("not_after")).substr(0, 10);
+  const json::value envelope = LocalEnvelope("sotto.issued/1", issued);
   ListView view;
   for (const char* key : {"subject", "certificate", "key", "not_after"}) {
-    view.fields.push_back(
-        {.name = key, .text = [key](const json::value& row) { return TextOf(Member(row, key)); }});
+    view.fields.push_back({.name = key, .text = JsonCells(issued, key)});
   }
   if (context.format() != Format::kTable && context.format() != Format::kWide) {
     return PrintList(context, envelope, view);
   }
-  for (const json::value& row : ArrayOf(Member(envelope, "data"))) {
-    context.out() << Escape(TextOf(Member(row, "subject")) + "  " +
-                            TextOf(Member(row, "certificate")) + " and .key, until " + day)
+  for (const json::value& row : issued) {
+    context.out() << Escape(PlainOf(row.at("subject")) + "  " + PlainOf(row.at("certificate")) +
+                            " and .key, until " + day)
                   << '\n';
   }
   if (flags.renew) {

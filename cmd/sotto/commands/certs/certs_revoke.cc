@@ -66,29 +66,31 @@ absl::Status AddFile(const std::string& path, const Authority& authority, const 
 }
 
 // The certificates that members use now. An issuer may have renewed them without leaving a copy in
-// this directory. Null: this host has no daemon of this cluster that answers.
-json::value CertificatesInUse(const Context& context, const Authority& authority) {
+// this directory. Empty: this host has no daemon of this cluster that answers.
+std::vector<api::MemberCertificate> CertificatesInUse(const Context& context,
+                                                      const Authority& authority) {
   const absl::StatusOr<Config> config = LoadSettings(context);
   const bool is_member = config.ok() && config->node.cluster == authority.cluster;
-  if (!is_member && context.flags().target.empty()) return nullptr;
+  if (!is_member && context.flags().target.empty()) return {};
   const auto client = context.Client();
-  const auto answer = client.ok() ? client->Get("/v1/certs/members") : client.status();
-  return answer.ok() ? Member(*answer, "data") : nullptr;
+  const auto answer = client.ok() ? client->Call(api::kGetMemberCerts) : client.status();
+  if (!answer.ok()) return {};
+  return answer->data;
 }
 
 // Adds the certificate that member `name` uses. False: that is unknown, or of another CA.
-bool AddInUse(const std::string& name, const json::value& in_use, const Authority& authority,
-              std::vector<Revoked>* revoked) {
+bool AddInUse(const std::string& name, const std::vector<api::MemberCertificate>& in_use,
+              const Authority& authority, std::vector<Revoked>* revoked) {
   const std::string subject = ToUri({authority.cluster, CertificateRole::kNode, name});
   // With several CAs, the daemon appends the start of the signer's fingerprint.
   const std::string signer = authority.certificate->SubjectText();
   const std::string mark =
       absl::BytesToHexString(AuthorityName(*authority.certificate).substr(0, 4));
-  for (const json::value& row : ArrayOf(in_use)) {
-    if (TextOf(Member(row, "subject")) != subject) continue;
-    const std::string issuer = TextOf(Member(row, "issuer"));
+  for (const api::MemberCertificate& row : in_use) {
+    if (row.subject != subject) continue;
+    const std::string& issuer = row.issuer;
     if (issuer != signer && issuer != signer + " " + mark) return false;
-    const std::string serial = TextOf(Member(row, "serial"));
+    const std::string& serial = row.serial;
     const auto is_same = [&](const Revoked& one) { return one.serial == serial; };
     if (std::none_of(revoked->begin(), revoked->end(), is_same))
       revoked->push_back({subject, serial});
@@ -171,7 +173,8 @@ int RunRevoke(Context& context, const CertsFlags& flags) {
   if (!trust.ok()) return context.Fail(trust.status());
   std::vector<Revoked> revoked;
   std::vector<std::string> unchecked;
-  const json::value in_use = flags.names.empty() ? nullptr : CertificatesInUse(context, authority);
+  std::vector<api::MemberCertificate> in_use;
+  if (!flags.names.empty()) in_use = CertificatesInUse(context, authority);
   for (const std::string& word : flags.names) {
     const absl::Status found = Resolve(word, flags, authority, **trust, &revoked);
     const bool is_in_use = AddInUse(word, in_use, authority, &revoked);

@@ -1,103 +1,93 @@
 #include "cmd/sotto/commands/certs/certs_view.h"
 
 #include <cstdint>
-#include <ctime>
 #include <string>
 
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 #include "crypto/pki/validity.h"
 
 namespace sotto::cli {
 namespace {
 
-namespace json = boost::json;
+std::optional<int64_t> RevokedAt(const CertificateRow& row) { return row.revoked_unix_s; }
+std::optional<int64_t> RevokedAt(const api::MemberCertificate&) { return std::nullopt; }
 
-// Of a time as the API writes it; 0 for another text.
-int64_t UnixOf(const std::string& utc) {
-  std::tm parts{};
-  return strptime(utc.c_str(), "%Y-%m-%dT%H:%M:%S", &parts) != nullptr ? timegm(&parts) : 0;
+// People see only the day of a time.
+Field DayField(const char* name, const RowText& time) {
+  return {
+      .name = name, .text = [time](size_t row) { return time(row).substr(0, 10); }, .raw = time};
 }
 
-Field Plain(const char* name, const char* key, bool wide = false) {
-  return {.name = name,
-          .text = [key](const json::value& row) { return PlainOf(Member(row, key)); },
-          .wide = wide};
+std::string ValidText(const api::Certificate& row, std::optional<int64_t> revoked_unix_s) {
+  if (revoked_unix_s) return "revoked " + FormatDay(*revoked_unix_s);
+  if (row.use == "unreadable") return {};
+  const auto left = static_cast<double>(row.valid_s);
+  return left > 0 ? HumanDuration(left) : "expired " + HumanDuration(-left) + " ago";
 }
 
-// A time: its day for people.
-Field Day(const char* name, const char* key) {
-  return {.name = name,
-          .text = [key](const json::value& row) { return TextOf(Member(row, key)).substr(0, 10); },
-          .raw = [key](const json::value& row) { return TextOf(Member(row, key)); }};
+std::string ValidRaw(const api::Certificate& row, std::optional<int64_t> revoked_unix_s) {
+  if (revoked_unix_s) return "0";
+  return row.use == "unreadable" ? "" : std::to_string(row.valid_s);
 }
 
-std::string ValidText(const json::value& row) {
-  const std::string revoked = TextOf(Member(row, "revoked_at"));
-  if (!revoked.empty()) return "revoked " + revoked.substr(0, 10);
-  const auto left = NumberOf(Member(row, "valid_s"));
-  if (!left) return {};
-  return *left > 0 ? HumanDuration(*left) : "expired " + HumanDuration(-*left) + " ago";
+std::string ValidColor(const api::Certificate& row, std::optional<int64_t> revoked_unix_s) {
+  if (row.valid_s <= 0 || revoked_unix_s) return "red";
+  const int64_t begin = ParseUtc(row.not_before).value_or(0) / 1000;
+  const int64_t end = ParseUtc(row.not_after).value_or(0) / 1000;
+  return EndsSoon(begin, end, end - row.valid_s) ? "yellow" : "";
 }
 
-std::string ValidRaw(const json::value& row) {
-  const bool revoked = !TextOf(Member(row, "revoked_at")).empty();
-  return revoked ? "0" : PlainOf(Member(row, "valid_s"));
+template <typename Row>
+Field ValidField(const std::vector<Row>& rows) {
+  const auto cells = [&rows](auto text) {
+    return Cells(rows, [text](const Row& row) { return text(row, RevokedAt(row)); });
+  };
+  return {.name = "VALID",
+          .text = cells(ValidText),
+          .raw = cells(ValidRaw),
+          .color = cells(ValidColor)};
 }
 
-std::string ValidColor(const json::value& row) {
-  const auto left = static_cast<int64_t>(NumberOf(Member(row, "valid_s")).value_or(0));
-  if (left <= 0 || !TextOf(Member(row, "revoked_at")).empty()) return "red";
-  const int64_t begin = UnixOf(TextOf(Member(row, "not_before")));
-  const int64_t end = UnixOf(TextOf(Member(row, "not_after")));
-  return EndsSoon(begin, end, end - left) ? "yellow" : "";
-}
-
-Field Valid() { return {.name = "VALID", .text = ValidText, .raw = ValidRaw, .color = ValidColor}; }
-
-std::string IssuersLine(const json::value& rows) {
+std::string IssuersLine(const std::vector<api::MemberCertificate>& rows) {
   std::string names;
-  for (const json::value& row : ArrayOf(rows)) {
-    if (TextOf(Member(row, "ca_key")) != "yes") continue;
-    const std::string state = TextOf(Member(row, "state"));
-    names += (names.empty() ? "" : ", ") + TextOf(Member(row, "member"));
-    if (state != "alive") names += " (" + state + ")";
+  for (const api::MemberCertificate& row : rows) {
+    if (row.ca_key != "yes") continue;
+    names += (names.empty() ? "" : ", ") + row.member;
+    if (row.state != "alive") names += " (" + row.state + ")";
   }
   return names.empty() ? "Issuers: none known." : "Issuers (members with the CA key): " + names;
 }
 
 }  // namespace
 
-ListView CertificatesView() {
+ListView CertificatesView(const std::vector<CertificateRow>& rows) {
   ListView view;
-  view.fields = {Plain("USE", "use"),
-                 Plain("SUBJECT", "subject"),
-                 Valid(),
-                 Day("UNTIL", "not_after"),
-                 Plain("KEY", "key"),
-                 Plain("FILE", "file"),
-                 Plain("SERIAL", "serial", true),
-                 Plain("SHA256", "sha256", true)};
+  view.fields = {{"USE", Cells(rows, &api::Certificate::use)},
+                 {"SUBJECT", Cells(rows, &api::Certificate::subject)},
+                 ValidField(rows),
+                 DayField("UNTIL", Cells(rows, &api::Certificate::not_after)),
+                 {"KEY", Cells(rows, &api::Certificate::key)},
+                 {"FILE", Cells(rows, &CertificateRow::file)},
+                 {.name = "SERIAL", .text = Cells(rows, &api::Certificate::serial), .wide = true},
+                 {.name = "SHA256", .text = Cells(rows, &api::Certificate::sha256), .wide = true}};
   return view;
 }
 
-ListView MemberCertificatesView(const json::value& rows) {
-  ListView view;
-  Field node = Plain("NODE", "member");
-  node.raw = node.text;
-  node.text = [](const json::value& row) {
-    return TextOf(Member(row, "member")) + (TrueOf(Member(row, "self")) ? "*" : "");
+ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows) {
+  const auto marked_name = [](const api::MemberCertificate& row) {
+    return row.member + (row.self ? "*" : "");
   };
-  view.fields = {node,
-                 Plain("STATE", "state"),
-                 Valid(),
-                 Day("UNTIL", "not_after"),
-                 Day("RENEWAL", "renewal"),
-                 Plain("ISSUER", "issuer"),
-                 Plain("KEY", "key", true),
-                 Plain("SERIAL", "serial", true),
-                 Plain("SHA256", "sha256", true),
-                 Plain("CA-KEY", "ca_key")};
+  ListView view;
+  view.fields = {{"NODE", Cells(rows, marked_name), Cells(rows, &api::MemberCertificate::member)},
+                 {"STATE", Cells(rows, &api::MemberCertificate::state)},
+                 ValidField(rows),
+                 DayField("UNTIL", Cells(rows, &api::Certificate::not_after)),
+                 DayField("RENEWAL", Cells(rows, &api::MemberCertificate::renewal)),
+                 {"ISSUER", Cells(rows, &api::Certificate::issuer)},
+                 {.name = "KEY", .text = Cells(rows, &api::Certificate::key), .wide = true},
+                 {.name = "SERIAL", .text = Cells(rows, &api::Certificate::serial), .wide = true},
+                 {.name = "SHA256", .text = Cells(rows, &api::Certificate::sha256), .wide = true},
+                 {"CA-KEY", Cells(rows, &api::MemberCertificate::ca_key)}};
   view.footer = {IssuersLine(rows), "An issuer renews each certificate from its RENEWAL date on."};
   return view;
 }

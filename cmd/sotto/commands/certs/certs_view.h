@@ -6,10 +6,17 @@
 
 namespace sotto::cli {
 
+struct CertificateRow : api::Certificate {
+  std::string file;  // empty for a certificate that a daemon reported
+  std::optional<int64_t> revoked_unix_s;
+};
+
+// A view refers to its rows, which must outlive it.
+
 // Of files, or of what a daemon uses.
-ListView CertificatesView();
+ListView CertificatesView(const std::vector<CertificateRow>& rows);
 // Of the members: who has which, and until when.
-ListView MemberCertificatesView(const boost::json::value& rows);
+ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows);
 
 }  // namespace sotto::cli
 

@@ -1,14 +1,13 @@
 // sotto issuer: gives a member the CA key.
 #include "store/certificates/issuer.h"
 
-#include <boost/json/object.hpp>
 #include <istream>
 #include <memory>
 #include <string>
 #include <string_view>
 
-#include "cmd/config/check_config.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -119,10 +118,11 @@ absl::Status Install(Context& context, const Config& config, const IssuerFlags& 
   return InstallAuthority(config.node.state_dir, authority.pem.pair);
 }
 
-absl::StatusOr<boost::json::value> PostIssuer(Context& context, const std::string& name) {
+absl::StatusOr<api::Response<api::IssuerAdded>> PostIssuer(Context& context,
+                                                           const std::string& name) {
   SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
   if (context.flags().timeout_s <= 0) client.set_timeout_s(kTransferTimeoutS);
-  return client.Post("/v1/issuers", boost::json::object{{"name", name}});
+  return client.Call(api::kPostIssuer, {.name = name});
 }
 
 int RunAddThisNode(Context& context, const IssuerFlags& flags) {
@@ -132,7 +132,7 @@ int RunAddThisNode(Context& context, const IssuerFlags& flags) {
   if (!status.ok()) return context.Fail(status);
   // This only saves a few seconds: the daemon also finds the key without being asked.
   ApiClient(config->admin.socket, 5)
-      .Post("/v1/issuers", boost::json::object{{"name", config->node.name}})
+      .Call(api::kPostIssuer, {.name = config->node.name})
       .status()
       .IgnoreError();
   const std::string folder = AuthorityFolderIn(config->node.state_dir);
@@ -153,15 +153,14 @@ int RunAddMember(Context& context, const IssuerFlags& flags) {
   }
   const auto envelope = PostIssuer(context, flags.name);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  if (TrueOf(Member(*envelope, "complete"))) {
+  if (envelope->complete) {
     return PrintDone(context, *envelope,
                      flags.name +
                          " is an issuer: it has the CA key, renews certificates and can "
                          "invite hosts.");
   }
   PrintDone(context, *envelope,
-            flags.name + " does not have the CA key yet. " +
-                TextOf(Member(Member(*envelope, "data"), "waiting_for")) + ".");
+            flags.name + " does not have the CA key yet. " + envelope->data.waiting_for + ".");
   context.Note(
       "The request is recorded, and the daemons will finish it. Check with `sotto certs`.");
   return kExitPartial;

@@ -131,11 +131,11 @@ absl::StatusOr<Thresholds> ParseThresholds(const CheckFlags& flags) {
 // ---- what the node says -------------------------------------------------------------------------
 
 // The age of the key that the cluster seals with, where the store tells.
-std::optional<int64_t> KeyAgeOf(const json::value& keys) {
-  const std::optional<int64_t> now = ParseUtc(TextOf(Member(keys, "as_of")));
-  for (const json::value& key : ArrayOf(Member(keys, "data"))) {
-    if (TextOf(Member(key, "state")) != "active") continue;
-    const std::optional<int64_t> since = ParseUtc(TextOf(Member(key, "activated_at")));
+std::optional<int64_t> KeyAgeOf(const api::Response<std::vector<api::Key>>& keys) {
+  const std::optional<int64_t> now = ParseUtc(keys.as_of);
+  for (const api::Key& key : keys.data) {
+    if (key.state != "active") continue;
+    const std::optional<int64_t> since = ParseUtc(key.activated_at);
     if (now.has_value() && since.has_value()) return std::max<int64_t>(*now - *since, 0) / 1000;
   }
   return std::nullopt;
@@ -200,11 +200,11 @@ class Report {
 };
 
 // The node's own judgement. What --cert-within decides is left to it.
-void AddNotes(const json::value& status, const Thresholds& thresholds, Report* report) {
-  for (const json::value& note : ArrayOf(Member(status, "notes"))) {
-    const std::string level = TextOf(Member(note, "level"));
-    const std::string code = TextOf(Member(note, "code"));
-    const std::string text = TextOf(Member(note, "text"));
+void AddNotes(const api::Status& status, const Thresholds& thresholds, Report* report) {
+  for (const api::Note& note : status.notes) {
+    const std::string& level = note.level;
+    const std::string& code = note.code;
+    const std::string& text = note.text;
     const bool is_decided = thresholds.certificate.warning.has_value() &&
                             code == "CERT_EXPIRES_SOON" &&
                             text.starts_with("the node's certificate ");
@@ -214,15 +214,14 @@ void AddNotes(const json::value& status, const Thresholds& thresholds, Report* r
   }
 }
 
-int Judge(Context& context, const json::value& status, const std::optional<int64_t>& key_age,
+int Judge(Context& context, const api::Status& status, const std::optional<int64_t>& key_age,
           const Thresholds& thresholds) {
   Report report;
   AddNotes(status, thresholds, &report);
-  const json::value& members = Member(status, "members");
-  const auto count = [&](const char* state) {
-    return static_cast<int64_t>(CountOf(Member(members, state)));
-  };
-  const int64_t alive = count("alive"), suspect = count("suspect"), dead = count("dead");
+  const api::MemberCounts& members = status.members;
+  const auto alive = static_cast<int64_t>(members.alive);
+  const auto suspect = static_cast<int64_t>(members.suspect);
+  const auto dead = static_cast<int64_t>(members.dead);
   std::string summary = absl::StrCat(alive, " alive");
   if (suspect > 0) absl::StrAppend(&summary, ", ", suspect, " suspect");
   if (dead > 0) absl::StrAppend(&summary, ", ", dead, " dead");
@@ -236,8 +235,8 @@ int Judge(Context& context, const json::value& status, const std::optional<int64
   report.AddValue("key_age_s", key_age, thresholds.key_age, "the age of the cluster key",
                   [&](int64_t limit) { return "the cluster key is older than " + text(limit); });
   std::optional<int64_t> certificate;
-  if (const auto valid = NumberOf(Member(Member(status, "certificate"), "valid_s"))) {
-    certificate = static_cast<int64_t>(std::floor(*valid));
+  if (status.certificate) {
+    certificate = status.certificate->valid_s;
     absl::StrAppend(&summary, ", certificate ", *certificate > 0 ? text(*certificate) : "expired");
   }
   report.AddValue(
@@ -263,15 +262,15 @@ int RunCheck(Context& context, const CheckFlags& flags) {
   auto client = context.Client();
   if (!client.ok()) return FailCheck(context, ComplaintOf(client.status()));
   const auto deadline = Clock::now() + std::chrono::duration<double>(client->timeout_s());
-  const auto status = client->Get("/v1/status");
+  const auto status = client->Call(api::kGetStatus);
   if (!status.ok()) {
     // A daemon that does not run is a fault; whatever else keeps its answer back may be none.
     const Complaint complaint = ComplaintOf(status.status());
     return TellFailure(context, complaint.code == "DAEMON_UNREACHABLE" ? kCritical : kUnknown,
                        complaint);
   }
-  const json::value& data = Member(*status, "data");
-  if (TextOf(Member(data, "health")).empty()) {
+  const api::Status& data = status->data;
+  if (data.health.empty()) {
     return FailCheck(context,
                      ComplaintOf(CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
                                             "sottod's status response has no \"health\" field")));
@@ -281,7 +280,7 @@ int RunCheck(Context& context, const CheckFlags& flags) {
   const std::chrono::duration<double> left = deadline - Clock::now();
   if (left.count() > 0) {
     client->set_timeout_s(left.count());
-    const auto keys = client->Get("/v1/keys");
+    const auto keys = client->Call(api::kGetKeys);
     if (keys.ok()) key_age = KeyAgeOf(*keys);
   }
   return Judge(context, data, key_age, *thresholds);

@@ -1,5 +1,4 @@
 // sotto dashboard: the cluster's page (cmd/web) in this machine's browser, for as long as it runs.
-#include <boost/json/object.hpp>
 #include <cstdlib>
 #include <memory>
 #include <ostream>
@@ -36,7 +35,7 @@ int Show(Context& context, const DashboardFlags& flags) {
   }
   for (std::string& socket : sockets) {
     if (socket.starts_with("unix:")) socket.erase(0, 5);
-    const auto answer = ApiClient(socket, context.TimeoutOr(5)).Get("/v1/version");
+    const auto answer = ApiClient(socket, context.TimeoutOr(5)).Call(api::kGetVersion);
     if (!answer.ok()) return context.Fail(answer.status());
   }
   Interrupt interrupt;

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "cmd/config/config.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/config.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/redact.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -37,20 +37,17 @@ namespace json = boost::json;
 // Of one file; of a log the end.
 constexpr size_t kFileBytesMax = size_t{4} << 20;
 
-struct Answer {
-  const char* file;
-  const char* path;
-};
-constexpr Answer kAnswers[] = {
-    {"status.json", "/v1/status"},
-    {"members.json", "/v1/members?all=1"},
-    {"events.json", "/v1/events?limit=10000"},
-    {"reach.json", "/v1/reach?timeout_s=3"},
-    {"keys.json", "/v1/keys/status?ask=1"},
-    {"key-history.json", "/v1/keys/history?limit=200"},
-    {"certificates.json", "/v1/certs"},
-    {"members-certificates.json", "/v1/certs/members"},
-};
+// The name of each file in the bundle, and the request that fills it.
+std::vector<std::pair<const char*, std::string>> BundleRequests() {
+  return {{"status.json", api::TargetOf(api::kGetStatus)},
+          {"members.json", api::TargetOf(api::kGetMembers, {.all = true})},
+          {"events.json", api::TargetOf(api::kGetEvents, {.limit = 10'000})},
+          {"reach.json", api::TargetOf(api::kGetReach, {.timeout_s = 3})},
+          {"keys.json", api::TargetOf(api::kGetKeyStatus, {.ask = true})},
+          {"key-history.json", api::TargetOf(api::kGetKeyHistory, {.limit = 200})},
+          {"certificates.json", api::TargetOf(api::kGetCerts)},
+          {"members-certificates.json", api::TargetOf(api::kGetMemberCerts)}};
+}
 
 // A folder of this user's that is gone with this.
 class Folder {
@@ -151,36 +148,34 @@ void DropPayloads(json::value* events) {
   if (data == nullptr || !data->is_array()) return;
   for (json::value& event : data->get_array()) {
     if (!event.is_object() || !event.get_object().contains("payload_base64")) continue;
-    const size_t bytes = PayloadOf(event).size();
+    const size_t bytes = api::DecodePayload(api::FromJson<api::Payload>(event)).size();
     event.get_object().erase("payload");
     event.get_object().erase("payload_base64");
     event.get_object()["payload_bytes"] = bytes;
   }
 }
 
-std::string SummaryText(const json::value& status, const json::array& files) {
+std::string SummaryText(const api::Response<api::Status>& status, const json::array& files) {
   utsname system{};
   uname(&system);
-  const json::value& data = Member(status, "data");
+  const api::Status& data = status.data;
   std::string text = "sotto " + BuildVersion() + " on " + system.sysname + " " + system.release +
-                     "\n" + TextOf(Member(data, "cluster")) + ", seen from " +
-                     TextOf(Member(data, "node")) + ": " + TextOf(Member(data, "health")) + "\n\n";
-  for (const auto& [state, count] : ObjectOf(Member(data, "members"))) {
-    if (CountOf(count) > 0)
-      text += std::to_string(CountOf(count)) + " " + std::string(state) + "\n";
+                     "\n" + data.cluster + ", seen from " + data.node + ": " + data.health + "\n\n";
+  const json::value counts = api::ToJson(data.members);
+  for (const auto& [state, count] : counts.get_object()) {
+    if (count.get_uint64() > 0) text += PlainOf(count) + " " + std::string(state) + "\n";
   }
-  for (const json::value& note : ArrayOf(Member(data, "notes"))) {
-    text += TextOf(Member(note, "level")) + " " + TextOf(Member(note, "code")) + ": " +
-            TextOf(Member(note, "text")) + "\n";
+  for (const api::Note& note : data.notes) {
+    text += note.level + " " + note.code + ": " + note.text + "\n";
   }
   text += "\nFiles:\n";
-  for (const json::value& file : files) text += "  " + TextOf(Member(file, "file")) + "\n";
+  for (const json::value& file : files) text += "  " + PlainOf(file.at("file")) + "\n";
   return text;
 }
 
 // The name of the archive's only directory: "sotto-bundle-NODE-DATE".
-std::string BundleName(const json::value& status) {
-  std::string node = TextOf(Member(status, "observer"));
+std::string BundleName(const api::Response<api::Status>& status) {
+  std::string node = status.observer;
   std::replace_if(
       node.begin(), node.end(),
       [](unsigned char c) { return !absl::ascii_isalnum(c) && c != '.' && c != '-'; }, '_');
@@ -210,13 +205,13 @@ int Collect(Context& context, std::string out) {
                                    "cannot create a temporary directory in /tmp"));
   }
   Bundle bundle(folder.path() + "/files");
-  json::value status;
-  for (const Answer& answer : kAnswers) {
-    auto got = client->Get(answer.path);
+  api::Response<api::Status> status;
+  for (const auto& [file, target] : BundleRequests()) {
+    auto got = client->Get(target);
     if (got.ok()) DropPayloads(&*got);
     // A node that does not answer is what one wants to know, too.
-    bundle.Add(answer.file, got.ok() ? JsonPretty(*got) : std::string(got.status().message()));
-    if (got.ok() && status.is_null()) status = *got;
+    bundle.Add(file, got.ok() ? JsonPretty(*got) : std::string(got.status().message()));
+    if (got.ok() && status.json.is_null()) status = api::ReadResponse(api::kGetStatus, *got);
   }
   const ConfigResult loaded = LoadConfigured(context);
   bundle.Add("configuration.txt", ConfigText(loaded));

@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -116,18 +117,17 @@ class Doctor {
   }
 
   Finding LookAtDaemon() {
-    const auto status = client_.Get("/v1/status");
+    const auto status = client_.Call(api::kGetStatus);
     if (!status.ok()) return FailureOf(status.status());
-    const json::value& data = Member(*status, "data");
-    const uint64_t alive = CountOf(Member(Member(data, "members"), "alive"));
+    const auto& data = status->data;
+    const uint64_t alive = data.members.alive;
     std::vector<std::string> dead;
-    if (const auto members = client_.Get("/v1/members"); members.ok()) {
-      for (const json::value& member : ArrayOf(Member(*members, "data"))) {
-        if (TextOf(Member(member, "state")) == "dead")
-          dead.push_back(TextOf(Member(member, "name")));
+    if (const auto members = client_.Call(api::kGetMembers); members.ok()) {
+      for (const api::Member& member : members->data) {
+        if (member.state == "dead") dead.push_back(member.name);
       }
     }
-    const std::string health = TextOf(Member(data, "health"));
+    const std::string& health = data.health;
     Finding finding{Level::kOk, health + ", " + Plural(alive, "member") + " alive", {}};
     if (!dead.empty()) {
       finding = {Level::kWarning,
@@ -135,43 +135,41 @@ class Doctor {
                  "Check the host of each dead member. For details: sotto members show " +
                      ShellQuote(dead.front())};
     }
-    for (const json::value& note : ArrayOf(Member(data, "notes"))) {
-      const std::string level = TextOf(Member(note, "level"));
+    for (const api::Note& note : data.notes) {
+      const std::string& level = note.level;
       if (level == "note") continue;
-      return {level == "red" ? Level::kFailure : Level::kWarning,
-              TextOf(Member(note, "code")) + ": " + TextOf(Member(note, "text")),
-              "sotto explain " + TextOf(Member(note, "code"))};
+      return {level == "red" ? Level::kFailure : Level::kWarning, note.code + ": " + note.text,
+              "sotto explain " + note.code};
     }
     return finding;
   }
 
   // UDP and TCP, each way between any two.
   Finding LookAtPorts() {
-    const auto reach = client_.Get("/v1/reach?timeout_s=3");
+    const auto reach = client_.Call(api::kGetReach, {.timeout_s = 3});
     if (!reach.ok()) return FailureOf(reach.status());
-    const json::value& data = Member(*reach, "data");
-    const json::array& findings = ArrayOf(Member(data, "findings"));
+    const auto& data = reach->data;
+    const auto& findings = data.findings;
     if (findings.empty()) {
-      const size_t count = ArrayOf(Member(data, "members")).size();
+      const size_t count = data.members.size();
       if (count <= 1) return {Level::kOk, "this node is the only live member", {}};
       return LookAtTcp("all " + std::to_string(count) + " members can reach each other");
     }
     const std::string more =
         findings.size() > 1 ? " (and " + std::to_string(findings.size() - 1) + " more)" : "";
-    return {Level::kFailure, TextOf(Member(findings[0], "text")) + more,
-            TextOf(Member(findings[0], "fix"))};
+    return {Level::kFailure, findings[0].text + more, findings[0].fix};
   }
 
   // Probes use TCP only when UDP fails, so /v1/reach does not show a blocked TCP port.
   Finding LookAtTcp(const std::string& reach_text) {
-    const auto members = client_.Get("/v1/members");
+    const auto members = client_.Call(api::kGetMembers);
     if (!members.ok()) return FailureOf(members.status());
-    json::value self;
-    std::vector<json::value> others;
-    for (const json::value& member : ArrayOf(Member(*members, "data"))) {
-      if (TrueOf(Member(member, "self"))) {
+    api::Member self;
+    std::vector<api::Member> others;
+    for (const api::Member& member : members->data) {
+      if (member.self) {
         self = member;
-      } else if (TextOf(Member(member, "state")) == "alive") {
+      } else if (member.state == "alive") {
         others.push_back(member);
       }
     }
@@ -179,50 +177,50 @@ class Doctor {
     others.resize(std::min(others.size(), kTcpPingsMax));
     bool is_inbound_tested = false;
     for (size_t i = 0; i < std::min(others.size(), kReversePingsMax) && !is_inbound_tested; ++i) {
-      const TcpPing inbound = PingTcp(others[i], "&reverse=1");
+      const TcpPing inbound = PingTcp(others[i], /*reverse=*/true);
       if (inbound == TcpPing::kBlocked) return TcpBlocked(others[i], self);
       is_inbound_tested = inbound == TcpPing::kAnswered;
     }
-    for (const json::value& other : others) {
-      if (PingTcp(other, "") == TcpPing::kBlocked) return TcpBlocked(self, other);
+    for (const api::Member& other : others) {
+      if (PingTcp(other, /*reverse=*/false) == TcpPing::kBlocked) return TcpBlocked(self, other);
     }
     if (is_inbound_tested) return {Level::kOk, reach_text, {}};
     return {Level::kOk, reach_text + "; inbound TCP to this node was not tested",
-            "On another member, run: sotto ping " + ShellQuote(TextOf(Member(self, "name")))};
+            "On another member, run: sotto ping " + ShellQuote(self.name)};
   }
 
-  TcpPing PingTcp(const json::value& member, const std::string& parameters) {
-    const auto ping = client_.Get("/v1/ping/" + PathSegment(TextOf(Member(member, "name"))) +
-                                  "?timeout_s=3" + parameters);
+  TcpPing PingTcp(const api::Member& member, bool reverse) {
+    const auto ping =
+        client_.Call(api::kGetPing, {.name = member.name, .timeout_s = 3, .reverse = reverse});
     if (!ping.ok()) return TcpPing::kUnknown;
-    const json::value& data = Member(*ping, "data");
-    if (NumberOf(Member(data, "tcp_s"))) return TcpPing::kAnswered;
-    return NumberOf(Member(data, "udp_s")) ? TcpPing::kBlocked : TcpPing::kUnknown;
+    const auto& data = ping->data;
+    if (data.tcp_s) return TcpPing::kAnswered;
+    return data.udp_s ? TcpPing::kBlocked : TcpPing::kUnknown;
   }
 
-  static Finding TcpBlocked(const json::value& from, const json::value& to) {
-    const std::string name = TextOf(Member(to, "name"));
-    const json::array& addresses = ArrayOf(Member(to, "addresses"));
-    const std::string address = addresses.empty() ? name : TextOf(addresses[0]);
+  static Finding TcpBlocked(const api::Member& from, const api::Member& to) {
+    const std::string& name = to.name;
+    const api::Strings& addresses = to.addresses;
+    const std::string address = addresses.empty() ? name : addresses[0];
     return {Level::kFailure,
-            TextOf(Member(from, "name")) + " -> " + name + ": UDP reaches " + address +
+            from.name + " -> " + name + ": UDP reaches " + address +
                 ", but TCP gets no reply. Joins, syncs and key transfers need TCP",
             "Allow new inbound TCP connections to " + address + " in the firewall of " + name};
   }
 
   // As this kernel knows the way to each: nothing is sent.
   Finding LookAtMtu() {
-    const auto members = client_.Get("/v1/members");
+    const auto members = client_.Call(api::kGetMembers);
     if (!members.ok()) return FailureOf(members.status());
     int least = 65'536;
     std::string where;
-    for (const json::value& member : ArrayOf(Member(*members, "data"))) {
-      if (TrueOf(Member(member, "self")) || TextOf(Member(member, "state")) == "dead") continue;
-      for (const json::value& address : ArrayOf(Member(member, "addresses"))) {
-        const int mtu = MtuTo(TextOf(address));
+    for (const api::Member& member : members->data) {
+      if (member.self || member.state == "dead") continue;
+      for (const std::string& address : member.addresses) {
+        const int mtu = MtuTo(address);
         if (mtu == 0 || mtu >= least) continue;
         least = mtu;
-        where = TextOf(Member(member, "name"));
+        where = member.name;
       }
     }
     if (where.empty())
@@ -257,20 +255,16 @@ class Doctor {
   }
 
   Finding LookAtKey() {
-    const auto keys = client_.Get("/v1/keys/status?ask=1");
+    const auto keys = client_.Call(api::kGetKeyStatus, {.ask = true});
     if (!keys.ok()) return FailureOf(keys.status());
-    const json::value& data = Member(*keys, "data");
+    const auto& data = keys->data;
     std::vector<std::string> behind;
-    for (const json::value& member : ArrayOf(Member(data, "members"))) {
-      const bool is_behind =
-          TrueOf(Member(member, "living")) &&
-          TextOf(Member(member, "sealing_id")) != TextOf(Member(Member(data, "active"), "id"));
-      if (is_behind) behind.push_back(TextOf(Member(member, "name")));
+    for (const api::KeyHolder& member : data.members) {
+      const bool is_behind = member.living && member.sealing_id != data.active.id;
+      if (is_behind) behind.push_back(member.name);
     }
     if (behind.empty()) {
-      return {Level::kOk,
-              "all live members encrypt with key " + TextOf(Member(Member(data, "active"), "id")),
-              {}};
+      return {Level::kOk, "all live members encrypt with key " + data.active.id, {}};
     }
     return {Level::kWarning,
             JoinWords(behind) + ": not using the active cluster key, or did not report a key",
@@ -278,15 +272,15 @@ class Doctor {
   }
 
   Finding LookAtCertificates() {
-    const auto certificates = client_.Get("/v1/certs/members");
+    const auto certificates = client_.Call(api::kGetMemberCerts);
     if (!certificates.ok()) return FailureOf(certificates.status());
     double least = 1e18;
     std::string whose;
-    for (const json::value& one : ArrayOf(Member(*certificates, "data"))) {
-      const auto left = NumberOf(Member(one, "valid_s"));
-      if (!left || *left >= least) continue;
-      least = *left;
-      whose = TextOf(Member(one, "member"));
+    for (const api::MemberCertificate& one : certificates->data) {
+      const auto left = static_cast<double>(one.valid_s);
+      if (left >= least) continue;
+      least = left;
+      whose = one.member;
     }
     if (whose.empty()) return {Level::kSkipped, "no member certificate is known", {}};
     const std::string text = least > 0 ? "the next certificate to expire is that of " + whose +
@@ -297,19 +291,16 @@ class Doctor {
   }
 
   Finding LookAtDatabase() {
-    const auto status = client_.Get("/v1/status");
+    const auto status = client_.Call(api::kGetStatus);
     if (!status.ok()) return FailureOf(status.status());
-    const json::value& store = Member(Member(*status, "data"), "store");
-    const std::string url = TextOf(Member(store, "url"));
-    if (TrueOf(Member(store, "ok"))) {
-      return {Level::kOk,
-              url + ", read in " +
-                  HumanDuration(NumberOf(Member(store, "read_ms")).value_or(0) / 1'000),
-              {}};
+    const api::StoreStatus& store = status->data.store;
+    const std::string& url = store.url;
+    if (store.ok) {
+      return {
+          Level::kOk, url + ", read in " + HumanDuration(store.read_ms.value_or(0) / 1'000), {}};
     }
-    const std::string code = TextOf(Member(store, "code"));
-    return {Level::kFailure, code + ": " + TextOf(Member(store, "message")),
-            "sotto explain " + code};
+    const std::string& code = store.code;
+    return {Level::kFailure, code + ": " + store.message, "sotto explain " + code};
   }
 
   static Finding LookAtClock() {
@@ -380,19 +371,15 @@ int Examine(Context& context, const std::string& only) {
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
   ListView view;
   for (const char* key : {"level", "check", "text"}) {
-    std::string title = key;
-    for (char& c : title) c = static_cast<char>(c - 32);
-    view.fields.push_back({.name = title, .text = [key](const json::value& row) {
-                             return PlainOf(Member(row, key));
-                           }});
+    view.fields.push_back({.name = absl::AsciiStrToUpper(key), .text = JsonCells(rows, key)});
   }
-  view.notes = [](const json::value& row) {
-    const std::string fix = TextOf(Member(row, "fix"));
+  view.notes = [&rows](size_t row) {
+    const std::string fix = PlainOf(rows[row].at("fix"));
     return fix.empty() ? std::vector<std::string>() : std::vector<std::string>{"do  " + fix};
   };
   view.footer = {Plural(rows.size(), "check") + ": " + Plural(failures, "failure") + ", " +
                  Plural(warnings, "warning") + ", " + HumanDuration(took.count())};
-  const int printed = PrintList(context, LocalEnvelope("sotto.doctor/1", std::move(rows)), view);
+  const int printed = PrintList(context, LocalEnvelope("sotto.doctor/1", rows), view);
   return printed == kExitOk && failures > 0 ? kExitFailed : printed;
 }
 

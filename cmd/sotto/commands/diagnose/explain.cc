@@ -33,17 +33,16 @@ int ListCodes(Context& context, const std::string& columns) {
   ListView view;
   view.columns = columns;
   const auto add = [&](const char* name, const char* key, bool wide) {
-    view.fields.push_back(
-        {.name = name,
-         .text = [key](const json::value& row) { return TextOf(Member(row, key)); },
-         .wide = wide,
-         .cut = std::string_view(key) != "code"});
+    view.fields.push_back({.name = name,
+                           .text = JsonCells(rows, key),
+                           .wide = wide,
+                           .cut = std::string_view(key) != "code"});
   };
   add("CODE", "code", false);
   add("WHAT", "what", false);
   add("WHY", "why", true);
   add("DO", "fix", true);
-  return PrintList(context, LocalEnvelope("sotto.codes/1", std::move(rows)), view);
+  return PrintList(context, LocalEnvelope("sotto.codes/1", rows), view);
 }
 
 int ExplainEvents(Context& context) {
@@ -52,13 +51,9 @@ int ExplainEvents(Context& context) {
     rows.push_back({{"event", word.word}, {"meaning", word.meaning}});
   }
   ListView view;
-  view.fields.push_back({.name = "EVENT", .text = [](const json::value& row) {
-                           return TextOf(Member(row, "event"));
-                         }});
-  view.fields.push_back({.name = "MEANING", .text = [](const json::value& row) {
-                           return TextOf(Member(row, "meaning"));
-                         }});
-  return PrintList(context, LocalEnvelope("sotto.event_words/1", std::move(rows)), view);
+  view.fields.push_back({.name = "EVENT", .text = JsonCells(rows, "event")});
+  view.fields.push_back({.name = "MEANING", .text = JsonCells(rows, "meaning")});
+  return PrintList(context, LocalEnvelope("sotto.event_words/1", rows), view);
 }
 
 // `text` broken at spaces, each line after the first indented like it.

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_format.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
@@ -21,8 +22,8 @@
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/output/width.h"
-#include "cmd/terminal.h"
 #include "cmd/sotto/verb.h"
+#include "cmd/terminal.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
@@ -41,15 +42,17 @@ struct TopFlags {
 
 // What one frame is made of.
 struct Look {
-  json::value status, members, events;
+  api::Response<api::Status> status;
+  api::Response<std::vector<api::Member>> members;
+  api::Response<std::vector<api::Event>> events;
   Clock::time_point at;
 };
 
 absl::StatusOr<Look> TakeLook(const ApiClient& client) {
   Look look;
-  SOTTO_ASSIGN_OR_RETURN(look.status, client.Get("/v1/status"));
-  SOTTO_ASSIGN_OR_RETURN(look.members, client.Get("/v1/members"));
-  SOTTO_ASSIGN_OR_RETURN(look.events, client.Get("/v1/events?limit=" + std::to_string(kEventsMax)));
+  SOTTO_ASSIGN_OR_RETURN(look.status, client.Call(api::kGetStatus));
+  SOTTO_ASSIGN_OR_RETURN(look.members, client.Call(api::kGetMembers));
+  SOTTO_ASSIGN_OR_RETURN(look.events, client.Call(api::kGetEvents, {.limit = kEventsMax}));
   look.at = Clock::now();
   return look;
 }
@@ -60,74 +63,58 @@ std::string BytesText(double bytes) {
   return absl::StrFormat("%.1f MB", bytes / 1e6);
 }
 
-uint64_t DropsOf(const json::value& frames) {
+uint64_t DropsOf(const api::FrameCounts& frames) {
   uint64_t sum = 0;
-  for (const auto& [reason, count] : ObjectOf(Member(frames, "dropped"))) sum += CountOf(count);
+  for (const auto& [reason, count] : frames.dropped) sum += count;
   return sum;
 }
 
 // Since the look before; without one, since the start.
 std::string TrafficText(const Look& look, const std::optional<Look>& before) {
-  const json::value& now = Member(Member(look.status, "data"), "frames");
+  const api::FrameCounts& now = look.status.data.frames;
   if (!before) {
-    return "messages " + HumanCount(CountOf(Member(now, "received"))) + " in, " +
-           HumanCount(CountOf(Member(now, "sent"))) + " out, " + HumanCount(DropsOf(now)) +
-           " dropped since sottod started";
+    return "messages " + HumanCount(now.received) + " in, " + HumanCount(now.sent) + " out, " +
+           HumanCount(DropsOf(now)) + " dropped since sottod started";
   }
-  const json::value& then = Member(Member(before->status, "data"), "frames");
+  const api::FrameCounts& then = before->status.data.frames;
   const double seconds =
       std::max(std::chrono::duration<double>(look.at - before->at).count(), 0.001);
-  const auto rate = [&](const char* key) {
-    const uint64_t a = CountOf(Member(then, key)), b = CountOf(Member(now, key));
+  const auto rate = [&](uint64_t api::FrameCounts::*counter) {
+    const uint64_t a = then.*counter, b = now.*counter;
     return b < a ? 0.0 : static_cast<double>(b - a) / seconds;
   };
   const uint64_t dropped_then = DropsOf(then), dropped_now = DropsOf(now);
   const uint64_t dropped = dropped_now < dropped_then ? 0 : dropped_now - dropped_then;
   return absl::StrFormat("messages %.0f/s in, %.0f/s out, %d dropped   bytes %s/s in, %s/s out",
-                         rate("received"), rate("sent"), dropped, BytesText(rate("bytes_received")),
-                         BytesText(rate("bytes_sent")));
-}
-
-std::string Upper(std::string text) {
-  for (char& c : text) {
-    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-  }
-  return text;
+                         rate(&api::FrameCounts::received), rate(&api::FrameCounts::sent), dropped,
+                         BytesText(rate(&api::FrameCounts::bytes_received)),
+                         BytesText(rate(&api::FrameCounts::bytes_sent)));
 }
 
 std::vector<std::string> HeadLines(const Look& look, const std::optional<Look>& before,
                                    int columns) {
-  const json::value& data = Member(look.status, "data");
-  const json::value& members = Member(data, "members");
-  const json::value& standing = Member(data, "standing");
-  const json::value& views = Member(data, "views");
-  const json::value& key = Member(data, "key");
-  const std::string time = TextOf(Member(look.status, "as_of"));
-  std::string head = TextOf(Member(data, "cluster")) + ", seen from " +
-                     TextOf(Member(look.status, "observer")) + " at " +
+  const api::Status& data = look.status.data;
+
+  const api::Standing& standing = data.standing;
+  const api::Views& views = data.views;
+  const api::KeyInUse& key = data.key;
+  const std::string& time = look.status.as_of;
+  std::string head = data.cluster + ", seen from " + look.status.observer + " at " +
                      (time.size() > 19 ? time.substr(11, 8) : time) + " UTC";
   // The health stands at the right, and is the last to be cut.
   const size_t at = columns > 10 ? std::min<size_t>(static_cast<size_t>(columns) - 10, 60) : 60;
   head.resize(std::max(head.size() + 3, at), ' ');
-  std::vector<std::string> lines = {head + Upper(TextOf(Member(data, "health")))};
-  std::string counts;
-  for (const char* state : {"alive", "suspect", "dead", "left"}) {
-    counts += (counts.empty() ? "" : ", ") + std::to_string(CountOf(Member(members, state))) + " " +
-              state;
-  }
-  lines.push_back(counts + "   views agree " + std::to_string(CountOf(Member(views, "agree"))) +
-                  " of " + std::to_string(CountOf(Member(views, "known"))) + "   slowdown " +
-                  std::to_string(CountOf(Member(standing, "health_score"))) +
-                  " of 8   send queue " +
-                  std::to_string(CountOf(Member(standing, "broadcasts_queued"))));
-  lines.push_back("key " + TextOf(Member(key, "id")) + " " + TextOf(Member(key, "algorithm")) +
-                  " generation " + std::to_string(CountOf(Member(key, "generation"))) + "   up " +
-                  HumanDuration(NumberOf(Member(data, "up_s")).value_or(0)));
+  std::vector<std::string> lines = {head + absl::AsciiStrToUpper(data.health)};
+  lines.push_back(CountsText(data.members) + "   views agree " + std::to_string(views.agree) +
+                  " of " + std::to_string(views.known) + "   slowdown " +
+                  std::to_string(standing.health_score) + " of 8   send queue " +
+                  std::to_string(standing.broadcasts_queued));
+  lines.push_back("key " + key.id + " " + key.algorithm + " generation " +
+                  std::to_string(key.generation) + "   up " + HumanDuration(data.up_s));
   lines.push_back(TrafficText(look, before));
-  const json::array& notes = ArrayOf(Member(data, "notes"));
+  const auto& notes = data.notes;
   for (size_t i = 0; i < notes.size() && i < kNotesMax; ++i) {
-    lines.push_back(TextOf(Member(notes[i], "level")) + " " + TextOf(Member(notes[i], "code")) +
-                    ": " + TextOf(Member(notes[i], "text")));
+    lines.push_back(notes[i].level + " " + notes[i].code + ": " + notes[i].text);
   }
   if (notes.size() > kNotesMax) {
     lines.push_back("… and " + Plural(notes.size() - kNotesMax, "note") + " more: sotto status");
@@ -135,39 +122,34 @@ std::vector<std::string> HeadLines(const Look& look, const std::optional<Look>& 
   return lines;
 }
 
-std::string SecondsCell(const json::value& value) {
-  const auto seconds = NumberOf(value);
-  return seconds ? HumanDuration(*seconds) : "";
-}
-
 // Those in trouble first: on a screen that is too short they are what must be seen.
-std::vector<std::string> MemberLines(const json::value& envelope, int columns, bool color) {
+std::vector<std::string> MemberLines(const api::Response<std::vector<api::Member>>& envelope,
+                                     int columns, bool color) {
   Table table(
       {{"NODE"}, {"STATE"}, {"SINCE", true}, {"RTT", true}, {"ADDRESS"}, {"TAGS", false, true}});
-  std::vector<const json::value*> rows;
-  for (const json::value& row : ArrayOf(Member(envelope, "data"))) rows.push_back(&row);
-  const auto rank = [](const json::value* row) {
-    const std::string state = TextOf(Member(*row, "state"));
+  std::vector<const api::Member*> rows;
+  for (const api::Member& row : envelope.data) rows.push_back(&row);
+  const auto rank = [](const api::Member* row) {
+    const std::string& state = row->state;
     return state == "suspect" ? 0 : state == "dead" ? 1 : state == "alive" ? 2 : 3;
   };
   std::stable_sort(rows.begin(), rows.end(),
-                   [&](const json::value* a, const json::value* b) { return rank(a) < rank(b); });
-  for (const json::value* row : rows) {
-    const std::string state = TextOf(Member(*row, "state"));
-    const json::array& addresses = ArrayOf(Member(*row, "addresses"));
+                   [&](const api::Member* a, const api::Member* b) { return rank(a) < rank(b); });
+  for (const api::Member* row : rows) {
+    const std::string& state = row->state;
+    const api::Strings& addresses = row->addresses;
     std::string shown = state;
-    if (const auto dies = NumberOf(Member(*row, "dies_in_s"))) {
+    if (const auto dies = row->dies_in_s) {
       shown += ", dead in " + HumanDuration(*dies);
     }
-    table.Add(
-        {{Escape(TextOf(Member(*row, "name"))) + (TrueOf(Member(*row, "self")) ? "*" : ""), ""},
-         {shown, state == "suspect" ? "yellow"
-                 : state == "dead"  ? "red"
-                                    : ""},
-         {SecondsCell(Member(*row, "since_s")), ""},
-         {SecondsCell(Member(*row, "rtt_s")), ""},
-         {addresses.empty() ? "" : Escape(TextOf(addresses[0])), ""},
-         {Escape(TagsText(Member(*row, "tags"))), ""}});
+    table.Add({{Escape(row->name) + (row->self ? "*" : ""), ""},
+               {shown, state == "suspect" ? "yellow"
+                       : state == "dead"  ? "red"
+                                          : ""},
+               {SecondsText(row->since_s), ""},
+               {SecondsText(row->rtt_s), ""},
+               {addresses.empty() ? "" : Escape(addresses[0]), ""},
+               {Escape(TagsText(row->tags)), ""}});
   }
   return table.Lines(true, columns, color);
 }
@@ -182,7 +164,7 @@ std::vector<std::string> FrameOf(const Look& look, const std::optional<Look>& be
   for (const std::string& line : HeadLines(look, before, columns)) frame.push_back(cut(line));
   frame.emplace_back();
   std::vector<std::string> events;
-  for (const json::value& event : ArrayOf(Member(look.events, "data"))) {
+  for (const api::Event& event : look.events.data) {
     events.push_back(cut(EventLine(event)));
   }
   const std::vector<std::string> members = MemberLines(look.members, columns, color);
@@ -203,7 +185,7 @@ std::vector<std::string> FrameOf(const Look& look, const std::optional<Look>& be
 
 int PrintOnce(Context& context, const Look& look) {
   if (context.format() == Format::kJson || context.format() == Format::kJsonl) {
-    const json::object both{{"status", look.status}, {"members", look.members}};
+    const json::object both{{"status", look.status.json}, {"members", look.members.json}};
     const json::object envelope = LocalEnvelope("sotto.top/1", both);
     context.out() << (context.format() == Format::kJson ? JsonPretty(envelope) : JsonLine(envelope))
                   << '\n';

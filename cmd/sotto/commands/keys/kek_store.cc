@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "cmd/sotto/commands/keys/kek_holders.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/store_target.h"
@@ -84,38 +85,26 @@ bool IsMissing(const KekSurvey& survey) {
   return false;
 }
 
-std::string GenerationsOf(const json::value& row) {
-  std::string out;
-  for (const json::value& generation : ArrayOf(Member(row, "generations"))) {
-    if (!out.empty()) out += ' ';
-    out += PlainOf(generation);
-  }
-  return out;
+std::string GenerationsOf(const KekUsage& usage) { return absl::StrJoin(usage.generations, " "); }
+
+std::string KekNameOf(const KekUsage& usage) { return usage.id ? ToString(*usage.id) : "(plain)"; }
+
+std::string ColorOf(const KekUsage& usage) {
+  if (usage.state == KekState::kMissing) return "red";
+  if (usage.state == KekState::kActive) return "green";
+  return usage.state == KekState::kRekeyPending || usage.state == KekState::kLegacy ? "yellow" : "";
 }
 
-std::string ColorOf(const json::value& row) {
-  const std::string state = TextOf(Member(row, "state"));
-  if (state == ToString(KekState::kMissing)) return "red";
-  if (state == ToString(KekState::kActive)) return "green";
-  const bool open =
-      state == ToString(KekState::kRekeyPending) || state == ToString(KekState::kLegacy);
-  return open ? "yellow" : "";
-}
-
-ListView KekView() {
+ListView KekView(const std::vector<KekUsage>& rows) {
+  const auto state = [](const KekUsage& usage) { return std::string(ToString(usage.state)); };
+  const auto systems = [](const KekUsage& usage) {
+    return std::string(usage.systems ? "yes" : "no");
+  };
   ListView view;
-  view.fields.push_back({.name = "KEK", .text = [](const json::value& row) {
-                           const json::value& id = Member(row, "id");
-                           return id.is_null() ? std::string("(plain)") : TextOf(id);
-                         }});
-  view.fields.push_back(
-      {.name = "STATE",
-       .text = [](const json::value& row) { return TextOf(Member(row, "state")); },
-       .color = ColorOf});
-  view.fields.push_back({.name = "GENERATIONS", .text = GenerationsOf});
-  view.fields.push_back({.name = "SYSTEMS", .text = [](const json::value& row) {
-                           return std::string(TrueOf(Member(row, "systems")) ? "yes" : "no");
-                         }});
+  view.fields = {{"KEK", Cells(rows, KekNameOf)},
+                 {.name = "STATE", .text = Cells(rows, state), .color = Cells(rows, ColorOf)},
+                 {"GENERATIONS", Cells(rows, GenerationsOf)},
+                 {"SYSTEMS", Cells(rows, systems)}};
   view.empty = "No key-encryption key is configured, and the database contains no cluster key.";
   return view;
 }
@@ -143,7 +132,7 @@ int RunList(Context& context, const KekStoreFlags& flags) {
   const auto looked = Look(context, flags);
   if (!looked.ok()) return context.Fail(looked.status());
   const json::value envelope = LocalEnvelope("sotto.keks/1", RowsOf(looked->survey));
-  const int exit = PrintList(context, envelope, KekView());
+  const int exit = PrintList(context, envelope, KekView(looked->survey.keks));
   SayWhatToDo(context, looked->survey);
   return exit == kExitOk && IsMissing(looked->survey) ? kExitFailed : exit;
 }
@@ -172,16 +161,15 @@ bool IsLackedByMembers(const KekSurvey& survey, const KekHolders& holders) {
   });
 }
 
-void PrintCheck(std::ostream& out, const KekSurvey& survey, const json::array& rows,
+void PrintCheck(std::ostream& out, const KekSurvey& survey,
                 const std::optional<KekHolders>& holders) {
-  for (const json::value& row : rows) {
-    const json::value& id = Member(row, "id");
+  for (const KekUsage& row : survey.keks) {
     const std::string generations = GenerationsOf(row);
-    out << (id.is_null() ? "(plain)" : TextOf(id)) << "  " << TextOf(Member(row, "state"))
+    out << KekNameOf(row) << "  " << ToString(row.state)
         << "  generations: " << (generations.empty() ? "none" : generations)
-        << (TrueOf(Member(row, "systems")) ? ", and the row in the Systems table" : "");
-    if (holders && !id.is_null()) {
-      out << "  loaded by " << ArrayOf(Member(row, "loaded_by")).size() << " of "
+        << (row.systems ? ", and the row in the Systems table" : "");
+    if (holders && row.id) {
+      out << "  loaded by " << holders->Having(*row.id).size() << " of "
           << Plural(holders->living(), "live member");
     }
     out << '\n';
@@ -232,9 +220,8 @@ int RunCheck(Context& context, const KekStoreFlags& flags) {
                                           {"keks", rows},
                                           {"troubles", std::move(troubles)},
                                           {"silent", silent}});
-  const int exit = PrintOne(context, envelope, [&](std::ostream& out) {
-    PrintCheck(out, looked->survey, rows, holders);
-  });
+  const int exit = PrintOne(context, envelope,
+                            [&](std::ostream& out) { PrintCheck(out, looked->survey, holders); });
   SayWhatToDo(context, looked->survey, is_lacked);
   if (exit != kExitOk) return exit;
   if (!good) return kExitFailed;

@@ -22,7 +22,7 @@ std::vector<std::string> CutOffBy(const Context& context, const StoreTarget& tar
                                   const std::string& id) {
   const auto is_of_target = [&](const absl::StatusOr<KeyStatus>& status) {
     return status.ok() && status->cluster == target.cluster &&
-           WholeStoreUrl(status->store_url) == target.url;
+           WholeStoreUrl(status->store.url) == target.url;
   };
   const auto look = [](absl::StatusOr<ApiClient> client) -> absl::StatusOr<KeyStatus> {
     if (!client.ok()) return client.status();

@@ -1,11 +1,10 @@
 // sotto keys ls, history, verify: the cluster's keys, who holds them, what was done.
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/output/json_text.h"
@@ -16,54 +15,37 @@
 namespace sotto::cli {
 namespace {
 
-namespace json = boost::json;
-
-std::string Upper(std::string text) {
-  for (char& c : text) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-  return text;
-}
-
-Field Plain(const char* name, const char* key, bool wide = false) {
+Field Minutes(const char* name, const RowText& time, bool wide) {
   return {.name = name,
-          .text = [key](const json::value& row) { return PlainOf(Member(row, key)); },
+          .text = [time](size_t row) { return MinuteText(time(row)); },
+          .raw = time,
           .wide = wide};
 }
 
-Field Minutes(const char* name, const char* key, bool wide) {
-  Field field = Plain(name, key, wide);
-  field.raw = field.text;
-  field.text = [key](const json::value& row) { return MinuteText(TextOf(Member(row, key))); };
-  return field;
-}
-
-Field PartOfKnown(const char* name, const char* key) {
-  Field field = Plain(name, key);
-  field.raw = field.text;
-  field.text = [key](const json::value& row) {
-    const json::value& part = Member(row, key);
-    return part.is_null() ? std::string() : PlainOf(part) + " of " + PlainOf(Member(row, "known"));
+Field PartOfKnown(const char* name, const std::vector<api::Key>& rows, uint64_t api::Key::*part) {
+  const auto text = [part](const api::Key& key) {
+    return PlainOf(key.*part) + " of " + PlainOf(key.known);
   };
-  return field;
+  return {name, Cells(rows, text), Cells(rows, part)};
 }
 
 // "missing on: gw-6 (dead), gw-3 (KEK_MISSING)": the members that lack the key. Without `heard`,
 // the members with a separate database that did not answer, and so may lack it.
-std::string MissingText(const json::value& row, bool heard) {
+std::string MissingText(const api::Key& row, bool heard) {
   std::string text;
-  json::array missing;
-  for (const json::value& member : ArrayOf(Member(row, "missing"))) {
-    const json::value& said = Member(member, "heard");  // an older daemon has no such field
-    if ((!said.is_bool() || said.get_bool()) == heard) missing.push_back(member);
+  std::vector<api::MissingHolder> missing;
+  for (const api::MissingHolder& member : row.missing) {
+    if (member.heard == heard) missing.push_back(member);
   }
   const std::string head = heard ? "missing on: " : "may be missing on: ";
   for (size_t i = 0; i < missing.size(); ++i) {
     if (i + 1 >= kHolderNamesMax && missing.size() > kHolderNamesMax) {
       return text + " and " + std::to_string(missing.size() - i) + " more";
     }
-    const std::string trouble = TextOf(Member(missing[i], "trouble"));
-    const std::string state = TextOf(Member(missing[i], "state"));
+    const std::string trouble = missing[i].trouble;
+    const std::string state = missing[i].state;
     const bool lives = state == "alive" || state == "suspect";
-    text += (i == 0 ? head : ", ") + TextOf(Member(missing[i], "name")) + " (" +
+    text += (i == 0 ? head : ", ") + missing[i].name + " (" +
             (lives && !trouble.empty() ? trouble
              : state.empty()           ? "down"
                                        : state) +
@@ -72,21 +54,19 @@ std::string MissingText(const json::value& row, bool heard) {
   return text;
 }
 
-std::string NoteText(const json::value& row) {
-  const std::string state = TextOf(Member(row, "state"));
+std::string NoteText(const api::Key& row) {
+  const std::string& state = row.state;
   std::vector<std::string> notes;
-  const std::string until = TextOf(Member(row, "retire_at"));
+  const std::string& until = row.retire_at;
   if (state == "retired" && !until.empty()) notes.push_back("accepted until " + MinuteText(until));
   if (state == "removed" && !until.empty()) notes.push_back("removed at " + MinuteText(until));
-  if (state == "prepared" && TrueOf(Member(row, "automatic")))
-    notes.emplace_back("will be activated automatically");
+  if (state == "prepared" && row.automatic) notes.emplace_back("will be activated automatically");
   for (const bool heard : {true, false}) {
     const std::string missing = MissingText(row, heard);
     if (!missing.empty()) notes.push_back(missing);
   }
-  const json::value& here = Member(row, "held_here");
-  if (state != "removed" && here.is_bool() && !here.get_bool())
-    notes.emplace_back("not loaded on this node");
+
+  if (state != "removed" && !row.held_here) notes.emplace_back("not loaded on this node");
   std::string text;
   for (const std::string& note : notes) text += (text.empty() ? "" : "; ") + note;
   return text;
@@ -96,38 +76,34 @@ int ListKeys(Context& context, bool removed) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(kLookTimeoutS));
-  const auto envelope = client->Get(removed ? "/v1/keys?ask=1&removed=1" : "/v1/keys?ask=1");
+  const auto envelope = client->Call(api::kGetKeys, {.ask = true, .removed = removed});
   if (!envelope.ok()) return context.Fail(envelope.status());
   // Scripts read the TSV field names, so those stay as they were released.
   const bool is_tsv = context.format() == Format::kTsv;
-  ListView view;
-  view.fields.push_back(Plain("GEN", "generation"));
-  view.fields.push_back(Plain("FINGERPRINT", "id"));
-  view.fields.push_back(Plain("STATE", "state"));
-  view.fields.back().raw = view.fields.back().text;
-  view.fields.back().text = [](const json::value& row) {
-    return Upper(TextOf(Member(row, "state")));
+  const std::vector<api::Key>& rows = envelope->data;
+  const auto state = [](const api::Key& key) { return absl::AsciiStrToUpper(key.state); };
+  const auto frames = [](const api::Key& key) {
+    return key.frames_sealed ? HumanCount(*key.frames_sealed) : "";
   };
-  view.fields.push_back(PartOfKnown("HELD BY", "held_by"));
-  view.fields.push_back(PartOfKnown(is_tsv ? "SEALS FOR" : "ACTIVE ON", "seals_for"));
-  view.fields.push_back(Minutes("CREATED", "created_at", false));
-  view.fields.push_back(Minutes("ACTIVATED", "activated_at", true));
-  view.fields.push_back(Plain("BY", "actor", true));
-  view.fields.push_back(Plain("ALGORITHM", "algorithm", true));
-  view.fields.push_back(Plain("KEK", "kek", true));
-  view.fields.push_back(
-      {.name = is_tsv ? "FRAMES SEALED" : "FRAMES ENCRYPTED",
-       .text =
-           [](const json::value& row) {
-             const json::value& count = Member(row, "frames_sealed");
-             return count.is_null() ? std::string() : HumanCount(CountOf(count));
-           },
-       .raw = [](const json::value& row) { return PlainOf(Member(row, "frames_sealed")); },
-       .right = true});
-  view.fields.push_back({.name = "NOTE", .text = NoteText, .cut = true});
+  ListView view;
+  view.fields = {{"GEN", Cells(rows, &api::Key::generation)},
+                 {"FINGERPRINT", Cells(rows, &api::Key::id)},
+                 {"STATE", Cells(rows, state), Cells(rows, &api::Key::state)},
+                 PartOfKnown("HELD BY", rows, &api::Key::held_by),
+                 PartOfKnown(is_tsv ? "SEALS FOR" : "ACTIVE ON", rows, &api::Key::seals_for),
+                 Minutes("CREATED", Cells(rows, &api::Key::created_at), false),
+                 Minutes("ACTIVATED", Cells(rows, &api::Key::activated_at), true),
+                 {.name = "BY", .text = Cells(rows, &api::Key::actor), .wide = true},
+                 {.name = "ALGORITHM", .text = Cells(rows, &api::Key::algorithm), .wide = true},
+                 {.name = "KEK", .text = Cells(rows, &api::Key::kek), .wide = true},
+                 {.name = is_tsv ? "FRAMES SEALED" : "FRAMES ENCRYPTED",
+                  .text = Cells(rows, frames),
+                  .raw = Cells(rows, &api::Key::frames_sealed),
+                  .right = true},
+                 {.name = "NOTE", .text = Cells(rows, NoteText), .cut = true}};
   view.empty = "This node has no cluster key.";
-  for (const json::value& row : ArrayOf(Member(*envelope, "data"))) {
-    const uint64_t others = CountOf(Member(row, "other_stores"));
+  for (const api::Key& row : envelope->data) {
+    const uint64_t others = row.other_stores;
     if (others == 0) continue;
     view.footer = {Plural(others, "member") +
                    (others == 1 ? " uses a separate database" : " use separate databases") +
@@ -135,71 +111,67 @@ int ListKeys(Context& context, bool removed) {
                    "every node."};
     break;
   }
-  return PrintList(context, *envelope, view);
+  return PrintList(context, envelope->json, view);
 }
 
 int RunHistory(Context& context, int64_t limit) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(kLookTimeoutS));
-  const auto envelope = client->Get("/v1/keys/history?limit=" + std::to_string(limit));
+  const auto envelope = client->Call(api::kGetKeyHistory, {.limit = limit});
   if (!envelope.ok()) return context.Fail(envelope.status());
-  ListView view;
-  view.fields.push_back(Plain("AT", "at"));
-  view.fields.back().raw = view.fields.back().text;
-  view.fields.back().text = [](const json::value& row) {
-    const std::string at = TextOf(Member(row, "at"));
-    return ParseUtc(at) ? at.substr(0, 10) + " " + at.substr(11, 8) : at;
+  using Change = api::KeyChange;
+  const std::vector<Change>& rows = envelope->data;
+  const auto time = [](const Change& row) {
+    return ParseUtc(row.at) ? row.at.substr(0, 10) + " " + row.at.substr(11, 8) : row.at;
   };
-  view.fields.push_back(Plain("ACTION", "action"));
-  view.fields.push_back(Plain("GEN", "generation"));
-  view.fields.push_back(Plain("FINGERPRINT", "id"));
-  view.fields.push_back(Plain("BY", "actor"));
-  view.fields.push_back(Plain("DETAIL", "detail"));
-  view.fields.back().cut = true;
+  ListView view;
+  view.fields = {{"AT", Cells(rows, time), Cells(rows, &Change::at)},
+                 {"ACTION", Cells(rows, &Change::action)},
+                 {"GEN", Cells(rows, &Change::generation)},
+                 {"FINGERPRINT", Cells(rows, &Change::id)},
+                 {"BY", Cells(rows, &Change::actor)},
+                 {.name = "DETAIL", .text = Cells(rows, &Change::detail), .cut = true}};
   view.empty = "No key changes are recorded.";
-  return PrintList(context, *envelope, view);
+  return PrintList(context, envelope->json, view);
 }
 
 int RunVerify(Context& context, bool repair) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(15));
-  const auto envelope = client->Post("/v1/keys/verify", json::object{{"repair", repair}});
+  const auto envelope = client->Call(api::kPostKeyVerify, {.repair = repair});
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const json::array& checks = ArrayOf(Member(*envelope, "data"));
-  const auto is_ok = [](const json::value& row) { return TrueOf(Member(row, "ok")); };
-  const auto faults = static_cast<size_t>(
-      std::count_if(checks.begin(), checks.end(), [&](const auto& row) { return !is_ok(row); }));
+  const std::vector<api::KeyCheck>& checks = envelope->data;
+  const auto faults = static_cast<size_t>(std::ranges::count(checks, false, &api::KeyCheck::ok));
+  const auto result = [](const api::KeyCheck& check) -> std::string {
+    if (!check.ok) return "FAULT";
+    return check.repaired ? "repaired" : "ok";
+  };
+  const auto color = [](const api::KeyCheck& check) {
+    return std::string(check.ok ? "green" : "red");
+  };
   ListView view;
-  view.fields.push_back({.name = "RESULT",
-                         .text = [is_ok](const json::value& row) -> std::string {
-                           if (!is_ok(row)) return "FAULT";
-                           return TrueOf(Member(row, "repaired")) ? "repaired" : "ok";
-                         },
-                         .color = [is_ok](const json::value& row) -> std::string {
-                           return is_ok(row) ? "green" : "red";
-                         }});
-  view.fields.push_back(Plain("CHECK", "name"));
-  view.fields.push_back(Plain("CODE", "code"));
-  view.notes = [is_ok](const json::value& row) -> std::vector<std::string> {
-    const std::string message = TextOf(Member(row, "message"));
-    if (is_ok(row) || message.empty()) return {};
-    return {message};
+  view.fields = {{.name = "RESULT", .text = Cells(checks, result), .color = Cells(checks, color)},
+                 {"CHECK", Cells(checks, &api::KeyCheck::name)},
+                 {"CODE", Cells(checks, &api::KeyCheck::code)}};
+  view.notes = [&checks](size_t row) -> std::vector<std::string> {
+    if (checks[row].ok || checks[row].message.empty()) return {};
+    return {checks[row].message};
   };
   view.footer = {Plural(checks.size(), "check") + ", " + std::to_string(faults) + " failed"};
   if (faults > 0) {
-    for (const json::value& row : checks) {
-      if (is_ok(row)) continue;
+    for (const api::KeyCheck& row : checks) {
+      if (row.ok) continue;
       view.footer.push_back(
-          "Run `sotto explain " + TextOf(Member(row, "code")) + "` for details." +
+          "Run `sotto explain " + row.code + "` for details." +
           (repair
                ? ""
                : " If the database was restored from a backup, run `sotto keys verify --repair`."));
       break;
     }
   }
-  const int exit = PrintList(context, *envelope, view);
+  const int exit = PrintList(context, envelope->json, view);
   return exit == kExitOk && faults > 0 ? kExitFailed : exit;
 }
 

@@ -49,8 +49,8 @@ json::array ArrayFrom(const std::vector<std::string>& names) {
 
 // What stands in the way already, as far as it can be told without trying.
 std::string ObstacleOf(const KeyStatus& status) {
-  if (!status.store_ok) return status.store_code;
-  return status.blocked_code;
+  if (!status.store.ok) return status.store.code;
+  return status.blocked.code;
 }
 
 // What --now would do in step 4, given the hosts that would not get the new key.

@@ -12,7 +12,6 @@
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/real_pause.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
@@ -90,7 +89,7 @@ std::string OtherStoresText(const KeyStatus& status) {
   for (const KeyHolder& member : status.members) {
     if (IsKnown(member) && !member.in_store) names.push_back(member.name);
   }
-  if (!status.store_ok || names.empty()) return "";
+  if (!status.store.ok || names.empty()) return "";
   const bool is_one = names.size() == 1;
   const std::string who =
       names.size() > kHolderNamesMax ? Plural(names.size(), "member") : JoinWords(names);
@@ -107,9 +106,9 @@ std::string ReachText(const KeyStatus& status, Step step, uint64_t generation) {
          verb;
 }
 
-std::string ScheduleText(const KeyStatus& status, const json::value& data) {
-  const std::string next = TextOf(Member(data, "next_rotation_at"));
-  const std::string leader = TextOf(Member(data, "leader"));
+std::string ScheduleText(const KeyStatus& status) {
+  const std::string& next = status.next_rotation_at;
+  const std::string& leader = status.leader;
   std::string text =
       next.empty() ? "no rotation is scheduled" : "next rotation at " + MinuteText(next);
   if (!next.empty() && !leader.empty()) text += ", started by " + leader;
@@ -117,52 +116,48 @@ std::string ScheduleText(const KeyStatus& status, const json::value& data) {
          HumanDuration(static_cast<double>(status.retire_after_s));
 }
 
-void PrintStatus(Context& context, const KeyStatus& status, const json::value& envelope,
-                 std::ostream& out) {
-  const json::value& data = Member(envelope, "data");
+void PrintStatus(Context& context, const KeyStatus& status, std::ostream& out) {
   const auto line = [&](const char* label, const std::string& text) {
     std::string head = std::string("  ") + label;
     head.resize(12, ' ');
     out << head << Escape(text) << '\n';
   };
-  std::string head =
-      "Keys of " + status.cluster + ", as seen by " + TextOf(Member(envelope, "observer"));
+  std::string head = "Keys of " + status.cluster + ", as seen by " + status.observer;
   if (ParseUtc(status.as_of)) head += " at " + status.as_of.substr(11, 8);
   out << Escape(head) << (status.key_agreed ? "" : "   MEMBERS USE DIFFERENT KEYS") << '\n';
   if (status.active.generation == 0) {
     line("active", "unknown");
   } else {
-    line("active",
-         KeyText(status.active) +
-             (status.activated_at.empty() ? "" : " since " + MinuteText(status.activated_at)) +
-             "; " + ReachText(status, Step::kActivate, status.active.generation));
+    line("active", KeyText(status.active) +
+                       (status.active.activated_at.empty()
+                            ? ""
+                            : " since " + MinuteText(status.active.activated_at)) +
+                       "; " + ReachText(status, Step::kActivate, status.active.generation));
   }
   if (status.next.generation != 0) {
-    const std::string actor = TextOf(Member(Member(data, "next"), "actor"));
+    const std::string& actor = status.next.actor;
     line("next", KeyText(status.next) + " is PREPARED" + (actor.empty() ? "" : " by " + actor) +
                      "; " + ReachText(status, Step::kSpread, status.next.generation) +
-                     (status.next_automatic ? "; will be activated automatically" : ""));
+                     (status.next.automatic ? "; will be activated automatically" : ""));
   }
   for (const RetiringKey& old : status.retiring) {
     line("retiring",
          KeyText(old.key) +
              (old.retire_at.empty() ? "" : ", accepted until " + MinuteText(old.retire_at)));
   }
-  line("schedule", ScheduleText(status, data));
-  const json::value& store = Member(data, "store");
+  line("schedule", ScheduleText(status));
+  const api::Store& store = status.store;
   line("database",
-       TextOf(Member(store, "url")) +
-           (status.store_ok ? "  ok"
-                            : "  " + status.store_code + ": " + TextOf(Member(store, "message"))));
+       store.url + (status.store.ok ? "  ok" : "  " + status.store.code + ": " + store.message));
   const std::string others = OtherStoresText(status);
   if (!others.empty()) line("note", others);
-  if (!status.blocked_code.empty()) {
-    line("blocked", status.blocked_code + ": " + status.blocked_message);
+  if (!status.blocked.code.empty()) {
+    line("blocked", status.blocked.code + ": " + status.blocked.message);
   }
   const KeySecurity security = status.security.value_or(KeySecurity());
-  for (const auto& [code, message] : security.unmet) line("pending", code + ": " + message);
-  if (!status.remark.empty() && status.remark != status.blocked_message) {
-    line("warning", status.remark_code + ": " + status.remark);
+  for (const api::Requirement& one : security.unmet) line("pending", one.code + ": " + one.message);
+  if (!status.remark.message.empty() && status.remark.message != status.blocked.message) {
+    line("warning", status.remark.code + ": " + status.remark.message);
   }
   out << '\n';
   PrintHolders(context, status, out);
@@ -188,10 +183,10 @@ std::vector<std::string> Pending(const KeyStatus& status) {
     }
     return names.empty();
   };
-  if (!status.store_ok) pending.push_back("the database to recover (" + status.store_code + ")");
+  if (!status.store.ok) pending.push_back("the database to recover (" + status.store.code + ")");
   if (status.next.generation != 0) {
     const bool held = wait(Step::kSpread, status.next.generation, "receive");
-    if (held && status.next_automatic) {
+    if (held && status.next.automatic) {
       pending.push_back("generation " + std::to_string(status.next.generation) +
                         " to be activated");
     }
@@ -226,10 +221,9 @@ int DeadlinePassed(Context& context, double timeout_s, const std::vector<std::st
       complaint.Add("do", "run `sotto keys status` to see the state of each member"));
 }
 
-int ShowStatus(Context& context, const json::value& envelope) {
-  return PrintOne(context, envelope, [&](std::ostream& out) {
-    PrintStatus(context, ReadKeyStatus(envelope), envelope, out);
-  });
+int ShowStatus(Context& context, const api::Response<api::KeyStatus>& envelope) {
+  return PrintOne(context, envelope,
+                  [&](std::ostream& out) { PrintStatus(context, ReadKeyStatus(envelope), out); });
 }
 
 int Interrupted(Context& context, double seconds, const std::vector<std::string>& pending) {
@@ -248,7 +242,7 @@ int WaitForKeys(Context& context, ApiClient& client) {
   Progress progress(context);
   while (true) {
     client.set_timeout_s(std::clamp(timeout_s - elapsed(), 0.05, kLookTimeoutS));
-    const auto envelope = client.Get("/v1/keys/status?ask=1");
+    const auto envelope = client.Call(api::kGetKeyStatus, {.ask = true});
     std::vector<std::string> pending;
     if (envelope.ok()) {
       pending = Pending(ReadKeyStatus(*envelope));
@@ -279,7 +273,7 @@ int RunStatus(Context& context, bool wait) {
   if (!client.ok()) return context.Fail(client.status());
   if (wait) return WaitForKeys(context, *client);
   client->set_timeout_s(context.TimeoutOr(kLookTimeoutS));
-  const auto envelope = client->Get("/v1/keys/status?ask=1");
+  const auto envelope = client->Call(api::kGetKeyStatus, {.ask = true});
   if (!envelope.ok()) return context.Fail(envelope.status());
   return ShowStatus(context, *envelope);
 }

@@ -1,18 +1,16 @@
 // sotto keys prepare, activate, remove: the steps of a rotation, one by one.
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <charconv>
 #include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"
@@ -25,8 +23,6 @@
 
 namespace sotto::cli {
 namespace {
-
-namespace json = boost::json;
 
 constexpr double kStepTimeoutS = 15;  // the daemon waits 5 s for its database, more than once
 
@@ -48,15 +44,15 @@ absl::StatusOr<ApiClient> StepClient(const Context& context) {
 int RunPrepare(Context& context) {
   const auto client = StepClient(context);
   if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Post("/v1/keys/prepare", json::object());
+  const auto envelope = client->Call(api::kPostKeyPrepare);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const json::value& data = Member(*envelope, "data");
-  const KeyName key{CountOf(Member(data, "generation")), TextOf(Member(data, "id"))};
-  const std::string kek = TextOf(Member(data, "kek"));
-  const int exit = PrintDone(
-      context, *envelope,
-      KeyText(key) + (TrueOf(Member(data, "resumed")) ? " is already PREPARED" : " is PREPARED") +
-          (kek.empty() ? "" : ", encrypted with KEK " + kek));
+  const api::PreparedKey& data = envelope->data;
+  const KeyName& key = data.key;
+  const std::string& kek = data.kek;
+  const int exit =
+      PrintDone(context, *envelope,
+                KeyText(key) + (data.resumed ? " is already PREPARED" : " is PREPARED") +
+                    (kek.empty() ? "" : ", encrypted with KEK " + kek));
   context.Note("Next, run `sotto keys status --wait`, then `sotto keys activate " +
                std::to_string(key.generation) + "`.");
   return exit;
@@ -65,13 +61,12 @@ int RunPrepare(Context& context) {
 // The number here of a key that the user names by its number, or by its fingerprint, which is the
 // same in every store.
 absl::StatusOr<uint64_t> FindGeneration(const ApiClient& client, const std::string& word) {
-  std::string id = word;
-  for (char& c : id) c = c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
+  const std::string id = absl::AsciiStrToLower(word);
   if (!ParseKeyId(id)) return ParseGeneration(word);
-  SOTTO_ASSIGN_OR_RETURN(const json::value envelope, client.Get("/v1/keys?removed=1"));
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetKeys, {.removed = true}));
   std::vector<uint64_t> found;
-  for (const json::value& row : ArrayOf(Member(envelope, "data"))) {
-    if (TextOf(Member(row, "id")) == id) found.push_back(CountOf(Member(row, "generation")));
+  for (const api::Key& row : envelope.data) {
+    if (row.id == id) found.push_back(row.generation);
   }
   if (found.size() == 1) return found[0];
   if (found.empty()) {
@@ -90,7 +85,7 @@ absl::StatusOr<uint64_t> FindGeneration(const ApiClient& client, const std::stri
 
 std::vector<KeyHolder> MembersWhere(const ApiClient& client,
                                     const std::function<bool(const KeyHolder&)>& where) {
-  const auto envelope = client.Get("/v1/keys/status");
+  const auto envelope = client.Call(api::kGetKeyStatus);
   if (!envelope.ok()) return {};
   std::vector<KeyHolder> members = ReadKeyStatus(*envelope).members;
   std::erase_if(members, [&](const KeyHolder& member) { return !where(member); });
@@ -184,7 +179,7 @@ int RunActivate(Context& context, const KeysStepsFlags& flags) {
   const auto generation = FindGeneration(*client, flags.key);
   if (!generation.ok()) return context.Fail(generation.status());
   const auto envelope =
-      client->Post("/v1/keys/activate", ActivateBody(*generation, flags.skip, *retire_after));
+      client->Call(api::kPostKeyActivate, {*generation, flags.skip, *retire_after});
   if (!envelope.ok()) {
     return ActivateRefused(context, *client, flags, *generation, envelope.status());
   }
@@ -229,11 +224,7 @@ int RunRemove(Context& context, const KeysStepsFlags& flags) {
   if (!client.ok()) return context.Fail(client.status());
   const auto generation = FindGeneration(*client, flags.key);
   if (!generation.ok()) return context.Fail(generation.status());
-  json::object body{{"generation", *generation}};
-  json::array names;
-  for (const std::string& name : flags.lock_out) names.emplace_back(name);
-  if (!names.empty()) body["lock_out"] = std::move(names);
-  const auto envelope = client->Post("/v1/keys/remove", body);
+  const auto envelope = client->Call(api::kPostKeyRemove, {*generation, flags.lock_out});
   if (!envelope.ok()) {
     return RemoveRefused(context, *client, flags, *generation, envelope.status());
   }

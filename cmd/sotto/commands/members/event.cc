@@ -1,12 +1,10 @@
 // sotto event: says something to every member.
-#include <boost/json/object.hpp>
 #include <memory>
 #include <string>
 
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/payload.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -27,13 +25,12 @@ int RunEvent(Context& context, const EventFlags& flags) {
   if (!payload.ok()) return context.Fail(payload.status());
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  boost::json::object body{{"name", flags.name}, {"coalesce", !flags.no_coalesce}};
-  AddPayloadTo(*payload, &body);
-  const auto envelope = client->Post("/v1/event", body);
+  const api::EventRequest body{
+      .name = flags.name, .coalesce = !flags.no_coalesce, .content = RequestPayloadOf(*payload)};
+  const auto envelope = client->Call(api::kPostEvent, body);
   if (!envelope.ok()) return context.Fail(envelope.status());
   return PrintDone(context, *envelope,
-                   TextOf(Member(*envelope, "observer")) +
-                       " sent an event to all members: " + flags.name +
+                   envelope->observer + " sent an event to all members: " + flags.name +
                        (payload->empty() ? "" : ", " + Plural(payload->size(), "byte")));
 }
 

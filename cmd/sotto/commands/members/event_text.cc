@@ -1,15 +1,10 @@
 #include "cmd/sotto/commands/members/event_text.h"
 
-#include <boost/json/array.hpp>
-
 #include "cmd/sotto/commands/members/member_list.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 
 namespace sotto::cli {
 namespace {
-
-namespace json = boost::json;
 
 constexpr EventWord kWords[] = {
     {"joined", "A new member joined the cluster."},
@@ -50,13 +45,12 @@ constexpr EventWord kWords[] = {
 
 std::span<const EventWord> EventWords() { return kWords; }
 
-std::string ShownPayload(const json::value& said) {
-  const json::value& payload = Member(said, "payload");
-  if (!payload.is_string()) {
-    const std::string coded = TextOf(Member(said, "payload_base64"));
+std::string ShownPayload(const api::Payload& said) {
+  if (!said.payload) {
+    const std::string& coded = said.payload_base64;
     return coded.empty() ? "" : " (base64) " + coded;
   }
-  std::string text = TextOf(payload);
+  std::string text = *said.payload;
   while (!text.empty() && text.back() == '\n') text.pop_back();
   return text.empty() ? "" : " \"" + text + "\"";
 }
@@ -64,32 +58,32 @@ std::string ShownPayload(const json::value& said) {
 namespace {
 
 // sottod describes its own admission and eviction events. Other user events have no detail.
-std::string DaemonsWords(const json::value& event) {
-  return TextOf(Member(event, "event")) == "user_event" ? TextOf(Member(event, "detail")) : "";
+std::string DaemonsWords(const api::Event& event) {
+  return event.event == "user_event" ? event.detail : "";
 }
 
 }  // namespace
 
-std::string SaidText(const json::value& event) {
+std::string SaidText(const api::Event& event) {
   if (std::string words = DaemonsWords(event); !words.empty()) return words;
-  const std::string name = TextOf(Member(event, "name"));
-  return name.empty() ? "" : name + ShownPayload(event);
+  const std::string& name = event.message.name;
+  return name.empty() ? "" : name + ShownPayload(event.message.content);
 }
 
-std::string EventLine(const json::value& event) {
-  const std::string time = TextOf(Member(event, "t"));
+std::string EventLine(const api::Event& event) {
+  const std::string& time = event.t;
   std::string line = time.size() > 23 ? time.substr(11, 12) : time;
-  line += "  " + TextOf(Member(event, "member"));
+  line += "  " + event.member;
   const std::string said = SaidText(event);
-  if (DaemonsWords(event).empty()) line += " " + TextOf(Member(event, "event"));
+  if (DaemonsWords(event).empty()) line += " " + event.event;
   std::string by;
-  for (const json::value& name : ArrayOf(Member(event, "by"))) {
-    by += (by.empty() ? " by " : ", ") + TextOf(name);
+  for (const std::string& name : event.by) {
+    by += (by.empty() ? " by " : ", ") + name;
   }
   line += by;
   if (!said.empty()) line += " " + said;
-  if (TrueOf(Member(event, "replayed"))) line += " (replayed)";
-  const std::string detail = TextOf(Member(event, "detail"));
+  if (event.message.replayed) line += " (replayed)";
+  const std::string& detail = event.detail;
   if (!detail.empty() && detail != said) line += ": " + detail;
   return Escape(line);
 }

@@ -2,9 +2,10 @@
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_MEMBERS_EVENT_TEXT_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_MEMBERS_EVENT_TEXT_H_
 
-#include <boost/json/value.hpp>
 #include <span>
 #include <string>
+
+#include "cmd/api/responses.h"
 
 namespace sotto::cli {
 
@@ -16,13 +17,13 @@ struct EventWord {
 std::span<const EventWord> EventWords();
 
 // ` "v7"` of something with a payload; ` (base64) AP8=` where it is no text; empty if it is empty.
-std::string ShownPayload(const boost::json::value& said);
+std::string ShownPayload(const api::Payload& said);
 
 // `deploy "v7"` of a program's event, `says it evicted gw-3` of a daemon's; empty of any other.
-std::string SaidText(const boost::json::value& event);
+std::string SaidText(const api::Event& event);
 
 // "13:58:02.114  gw-3 suspected by gw-2", fit for a terminal.
-std::string EventLine(const boost::json::value& event);
+std::string EventLine(const api::Event& event);
 
 }  // namespace sotto::cli
 

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <charconv>
 #include <cstdint>
 #include <memory>
@@ -10,6 +9,7 @@
 #include <ostream>
 #include <string>
 
+#include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/event_text.h"
@@ -57,34 +57,39 @@ std::optional<Since> ParseSince(const std::string& text) {
   return since;
 }
 
-void KeepYounger(double age_s, json::value* envelope) {
-  const auto now = ParseUtc(TextOf(Member(*envelope, "as_of")));
+using EventPage = api::Response<std::vector<api::Event>>;
+
+void KeepYounger(double age_s, EventPage* page) {
+  const auto now = ParseUtc(page->as_of);
   if (!now.has_value()) return;
-  json::array kept;
-  for (const json::value& event : ArrayOf(Member(*envelope, "data"))) {
-    const auto at = ParseUtc(TextOf(Member(event, "t")));
-    if (at.has_value() && static_cast<double>(*now - *at) <= age_s * 1000) kept.push_back(event);
+  api::KeepRows(page, [&](const api::Event& event) {
+    const auto at = ParseUtc(event.t);
+    return at.has_value() && static_cast<double>(*now - *at) <= age_s * 1000;
+  });
+}
+
+// If the first page reports a gap, the result does too.
+void AppendPage(const EventPage& page, EventPage* whole) {
+  whole->next = page.next;
+  whole->json.as_object()["next"] = page.next.value_or(0);
+  for (size_t i = 0; i < page.data.size(); ++i) {
+    whole->data.push_back(page.data[i]);
+    whole->json.at("data").as_array().push_back(api::DataOf(page.json).at(i));
   }
-  envelope->get_object()["data"] = std::move(kept);
 }
 
 // All events from `seq` on, page by page.
-absl::StatusOr<json::value> FetchFrom(const ApiClient& client, uint64_t seq) {
-  json::value whole;
+absl::StatusOr<EventPage> FetchFrom(const ApiClient& client, uint64_t seq) {
+  EventPage whole;
   for (int64_t fetched = 0; fetched <= 2 * kRingEvents; fetched += kPageEvents) {
-    SOTTO_ASSIGN_OR_RETURN(json::value page, client.Get("/v1/events?since=" + std::to_string(seq) +
-                                                        "&limit=" + std::to_string(kPageEvents)));
-    const json::array& events = ArrayOf(Member(page, "data"));
-    const uint64_t next = CountOf(Member(page, "next"));
-    const bool last = static_cast<int64_t>(events.size()) < kPageEvents || next <= seq;
-    if (whole.is_null()) {
+    SOTTO_ASSIGN_OR_RETURN(EventPage page,
+                           client.Call(api::kGetEvents, {.since = seq, .limit = kPageEvents}));
+    const uint64_t next = page.next.value_or(0);
+    const bool last = static_cast<int64_t>(page.data.size()) < kPageEvents || next <= seq;
+    if (fetched == 0) {
       whole = std::move(page);
     } else {
-      // What the first page said of a gap stays true of the whole.
-      json::object& object = whole.get_object();
-      json::array& all = object["data"].get_array();
-      all.insert(all.end(), events.begin(), events.end());
-      object["next"] = next;
+      AppendPage(page, &whole);
     }
     if (last) break;
     seq = next;
@@ -92,51 +97,41 @@ absl::StatusOr<json::value> FetchFrom(const ApiClient& client, uint64_t seq) {
   return whole;
 }
 
-absl::StatusOr<json::value> Fetch(const ApiClient& client, const EventsFlags& flags,
-                                  const Since& since) {
+absl::StatusOr<EventPage> Fetch(const ApiClient& client, const EventsFlags& flags,
+                                const Since& since) {
   if (since.seq.has_value()) return FetchFrom(client, *since.seq);
   const int64_t limit = since.age_s.has_value() ? kRingEvents : std::max<int64_t>(flags.last, 1);
-  SOTTO_ASSIGN_OR_RETURN(json::value envelope,
-                         client.Get("/v1/events?limit=" + std::to_string(limit)));
+  SOTTO_ASSIGN_OR_RETURN(EventPage envelope, client.Call(api::kGetEvents, {.limit = limit}));
   if (since.age_s.has_value()) KeepYounger(*since.age_s, &envelope);
   // None of the past: one is asked for, as `next` comes with it.
-  if (!since.age_s.has_value() && flags.last == 0) envelope.as_object()["data"] = json::array();
+  if (!since.age_s.has_value() && flags.last == 0) {
+    api::KeepRows(&envelope, [](const api::Event&) { return false; });
+  }
   return envelope;
 }
 
-ListView EventsView() {
-  const auto plain = [](const char* name, const char* key) {
-    return Field{.name = name,
-                 .text = [key](const json::value& row) { return PlainOf(Member(row, key)); }};
-  };
+std::string DetailText(const api::Event& event) {
+  const std::string said = SaidText(event);
+  // The mark comes first, because a long payload is cut off.
+  if (event.message.replayed) return "(replayed) " + said;
+  return said.empty() ? event.detail : said;
+}
+
+ListView EventsView(const std::vector<api::Event>& rows) {
+  const auto by = [](const api::Event& event) { return absl::StrJoin(event.by, ","); };
   ListView view;
-  view.fields.push_back(plain("SEQ", "seq"));
-  view.fields.back().right = true;
-  view.fields.push_back(plain("TIME", "t"));
-  view.fields.push_back(plain("EVENT", "event"));
-  view.fields.push_back(plain("MEMBER", "member"));
-  view.fields.push_back({.name = "BY", .text = [](const json::value& row) {
-                           std::string by;
-                           for (const json::value& name : ArrayOf(Member(row, "by"))) {
-                             by += (by.empty() ? "" : ",") + TextOf(name);
-                           }
-                           return by;
-                         }});
-  // What was said stands where other events have their few words.
-  view.fields.push_back({.name = "DETAIL",
-                         .text =
-                             [](const json::value& row) {
-                               const std::string said = SaidText(row);
-                               // In front, because a long payload is cut off.
-                               if (TrueOf(Member(row, "replayed"))) return "(replayed) " + said;
-                               return said.empty() ? PlainOf(Member(row, "detail")) : said;
-                             },
-                         .cut = true});
+  view.fields = {{.name = "SEQ", .text = Cells(rows, &api::Event::seq), .right = true},
+                 {"TIME", Cells(rows, &api::Event::t)},
+                 {"EVENT", Cells(rows, &api::Event::event)},
+                 {"MEMBER", Cells(rows, &api::Event::member)},
+                 {"BY", Cells(rows, by)},
+                 {.name = "DETAIL", .text = Cells(rows, DetailText), .cut = true}};
   view.empty = "No events.";
   return view;
 }
 
 void PrintFollowed(Context& context, const json::value& event) {
+  const std::vector<api::Event> rows = {api::FromJson<api::Event>(event)};
   switch (context.format()) {
     case Format::kJson:
     case Format::kJsonl:
@@ -144,8 +139,8 @@ void PrintFollowed(Context& context, const json::value& event) {
       break;
     case Format::kTsv: {
       bool first = true;
-      for (const Field& field : EventsView().fields) {
-        context.out() << (first ? "" : "\t") << EscapeTsv(field.text(event));
+      for (const Field& field : EventsView(rows).fields) {
+        context.out() << (first ? "" : "\t") << EscapeTsv(field.text(0));
         first = false;
       }
       context.out() << '\n';
@@ -153,7 +148,7 @@ void PrintFollowed(Context& context, const json::value& event) {
     }
     case Format::kTable:
     case Format::kWide:
-      context.out() << EventLine(event) << '\n';
+      context.out() << EventLine(rows[0]) << '\n';
       break;
   }
 }
@@ -162,21 +157,20 @@ int Follow(Context& context, const ApiClient& client, const EventsFlags& flags,
            const Since& since) {
   const auto past = Fetch(client, flags, since);
   if (!past.ok()) return context.Fail(past.status());
-  for (const json::value& event : ArrayOf(Member(*past, "data"))) PrintFollowed(context, event);
+  for (size_t i = 0; i < past->data.size(); ++i)
+    PrintFollowed(context, api::DataOf(past->json).at(i));
   context.out().flush();
   ApiClient::StreamHandler handler;
-  handler.on_event = [&](const StreamEvent& event) {
+  handler.on_event = [&](const api::StreamEvent& event) {
     if (event.event == "resync")
       context.Note("note: some events were dropped because the output was read too slowly");
     if (event.event != "event") return true;
-    boost::system::error_code error;
-    const json::value value = json::parse(event.data, error);
-    if (!error) PrintFollowed(context, value);
+    if (const auto value = api::ParseJson(event.data)) PrintFollowed(context, *value);
     context.out().flush();
     return static_cast<bool>(context.out());
   };
   // From the number after the last one shown, so that nothing falls between the two calls.
-  const FollowOptions options{.since = CountOf(Member(*past, "next")),
+  const FollowOptions options{.since = past->next.value_or(0),
                               .end_with_daemon = flags.end_with_daemon};
   const absl::Status status = Follow(context, client, options, handler);
   return status.ok() ? kExitOk : context.Fail(status);
@@ -197,9 +191,9 @@ int RunEvents(Context& context, const EventsFlags& flags) {
   if (flags.follow) return Follow(context, *client, flags, *since);
   const auto envelope = Fetch(*client, flags, *since);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  ListView view = EventsView();
+  ListView view = EventsView(envelope->data);
   if (flags.last == 0 && flags.since.empty()) view.empty.clear();
-  return PrintList(context, *envelope, view);
+  return PrintList(context, envelope->json, view);
 }
 
 }  // namespace

@@ -1,8 +1,6 @@
 // sotto evict: revokes a host's certificates, and waits until the cluster has changed its key.
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <memory>
 #include <string>
 #include <vector>
@@ -15,7 +13,6 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"
@@ -27,8 +24,6 @@
 
 namespace sotto::cli {
 namespace {
-
-namespace json = boost::json;
 
 constexpr double kTimeoutS = 60;
 constexpr double kCallTimeoutS = 20;
@@ -48,14 +43,14 @@ struct Question {
 };
 
 absl::StatusOr<Question> QuestionFor(const ApiClient& client, const std::string& name) {
-  SOTTO_ASSIGN_OR_RETURN(const json::value members, client.Get("/v1/members?all=1"));
+  SOTTO_ASSIGN_OR_RETURN(const auto members, client.Call(api::kGetMembers, {.all = true}));
   std::vector<std::string> names;
-  for (const json::value& row : ArrayOf(Member(members, "data"))) {
-    names.push_back(TextOf(Member(row, "name")));
+  for (const api::Member& row : members.data) {
+    names.push_back(row.name);
     if (names.back() != name) continue;
-    return Question{name + " is " + TextOf(Member(row, "state")) +
-                        ". Evicting it revokes its certificates permanently. Continue?",
-                    true, ""};
+    return Question{
+        name + " is " + row.state + ". Evicting it revokes its certificates permanently. Continue?",
+        true, ""};
   }
   const std::string near = Nearest(name, names);
   return Question{"There is no member named " + name +
@@ -90,7 +85,7 @@ absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& k
   if (!keys.security || flags.keep_key) return lines;
   const KeyHolder* member = keys.Find(flags.name);
   const bool shares_store =
-      member != nullptr ? member->in_store : !keys.store_url.starts_with("sqlite:");
+      member != nullptr ? member->in_store : !keys.store.url.starts_with("sqlite:");
   // With --access-removed, the entry applies to whichever eviction of the name the members have.
   const Removal removal{flags.name, flags.access_removed ? 1 : now_ms, now_ms,
                         shares_store && !flags.access_removed};
@@ -100,24 +95,24 @@ absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& k
   return lines + line;
 }
 
-absl::StatusOr<json::value> Order(const ApiClient& client, const EvictFlags& flags,
-                                  bool* can_check) {
-  SOTTO_ASSIGN_OR_RETURN(const json::value status, client.Get("/v1/keys/status"));
+absl::StatusOr<api::Response<api::Eviction>> Order(const ApiClient& client, const EvictFlags& flags,
+                                                   bool* can_check) {
+  SOTTO_ASSIGN_OR_RETURN(const auto status, client.Call(api::kGetKeyStatus));
   const KeyStatus keys = ReadKeyStatus(status);
   *can_check = keys.security.has_value();
-  json::object body{{"name", flags.name}};
-  if (*can_check) body["rekey"] = !flags.keep_key;
-  if (flags.access_removed) body["access_removed"] = true;
+  api::EvictRequest body{.name = flags.name, .access_removed = flags.access_removed};
+  if (*can_check) body.rekey = !flags.keep_key;
+
   if (!flags.ca_dir.empty()) {
-    SOTTO_ASSIGN_OR_RETURN(body["line"], SignWith(flags, keys));
+    SOTTO_ASSIGN_OR_RETURN(body.line, SignWith(flags, keys));
   }
-  return client.Post("/v1/evict", body);
+  return client.Call(api::kPostEvict, body);
 }
 
-// The members in `field` of the answer that run this version, and so can still confirm.
-std::vector<std::string> Awaited(const json::value& data, std::string_view field) {
-  const std::vector<std::string> earlier = TextsOf(Member(data, "earlier_release"));
-  std::vector<std::string> names = TextsOf(Member(data, field));
+// Those of `names` that run this version, and so can still confirm.
+std::vector<std::string> Awaited(const api::Eviction& data, std::vector<std::string> names) {
+  const std::vector<std::string>& earlier = data.earlier_release;
+
   std::erase_if(names, [&](const std::string& name) {
     return std::find(earlier.begin(), earlier.end(), name) != earlier.end();
   });
@@ -125,70 +120,70 @@ std::vector<std::string> Awaited(const json::value& data, std::string_view field
 }
 
 // Asks again until every live member has stored the eviction, or the time is up.
-json::value AwaitMembers(Context& context, const ApiClient& client, const std::string& name,
-                         json::value envelope) {
+api::Response<api::Eviction> AwaitMembers(Context& context, const ApiClient& client,
+                                          const std::string& name,
+                                          api::Response<api::Eviction> envelope) {
   RealPause pause;
   const double deadline = pause.Now() + context.TimeoutOr(kTimeoutS);
   for (int round = 0; pause.Now() < deadline; ++round) {
-    const json::value& data = Member(envelope, "data");
+    const api::Eviction& data = envelope.data;
     // A member of an earlier release gets a few chances, since it may be only slow.
-    const bool is_done = Awaited(data, "unheard").empty() &&
-                         Awaited(data, "issuers_pending").empty() &&
-                         (round >= 2 || ArrayOf(Member(data, "unheard")).empty());
+    const bool is_done = Awaited(data, data.unheard).empty() &&
+                         Awaited(data, data.issuers_pending).empty() &&
+                         (round >= 2 || data.unheard.empty());
     if (is_done || !pause.Sleep(kCheckEveryS)) break;
-    auto again = client.Post("/v1/evict", json::object{{"name", name}, {"check", true}});
+    auto again = client.Call(api::kPostEvict, {.name = name, .check = true});
     if (again.ok()) envelope = *std::move(again);
   }
   return envelope;
 }
 
-void NoteWhatIsLeft(Context& context, const std::string& name, const json::value& data) {
-  const auto note = [&](std::string_view field, const std::string& before,
+void NoteWhatIsLeft(Context& context, const std::string& name, const api::Eviction& data) {
+  const auto note = [&](const std::vector<std::string>& names, const std::string& before,
                         const std::string& after) {
-    const std::vector<std::string> names = TextsOf(Member(data, field));
     if (!names.empty()) context.Note(before + JoinWords(names) + after);
   };
-  note("down", "Down: ", ". A host that is down learns of the eviction when it reconnects.");
-  note("earlier_release", "Running an earlier release: ",
+  note(data.down, "Down: ", ". A host that is down learns of the eviction when it reconnects.");
+  note(data.earlier_release, "Running an earlier release: ",
        ". Such a member cannot report a key that it shared with " + name +
            " during a partition. If one is an issuer, run `sotto invite --end` on it to revoke its "
            "tokens.");
-  if (NumberOf(Member(data, "ended_invitations")).value_or(0) > 0) {
+  if (data.ended_invitations > 0) {
     context.Note("Revoked the join token that " + name +
                  " used. Run `sotto invite` for a new one.");
   }
-  note("admitted_hosts", "The same token also admitted ", ". Check that you trust those hosts.");
-  if (TrueOf(Member(data, "admitted_hosts_truncated"))) {
+  note(data.admitted_hosts, "The same token also admitted ", ". Check that you trust those hosts.");
+  if (data.admitted_hosts_truncated) {
     context.Note("That list is incomplete. Each issuer logs all the hosts as `tokens_revoked`.");
   }
-  for (const std::string& setting : TextsOf(Member(data, "still_knows"))) {
+  for (const std::string& setting : data.still_knows) {
     context.Note(name + " still knows the " +
                  (setting == "store.password" ? "database password" : "key-encryption key") + " (" +
                  setting + "). Change it.");
   }
-  if (TrueOf(Member(data, "has_store_access"))) {
+  if (data.has_store_access) {
     context.Note(name + " may still read new keys from the shared database. Remove its access, " +
                  "then run `sotto evict " + name + " --access-removed`.");
   }
-  if (TrueOf(Member(data, "was_issuer"))) {
+  if (data.was_issuer) {
     context.Note(name + " was an issuer and still has the CA private key, so it can admit hosts. " +
                  "If you do not trust it, run `sotto ca rotate --compromised`.");
   }
 }
 
-Complaint UnconfirmedComplaint(const EvictFlags& flags, const json::value& data,
+Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& data,
                                bool is_automatic) {
-  const std::vector<std::string> unheard = TextsOf(Member(data, "unheard"));
+  const std::vector<std::string>& unheard = data.unheard;
   Complaint complaint{kExitPartial,
                       "EVICTION_UNCONFIRMED",
-                      JoinWords(unheard.empty() ? Awaited(data, "issuers_pending") : unheard) +
+                      JoinWords(unheard.empty() ? Awaited(data, data.issuers_pending) : unheard) +
                           " did not confirm the eviction of " + flags.name,
                       {}};
-  if (const auto full = TextsOf(Member(data, "unwritable")); !full.empty()) {
+  if (const auto& full = data.unwritable; !full.empty()) {
     complaint.Add("what", JoinWords(full) + " blocked " + flags.name +
                               " but cannot save the eviction. Check the disk there");
   }
-  if (Awaited(data, "unheard").size() < unheard.size()) {
+  if (Awaited(data, data.unheard).size() < unheard.size()) {
     complaint.Add("do",
                   "upgrade the members that run an earlier release, or add the certificate to "
                   "their sync.tls.crl with `sotto certs revoke " +
@@ -225,9 +220,9 @@ int RunEvict(Context& context, const EvictFlags& flags) {
   auto envelope = Order(*client, flags, &can_check);
   if (!envelope.ok()) return context.Fail(envelope.status());
   if (can_check) *envelope = AwaitMembers(context, *client, flags.name, *envelope);
-  const json::value& data = Member(*envelope, "data");
-  const size_t confirmed = ArrayOf(Member(data, "refused_by")).size();
-  const size_t live = confirmed + ArrayOf(Member(data, "unheard")).size();
+  const api::Eviction& data = envelope->data;
+  const size_t confirmed = data.refused_by.size();
+  const size_t live = confirmed + data.unheard.size();
   int exit =
       PrintDone(context, *envelope,
                 (flags.access_removed ? "Recorded that " + flags.name + " has no database access"
@@ -236,9 +231,9 @@ int RunEvict(Context& context, const EvictFlags& flags) {
                     " confirmed it.");
   if (!flags.access_removed) NoteWhatIsLeft(context, flags.name, data);
   // A member of this version that has not confirmed would hold up the key change too.
-  const bool may_rotate = !flags.keep_key && (!can_check || Awaited(data, "unheard").empty());
+  const bool may_rotate = !flags.keep_key && (!can_check || Awaited(data, data.unheard).empty());
   if (exit == kExitOk && may_rotate) exit = RotateToNewKey(context);
-  const bool is_confirmed = confirmed == live && Awaited(data, "issuers_pending").empty();
+  const bool is_confirmed = confirmed == live && Awaited(data, data.issuers_pending).empty();
   if (is_confirmed) return exit;
   const int partial = context.Fail(UnconfirmedComplaint(flags, data, can_check));
   return exit == kExitOk ? partial : exit;

@@ -10,7 +10,6 @@
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -35,9 +34,9 @@ int ForgetEach(Context& context, const ApiClient& client, const std::vector<std:
   boost::json::array failed;
   boost::json::value result;
   for (const std::string& name : names) {
-    const auto envelope = client.Post("/v1/forget", boost::json::object{{"name", name}});
+    const auto envelope = client.Call(api::kPostForget, {.name = name});
     if (envelope.ok()) {
-      if (done.empty()) result = *envelope;
+      if (done.empty()) result = envelope->json;
       done.push_back(name);
       continue;
     }
@@ -74,13 +73,13 @@ int RunForget(Context& context, const std::vector<std::string>& words) {
   }
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const auto members = client->Get("/v1/members?all=1");
+  const auto members = client->Call(api::kGetMembers, {.all = true});
   if (!members.ok()) return context.Fail(members.status());
   std::vector<std::string> known, alive;
-  for (const boost::json::value& row : ArrayOf(Member(*members, "data"))) {
-    known.push_back(TextOf(Member(row, "name")));
+  for (const api::Member& row : members->data) {
+    known.push_back(row.name);
     const bool is_named = std::ranges::find(names, known.back()) != names.end();
-    if (is_named && TextOf(Member(row, "state")) == "alive") alive.push_back(known.back());
+    if (is_named && row.state == "alive") alive.push_back(known.back());
   }
   const std::string question =
       JoinWords(alive) +

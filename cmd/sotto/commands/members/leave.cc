@@ -1,12 +1,10 @@
 // sotto leave: the node says goodbye, and its daemon ends.
 #include <algorithm>
-#include <boost/json/object.hpp>
 #include <string>
 
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 
@@ -23,17 +21,17 @@ int RunLeave(Context& context) {
   const double deadline = context.TimeoutOr(10);
   client->set_timeout_s(deadline);
   const auto envelope =
-      client->Post("/v1/leave", boost::json::object{{"timeout_s", std::min(deadline * 0.8, 60.0)}});
+      client->Call(api::kPostLeave, {.timeout_s = std::min(deadline * 0.8, 60.0)});
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const std::string node = TextOf(Member(*envelope, "observer"));
-  const bool heard = TrueOf(Member(Member(*envelope, "data"), "heard"));
+  const std::string& node = envelope->observer;
+  const bool heard = envelope->data.heard;
   const int exit =
       PrintDone(context, *envelope,
                 node +
                     (heard ? " left the cluster."
                            : " announced that it is leaving, but no member confirmed it.") +
                     " sottod is stopping.");
-  context.Note(LeaveAdvice(SetupOf(client->socket_path())));
+  context.Note(api::LeaveAdvice(api::SetupOf(client->socket_path())));
   return exit == kExitOk && !heard ? kExitPartial : exit;
 }
 

@@ -1,13 +1,13 @@
 #include "cmd/sotto/commands/members/member_list.h"
 
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <ostream>
 #include <utility>
 
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
@@ -15,114 +15,71 @@
 namespace sotto::cli {
 namespace {
 
-namespace json = boost::json;
-
 constexpr char kGone[] = "Dead or left:";
 
-std::string StateOf(const json::value& row) { return TextOf(Member(row, "state")); }
-
-bool IsHere(const json::value& row) {
-  const std::string state = StateOf(row);
+bool IsHere(const api::Member& row) {
+  const std::string state = row.state;
   return state != "dead" && state != "left" && state != "forgotten";
 }
 
-std::string SecondsText(const json::value& value) {
-  const auto seconds = NumberOf(value);
-  return seconds ? HumanDuration(*seconds) : "";
+std::string CertificateCell(const api::Member& row) {
+  if (row.certificate_not_after.empty()) return "";
+  return row.certificate_sha256.substr(0, 12) + " until " + row.certificate_not_after.substr(0, 10);
 }
 
-std::string JoinTexts(const json::value& texts, const char* separator) {
-  std::string out;
-  for (const json::value& text : ArrayOf(texts)) {
-    if (!out.empty()) out += separator;
-    out += TextOf(text);
-  }
-  return out;
-}
-
-Field Plain(std::string name, std::string key) {
-  const RowText text = [key = std::move(key)](const json::value& row) {
-    return PlainOf(Member(row, key));
+std::vector<Field> MemberFields(const std::vector<api::Member>& rows) {
+  using Row = api::Member;
+  const auto name = [](const Row& row) { return row.name + (row.self ? "*" : ""); };
+  const auto addresses = [](const Row& row) { return absl::StrJoin(row.addresses, ","); };
+  const auto color = [](const Row& row) -> std::string {
+    return row.state == "suspect" ? "yellow" : row.state == "dead" ? "red" : "";
   };
-  return Field{.name = std::move(name), .text = text};
+  const auto since = [](const Row& row) { return HumanDuration(row.since_s); };
+  const auto rtt = [](const Row& row) { return SecondsText(row.rtt_s); };
+  const auto tags = [](const Row& row) { return TagsText(row.tags); };
+  const auto incarnation = [](const Row& row) { return IncarnationText(row.incarnation); };
+  return {{"NODE", Cells(rows, name), Cells(rows, &Row::name)},
+          {"ADDRESS", Cells(rows, addresses)},
+          {.name = "STATE", .text = Cells(rows, &Row::state), .color = Cells(rows, color)},
+          {"SINCE", Cells(rows, since), Cells(rows, &Row::since_s)},
+          {"RTT", Cells(rows, rtt), Cells(rows, &Row::rtt_s)},
+          {.name = "TAGS", .text = Cells(rows, tags), .cut = true},
+          {.name = "INCARNATION", .text = Cells(rows, incarnation), .wide = true},
+          {.name = "BOOT", .text = Cells(rows, &Row::boot_id), .wide = true},
+          {.name = "CERT",
+           .text = Cells(rows, CertificateCell),
+           .raw = Cells(rows, &Row::certificate_sha256),
+           .wide = true},
+          {.name = "VERSION", .text = Cells(rows, &Row::version), .wide = true}};
 }
 
-Field SecondsField(std::string name, const std::string& key) {
-  return Field{.name = std::move(name),
-               .text = [key](const json::value& row) { return SecondsText(Member(row, key)); },
-               .raw = [key](const json::value& row) { return PlainOf(Member(row, key)); }};
-}
-
-std::vector<Field> MemberFields() {
-  std::vector<Field> fields;
-  fields.push_back(Plain("NODE", "name"));
-  fields.back().raw = fields.back().text;
-  fields.back().text = [](const json::value& row) {
-    return TextOf(Member(row, "name")) + (TrueOf(Member(row, "self")) ? "*" : "");
-  };
-  fields.push_back({.name = "ADDRESS", .text = [](const json::value& row) {
-                      return JoinTexts(Member(row, "addresses"), ",");
-                    }});
-  fields.push_back(Plain("STATE", "state"));
-  fields.back().color = [](const json::value& row) -> std::string {
-    const std::string state = StateOf(row);
-    return state == "suspect" ? "yellow" : state == "dead" ? "red" : "";
-  };
-  fields.push_back(SecondsField("SINCE", "since_s"));
-  fields.push_back(SecondsField("RTT", "rtt_s"));
-  fields.push_back({.name = "TAGS",
-                    .text = [](const json::value& row) { return TagsText(Member(row, "tags")); },
-                    .cut = true});
-  fields.push_back(
-      {.name = "INCARNATION",
-       .text = [](const json::value& row) { return IncarnationText(Member(row, "incarnation")); },
-       .wide = true});
-  fields.push_back(Plain("BOOT", "boot_id"));
-  fields.back().wide = true;
-  fields.push_back(
-      {.name = "CERT",
-       .text =
-           [](const json::value& row) {
-             const std::string until = TextOf(Member(row, "certificate_not_after"));
-             if (until.empty()) return std::string();
-             return TextOf(Member(row, "certificate_sha256")).substr(0, 12) + " until " +
-                    until.substr(0, 10);
-           },
-       .raw = [](const json::value& row) { return TextOf(Member(row, "certificate_sha256")); },
-       .wide = true});
-  fields.push_back(Plain("VERSION", "version"));
-  fields.back().wide = true;
-  return fields;
-}
-
-std::vector<std::string> NotesOf(const json::value& row) {
-  if (StateOf(row) != "suspect") return {};
+std::vector<std::string> NotesOf(const api::Member& row) {
+  if (row.state != "suspect") return {};
   std::string text = "suspected";
-  const std::string by = JoinTexts(Member(row, "suspected_by"), ", ");
+  const std::string by = absl::StrJoin(row.suspected_by, ", ");
   if (!by.empty()) text += " by " + by;
-  const auto dies = NumberOf(Member(row, "dies_in_s"));
+  const auto dies = row.dies_in_s;
   if (dies) text += "; declared dead in " + HumanDuration(*dies) + " unless it answers";
   return {text};
 }
 
-std::string FooterOf(const json::value& envelope) {
-  const json::array& rows = ArrayOf(Member(envelope, "data"));
+std::string FooterOf(const MemberList& envelope) {
+  const std::vector<api::Member>& rows = envelope.data;
   std::string states;
   for (const char* state : {"alive", "suspect", "dead", "left", "forgotten"}) {
     const auto count = std::count_if(rows.begin(), rows.end(),
-                                     [&](const json::value& row) { return StateOf(row) == state; });
+                                     [&](const api::Member& row) { return row.state == state; });
     if (count == 0) continue;
     states += (states.empty() ? "" : ", ") + std::to_string(count) + " " + state;
   }
-  const bool has_self = std::any_of(
-      rows.begin(), rows.end(), [](const json::value& row) { return TrueOf(Member(row, "self")); });
+  const bool has_self =
+      std::any_of(rows.begin(), rows.end(), [](const api::Member& row) { return row.self; });
   return Plural(rows.size(), "member") + (states.empty() ? "" : " (" + states + ")") +
-         ", seen from " + TextOf(Member(envelope, "observer")) + "." +
-         (has_self ? " * this node" : "");
+         ", seen from " + envelope.observer + "." + (has_self ? " * this node" : "");
 }
 
 // One `key=value` of --filter.
-absl::Status KeepMatching(const std::string& filter, json::array* rows) {
+absl::Status KeepMatching(const std::string& filter, MemberList* list) {
   const size_t equals = filter.find('=');
   const std::string key = filter.substr(0, equals);
   if (equals == std::string::npos ||
@@ -148,16 +105,16 @@ absl::Status KeepMatching(const std::string& filter, json::array* rows) {
                                                  : "did you mean \"" + near + "\"?")),
                     "do", "sotto members --filter state=suspect,dead");
   }
-  json::array kept;
-  for (json::value& row : *rows) {
-    const json::value& value =
-        key.rfind("tag.", 0) == 0 ? Member(Member(row, "tags"), key.substr(4)) : Member(row, key);
-    if (value.is_string() &&
-        std::find(wanted.begin(), wanted.end(), TextOf(value)) != wanted.end()) {
-      kept.push_back(std::move(row));
-    }
-  }
-  *rows = std::move(kept);
+  const auto is_wanted = [&](const std::string& value) {
+    return absl::c_linear_search(wanted, value);
+  };
+  api::KeepRows(list, [&](const api::Member& row) {
+    if (key == "state") return is_wanted(row.state);
+    if (key == "name") return is_wanted(row.name);
+    return absl::c_any_of(row.tags, [&](const auto& tag) {
+      return "tag." + tag.first == key && is_wanted(tag.second);
+    });
+  });
   return absl::OkStatus();
 }
 
@@ -168,11 +125,11 @@ std::string SinceText(const std::string& began, const std::string& at) {
   return ", " + HumanDuration(static_cast<double>(*to - *from) / 1000) + " later";
 }
 
-std::string EndText(const json::value& one, const std::string& end, const std::string& began) {
-  const auto from = ParseUtc(began), to = ParseUtc(TextOf(Member(one, "ended")));
+std::string EndText(const api::Suspicion& one, const std::string& end, const std::string& began) {
+  const auto from = ParseUtc(began), to = ParseUtc(one.ended);
   const std::string after =
       from && to ? " after " + HumanDuration(static_cast<double>(*to - *from) / 1000) : "";
-  const std::string with = IncarnationText(Member(one, "answered_with"));
+  const std::string with = one.answered_with ? IncarnationText(*one.answered_with) : "";
   if (end == "open") return "still suspected: the member will be declared dead unless it answers";
   if (end == "refuted") {
     return "suspicion cleared" + after +
@@ -188,24 +145,23 @@ std::string EndText(const json::value& one, const std::string& end, const std::s
 }
 
 // Why it was suspected, newest first; `out` stands after the member's own lines.
-void PrintCases(const json::value& member, std::ostream& out) {
-  const json::array& cases = ArrayOf(Member(member, "cases"));
+void PrintCases(const api::Member& member, std::ostream& out) {
+  const auto cases = member.cases.value_or(std::vector<api::Suspicion>());
   if (cases.empty()) {
     out << "This node has no record of this member being suspected.\n";
     return;
   }
   for (size_t i = cases.size(); i-- > 0;) {
-    const json::value& one = cases[i];
-    const std::string began = TextOf(Member(one, "began"));
+    const api::Suspicion& one = cases[i];
+    const std::string& began = one.began;
     std::string head = began.size() > 23 ? began.substr(0, 10) + " " + began.substr(11, 12) : began;
-    const std::string end = TextOf(Member(one, "end"));
-    head += "  suspected at incarnation " + IncarnationText(Member(one, "incarnation"));
+    const std::string& end = one.end;
+    head += "  suspected at incarnation " + IncarnationText(one.incarnation);
     out << '\n' << Escape(head) << '\n';
-    for (const json::value& accuser : ArrayOf(Member(one, "accusers"))) {
-      out << "  by " << Escape(TextOf(Member(accuser, "name")))
-          << (TextOf(Member(accuser, "said")) == "dead" ? ", which declared it dead" : "")
-          << SinceText(began, TextOf(Member(accuser, "heard"))) << ": "
-          << Escape(TextOf(Member(accuser, "text"))) << '\n';
+    for (const api::Accuser& accuser : one.accusers) {
+      out << "  by " << Escape(accuser.name)
+          << (accuser.said == "dead" ? ", which declared it dead" : "")
+          << SinceText(began, accuser.heard) << ": " << Escape(accuser.text) << '\n';
     }
     out << "  " << Escape(EndText(one, end, began)) << '\n';
   }
@@ -213,28 +169,36 @@ void PrintCases(const json::value& member, std::ostream& out) {
 
 }  // namespace
 
-std::string TagsText(const json::value& tags) {
+std::string TagsText(const api::Map<std::string>& tags) {
   std::string out;
-  for (const auto& [key, value] : ObjectOf(tags)) {
+  for (const auto& [key, value] : tags) {
     if (!out.empty()) out += ',';
-    out += ListItem(std::string(key) + "=" + PlainOf(value));
+    out += ListItem(key + "=" + value);
   }
   return out;
 }
 
-std::string IncarnationText(const json::value& incarnation) {
-  if (!incarnation.is_object()) return "";
-  return std::to_string(CountOf(Member(incarnation, "boot_number"))) + "." +
-         std::to_string(CountOf(Member(incarnation, "counter")));
+std::string IncarnationText(const api::Incarnation& incarnation) {
+  return std::to_string(incarnation.boot_number) + "." + std::to_string(incarnation.counter);
 }
 
-ListView MembersView(const json::value& envelope, const std::string& columns) {
+std::string SecondsText(std::optional<double> seconds) {
+  return seconds ? HumanDuration(*seconds) : "";
+}
+
+std::string CountsText(const api::MemberCounts& counts) {
+  return absl::StrCat(counts.alive, " alive, ", counts.suspect, " suspect, ", counts.dead,
+                      " dead, ", counts.left, " left");
+}
+
+ListView MembersView(const MemberList& envelope, const std::string& columns) {
   ListView view;
-  view.fields = MemberFields();
+  const std::vector<api::Member>& rows = envelope.data;
+  view.fields = MemberFields(rows);
   view.columns = columns;
-  view.section = [](const json::value& row) { return std::string(IsHere(row) ? "" : kGone); };
+  view.section = [&rows](size_t row) { return std::string(IsHere(rows[row]) ? "" : kGone); };
   view.sections = {"", kGone};
-  view.notes = NotesOf;
+  view.notes = [&rows](size_t row) { return NotesOf(rows[row]); };
   view.footer = {FooterOf(envelope)};
   return view;
 }
@@ -246,34 +210,31 @@ absl::Status CheckMemberWord(const std::string& name) {
                   "do", "sotto members ls");
 }
 
-absl::Status FilterMembers(const std::vector<std::string>& filters, json::value* envelope) {
-  json::value* data = envelope->is_object() ? envelope->get_object().if_contains("data") : nullptr;
-  if (data == nullptr || !data->is_array()) return absl::OkStatus();
+absl::Status FilterMembers(const std::vector<std::string>& filters, MemberList* envelope) {
   for (const std::string& filter : filters) {
-    const absl::Status status = KeepMatching(filter, &data->get_array());
+    const absl::Status status = KeepMatching(filter, envelope);
     if (!status.ok()) return status;
   }
   return absl::OkStatus();
 }
 
-void PrintMember(const json::value& member, std::ostream& out) {
+void PrintMember(const api::Member& member, std::ostream& out) {
   const auto line = [&](const char* label, const std::string& text) {
     std::string start = std::string("  ") + label;
     start.resize(16, ' ');
     out << start << (text.empty() ? "-" : Escape(text)) << '\n';
   };
-  out << Escape(TextOf(Member(member, "name")))
-      << (TrueOf(Member(member, "self")) ? " (this node)" : "") << '\n';
-  line("state", StateOf(member) + " for " + SecondsText(Member(member, "since_s")));
+  out << Escape(member.name) << (member.self ? " (this node)" : "") << '\n';
+  line("state", member.state + " for " + SecondsText(member.since_s));
   for (const std::string& note : NotesOf(member)) line("", note);
-  line("addresses", JoinTexts(Member(member, "addresses"), ", "));
-  line("round trip", SecondsText(Member(member, "rtt_s")));
-  line("tags", TagsText(Member(member, "tags")));
-  line("incarnation", IncarnationText(Member(member, "incarnation")) + " (boot number, counter)");
-  line("boot id", TextOf(Member(member, "boot_id")));
-  line("certificate", TextOf(Member(member, "certificate_sha256")));
-  line("valid until", TextOf(Member(member, "certificate_not_after")));
-  line("version", TextOf(Member(member, "version")));
+  line("addresses", absl::StrJoin(member.addresses, ", "));
+  line("round trip", SecondsText(member.rtt_s));
+  line("tags", TagsText(member.tags));
+  line("incarnation", IncarnationText(member.incarnation) + " (boot number, counter)");
+  line("boot id", member.boot_id);
+  line("certificate", member.certificate_sha256);
+  line("valid until", member.certificate_not_after);
+  line("version", member.version);
   PrintCases(member, out);
 }
 

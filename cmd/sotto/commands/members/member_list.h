@@ -2,7 +2,6 @@
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_MEMBERS_MEMBER_LIST_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_MEMBERS_MEMBER_LIST_H_
 
-#include <boost/json/value.hpp>
 #include <string>
 #include <vector>
 
@@ -12,21 +11,29 @@
 
 namespace sotto::cli {
 
-// "role=gateway,zone=fra1-a".
-std::string TagsText(const boost::json::value& tags);
-std::string IncarnationText(const boost::json::value& incarnation);
+using MemberList = api::Response<std::vector<api::Member>>;
 
-ListView MembersView(const boost::json::value& envelope, const std::string& columns);
+// "role=gateway,zone=fra1-a".
+std::string TagsText(const api::Map<std::string>& tags);
+std::string IncarnationText(const api::Incarnation& incarnation);
+
+// Empty if the duration is unknown.
+std::string SecondsText(std::optional<double> seconds);
+// "3 alive, 0 suspect, 1 dead, 0 left".
+std::string CountsText(const api::MemberCounts& counts);
+
+// The view refers to `envelope`, which must outlive it.
+ListView MembersView(const MemberList& envelope, const std::string& columns);
 
 // Keeps the rows that fit every filter: state=alive,suspect, name=gw-1, tag.role=gateway.
 // INVALID_ARGUMENT USAGE for anything else.
-absl::Status FilterMembers(const std::vector<std::string>& filters, boost::json::value* envelope);
+absl::Status FilterMembers(const std::vector<std::string>& filters, MemberList* envelope);
 
 // INVALID_ARGUMENT USAGE: a word that no member can be called.
 absl::Status CheckMemberWord(const std::string& name);
 
 // One member, line by line.
-void PrintMember(const boost::json::value& member, std::ostream& out);
+void PrintMember(const api::Member& member, std::ostream& out);
 
 }  // namespace sotto::cli
 

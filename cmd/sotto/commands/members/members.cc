@@ -1,6 +1,4 @@
 // sotto members: who is in the cluster as this node sees it; once, or live.
-#include <boost/json/array.hpp>
-#include <boost/json/parse.hpp>
 #include <chrono>
 #include <memory>
 #include <ostream>
@@ -23,7 +21,6 @@
 namespace sotto::cli {
 namespace {
 
-namespace json = boost::json;
 using Clock = std::chrono::steady_clock;
 
 struct MembersFlags {
@@ -35,9 +32,8 @@ struct MembersFlags {
   bool end_with_daemon = false;
 };
 
-absl::StatusOr<json::value> FetchMembers(const ApiClient& client, const MembersFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(json::value envelope,
-                         client.Get(flags.all ? "/v1/members?all=1" : "/v1/members"));
+absl::StatusOr<MemberList> FetchMembers(const ApiClient& client, const MembersFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(auto envelope, client.Call(api::kGetMembers, {.all = flags.all}));
   SOTTO_RETURN_IF_ERROR(FilterMembers(flags.filters, &envelope));
   return envelope;
 }
@@ -45,11 +41,11 @@ absl::StatusOr<json::value> FetchMembers(const ApiClient& client, const MembersF
 // A name that nobody has: the nearest one that somebody has.
 absl::Status WithNearest(const ApiClient& client, const std::string& name, absl::Status status) {
   if (ErrorCode(status) != "MEMBER_UNKNOWN") return status;
-  const auto envelope = client.Get("/v1/members?all=1");
+  const auto envelope = client.Call(api::kGetMembers, {.all = true});
   if (!envelope.ok()) return status;
   std::vector<std::string> names;
-  for (const json::value& row : ArrayOf(Member(*envelope, "data"))) {
-    names.push_back(TextOf(Member(row, "name")));
+  for (const api::Member& row : envelope->data) {
+    names.push_back(row.name);
   }
   const std::string near = Nearest(name, names);
   return near.empty() ? status : WithLine(status, "what", "did you mean \"" + near + "\"?");
@@ -60,10 +56,9 @@ int ShowMember(Context& context, const MembersFlags& flags) {
   if (!named.ok()) return context.Fail(named);
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Get("/v1/members/" + PathSegment(flags.name));
+  const auto envelope = client->Call(api::kGetMember, {.name = flags.name});
   if (!envelope.ok()) return context.Fail(WithNearest(*client, flags.name, envelope.status()));
-  return PrintOne(context, *envelope,
-                  [&](std::ostream& out) { PrintMember(Member(*envelope, "data"), out); });
+  return PrintOne(context, *envelope, [&](std::ostream& out) { PrintMember(envelope->data, out); });
 }
 
 // Live: the table drawn anew on a terminal; elsewhere one line for each change; with JSON the whole
@@ -79,7 +74,7 @@ class Watch {
 
   int Run() {
     ApiClient::StreamHandler handler;
-    handler.on_event = [this](const StreamEvent& event) { return OnEvent(event); };
+    handler.on_event = [this](const api::StreamEvent& event) { return OnEvent(event); };
     handler.on_tick = [this] { return OnTick(); };
     const FollowOptions options{.end_with_daemon = flags_.end_with_daemon};
     const absl::Status status = Follow(context_, client_, options, handler);
@@ -88,17 +83,16 @@ class Watch {
   }
 
  private:
-  bool OnEvent(const StreamEvent& event) {
+  bool OnEvent(const api::StreamEvent& event) {
     if (event.event == "snapshot" || event.event == "resync") return Draw();
     if (live_ || json_) {
       // A burst of changes is drawn once, at its end.
       dirty_ = true;
       return Clock::now() - drawn_ < std::chrono::milliseconds(200) || Draw();
     }
-    boost::system::error_code error;
-    const json::value change = json::parse(event.data, error);
-    if (error) return true;
-    context_.out() << EventLine(change) << '\n';
+    const auto change = api::ParseJson(event.data);
+    if (!change) return true;
+    context_.out() << EventLine(api::FromJson<api::Event>(*change)) << '\n';
     context_.out().flush();
     return static_cast<bool>(context_.out());
   }
@@ -122,10 +116,10 @@ class Watch {
       return false;
     }
     if (json_) {
-      context_.out() << JsonLine(*envelope) << '\n';
+      context_.out() << JsonLine(envelope->json) << '\n';
     } else {
       if (live_) context_.out() << "\x1b[H\x1b[2J";
-      exit_ = PrintList(context_, *envelope, MembersView(*envelope, flags_.columns));
+      exit_ = PrintList(context_, envelope->json, MembersView(*envelope, flags_.columns));
       if (exit_ == kExitUsage) return false;
     }
     context_.out().flush();
@@ -149,7 +143,7 @@ int ListMembers(Context& context, const MembersFlags& flags) {
   if (flags.watch) return Watch(context, *client, flags).Run();
   const auto envelope = FetchMembers(*client, flags);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintList(context, *envelope, MembersView(*envelope, flags.columns));
+  return PrintList(context, envelope->json, MembersView(*envelope, flags.columns));
 }
 
 void AddListFlags(Verb& verb, MembersFlags* flags) {

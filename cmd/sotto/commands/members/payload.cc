@@ -5,7 +5,6 @@
 
 #include "absl/strings/escaping.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/escape.h"
 #include "store/files/file_rules.h"
@@ -47,19 +46,9 @@ absl::StatusOr<std::string> ReadPayload(Context& context, const std::string& wor
   return bytes;
 }
 
-void AddPayloadTo(const std::string& payload, boost::json::object* body) {
-  if (ValidUtf8(payload) == payload) {
-    (*body)["payload"] = payload;
-  } else {
-    (*body)["payload_base64"] = absl::Base64Escape(payload);
-  }
-}
-
-std::string PayloadOf(const boost::json::value& said) {
-  std::string bytes;
-  const std::string coded = TextOf(Member(said, "payload_base64"));
-  return absl::Base64Unescape(coded, &bytes) && !bytes.empty() ? bytes
-                                                               : TextOf(Member(said, "payload"));
+api::RequestPayload RequestPayloadOf(const std::string& payload) {
+  if (ValidUtf8(payload) == payload) return {.payload = payload};
+  return {.payload_base64 = absl::Base64Escape(payload)};
 }
 
 }  // namespace sotto::cli

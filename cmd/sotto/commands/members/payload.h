@@ -2,11 +2,10 @@
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_MEMBERS_PAYLOAD_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_MEMBERS_PAYLOAD_H_
 
-#include <boost/json/object.hpp>
-#include <boost/json/value.hpp>
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "cmd/api/requests.h"
 #include "cmd/sotto/context.h"
 
 namespace sotto::cli {
@@ -17,10 +16,7 @@ absl::StatusOr<std::string> ReadPayload(Context& context, const std::string& wor
                                         const std::string& file);
 
 // "payload", or "payload_base64" where the bytes are no text.
-void AddPayloadTo(const std::string& payload, boost::json::object* body);
-
-// The bytes of what was said, whichever of the two it came as.
-std::string PayloadOf(const boost::json::value& said);
+api::RequestPayload RequestPayloadOf(const std::string& payload);
 
 }  // namespace sotto::cli
 

@@ -38,8 +38,8 @@ struct RttFlags {
 // The answers over one transport.
 struct Trips {
   std::vector<double> seconds;
-  void Add(const json::value& value) {
-    if (const auto number = NumberOf(value)) seconds.push_back(*number);
+  void Add(std::optional<double> number) {
+    if (number) seconds.push_back(*number);
   }
   double Min() const { return *std::min_element(seconds.begin(), seconds.end()); }
   double Max() const { return *std::max_element(seconds.begin(), seconds.end()); }
@@ -65,13 +65,13 @@ struct Trips {
 // What -o json says of more than one: a single document, complete if each answer was.
 class Series {
  public:
-  void Add(const json::value& envelope) {
-    const json::value& data = Member(envelope, "data");
+  void Add(const api::Response<api::Ping>& envelope) {
+    const auto& data = envelope.data;
     pings_.push_back(
-        json::object{{"udp_s", Member(data, "udp_s")}, {"tcp_s", Member(data, "tcp_s")}});
-    complete_ = complete_ && TrueOf(Member(envelope, "complete"));
-    observer_ = Member(envelope, "observer");
-    as_of_ = Member(envelope, "as_of");
+        json::object{{"udp_s", api::ToJson(data.udp_s)}, {"tcp_s", api::ToJson(data.tcp_s)}});
+    complete_ = complete_ && envelope.complete;
+    observer_ = envelope.observer;
+    as_of_ = envelope.as_of;
   }
   bool empty() const { return pings_.empty(); }
   json::value Envelope(const std::string& name, const Trips& udp, const Trips& tcp,
@@ -89,12 +89,11 @@ class Series {
 
  private:
   json::array pings_;
-  json::value observer_, as_of_;
+  std::string observer_, as_of_;
   bool complete_ = true;
 };
 
-std::string TripText(const json::value& value) {
-  const auto seconds = NumberOf(value);
+std::string TripText(std::optional<double> seconds) {
   return seconds ? HumanDuration(*seconds) : "no answer";
 }
 
@@ -116,23 +115,23 @@ int JudgePing(Context& context, const PingFlags& flags, const Trips& udp, const 
                               "` to see its state, and `sotto reach` to find blocked links."));
 }
 
-void PrintPing(Context& context, const PingFlags& flags, const json::value& envelope) {
-  const json::value& data = Member(envelope, "data");
+void PrintPing(Context& context, const PingFlags& flags, const api::Response<api::Ping>& envelope) {
+  const auto& data = envelope.data;
   switch (context.format()) {
     case Format::kJson:
-      context.out() << JsonPretty(envelope) << '\n';
+      context.out() << JsonPretty(envelope.json) << '\n';
       break;
     case Format::kJsonl:
-      context.out() << JsonLine(data) << '\n';
+      context.out() << JsonLine(api::DataOf(envelope.json)) << '\n';
       break;
     case Format::kTsv:
-      context.out() << EscapeTsv(flags.name) << '\t' << PlainOf(Member(data, "udp_s")) << '\t'
-                    << PlainOf(Member(data, "tcp_s")) << '\n';
+      context.out() << EscapeTsv(flags.name) << '\t' << PlainOf(data.udp_s) << '\t'
+                    << PlainOf(data.tcp_s) << '\n';
       break;
     case Format::kTable:
     case Format::kWide:
-      context.out() << Escape(flags.name) << "  udp " << TripText(Member(data, "udp_s")) << "  tcp "
-                    << TripText(Member(data, "tcp_s")) << '\n';
+      context.out() << Escape(flags.name) << "  udp " << TripText(data.udp_s) << "  tcp "
+                    << TripText(data.tcp_s) << '\n';
       break;
   }
   context.out().flush();
@@ -145,19 +144,18 @@ int RunPing(Context& context, const PingFlags& flags) {
   if (!client.ok()) return context.Fail(client.status());
   const double timeout_s = std::min(context.TimeoutOr(2), 60.0);
   client->set_timeout_s(timeout_s + 3);
-  const std::string path =
-      "/v1/ping/" + PathSegment(flags.name) + "?timeout_s=" + std::to_string(timeout_s);
+
   const bool one_document = context.format() == Format::kJson && flags.count > 1;
   Trips udp, tcp;
   Series series;
   absl::Status failed;
   for (int64_t i = 0; i < flags.count && failed.ok(); ++i) {
     if (i > 0) std::this_thread::sleep_for(std::chrono::duration<double>(flags.interval_s));
-    const auto envelope = client->Get(path);
+    const auto envelope = client->Call(api::kGetPing, {.name = flags.name, .timeout_s = timeout_s});
     failed = envelope.status();
     if (!failed.ok()) continue;
-    udp.Add(Member(Member(*envelope, "data"), "udp_s"));
-    tcp.Add(Member(Member(*envelope, "data"), "tcp_s"));
+    udp.Add(envelope->data.udp_s);
+    tcp.Add(envelope->data.tcp_s);
     if (one_document) {
       series.Add(*envelope);
       continue;
@@ -186,15 +184,12 @@ int RunRtt(Context& context, const RttFlags& flags) {
   }
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  std::string path = "/v1/rtt?a=" + PathSegment(flags.a);
-  if (!flags.b.empty()) path += "&b=" + PathSegment(flags.b);
-  const auto envelope = client->Get(path);
+  const auto envelope = client->Call(api::kGetRtt, {flags.a, flags.b});
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const json::value& data = Member(*envelope, "data");
+  const auto& data = envelope->data;
   return PrintOne(context, *envelope, [&](std::ostream& out) {
-    out << Escape(TextOf(Member(data, "a"))) << " to " << Escape(TextOf(Member(data, "b")))
-        << ": about " << TripText(Member(data, "rtt_s")) << " round trip, estimated by "
-        << Escape(TextOf(Member(*envelope, "observer"))) << '\n';
+    out << Escape(data.a) << " to " << Escape(data.b) << ": about " << TripText(data.rtt_s)
+        << " round trip, estimated by " << Escape(envelope->observer) << '\n';
   });
 }
 

@@ -1,7 +1,6 @@
 // sotto query: asks members, and prints what they answer as it comes.
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
 #include <memory>
 #include <ostream>
 #include <set>
@@ -35,46 +34,39 @@ struct QueryFlags {
 };
 
 // The tags of --tag, or what is wrong with one.
-absl::StatusOr<json::object> TagsOf(const std::vector<std::string>& words) {
-  json::object tags;
+absl::StatusOr<api::Map<std::string>> TagsOf(const std::vector<std::string>& words) {
+  api::Map<std::string> tags;
   for (const std::string& word : words) {
     const size_t equals = word.find('=');
     if (equals == 0 || equals == std::string::npos) {
       return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
                         "--tag expects KEY=GLOB, got \"" + word + "\"");
     }
-    tags[word.substr(0, equals)] = word.substr(equals + 1);
+    tags.emplace_back(word.substr(0, equals), word.substr(equals + 1));
   }
   return tags;
-}
-
-std::string Names(const json::value& list) {
-  std::vector<std::string> names;
-  for (const json::value& name : ArrayOf(list)) names.push_back(TextOf(name));
-  return JoinWords(names);
 }
 
 class Asking {
  public:
   explicit Asking(Context& context) : context_(context) {}
 
-  bool OnPiece(const StreamEvent& event) {
-    boost::system::error_code error;
-    json::value value = json::parse(event.data, error);
-    if (error) return true;
+  bool OnPiece(const api::StreamEvent& event) {
+    const std::optional<json::value> value = api::ParseJson(event.data);
+    if (!value) return true;
     if (event.event == "summary") {
-      summary_ = std::move(value);
+      summary_ = api::ReadResponse(api::kPostQuery, *value);
       return false;
     }
-    if (event.event == "reply") Print(value);
+    if (event.event == "reply") Print(*value);
     return static_cast<bool>(context_.out());
   }
 
   // The end: the summary, and the exit code.
   int Finish(const std::string& name) {
-    const json::value& data = Member(summary_, "data");
-    const uint64_t expected = CountOf(Member(data, "expected"));
-    const uint64_t answered = CountOf(Member(data, "answered"));
+    const api::QuerySummary& data = summary_.data;
+    const uint64_t expected = data.expected;
+    const uint64_t answered = data.answered;
     PrintSummary(data, expected, answered);
     if (answered > 0 && !said_something_) {
       context_.Note(
@@ -90,37 +82,38 @@ class Asking {
             ? "no member matches --node and --tag for the query \"" + name + "\""
             : "none of " + Plural(expected, "member") + " answered the query \"" + name + "\"",
         {}};
-    if (CountOf(Member(data, "acked")) > 0) {
-      complaint.Add("state", std::to_string(CountOf(Member(data, "acked"))) +
-                                 " of them received the query but sent no answer.");
+    if (data.acked > 0) {
+      complaint.Add("state",
+                    std::to_string(data.acked) + " of them received the query but sent no answer.");
     }
     return context_.Fail(complaint.Add("do",
                                        "Run `sotto members` to see which members are alive, and "
                                        "`sotto reach` to find blocked links."));
   }
 
-  bool ended() const { return !summary_.is_null(); }
+  bool ended() const { return !summary_.json.is_null(); }
 
  private:
-  void Print(const json::value& reply) {
-    const std::string from = TextOf(Member(reply, "from"));
-    const bool ack = TrueOf(Member(reply, "ack"));
+  void Print(const json::value& raw) {
+    const auto reply = api::FromJson<api::QueryReply>(raw);
+    const std::string& from = reply.from;
+    const bool ack = reply.ack;
     (ack ? acked_ : answered_).insert(from);
-    said_something_ |= !ack && !ShownPayload(reply).empty();
+    said_something_ |= !ack && !ShownPayload(reply.content).empty();
     switch (context_.format()) {
       case Format::kJson:
-        replies_.push_back(reply);
+        replies_.push_back(raw);
         break;
       case Format::kJsonl:
-        context_.out() << JsonLine(reply) << '\n';
+        context_.out() << JsonLine(raw) << '\n';
         break;
       case Format::kTsv:
         context_.out() << EscapeTsv(from) << '\t' << (ack ? "ack" : "answer") << '\t'
-                       << EscapeTsv(PayloadOf(reply)) << '\n';
+                       << EscapeTsv(api::DecodePayload(reply.content)) << '\n';
         break;
       case Format::kTable:
       case Format::kWide: {
-        std::string text = ShownPayload(reply);
+        std::string text = ShownPayload(reply.content);
         if (text.empty()) text = " (empty answer)";
         if (!ack) context_.out() << Escape(from + text) << '\n';
         if (ack && context_.format() == Format::kWide) {
@@ -132,23 +125,22 @@ class Asking {
     context_.out().flush();
   }
 
-  void PrintSummary(const json::value& data, uint64_t expected, uint64_t answered) {
+  void PrintSummary(const api::QuerySummary& data, uint64_t expected, uint64_t answered) {
     if (context_.format() == Format::kJson) {
-      json::value whole = summary_;
+      json::value whole = summary_.json;
       whole.as_object()["data"].as_object()["replies"] = replies_;
       context_.out() << JsonPretty(whole) << '\n';
     } else if (context_.format() == Format::kJsonl) {
-      context_.out() << JsonLine(summary_) << '\n';
+      context_.out() << JsonLine(summary_.json) << '\n';
     } else if (context_.format() != Format::kTsv && expected > 0) {
       std::string text = std::to_string(answered) + " of " + Plural(expected, "member") +
-                         " answered, " + std::to_string(CountOf(Member(data, "acked"))) +
-                         " confirmed receipt";
+                         " answered, " + std::to_string(data.acked) + " confirmed receipt";
       std::vector<std::string> heard_only;
       for (const std::string& name : acked_) {
         if (!answered_.contains(name)) heard_only.push_back(name);
       }
       if (!heard_only.empty()) text += "; received but not answered by: " + JoinWords(heard_only);
-      const std::string silent = Names(Member(data, "silent"));
+      const std::string silent = JoinWords(data.silent);
       if (!silent.empty()) text += "; no response from: " + silent;
       context_.Note(text);
     }
@@ -158,7 +150,7 @@ class Asking {
   json::array replies_;
   std::set<std::string> acked_, answered_;
   bool said_something_ = false;
-  json::value summary_;
+  api::Response<api::QuerySummary> summary_;
 };
 
 int RunQuery(Context& context, const QueryFlags& flags) {
@@ -168,20 +160,18 @@ int RunQuery(Context& context, const QueryFlags& flags) {
   if (!tags.ok()) return context.Fail(tags.status());
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  json::array names;
-  for (const std::string& glob : flags.nodes) names.emplace_back(glob);
-  json::object body{{"name", flags.name},
-                    {"names", std::move(names)},
-                    {"tags", *tags},
-                    {"acks", !flags.no_ack},
-                    {"relays", flags.relays}};
-  if (context.flags().timeout_s > 0) body["timeout_s"] = context.flags().timeout_s;
-  AddPayloadTo(*payload, &body);
+  api::QueryRequest body{.name = flags.name,
+                         .names = flags.nodes,
+                         .tags = *tags,
+                         .acks = !flags.no_ack,
+                         .relays = flags.relays,
+                         .content = RequestPayloadOf(*payload)};
+  if (context.flags().timeout_s > 0) body.timeout_s = context.flags().timeout_s;
   Asking asking(context);
   ApiClient::StreamHandler handler;
-  handler.on_event = [&asking](const StreamEvent& event) { return asking.OnPiece(event); };
+  handler.on_event = [&asking](const api::StreamEvent& event) { return asking.OnPiece(event); };
   handler.on_tick = [&context] { return !context.ReaderGone(); };
-  const absl::Status status = client->PostStream("/v1/query", body, handler);
+  const absl::Status status = client->Query(body, handler);
   if (!status.ok()) return context.Fail(status);
   if (context.ReaderGone()) return kExitOk;
   return asking.ended() ? asking.Finish(flags.name) : kExitFailed;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <map>
 #include <memory>
 #include <ostream>
 #include <string>
@@ -28,24 +29,25 @@ std::string Padded(const std::string& text, size_t width) {
 }
 
 // Rows send, columns receive.
-void PrintMatrix(const json::value& data, std::ostream& out) {
+void PrintMatrix(const api::Reach& data, std::ostream& out) {
   std::vector<std::string> names;
   size_t width = 4;
-  for (const json::value& name : ArrayOf(Member(data, "members"))) {
-    names.push_back(Escape(TextOf(name)));
+  for (const std::string& name : data.members) {
+    names.push_back(Escape(name));
     width = std::max(width, names.back().size());
   }
   out << Padded("", width);
   for (const std::string& name : names) out << "  " << name;
   out << '\n';
-  const json::value& rows = Member(data, "rows");
+  std::map<std::string, std::map<std::string, std::string>> rows;
+  for (const auto& [from, row] : data.rows) rows[from].insert(row.begin(), row.end());
   for (const std::string& from : names) {
-    const json::value& row = Member(rows, from);
+    const auto row = rows.find(from);
     std::string line = Padded(from, width);
     for (const std::string& to : names) {
-      const std::string letter = from == to        ? "."
-                                 : row.is_object() ? LetterOf(TextOf(Member(row, to)))
-                                                   : "?";
+      const std::string letter = from == to          ? "."
+                                 : row != rows.end() ? LetterOf(row->second[to])
+                                                     : "?";
       const size_t left = (to.size() - 1) / 2;
       line += "  " + std::string(left, ' ') + letter + std::string(to.size() - left - 1, ' ');
     }
@@ -53,41 +55,33 @@ void PrintMatrix(const json::value& data, std::ostream& out) {
   }
 }
 
-std::string NamesText(const json::value& list) {
-  std::vector<std::string> names;
-  for (const json::value& name : ArrayOf(list)) names.push_back(TextOf(name));
-  return JoinWords(names);
-}
-
-void PrintReach(Context& context, const json::value& envelope, std::ostream& out) {
-  const json::value& data = Member(envelope, "data");
+void PrintReach(Context& context, const api::Response<api::Reach>& envelope, std::ostream& out) {
+  const api::Reach& data = envelope.data;
   PrintMatrix(data, out);
   if (!context.flags().quiet) {
     out << "Rows send, columns receive. u: UDP works, t: TCP only, x: unreachable, -: not probed "
            "yet, ?: no report\n";
   }
-  for (const json::value& finding : ArrayOf(Member(data, "findings"))) {
-    out << Escape(TextOf(Member(finding, "text"))) << '\n'
-        << "  do      " << Escape(TextOf(Member(finding, "fix"))) << '\n';
+  for (const api::ReachFinding& finding : data.findings) {
+    out << Escape(finding.text) << '\n' << "  do      " << Escape(finding.fix) << '\n';
   }
-  const std::string silent = NamesText(Member(data, "silent"));
+  const std::string silent = JoinWords(data.silent);
   if (!silent.empty()) out << Escape(silent) << " did not send a reachability report\n";
-  const std::string differs = NamesText(Member(data, "differs"));
+  const std::string differs = JoinWords(data.differs);
   if (!differs.empty()) {
     out << Escape(differs)
         << ": member list differs from this node's. Run the command again in a few seconds.\n";
   }
 }
 
-void PrintRows(Context& context, const json::value& data, bool as_json) {
-  for (const auto& [from, row] : ObjectOf(Member(data, "rows"))) {
-    for (const auto& [to, how] : ObjectOf(row)) {
+void PrintRows(Context& context, const api::Reach& data, bool as_json) {
+  for (const auto& [from, row] : data.rows) {
+    for (const auto& [to, how] : row) {
       if (as_json) {
         const json::object line{{"from", from}, {"to", to}, {"how", how}};
         context.out() << JsonLine(line) << '\n';
       } else {
-        context.out() << EscapeTsv(std::string(from)) << '\t' << EscapeTsv(std::string(to)) << '\t'
-                      << EscapeTsv(TextOf(how)) << '\n';
+        context.out() << EscapeTsv(from) << '\t' << EscapeTsv(to) << '\t' << EscapeTsv(how) << '\n';
       }
     }
   }
@@ -98,21 +92,21 @@ int RunReach(Context& context) {
   if (!client.ok()) return context.Fail(client.status());
   const double timeout_s = std::min(context.TimeoutOr(5), 60.0);
   client->set_timeout_s(timeout_s + 3);
-  const auto envelope = client->Get("/v1/reach?timeout_s=" + std::to_string(timeout_s));
+  const auto envelope = client->Call(api::kGetReach, {.timeout_s = timeout_s});
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const json::value& data = Member(*envelope, "data");
+  const api::Reach& data = envelope->data;
   int exit = kExitOk;
   if (context.format() == Format::kTsv || context.format() == Format::kJsonl) {
     if (context.format() == Format::kTsv && !context.flags().no_headers) {
       context.out() << "from\tto\thow\n";
     }
     PrintRows(context, data, context.format() == Format::kJsonl);
-    exit = TrueOf(Member(*envelope, "complete")) ? kExitOk : kExitPartial;
+    exit = envelope->complete ? kExitOk : kExitPartial;
   } else {
     exit = PrintOne(context, *envelope,
                     [&](std::ostream& out) { PrintReach(context, *envelope, out); });
   }
-  return ArrayOf(Member(data, "findings")).empty() ? exit : kExitFailed;
+  return data.findings.empty() ? exit : kExitFailed;
 }
 
 }  // namespace

@@ -1,14 +1,12 @@
 // sotto tags: what this node says of itself.
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <memory>
 #include <ostream>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -16,13 +14,11 @@
 namespace sotto::cli {
 namespace {
 
-namespace json = boost::json;
-
-int PrintTags(Context& context, const json::value& envelope) {
+int PrintTags(Context& context, const api::Response<api::Map<std::string>>& envelope) {
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    const json::object& tags = ObjectOf(Member(envelope, "data"));
+    const auto& tags = envelope.data;
     for (const auto& [key, value] : tags) {
-      out << Escape(std::string(key)) << '=' << Escape(PlainOf(value)) << '\n';
+      out << Escape(key) << '=' << Escape(value) << '\n';
     }
     if (tags.empty()) out << "This node has no tags.\n";
   });
@@ -31,24 +27,25 @@ int PrintTags(Context& context, const json::value& envelope) {
 int ListTags(Context& context) {
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Get("/v1/tags");
+  const auto envelope = client->Call(api::kGetTags);
   if (!envelope.ok()) return context.Fail(envelope.status());
   return PrintTags(context, *envelope);
 }
 
-int ChangeTags(Context& context, const json::object& body) {
+int ChangeTags(Context& context, const api::TagsRequest& body) {
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Post("/v1/tags", body);
+  const auto envelope = client->Call(api::kPostTags, body);
   if (!envelope.ok()) return context.Fail(envelope.status());
   return PrintTags(context, *envelope);
 }
 
 int SetTags(Context& context, const std::vector<std::string>& words) {
-  json::object set;
+  api::TagsRequest request;
+  std::set<std::string> keys;
   for (const std::string& word : words) {
     const size_t equals = word.find('=');
-    if (equals == std::string::npos || equals == 0 || set.contains(word.substr(0, equals))) {
+    if (equals == std::string::npos || equals == 0 || !keys.insert(word.substr(0, equals)).second) {
       const bool twice = equals != std::string::npos && equals != 0;
       Complaint complaint{kExitUsage,
                           "USAGE",
@@ -57,15 +54,13 @@ int SetTags(Context& context, const std::vector<std::string>& words) {
                           {}};
       return context.Fail(complaint.Add("do", "sotto tags set role=gateway"));
     }
-    set[word.substr(0, equals)] = word.substr(equals + 1);
+    request.set.emplace_back(word.substr(0, equals), word.substr(equals + 1));
   }
-  return ChangeTags(context, {{"set", std::move(set)}});
+  return ChangeTags(context, request);
 }
 
 int UnsetTags(Context& context, const std::vector<std::string>& keys) {
-  json::array unset;
-  for (const std::string& key : keys) unset.emplace_back(key);
-  return ChangeTags(context, {{"unset", std::move(unset)}});
+  return ChangeTags(context, {.unset = keys});
 }
 
 }  // namespace

@@ -12,7 +12,6 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
@@ -46,12 +45,12 @@ struct Standing {
 };
 
 // Every living member seals with the active key, as far as this node knows; and it opens theirs.
-bool KeyAgreed(const json::value& data, const json::value& keys) {
-  for (const json::value& note : ArrayOf(Member(data, "notes"))) {
-    const std::string code = TextOf(Member(note, "code"));
+bool KeyAgreed(const api::Status& data, const api::KeyStatus& keys) {
+  for (const api::Note& note : data.notes) {
+    const std::string& code = note.code;
     if (code == "KEY_TROUBLE" || code == "KEY_BEHIND" || code == "KEY_MISMATCH") return false;
   }
-  return TrueOf(Member(keys, "key_agreed"));
+  return keys.key_agreed;
 }
 
 // Whether all members see the same ones. A node hears this from one member after another by probes;
@@ -59,68 +58,63 @@ bool KeyAgreed(const json::value& data, const json::value& keys) {
 class Views {
  public:
   // Fills `agree` and `known` of the status where asking tells more than it knew.
-  void Improve(ApiClient client, double left_s, json::value* status) {
-    json::value* views = Find(Find(status, "data"), "views");
-    const uint64_t alive = CountOf(Member(Member(Member(*status, "data"), "members"), "alive"));
-    if (views == nullptr || !views->is_object() || alive < 2) return;
-    const uint64_t known = CountOf(Member(*views, "known"));
-    if (known + 1 >= alive && CountOf(Member(*views, "agree")) >= known) return;
+  void Improve(ApiClient client, double left_s, api::Response<api::Status>* status) {
+    api::Views& views = status->data.views;
+    const uint64_t alive = status->data.members.alive;
+    if (alive < 2) return;
+    const uint64_t known = views.known;
+    if (known + 1 >= alive && views.agree >= known) return;
     if (Clock::now() < next_) return;
     next_ = Clock::now() + kAskInterval;
     const double timeout_s = std::min(kAnswerSeconds, left_s);
     client.set_timeout_s(std::min(left_s, timeout_s + 1));
-    const auto answer = client.Get("/v1/reach?timeout_s=" + std::to_string(timeout_s));
+    const auto answer = client.Call(api::kGetReach, {.timeout_s = timeout_s});
     if (!answer.ok()) return;
-    const json::value& reach = Member(*answer, "data");
-    const uint64_t members = ObjectOf(Member(reach, "rows")).size();
-    const uint64_t differ = ArrayOf(Member(reach, "differs")).size();
+    const api::Reach& reach = answer->data;
+    const uint64_t members = reach.rows.size();
+    const uint64_t differ = reach.differs.size();
     if (members + differ < known + 1) return;
-    views->get_object()["agree"] = members > 0 ? members - 1 : 0;
-    views->get_object()["known"] = members + differ > 0 ? members + differ - 1 : 0;
+    views.agree = members > 0 ? members - 1 : 0;
+    views.known = members + differ > 0 ? members + differ - 1 : 0;
+    json::value& shown = status->json.at("data").as_object()["views"];
+    if (!shown.is_object()) return;
+    shown.get_object()["agree"] = views.agree;
+    shown.get_object()["known"] = views.known;
   }
 
  private:
-  static json::value* Find(json::value* object, const char* key) {
-    return object == nullptr || !object->is_object() ? nullptr
-                                                     : object->get_object().if_contains(key);
-  }
-
   Clock::time_point next_;
 };
 
 // Notes of the level "note" leave a node healthy.
-std::vector<std::string> FaultsOf(const json::value& data) {
+std::vector<std::string> FaultsOf(const api::Status& data) {
   std::vector<std::string> faults;
   for (const char* level : {"red", "yellow"}) {
-    for (const json::value& note : ArrayOf(Member(data, "notes"))) {
-      if (TextOf(Member(note, "level")) != level) continue;
-      faults.push_back(level + (" " + TextOf(Member(note, "code"))) + ": " +
-                       TextOf(Member(note, "text")));
+    for (const api::Note& note : data.notes) {
+      if (note.level != level) continue;
+      faults.push_back(level + (" " + note.code) + ": " + note.text);
     }
   }
   return faults;
 }
 
 // As /readyz says under "joined": a node that has just started has no fault, and is not there yet.
-bool HasJoined(const json::value& data) {
-  const json::value& standing = Member(data, "standing");
-  if (!TrueOf(Member(standing, "announced"))) return false;
-  for (const char* end : {"leaving", "left", "name_conflict"}) {
-    if (TrueOf(Member(standing, end))) return false;
-  }
-  const json::array& notes = ArrayOf(Member(data, "notes"));
-  return std::none_of(notes.begin(), notes.end(), [](const json::value& note) {
-    return TextOf(Member(note, "code")) == "CONTACTS_UNREACHED";
-  });
+bool HasJoined(const api::Status& data) {
+  const api::Standing& standing = data.standing;
+  if (!standing.announced) return false;
+  if (standing.leaving || standing.left || standing.name_conflict) return false;
+  const auto& notes = data.notes;
+  return std::none_of(notes.begin(), notes.end(),
+                      [](const api::Note& note) { return note.code == "CONTACTS_UNREACHED"; });
 }
 
 // `keys`: the daemon's word on the keys, where it was asked.
-Standing Judge(const json::value& data, const json::value& keys, const WaitFlags& flags) {
+Standing Judge(const api::Status& data, const api::KeyStatus& keys, const WaitFlags& flags) {
   Standing standing;
-  const uint64_t alive = CountOf(Member(Member(data, "members"), "alive"));
-  const json::value& views = Member(data, "views");
-  const uint64_t agree = CountOf(Member(views, "agree"));
-  const uint64_t known = CountOf(Member(views, "known"));
+  const uint64_t alive = data.members.alive;
+  const api::Views& views = data.views;
+  const uint64_t agree = views.agree;
+  const uint64_t known = views.known;
   const auto wanted = static_cast<uint64_t>(flags.members);
   standing.text = std::to_string(alive) + (wanted > 0 ? " of " + std::to_string(wanted) : "") +
                   " members alive, views agree " + std::to_string(agree) + " of " +
@@ -136,7 +130,7 @@ Standing Judge(const json::value& data, const json::value& keys, const WaitFlags
     standing.missing.push_back("every live member to use the active key");
   }
   if (flags.healthy) {
-    const std::string health = TextOf(Member(data, "health"));
+    const std::string& health = data.health;
     standing.text += ", health " + absl::AsciiStrToUpper(health);
     standing.faults = FaultsOf(data);
     if (health != "healthy") {
@@ -195,20 +189,20 @@ int RunWait(Context& context, WaitFlags flags) {
   Standing standing;
   while (true) {
     client->set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
-    auto envelope = client->Get("/v1/status");
+    auto envelope = client->Call(api::kGetStatus);
     absl::Status failed = envelope.status();
     if (failed.ok() && flags.views_agree) {
       views.Improve(*client, std::max(timeout_s - elapsed(), 0.05), &*envelope);
     }
-    json::value keys;
+    api::KeyStatus keys;
     if (failed.ok() && flags.key_agreed) {
       client->set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
-      const auto answer = client->Get("/v1/keys/status?ask=1");
+      const auto answer = client->Call(api::kGetKeyStatus, {.ask = true});
       failed = answer.status();
-      if (answer.ok()) keys = Member(*answer, "data");
+      if (answer.ok()) keys = answer->data;
     }
     if (failed.ok()) {
-      standing = Judge(Member(*envelope, "data"), keys, flags);
+      standing = Judge(envelope->data, keys, flags);
       if (standing.missing.empty()) {
         progress.End();
         return PrintDone(context, *envelope, standing.text + " (" + HumanDuration(elapsed()) + ")");

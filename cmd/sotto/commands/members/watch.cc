@@ -1,7 +1,6 @@
 // sotto watch: what changes, as it changes: a line each, after one about how things stand.
 #include <algorithm>
 #include <boost/json/array.hpp>
-#include <boost/json/parse.hpp>
 #include <memory>
 #include <ostream>
 #include <string>
@@ -34,18 +33,18 @@ class Watching {
     json_ = context.format() == Format::kJson || context.format() == Format::kJsonl;
   }
 
-  bool OnEvent(const StreamEvent& event) {
-    boost::system::error_code error;
-    const json::value value = json::parse(event.data, error);
-    if (error) return true;
+  bool OnEvent(const api::StreamEvent& event) {
+    const std::optional<json::value> value = api::ParseJson(event.data);
+    if (!value) return true;
     if (event.event == "snapshot") {
-      PrintSnapshot(value);
+      PrintSnapshot(api::ReadResponse(api::kGetStream, *value));
     } else if (event.event == "resync") {
       context_.Note(
           "note: some events were dropped because the output was read too slowly. The current "
           "state follows.");
-    } else if (event.event == "event" && Wanted(TextOf(Member(value, "event")))) {
-      PrintChange(value);
+    } else if (const auto change = api::FromJson<api::Event>(*value);
+               event.event == "event" && Wanted(change.event)) {
+      PrintChange(change, *value);
       if (flags_.count > 0 && ++seen_ >= flags_.count) return false;
     }
     context_.out().flush();
@@ -58,32 +57,33 @@ class Watching {
            std::find(flags_.only.begin(), flags_.only.end(), word) != flags_.only.end();
   }
 
-  void PrintSnapshot(const json::value& envelope) {
+  void PrintSnapshot(const api::Response<std::vector<api::Member>>& envelope) {
     if (json_) {
-      context_.out() << JsonLine(envelope) << '\n';
+      context_.out() << JsonLine(envelope.json) << '\n';
       return;
     }
     if (context_.format() == Format::kTsv) return;
     size_t alive = 0;
     std::string others;
-    for (const json::value& member : ArrayOf(Member(envelope, "data"))) {
-      const std::string state = TextOf(Member(member, "state"));
+    for (const api::Member& member : envelope.data) {
+      const std::string& state = member.state;
       alive += state == "alive" ? 1 : 0;
-      if (state != "alive") others += ", " + TextOf(Member(member, "name")) + " " + state;
+      if (state != "alive") others += ", " + member.name + " " + state;
     }
-    context_.out() << Escape(TextOf(Member(envelope, "observer")) + " sees " +
-                             Plural(alive, "member") + " alive" + others + ". Waiting for changes:")
+    context_.out() << Escape(envelope.observer + " sees " + Plural(alive, "member") + " alive" +
+                             others + ". Waiting for changes:")
                    << '\n';
   }
 
-  void PrintChange(const json::value& event) {
+  void PrintChange(const api::Event& event, const json::value& raw) {
     if (json_) {
-      context_.out() << JsonLine(event) << '\n';
+      context_.out() << JsonLine(raw) << '\n';
     } else if (context_.format() == Format::kTsv) {
-      for (const char* key : {"seq", "t", "event", "member", "name"}) {
-        context_.out() << EscapeTsv(PlainOf(Member(event, key))) << '\t';
+      for (const std::string& text :
+           {PlainOf(event.seq), event.t, event.event, event.member, event.message.name}) {
+        context_.out() << EscapeTsv(text) << '\t';
       }
-      context_.out() << EscapeTsv(PayloadOf(event)) << '\n';
+      context_.out() << EscapeTsv(api::DecodePayload(event.message.content)) << '\n';
     } else {
       context_.out() << EventLine(event) << '\n';
     }
@@ -121,7 +121,7 @@ int RunWatch(Context& context, WatchFlags flags) {
   if (!client.ok()) return context.Fail(client.status());
   Watching watching(context, flags);
   ApiClient::StreamHandler handler;
-  handler.on_event = [&watching](const StreamEvent& event) { return watching.OnEvent(event); };
+  handler.on_event = [&watching](const api::StreamEvent& event) { return watching.OnEvent(event); };
   const FollowOptions options{.end_with_daemon = flags.end_with_daemon};
   const absl::Status status = Follow(context, *client, options, handler);
   return status.ok() ? kExitOk : context.Fail(status);

@@ -14,7 +14,6 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "store/files/node_state.h"
@@ -77,21 +76,20 @@ bool IsRunning(pid_t pid) { return pid > 0 && !ReadProc(pid, "cmdline", '\0').em
 HostDaemon FindDaemon(const Config& config) {
   const pid_t pid = ListenerOf(config.admin.socket);
   if (pid <= 0) return {};
-  const ApiClient client(config.admin.socket, kAskWithinS);
-  const absl::StatusOr<boost::json::value> status = client.Get("/v1/status");
+  const api::ApiClient client(config.admin.socket, kAskWithinS);
+  const auto status = client.Call(api::kGetStatus);
   // Another node on this machine may use the same default socket.
-  const bool is_ours =
-      status.ok() ? TextOf(Member(Member(*status, "data"), "node")) == config.node.name &&
-                        TextOf(Member(Member(*status, "data"), "cluster")) == config.node.cluster
-                  : NodeState::IsInUse(config.node.state_dir);
+  const bool is_ours = status.ok() ? status->data.node == config.node.name &&
+                                         status->data.cluster == config.node.cluster
+                                   : NodeState::IsInUse(config.node.state_dir);
   if (!is_ours) return {};
   HostDaemon daemon{pid, UnitOf(pid), SetFlagsOf(pid)};
-  if (!status.ok() || TextOf(Member(Member(*status, "data"), "health")) == "critical")
-    return daemon;
-  const boost::json::value members = client.Get("/v1/members").value_or(nullptr);
-  for (const boost::json::value& member : ArrayOf(Member(members, "data"))) {
-    const bool is_other = TextOf(Member(member, "name")) != config.node.name;
-    daemon.has_peers = daemon.has_peers || (is_other && TextOf(Member(member, "state")) == "alive");
+  if (!status.ok() || status->data.health == "critical") return daemon;
+  const auto members = client.Call(api::kGetMembers);
+  if (!members.ok()) return daemon;
+  for (const api::Member& member : members->data) {
+    const bool is_other = member.name != config.node.name;
+    daemon.has_peers = daemon.has_peers || (is_other && member.state == "alive");
   }
   return daemon;
 }

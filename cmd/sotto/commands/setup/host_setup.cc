@@ -20,11 +20,11 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/finding_text.h"
 #include "cmd/config/own_address.h"
 #include "cmd/demo/demo.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"
@@ -263,7 +263,7 @@ absl::Status StartHost(Context& context, const HostPlace& place) {
   const auto end = std::chrono::steady_clock::now() + kStartWithin;
   bool has_ended = false;
   while (!has_ended && std::chrono::steady_clock::now() < end) {
-    if (ApiClient(socket, 1).Get("/v1/version").ok()) return absl::OkStatus();
+    if (ApiClient(socket, 1).Call(api::kGetVersion).ok()) return absl::OkStatus();
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
     has_ended = child != 0 && waitpid(child, nullptr, WNOHANG) == child;
   }

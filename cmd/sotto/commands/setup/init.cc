@@ -11,8 +11,9 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
-#include "cmd/config/automatic_bind.h"
+#include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/keys/store_target.h"
@@ -288,16 +289,13 @@ int RunInit(Context& context, const InitFlags& flags) {
   if (!founded->place.socket.empty()) context.flags().target = "unix:" + founded->place.socket;
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const auto status = client->Get("/v1/status");
+  const auto status = client->Call(api::kGetStatus);
   if (!status.ok()) return context.Fail(status.status());
-  const auto invited = client->Post("/v1/invite", InviteBody(flags.hosts, 3'600, ""));
+  const auto invited = client->Call(api::kPostInvite, {.uses = flags.hosts, .valid_s = 3'600});
   if (!invited.ok()) return context.Fail(invited.status());
-  const boost::json::value& node = Member(*status, "data");
-  const std::string token = TextOf(Member(Member(*invited, "data"), "token"));
-  std::string address;
-  for (const boost::json::value& one : ArrayOf(Member(node, "advertised"))) {
-    address += (address.empty() ? "" : ", ") + TextOf(one);
-  }
+
+  const std::string& token = invited->data.token;
+  const std::string address = absl::StrJoin(status->data.advertised, ", ");
   const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
                                                                      {"node", name},
                                                                      {"address", address},

@@ -2,15 +2,10 @@
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_SETUP_INVITATION_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_SETUP_INVITATION_H_
 
-#include <boost/json/object.hpp>
 #include <cstdint>
 #include <string>
 
 namespace sotto::cli {
-
-inline boost::json::object InviteBody(int64_t hosts, int64_t valid_s, const std::string& name) {
-  return {{"uses", hosts}, {"valid_s", valid_s}, {"name", name}};
-}
 
 inline std::string JoinLine(const std::string& token) { return "sotto join " + token; }
 

@@ -1,19 +1,16 @@
 // sotto invite: creates, lists and revokes join tokens.
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <cmath>
 #include <memory>
 #include <ostream>
 #include <string>
 #include <vector>
 
+#include "cmd/api/client/api_client.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/setup/invitation.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -24,8 +21,6 @@
 
 namespace sotto::cli {
 namespace {
-
-namespace json = boost::json;
 
 constexpr int64_t kDayS = 86'400;
 
@@ -55,50 +50,50 @@ absl::StatusOr<int64_t> ValidSeconds(const InviteFlags& flags) {
 }
 
 // Sends the newer fields only when they are used, so that an older daemon accepts the rest.
-absl::StatusOr<json::object> BodyOf(const InviteFlags& flags) {
+absl::StatusOr<api::InviteRequest> BodyOf(const InviteFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const int64_t valid_s, ValidSeconds(flags));
-  json::object body = InviteBody(flags.hosts == 0 ? 1 : flags.hosts, valid_s, flags.name);
+  api::InviteRequest body{
+      .uses = flags.hosts == 0 ? 1 : flags.hosts, .valid_s = valid_s, .name = flags.name};
   if (!flags.group.empty()) {
     if (flags.hosts != 0 || !flags.name.empty()) {
       return InviteUsage(
           "a group token admits any number of hosts, so it takes no --hosts and no NAME");
     }
-    body.erase("uses");
-    body["group"] = flags.group;
+    body.uses.reset();
+    body.group = flags.group;
   }
   if (flags.ephemeral_s > 0) {
     if (flags.group.empty()) return InviteUsage("--ephemeral needs --group");
-    body["ephemeral_s"] = static_cast<int64_t>(std::ceil(flags.ephemeral_s));
+    body.ephemeral_s = static_cast<int64_t>(std::ceil(flags.ephemeral_s));
   }
-  json::array addresses;
+
   for (const std::string& text : flags.addresses) {
     SOTTO_ASSIGN_OR_RETURN(const ConfigAddress address, ParseConfigAddress(text, kDefaultPort));
-    addresses.emplace_back(ToString(address));
+    body.addresses.push_back(ToString(address));
   }
-  if (!addresses.empty()) body["addresses"] = addresses;
+
   return body;
 }
 
 int Create(Context& context, const InviteFlags& flags) {
-  const absl::StatusOr<json::object> body = BodyOf(flags);
+  const absl::StatusOr<api::InviteRequest> body = BodyOf(flags);
   if (!body.ok()) return context.Fail(body.status());
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Post("/v1/invite", *body);
+  const auto envelope = client->Call(api::kPostInvite, *body);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const json::value& data = Member(*envelope, "data");
-  const int exit = PrintOne(context, *envelope, [&](std::ostream& out) {
-    out << JoinLine(TextOf(Member(data, "token"))) << '\n';
-  });
-  const std::string lifetime = HumanDuration(NumberOf(body->at("valid_s")).value_or(0));
+  const api::Invitation& data = envelope->data;
+  const int exit =
+      PrintOne(context, *envelope, [&](std::ostream& out) { out << JoinLine(data.token) << '\n'; });
+  const std::string lifetime = HumanDuration(static_cast<double>(body->valid_s.value_or(0)));
   if (!flags.group.empty()) {
     context.Note("Run this on each host of the group " + flags.group + ". The token is valid for " +
                  lifetime +
                  " at every issuer. Keep it secret. To revoke it: sotto invite --revoke " +
-                 TextOf(Member(data, "id")));
+                 data.id);
     return exit;
   }
-  const uint64_t count = CountOf(body->at("uses"));
+  const auto count = static_cast<uint64_t>(body->uses.value_or(0));
   const std::string hosts = count == 1 ? "the new host" : "each new host";
   context.Note("Run this on " + (flags.name.empty() ? hosts : flags.name) +
                ". The token is valid for " + Plural(count, "host") + " and " + lifetime +
@@ -106,39 +101,33 @@ int Create(Context& context, const InviteFlags& flags) {
   return exit;
 }
 
-Field Column(const std::string& title, const std::string& key, bool wide = false) {
-  Field field;
-  field.name = title;
-  field.raw = [key](const json::value& row) { return PlainOf(Member(row, key)); };
-  field.text = [raw = field.raw](const json::value& row) {
-    return raw(row).empty() ? "-" : raw(row);
-  };
-  field.wide = wide;
-  return field;
+Field Column(const char* title, const RowText& raw, bool wide = false) {
+  const auto text = [raw](size_t row) { return raw(row).empty() ? "-" : raw(row); };
+  return {.name = title, .text = text, .raw = raw, .wide = wide};
 }
 
 int List(Context& context, const ApiClient& client) {
-  const auto envelope = client.Get("/v1/invite/tokens");
+  const auto envelope = client.Call(api::kGetTokens);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  Field ephemeral = Column("EPHEMERAL", "ephemeral_s");
-  ephemeral.text = [](const json::value& row) {
-    const auto seconds = NumberOf(Member(row, "ephemeral_s"));
-    return seconds ? HumanDuration(*seconds) : "-";
-  };
+  const std::vector<api::Token>& rows = envelope->data;
+  Field ephemeral = Column("EPHEMERAL", Cells(rows, &api::Token::ephemeral_s));
+  ephemeral.text = Cells(rows, [](const api::Token& row) {
+    return row.ephemeral_s ? HumanDuration(static_cast<double>(*row.ephemeral_s)) : "-";
+  });
   ListView view;
-  view.fields = {Column("ID", "id"),
-                 Column("STATE", "state"),
-                 Column("GROUP", "group"),
-                 Column("NAME", "name"),
-                 Column("HOSTS", "hosts"),
-                 Column("LIMIT", "uses"),
+  view.fields = {Column("ID", Cells(rows, &api::Token::id)),
+                 Column("STATE", Cells(rows, &api::Token::state)),
+                 Column("GROUP", Cells(rows, &api::Token::group)),
+                 Column("NAME", Cells(rows, &api::Token::name)),
+                 Column("HOSTS", Cells(rows, &api::Token::hosts)),
+                 Column("LIMIT", Cells(rows, &api::Token::uses)),
                  ephemeral,
-                 Column("EXPIRES", "expires"),
-                 Column("CREATED", "created", true),
-                 Column("ISSUER", "created_by", true),
-                 Column("ADDRESS", "address", true)};
+                 Column("EXPIRES", Cells(rows, &api::Token::expires)),
+                 Column("CREATED", Cells(rows, &api::Token::created), true),
+                 Column("ISSUER", Cells(rows, &api::Token::created_by), true),
+                 Column("ADDRESS", Cells(rows, &api::Token::address), true)};
   view.empty = "This issuer has no join tokens.";
-  return PrintList(context, *envelope, view);
+  return PrintList(context, envelope->json, view);
 }
 
 int Revoke(Context& context, const ApiClient& client, const std::string& text) {
@@ -148,12 +137,9 @@ int Revoke(Context& context, const ApiClient& client, const std::string& text) {
     return context.Fail(
         InviteUsage("--revoke: expected a token, or an id from `sotto invite --list`"));
   }
-  const auto envelope = client.Post("/v1/invite/revoke", json::object{{"id", id}});
+  const auto envelope = client.Call(api::kPostTokenRevoke, {.id = id});
   if (!envelope.ok()) return context.Fail(envelope.status());
-  std::vector<std::string> issuers;
-  for (const json::value& name : ArrayOf(Member(Member(*envelope, "data"), "unconfirmed"))) {
-    issuers.push_back(TextOf(name));
-  }
+  const std::vector<std::string>& issuers = envelope->data.unconfirmed;
   const int exit =
       PrintDone(context, *envelope, "Revoked the token " + id + ". Its hosts remain members.");
   if (issuers.empty()) return exit;
@@ -165,11 +151,12 @@ int Revoke(Context& context, const ApiClient& client, const std::string& text) {
 
 // A daemon that cannot list tokens is of an earlier release or no issuer, and has no group tokens.
 std::vector<std::string> ValidGroupTokens(const ApiClient& client) {
-  const json::value envelope = client.Get("/v1/invite/tokens").value_or(json::value());
+  const auto envelope = client.Call(api::kGetTokens);
+  if (!envelope.ok()) return {};
   std::vector<std::string> ids;
-  for (const json::value& row : ArrayOf(Member(envelope, "data"))) {
-    if (TextOf(Member(row, "state")) != "valid" || TextOf(Member(row, "group")).empty()) continue;
-    ids.push_back(TextOf(Member(row, "id")));
+  for (const api::Token& row : envelope->data) {
+    if (row.state != "valid" || row.group.empty()) continue;
+    ids.push_back(row.id);
   }
   return ids;
 }
@@ -179,9 +166,8 @@ bool ConfirmRevoked(Context& context, const ApiClient& client,
                     const std::vector<std::string>& ids) {
   bool is_confirmed = true;
   for (const std::string& id : ids) {
-    const auto envelope = client.Post("/v1/invite/revoke", json::object{{"id", id}});
-    if (envelope.ok() && ArrayOf(Member(Member(*envelope, "data"), "unconfirmed")).empty())
-      continue;
+    const auto envelope = client.Call(api::kPostTokenRevoke, {.id = id});
+    if (envelope.ok() && envelope->data.unconfirmed.empty()) continue;
     is_confirmed = false;
     context.Note("Another issuer may still accept the group token " + id +
                  ". To check: sotto invite --revoke " + id);
@@ -191,14 +177,14 @@ bool ConfirmRevoked(Context& context, const ApiClient& client,
 
 int RevokeAll(Context& context, const ApiClient& client) {
   const std::vector<std::string> group_tokens = ValidGroupTokens(client);
-  auto envelope = client.Post("/v1/invite/end", json::object());
+  auto envelope = client.Call(api::kPostInviteEnd);
   if (!envelope.ok()) return context.Fail(envelope.status());
   const bool is_confirmed = ConfirmRevoked(context, client, group_tokens);
-  if (!is_confirmed && envelope->is_object()) envelope->as_object()["complete"] = false;
-  const auto ended = NumberOf(Member(Member(*envelope, "data"), "ended")).value_or(0);
+  if (!is_confirmed) envelope->json.as_object()["complete"] = false;
+  const auto ended = envelope->data.ended;
   const int exit =
       PrintDone(context, *envelope,
-                "Revoked " + Plural(static_cast<size_t>(ended), "join token") +
+                "Revoked " + Plural(ended, "join token") +
                     (is_confirmed ? ". No token from this host is valid any more." : "."));
   return is_confirmed ? exit : kExitPartial;
 }

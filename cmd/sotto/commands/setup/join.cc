@@ -1,18 +1,15 @@
 // sotto join: joins a cluster with a token, or gives a running node more contacts.
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "cmd/api/client/api_client.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/commands/setup/token_text.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -21,7 +18,7 @@ namespace sotto::cli {
 namespace {
 
 int RunJoin(Context& context, const std::vector<std::string>& contacts) {
-  boost::json::array list;
+  api::Strings list;
   for (const std::string& contact : contacts) {
     const auto address = ParseConfigAddress(contact, kDefaultPort);
     if (!address.ok()) return context.Fail(address.status());
@@ -32,19 +29,19 @@ int RunJoin(Context& context, const std::vector<std::string>& contacts) {
   // The daemon's own deadline lies before ours, so that it can say why nobody answered.
   const double deadline = context.TimeoutOr(10);
   client->set_timeout_s(deadline);
-  const boost::json::object body{{"contacts", std::move(list)},
-                                 {"timeout_s", std::min(deadline * 0.8, 60.0)}};
-  const auto envelope = client->Post("/v1/join", body);
+  const api::JoinRequest body{.contacts = std::move(list),
+                              .timeout_s = std::min(deadline * 0.8, 60.0)};
+  const auto envelope = client->Call(api::kPostJoin, body);
   if (!envelope.ok()) {
     Complaint complaint = ComplaintOf(envelope.status());
     if (complaint.code == "JOIN_FAILED")
       complaint.Add("state", "sottod keeps trying these addresses until it restarts.");
     return context.Fail(complaint);
   }
-  const uint64_t answered = CountOf(Member(Member(*envelope, "data"), "answered"));
+  const uint64_t answered = envelope->data.answered;
   return PrintDone(context, *envelope,
-                   TextOf(Member(*envelope, "observer")) + ": " + Plural(answered, "contact") +
-                       " of " + std::to_string(contacts.size()) + " answered");
+                   envelope->observer + ": " + Plural(answered, "contact") + " of " +
+                       std::to_string(contacts.size()) + " answered");
 }
 
 struct JoinFlags : JoinHostFlags {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
-#include "cmd/config/automatic_bind.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_identity.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
@@ -166,24 +166,23 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   if (host.is_rejoin && host.joined.contact_names.empty()) {
     // An issuer of release de741cc sends no names for the peers file. The daemon keeps trying.
-    const boost::json::array contacts(host.joined.contacts.begin(), host.joined.contacts.end());
-    client.Post("/v1/join", boost::json::object{{"contacts", contacts}, {"timeout_s", 1}})
-        .IgnoreError();
+
+    client.Call(api::kPostJoin, {.contacts = host.joined.contacts, .timeout_s = 1}).IgnoreError();
   }
   const auto end = std::chrono::steady_clock::now() + kMeetWithin;
   while (std::chrono::steady_clock::now() < end) {
-    const auto status = client.Get("/v1/status");
-    const auto members = client.Get("/v1/members");
+    const auto status = client.Call(api::kGetStatus);
+    const auto members = client.Call(api::kGetMembers);
     if (status.ok() && members.ok()) {
       std::vector<std::string> alive;
-      for (const boost::json::value& member : ArrayOf(Member(*members, "data"))) {
-        if (TextOf(Member(member, "state")) == "alive") {
-          alive.push_back(TextOf(Member(member, "name")));
+      for (const api::Member& member : members->data) {
+        if (member.state == "alive") {
+          alive.push_back(member.name);
         }
       }
-      const boost::json::value& views = Member(Member(*status, "data"), "views");
-      const uint64_t agree = CountOf(Member(views, "agree"));
-      if (alive.size() > 1 && agree > 0 && agree == CountOf(Member(views, "known"))) return alive;
+      const api::Views& views = status->data.views;
+      const uint64_t agree = views.agree;
+      if (alive.size() > 1 && agree > 0 && agree == views.known) return alive;
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }

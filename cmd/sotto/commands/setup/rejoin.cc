@@ -15,7 +15,6 @@
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -84,13 +83,10 @@ bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Stat
   std::vector<std::string> known;
   if (host.daemon.pid == 0) known = host.config.gossip.join;
   if (host.daemon.has_peers) {
-    const boost::json::value members =
-        ApiClient(host.config.admin.socket, 2).Get("/v1/members").value_or(nullptr);
-    for (const boost::json::value& member : ArrayOf(Member(members, "data"))) {
-      if (TextOf(Member(member, "state")) != "alive") continue;
-      for (const boost::json::value& address : ArrayOf(Member(member, "addresses"))) {
-        known.push_back(TextOf(address));
-      }
+    const auto members = ApiClient(host.config.admin.socket, 2).Call(api::kGetMembers);
+    for (const api::Member& member : members.ok() ? members->data : std::vector<api::Member>()) {
+      if (member.state != "alive") continue;
+      known.insert(known.end(), member.addresses.begin(), member.addresses.end());
     }
   }
   std::vector<std::string> issuer = token.dns_names;
@@ -150,11 +146,11 @@ bool NeedsRejoin(const Host& host) {
   }
   if (FileExists(config.node.state_dir + "/rejoin-unfinished")) return true;
   if (host.daemon.pid == 0 || host.daemon.has_peers) return false;
-  const boost::json::value status =
-      ApiClient(config.admin.socket, 2).Get("/v1/status").value_or(nullptr);
-  const boost::json::array& notes = ArrayOf(Member(Member(status, "data"), "notes"));
-  return std::any_of(notes.begin(), notes.end(), [](const boost::json::value& note) {
-    const std::string code = TextOf(Member(note, "code"));
+  const auto status = ApiClient(config.admin.socket, 2).Call(api::kGetStatus);
+  if (!status.ok()) return false;
+  const auto& notes = status->data.notes;
+  return std::any_of(notes.begin(), notes.end(), [](const api::Note& note) {
+    const std::string& code = note.code;
     return code == "EVICTED" || code == "KEY_MISMATCH";
   });
 }

@@ -1,0 +1,176 @@
+// The admin API's definitions: the reader and writer, permissions, and the generated documents.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <boost/json.hpp>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "cmd/api/codec.h"
+#include "cmd/api/json_text.h"
+#include "cmd/api/request_parser.h"
+#include "cmd/api/routes.h"
+#include "cmd/api/spec/spec.h"
+#include "tests/support/read_file.h"
+
+namespace sotto::api {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::Pair;
+
+TEST(ApiReader, IgnoresUnknownFieldsAndKeepsThemInTheJson) {
+  const std::string text = R"({"observer":"a","later":1,"data":[{"name":"b","rack":{"row":7}}]})";
+  const auto response = ReadResponse(kGetMembers, boost::json::parse(text));
+  EXPECT_EQ(response.observer, "a");
+  ASSERT_EQ(response.data.size(), 1u);
+  EXPECT_EQ(response.data[0].name, "b");
+  EXPECT_EQ(JsonLine(response.json), text);
+}
+
+TEST(ApiReader, KeepsTheDefaultOfAMissingField) {
+  const auto key = FromJson<Key>(boost::json::parse(R"({"missing":[{},{"heard":false}]})"));
+  EXPECT_EQ(key.generation, 0u);
+  EXPECT_EQ(key.frames_sealed, std::nullopt);
+  ASSERT_EQ(key.missing.size(), 2u);
+  EXPECT_TRUE(key.missing[0].heard);
+  EXPECT_FALSE(key.missing[1].heard);
+  EXPECT_FALSE(FromJson<KeyStatus>(boost::json::object()).security.has_value());
+}
+
+TEST(ApiReader, KeepsTheDefaultOfAFieldOfAnotherType) {
+  const auto member = FromJson<Member>(boost::json::parse(R"({"name":7,"self":"yes","since_s":2,
+      "rtt_s":"fast","addresses":{},"tags":{"a":"b"},"incarnation":{"boot_number":-1,"counter":3.5},
+      "version":null})"));
+  EXPECT_EQ(member.name, "");
+  EXPECT_FALSE(member.self);
+  EXPECT_EQ(member.since_s, 2);
+  EXPECT_EQ(member.rtt_s, std::nullopt);
+  EXPECT_TRUE(member.addresses.empty());
+  EXPECT_THAT(member.tags, ElementsAre(Pair("a", "b")));
+  EXPECT_EQ(member.incarnation.boot_number, 0u);
+  EXPECT_EQ(member.incarnation.counter, 3u);
+  for (const char* text : {"null", "[]", "7", R"({"data":7})"}) {
+    EXPECT_TRUE(ReadResponse(kGetMembers, boost::json::parse(text)).data.empty()) << text;
+  }
+}
+
+TEST(ApiReader, FiltersTheRowsAndTheirJsonTogether) {
+  auto response = ReadResponse(
+      kGetMembers, boost::json::parse(R"({"data":[7,{"name":"a"},{"name":"b","x":1}]})"));
+  KeepRows(&response, [](const Member& member) { return member.name == "b"; });
+  ASSERT_EQ(response.data.size(), 1u);
+  EXPECT_EQ(response.data[0].name, "b");
+  EXPECT_EQ(JsonLine(response.json), R"({"data":[{"name":"b","x":1}]})");
+}
+
+TEST(ApiWriter, DistinguishesNullFromAbsent) {
+  EXPECT_EQ(JsonLine(ToJson(Invitation{.token = "t", .uses = 1, .valid_s = 60})),
+            R"({"token":"t","uses":1,"valid_s":60,"name":"","group":null,"ephemeral_s":null})");
+  EXPECT_EQ(JsonLine(ToJson(QueryReply{.from = "a", .content = EncodePayload("\xff")})),
+            R"({"from":"a","ack":false,"payload":null,"payload_base64":"/w=="})");
+  EXPECT_FALSE(ToJson(Event()).as_object().contains("payload"));
+}
+
+// Older daemons reject request fields that they do not know.
+TEST(ApiWriter, OmitsUnusedRequestFields) {
+  EXPECT_EQ(JsonLine(ToJson(EvictRequest{.name = "a"})), R"({"name":"a"})");
+  EXPECT_EQ(JsonLine(ToJson(PrepareKeyRequest())), "{}");
+  EXPECT_EQ(TargetOf(kGetKeys), "/v1/keys");
+  EXPECT_EQ(TargetOf(kGetEvents, {.since = 0, .limit = 5}), "/v1/events?since=0&limit=5");
+}
+
+std::set<std::string> RoutesThatNeed(Permission permission) {
+  std::set<std::string> routes;
+  for (const Route* route : AllRoutes()) {
+    if (RequiredPermission(ParseTarget(route->method, route->path)) != permission) continue;
+    routes.insert(std::string(route->method) + " " + std::string(route->path));
+  }
+  return routes;
+}
+
+TEST(ApiPermission, DependsOnTheRoute) {
+  EXPECT_EQ(
+      RoutesThatNeed(Permission::kRead),
+      (std::set<std::string>{"GET /v1/version", "GET /v1/status", "GET /v1/members",
+                             "GET /v1/members/{name}", "GET /v1/events", "GET /v1/stream",
+                             "GET /v1/tags", "GET /v1/certs", "GET /v1/certs/members",
+                             "GET /v1/keys/history", "GET /v1/keys/status", "GET /v1/reach"}));
+  EXPECT_EQ(RoutesThatNeed(Permission::kOwner),
+            (std::set<std::string>{"POST /v1/evict", "POST /v1/issuers", "POST /v1/invite",
+                                   "POST /v1/invite/end", "POST /v1/invite/revoke",
+                                   "GET /v1/invite/tokens", "POST /v1/ca/prepare",
+                                   "POST /v1/ca/rotate", "POST /v1/ca/recovery"}));
+  EXPECT_EQ(RequiredPermission(ParseTarget("GET", "/v1/unknown")), Permission::kAdmin);
+  EXPECT_EQ(RequiredPermission(ParseTarget("PUT", "/v1/status")), Permission::kAdmin);
+}
+
+TEST(ApiPermission, DoesNotDependOnTheSpelling) {
+  const auto needs = [](const std::string& url) {
+    return RequiredPermission(ParseTarget("GET", url));
+  };
+  for (const char* query : {"ask=1", "ask", "%61sk=1", "%61%73%6B", "removed=1&&ask", "ask=0",
+                            "ask=1&ask=1", "x=%zz&ask"}) {
+    EXPECT_EQ(needs(std::string("/v1/keys/status?") + query), Permission::kAdmin) << query;
+  }
+  EXPECT_EQ(needs("/v1/keys/%73tatus?removed"), Permission::kRead);
+  EXPECT_EQ(needs("/v1/keys/%73tatus?ask"), Permission::kAdmin);
+  EXPECT_EQ(needs("/v1/invite%2Ftokens"), Permission::kOwner);
+  EXPECT_EQ(ParseTarget("GET", "/v1/%70ing/a").route, &kGetPing);
+}
+
+TEST(ApiRoutes, ListTheAllowedMethods) {
+  EXPECT_EQ(ParseTarget("PUT", "/v1/tags").allow, "GET, HEAD, POST");
+  EXPECT_EQ(ParseTarget("PUT", "/v1/stream").allow, "GET");
+  EXPECT_EQ(ParseTarget("GET", "/v1/query").allow, "POST");
+  EXPECT_EQ(ParseTarget("GET", "/v1/members/").allow, "");
+}
+
+TEST(ApiSpec, TheCheckedInFilesAreCurrent) {
+  EXPECT_TRUE(ReadFile("docs/openapi.json") == JsonPretty(OpenApiDocument()) + "\n")
+      << "run tools/reference";
+  EXPECT_TRUE(ReadFile("docs/api.schema.json") == JsonPretty(ResponseSchema()) + "\n")
+      << "run tools/reference";
+}
+
+TEST(ApiSpec, HasEveryRouteWithAUniqueId) {
+  const boost::json::value document = boost::json::parse(ReadFile("docs/openapi.json"));
+  std::set<std::string> ids;
+  for (const Route* route : AllRoutes()) {
+    SCOPED_TRACE(route->path);
+    const boost::json::value& operation =
+        document.at("paths").at(route->path).at(absl::AsciiStrToLower(std::string(route->method)));
+    EXPECT_TRUE(operation.at("responses").as_object().contains("200"));
+    ids.emplace(operation.at("operationId").as_string());
+  }
+  EXPECT_EQ(ids.size(), AllRoutes().size());
+}
+
+void CollectReferences(const boost::json::value& value, std::vector<std::string>* references) {
+  if (const boost::json::array* array = value.if_array()) {
+    for (const boost::json::value& element : *array) CollectReferences(element, references);
+  } else if (const boost::json::object* object = value.if_object()) {
+    for (const auto& entry : *object) {
+      if (entry.key() == "$ref") references->emplace_back(entry.value().as_string());
+      CollectReferences(entry.value(), references);
+    }
+  }
+}
+
+TEST(ApiSpec, EveryReferenceResolves) {
+  for (const char* file : {"docs/openapi.json", "docs/api.schema.json"}) {
+    const boost::json::value document = boost::json::parse(ReadFile(file));
+    std::vector<std::string> references;
+    CollectReferences(document, &references);
+    EXPECT_FALSE(references.empty()) << file;
+    for (const std::string& reference : references) {
+      boost::json::error_code error;
+      EXPECT_NE(document.find_pointer(reference.substr(1), error), nullptr) << reference;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace sotto::api
