@@ -1,6 +1,6 @@
 // Macros that define a message's field table. Only the sources of cmd/api use them.
 //
-//   SOTTO_MESSAGE(Note, "note", SOTTO_FIELD(code), SOTTO_FIELD(text, kNullIfEmpty))
+//   SOTTO_MESSAGE(Note, "note", SOTTO_FIELD(code), SOTTO_FIELD(text, kNullIfEmpty));
 //
 // The JSON has the members' names, in the order of the table.
 #ifndef SOTTO_CMD_API_DESCRIBE_INTERNAL_H_
@@ -14,12 +14,13 @@
     static constexpr Field kFields[] = {__VA_ARGS__};                      \
     static constexpr Type kType{.name = (schema_name), .fields = kFields}; \
     return kType;                                                          \
-  }
+  }                                                                        \
+  static_assert(true, "requires a semicolon")
 
 // The optional arguments are the flags and the rules.
 #define SOTTO_FIELD(member, ...)                                                           \
   Field {                                                                                  \
-#member, TypeOf < decltype(Self::member)>,                                             \
+    (#member), TypeOf<decltype(Self::member)>,                                             \
         [](void* self) -> void* { return &static_cast<Self*>(self)->member; }, __VA_ARGS__ \
   }
 

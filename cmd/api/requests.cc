@@ -30,39 +30,40 @@ const Type& EmptyRequest::Describe() {
   return kType;
 }
 
-SOTTO_MESSAGE(MembersRequest, "", SOTTO_FIELD(all, kOmitIfEmpty))
+SOTTO_MESSAGE(MembersRequest, "", SOTTO_FIELD(all, kOmitIfEmpty));
 
-SOTTO_MESSAGE(MemberRequest, "", SOTTO_FIELD(name, kInPath))
+SOTTO_MESSAGE(MemberRequest, "", SOTTO_FIELD(name, kInPath));
 
-SOTTO_MESSAGE(EventsRequest, "", SOTTO_FIELD(since, kOmitIfEmpty), SOTTO_FIELD(limit, kOmitIfEmpty))
+SOTTO_MESSAGE(EventsRequest, "", SOTTO_FIELD(since, kOmitIfEmpty),
+              SOTTO_FIELD(limit, kOmitIfEmpty));
 
-SOTTO_MESSAGE(StreamRequest, "", SOTTO_FIELD(since, kOmitIfEmpty))
+SOTTO_MESSAGE(StreamRequest, "", SOTTO_FIELD(since, kOmitIfEmpty));
 
 SOTTO_MESSAGE(PingRequest, "", SOTTO_FIELD(name, kInPath),
               SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout),
-              SOTTO_FIELD(reverse, kOmitIfEmpty))
+              SOTTO_FIELD(reverse, kOmitIfEmpty));
 
-SOTTO_MESSAGE(RttRequest, "", SOTTO_FIELD(a), SOTTO_FIELD(b, kOmitIfEmpty))
+SOTTO_MESSAGE(RttRequest, "", SOTTO_FIELD(a), SOTTO_FIELD(b, kOmitIfEmpty));
 
-SOTTO_MESSAGE(TimeoutRequest, "", SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout))
+SOTTO_MESSAGE(TimeoutRequest, "", SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout));
 
 SOTTO_MESSAGE(JoinRequest, "",
               SOTTO_FIELD(contacts, 0,
                           {.bytes_max = kContactBytesMax, .items_max = 64, .items_min = 1}),
-              SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout))
+              SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout));
 
-SOTTO_MESSAGE(NameRequest, "", SOTTO_FIELD(name, 0, kName))
+SOTTO_MESSAGE(NameRequest, "", SOTTO_FIELD(name, 0, kName));
 
 SOTTO_MESSAGE(TagsRequest, "", SOTTO_FIELD(set, kOmitIfEmpty, {.bytes_max = kTagsBytesMax}),
               SOTTO_FIELD(unset, kOmitIfEmpty,
-                          {.bytes_max = kTagsBytesMax, .items_max = kTagsBytesMax}))
+                          {.bytes_max = kTagsBytesMax, .items_max = kTagsBytesMax}));
 
 SOTTO_MESSAGE(RequestPayload, "",
               SOTTO_FIELD(payload, kOmitIfEmpty, {.bytes_max = kPayloadBytesMax}),
-              SOTTO_FIELD(payload_base64, kOmitIfEmpty, {.bytes_max = 2 * kPayloadBytesMax}))
+              SOTTO_FIELD(payload_base64, kOmitIfEmpty, {.bytes_max = 2 * kPayloadBytesMax}));
 
 SOTTO_MESSAGE(EventRequest, "", SOTTO_FIELD(name, 0, kName), SOTTO_FIELD(coalesce, kOptional),
-              SOTTO_FIELD(content, kInline))
+              SOTTO_FIELD(content, kInline));
 
 SOTTO_MESSAGE(
     QueryRequest, "", SOTTO_FIELD(name, 0, kName),
@@ -70,46 +71,46 @@ SOTTO_MESSAGE(
     SOTTO_FIELD(tags, kOptional, {.bytes_max = kTagsBytesMax}), SOTTO_FIELD(acks, kOptional),
     SOTTO_FIELD(relays, kOptional,
                 {.minimum = 0, .maximum = 5, .complaint = "is not a whole number from 0 to 5"}),
-    SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout), SOTTO_FIELD(content, kInline))
+    SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout), SOTTO_FIELD(content, kInline));
 
 SOTTO_MESSAGE(EvictRequest, "", SOTTO_FIELD(name, 0, kName), SOTTO_FIELD(rekey, kOmitIfEmpty),
               SOTTO_FIELD(access_removed, kOmitIfEmpty),
               SOTTO_FIELD(line, kOmitIfEmpty, {.bytes_max = 2'048}),
-              SOTTO_FIELD(check, kOmitIfEmpty))
+              SOTTO_FIELD(check, kOmitIfEmpty));
 
-SOTTO_MESSAGE(KeysRequest, "", SOTTO_FIELD(ask, kOmitIfEmpty), SOTTO_FIELD(removed, kOmitIfEmpty))
+SOTTO_MESSAGE(KeysRequest, "", SOTTO_FIELD(ask, kOmitIfEmpty), SOTTO_FIELD(removed, kOmitIfEmpty));
 
-SOTTO_MESSAGE(KeyHistoryRequest, "", SOTTO_FIELD(limit, kOmitIfEmpty))
+SOTTO_MESSAGE(KeyHistoryRequest, "", SOTTO_FIELD(limit, kOmitIfEmpty));
 
 SOTTO_MESSAGE(PrepareKeyRequest, "", SOTTO_FIELD(automatic, kOmitIfEmpty),
-              SOTTO_FIELD(skip, kOmitIfEmpty, kNames))
+              SOTTO_FIELD(skip, kOmitIfEmpty, kNames));
 
 SOTTO_MESSAGE(ReplaceKeyRequest, "", SOTTO_FIELD(skip, kOptional, kNames),
-              SOTTO_FIELD(leaked, kOptional), SOTTO_FIELD(lock_out, kOptional, kNames))
+              SOTTO_FIELD(leaked, kOptional), SOTTO_FIELD(lock_out, kOptional, kNames));
 
 SOTTO_MESSAGE(ActivateKeyRequest, "", SOTTO_FIELD(generation, 0, kGeneration),
               SOTTO_FIELD(skip, kOmitIfEmpty, kNames),
-              SOTTO_FIELD(retire_after_s, kOmitIfEmpty, kRetireAfter))
+              SOTTO_FIELD(retire_after_s, kOmitIfEmpty, kRetireAfter));
 
 SOTTO_MESSAGE(RemoveKeyRequest, "", SOTTO_FIELD(generation, 0, kGeneration),
-              SOTTO_FIELD(lock_out, kOmitIfEmpty, kNames))
+              SOTTO_FIELD(lock_out, kOmitIfEmpty, kNames));
 
-SOTTO_MESSAGE(VerifyKeysRequest, "", SOTTO_FIELD(repair, kOptional))
+SOTTO_MESSAGE(VerifyKeysRequest, "", SOTTO_FIELD(repair, kOptional));
 
-SOTTO_MESSAGE(PrepareCaRequest, "", SOTTO_FIELD(compromised, kOptional))
+SOTTO_MESSAGE(PrepareCaRequest, "", SOTTO_FIELD(compromised, kOptional));
 
 SOTTO_MESSAGE(RotateCaRequest, "",
               SOTTO_FIELD(lock_out, kOptional,
                           {.bytes_max = kMemberNameBytesMax, .items_max = 256}),
-              SOTTO_FIELD(fingerprint, kOmitIfEmpty))
+              SOTTO_FIELD(fingerprint, kOmitIfEmpty));
 
 SOTTO_MESSAGE(InviteRequest, "", SOTTO_FIELD(uses, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(valid_s, kOmitIfEmpty, {.minimum = 1}),
               SOTTO_FIELD(name, kOptional, kName), SOTTO_FIELD(group, kOmitIfEmpty, kName),
               SOTTO_FIELD(ephemeral_s, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(addresses, kOmitIfEmpty,
-                          {.bytes_max = kContactBytesMax, .items_max = kTokenAddressesMax}))
+                          {.bytes_max = kContactBytesMax, .items_max = kTokenAddressesMax}));
 
-SOTTO_MESSAGE(RevokeTokenRequest, "", SOTTO_FIELD(id, 0, kName))
+SOTTO_MESSAGE(RevokeTokenRequest, "", SOTTO_FIELD(id, 0, kName));
 
 }  // namespace sotto::api

@@ -43,7 +43,7 @@ std::string DropsText(const api::Map<uint64_t>& dropped) {
   std::string reasons;
   for (const auto& [key, value] : dropped) {
     if (value == 0) continue;
-    reasons += (reasons.empty() ? " (" : ", ") + std::string(key) + " " + HumanCount(value);
+    reasons += (reasons.empty() ? " (" : ", ") + key + " " + HumanCount(value);
   }
   return HumanCount(SumOf(dropped)) + " dropped" + (reasons.empty() ? "" : reasons + ")");
 }

@@ -102,7 +102,6 @@ absl::StatusOr<api::Response<api::Eviction>> Order(const ApiClient& client, cons
   *can_check = keys.security.has_value();
   api::EvictRequest body{.name = flags.name, .access_removed = flags.access_removed};
   if (*can_check) body.rekey = !flags.keep_key;
-
   if (!flags.ca_dir.empty()) {
     SOTTO_ASSIGN_OR_RETURN(body.line, SignWith(flags, keys));
   }
@@ -112,7 +111,6 @@ absl::StatusOr<api::Response<api::Eviction>> Order(const ApiClient& client, cons
 // Those of `names` that run this version, and so can still confirm.
 std::vector<std::string> Awaited(const api::Eviction& data, std::vector<std::string> names) {
   const std::vector<std::string>& earlier = data.earlier_release;
-
   std::erase_if(names, [&](const std::string& name) {
     return std::find(earlier.begin(), earlier.end(), name) != earlier.end();
   });

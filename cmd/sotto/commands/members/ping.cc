@@ -144,7 +144,6 @@ int RunPing(Context& context, const PingFlags& flags) {
   if (!client.ok()) return context.Fail(client.status());
   const double timeout_s = std::min(context.TimeoutOr(2), 60.0);
   client->set_timeout_s(timeout_s + 3);
-
   const bool one_document = context.format() == Format::kJson && flags.count > 1;
   Trips udp, tcp;
   Series series;
