@@ -29,6 +29,10 @@ absl::Status BadField(std::string_view name, std::string_view complaint) {
   return BadRequest(Quoted(name) + " " + std::string(complaint));
 }
 
+absl::Status MissingField(const Field& field) {
+  return BadField(field.name, field.rules.complaint.empty() ? "is missing" : field.rules.complaint);
+}
+
 // If the text is malformed, updates `status` and returns the text as it is.
 std::string DecodePart(std::string_view text, absl::Status* status) {
   std::optional<std::string> out = PercentDecode(text);
@@ -107,8 +111,7 @@ absl::Status CheckValue(const json::value& value, const Type& type, const Field&
 absl::Status CheckList(const json::value& value, const Type& type, const Field& field) {
   if (!value.is_array()) return BadField(field.name, "must be an array");
   const size_t size = value.get_array().size();
-  if (size < field.rules.items_min)
-    return BadField(field.name, "is empty: give at least one entry");
+  if (size < field.rules.items_min) return MissingField(field);
   if (field.rules.items_max != 0 && size > field.rules.items_max) {
     return BadField(field.name, absl::StrCat("has more than ", field.rules.items_max, " entries"));
   }
@@ -125,7 +128,7 @@ absl::Status CheckFields(const json::object& object, const Type& type) {
     } else if (const json::value* value = object.if_contains(field.name)) {
       SOTTO_RETURN_IF_ERROR(CheckValue(*value, field.type(), field));
     } else if (field.IsRequired()) {
-      return BadField(field.name, "is missing");
+      return MissingField(field);
     }
   }
   return absl::OkStatus();

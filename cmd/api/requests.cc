@@ -43,13 +43,20 @@ SOTTO_MESSAGE(PingRequest, "", SOTTO_FIELD(name, kInPath),
               SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout),
               SOTTO_FIELD(reverse, kOmitIfEmpty));
 
-SOTTO_MESSAGE(RttRequest, "", SOTTO_FIELD(a), SOTTO_FIELD(b, kOmitIfEmpty));
+SOTTO_MESSAGE(
+    RttRequest, "",
+    SOTTO_FIELD(a, 0,
+                {.complaint = "is missing: name the member to measure the round-trip time from"}),
+    SOTTO_FIELD(b, kOmitIfEmpty));
 
 SOTTO_MESSAGE(TimeoutRequest, "", SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout));
 
 SOTTO_MESSAGE(JoinRequest, "",
               SOTTO_FIELD(contacts, 0,
-                          {.bytes_max = kContactBytesMax, .items_max = 64, .items_min = 1}),
+                          {.bytes_max = kContactBytesMax,
+                           .items_max = 64,
+                           .items_min = 1,
+                           .complaint = "is empty: give at least one address to join"}),
               SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout));
 
 SOTTO_MESSAGE(NameRequest, "", SOTTO_FIELD(name, 0, kName));

@@ -1,8 +1,7 @@
-// What `sotto init` and `sotto invite` say to the daemon, and to whoever is invited.
+// The command that `sotto init` and `sotto invite` print for a new host.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_SETUP_INVITATION_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_SETUP_INVITATION_H_
 
-#include <cstdint>
 #include <string>
 
 namespace sotto::cli {
