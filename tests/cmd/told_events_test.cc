@@ -1,10 +1,10 @@
-#include "cmd/sotto/told_events.h"
+#include "cmd/api/client/told_events.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-namespace sotto::cli {
+namespace sotto::api {
 namespace {
 
 std::string Said(int lamport, bool replayed, const std::string& name = "deploy") {
@@ -39,4 +39,4 @@ TEST(ToldEvents, WhatIsNoUserEventPasses) {
 }
 
 }  // namespace
-}  // namespace sotto::cli
+}  // namespace sotto::api

@@ -2,45 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cmath>
-#include <cstdio>
-#include <ctime>
 
+#include "absl/time/time.h"
 #include "gossip/base/edit_distance.h"
 
 namespace sotto::cli {
-namespace {
-
-std::string Fixed(double value, int digits, const char* unit) {
-  char buffer[64];
-  std::snprintf(buffer, sizeof buffer, "%.*f%s", digits, value, unit);
-  return buffer;
-}
-
-std::string TwoUnits(uint64_t large, const char* large_unit, uint64_t small,
-                     const char* small_unit) {
-  std::string text = std::to_string(large) + large_unit;
-  if (small != 0) text += " " + std::to_string(small) + small_unit;
-  return text;
-}
-
-}  // namespace
-
-std::string HumanDuration(double seconds) {
-  if (!std::isfinite(seconds)) return "-";
-  const double s = std::max(seconds, 0.0);
-  if (s == 0) return "0s";
-  if (s < 0.00995) return Fixed(s * 1e3, 1, "ms");
-  if (s < 0.9995) return Fixed(s * 1e3, 0, "ms");
-  if (s < 9.95) return Fixed(s, 1, "s");
-  if (s < 59.5) return Fixed(s, 0, "s");
-  if (s > 1e15) return "forever";
-  const auto whole = static_cast<uint64_t>(s + 0.5);
-  if (whole < 600) return TwoUnits(whole / 60, "m", whole % 60, "s");
-  if (whole < 3600) return std::to_string(whole / 60) + "m";
-  if (whole < 86'400) return TwoUnits(whole / 3600, "h", whole % 3600 / 60, "m");
-  return TwoUnits(whole / 86'400, "d", whole % 86'400 / 3600, "h");
-}
 
 std::string HumanCount(uint64_t value) {
   const std::string digits = std::to_string(value);
@@ -53,52 +19,19 @@ std::string HumanCount(uint64_t value) {
 }
 
 std::string FormatUtc(int64_t unix_ms) {
-  int64_t seconds = unix_ms / 1000, millis = unix_ms % 1000;
-  if (millis < 0) {
-    millis += 1000;
-    --seconds;
-  }
-  const std::time_t when = seconds;
-  std::tm parts{};
-  if (gmtime_r(&when, &parts) == nullptr) return "-";
-  char date[48], buffer[64];
-  std::strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &parts);
-  std::snprintf(buffer, sizeof buffer, "%s.%03dZ", date, static_cast<int>(millis));
-  return buffer;
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms),
+                          absl::UTCTimeZone());
 }
 
 std::optional<int64_t> ParseUtc(std::string_view text) {
-  // 2026-11-21T14:02:11[.120]Z
-  constexpr std::string_view kShape = "dddd-dd-ddTdd:dd:dd";
-  if (text.size() < kShape.size() + 1 || text.back() != 'Z') return std::nullopt;
-  for (size_t i = 0; i < kShape.size(); ++i) {
-    const bool digit = text[i] >= '0' && text[i] <= '9';
-    if (kShape[i] == 'd' ? !digit : text[i] != kShape[i]) return std::nullopt;
+  // ParseTime alone also accepts spaces, short fields and "infinite-future".
+  constexpr size_t kShortest = std::string_view("2026-11-21T14:02:11Z").size();
+  absl::Time time;
+  if (text.size() < kShortest || !text.ends_with('Z') || text.find(' ') != std::string_view::npos ||
+      !absl::ParseTime("%E4Y-%m-%dT%H:%M:%E*SZ", std::string(text), &time, nullptr)) {
+    return std::nullopt;
   }
-  const auto number = [&](size_t at, size_t length) {
-    int value = 0;
-    for (size_t i = at; i < at + length; ++i) value = value * 10 + (text[i] - '0');
-    return value;
-  };
-  std::tm parts{};
-  parts.tm_year = number(0, 4) - 1900;
-  parts.tm_mon = number(5, 2) - 1;
-  parts.tm_mday = number(8, 2);
-  parts.tm_hour = number(11, 2);
-  parts.tm_min = number(14, 2);
-  parts.tm_sec = number(17, 2);
-  int64_t millis = 0;
-  const std::string_view fraction = text.substr(kShape.size(), text.size() - kShape.size() - 1);
-  if (!fraction.empty()) {
-    if (fraction[0] != '.' || fraction.size() < 2 || fraction.size() > 10) return std::nullopt;
-    int64_t scale = 100;
-    for (const char c : fraction.substr(1)) {
-      if (c < '0' || c > '9') return std::nullopt;
-      millis += scale * (c - '0');
-      scale /= 10;
-    }
-  }
-  return static_cast<int64_t>(timegm(&parts)) * 1000 + millis;
+  return absl::ToUnixMillis(time);
 }
 
 std::string FormatDay(int64_t unix_s) {

@@ -1,6 +1,6 @@
 #include "cmd/sotto/commands/keys/keys_cut_off.h"
 
-#include "cmd/sotto/api_client.h"
+#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"
@@ -22,7 +22,7 @@ std::vector<std::string> CutOffBy(const Context& context, const StoreTarget& tar
                                   const std::string& id) {
   const auto is_of_target = [&](const absl::StatusOr<KeyStatus>& status) {
     return status.ok() && status->cluster == target.cluster &&
-           WholeStoreUrl(status->store_url) == target.url;
+           WholeStoreUrl(status->store.url) == target.url;
   };
   const auto look = [](absl::StatusOr<ApiClient> client) -> absl::StatusOr<KeyStatus> {
     if (!client.ok()) return client.status();
