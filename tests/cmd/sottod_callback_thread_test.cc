@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "cmd/sottod/callback_thread.h"
+#include "store/agent/callback_thread.h"
 
 namespace sotto {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/sottod/discovery_keeper.h"
+#include "store/agent/discovery/discovery_keeper.h"
 #include "gossip/node/contacts.h"
 #include "store/open_store.h"
 #include "store/schema.h"

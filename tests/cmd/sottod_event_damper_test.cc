@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sottod/event_damper.h"
+#include "store/agent/events/event_damper.h"
 
 namespace sotto {
 namespace {

@@ -26,7 +26,7 @@
 #include "cmd/sottod/handlers/handled_events.h"
 #include "cmd/sottod/handlers/handler_process.h"
 #include "cmd/sottod/handlers/handler_runner.h"
-#include "cmd/sottod/reverse_ping.h"
+#include "store/agent/diagnostics/reverse_ping.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/support/read_file.h"

@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "cmd/sottod/key_holders.h"
+#include "store/agent/keys/key_holders.h"
 
 namespace sotto {
 namespace {

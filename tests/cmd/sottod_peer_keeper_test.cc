@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sottod/peer_keeper.h"
+#include "store/agent/discovery/peer_keeper.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
 #include "tests/cmd/fake_backend.h"

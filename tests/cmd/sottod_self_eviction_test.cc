@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sottod/self_eviction.h"
+#include "store/agent/eviction/self_eviction.h"
 #include "crypto/pki/authority.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

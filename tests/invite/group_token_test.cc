@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/sottod/ephemeral_reaper.h"
+#include "store/agent/discovery/ephemeral_reaper.h"
 #include "crypto/pki/ca_rotation.h"
 #include "gossip/node/contacts.h"
 #include "store/certificates/ephemeral_members.h"

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/sottod/token_revocation.h"
+#include "store/agent/eviction/token_revocation.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/guest_channel.h"
 #include "gossip/base/clock.h"

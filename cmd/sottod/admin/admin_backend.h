@@ -18,10 +18,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/sottod/certificate_summary.h"
+#include "store/agent/certs/certificate_summary.h"
 #include "cmd/sottod/handlers/handler_runner.h"
-#include "cmd/sottod/key_admin.h"
-#include "cmd/sottod/reach_findings.h"
+#include "store/agent/keys/key_admin.h"
+#include "store/agent/diagnostics/reach_findings.h"
 #include "crypto/keyring.h"
 #include "gossip/base/time.h"
 #include "gossip/node.h"
@@ -29,23 +29,11 @@
 #include "gossip/protocol/said.h"
 #include "gossip/protocol/statement.h"
 #include "store/enroll/invitations.h"
+#include "store/agent/health_note.h"
+#include "store/agent/certs/member_certificate.h"
+#include "store/agent/eviction/evict_order.h"
 
 namespace sotto {
-
-// What a member signs with.
-struct MemberCertificate {
-  std::string member;
-  MemberState state = MemberState::kAlive;
-  bool is_self = false;
-  CertificateSummary certificate;
-  int64_t renewal_unix_s = 0;  // from when on the member asks for the next one
-  std::string ca_key = "no";   // whether it is an issuer: "yes", "pending" or "no"
-};
-
-struct IssuerOutcome {
-  bool is_done = false;
-  std::string waiting_for;  // why the member does not have the CA key yet
-};
 
 // The Systems table as it was found at the last read.
 struct StoreSummary {
@@ -62,15 +50,6 @@ struct KeySummary {
   AeadAlgorithm algorithm = AeadAlgorithm::kAes256Gcm;
   uint64_t generation = 0;
   std::string kek;  // the id of the KEK that wraps it in the store; empty: it lies there plain
-};
-
-enum class NoteLevel : uint8_t { kNote, kYellow, kRed };
-
-// One finding about this node's health.
-struct HealthNote {
-  std::string code;
-  NoteLevel level = NoteLevel::kNote;
-  std::string text;
 };
 
 // All that the API shows of one moment.
@@ -111,32 +90,6 @@ struct EventParams {
   std::string name;
   std::string payload;
   bool coalesce = true;
-};
-
-// Whom to throw out for good, and the line by which (crypto/pki/eviction.h); empty: this node is to
-// sign one.
-struct EvictOrder {
-  std::string name;
-  std::string line;             // may be followed by the line of a removal (crypto/pki/removal.h)
-  bool rekey = false;           // the members replace every key that the host may have
-  bool access_removed = false;  // evict nobody: the host can no longer read the shared database
-  bool check = false;           // evict nobody: ask the members again about an earlier eviction
-};
-
-struct EvictOutcome {
-  std::vector<std::string> refused_by;  // living members, this one included
-  std::vector<std::string> unheard;     // living ones that did not say so
-  size_t ended_invitations = 0;         // of this node, by which it had come in
-  // Settings whose secrets it has, as all members do.
-  std::vector<std::string> still_knows;
-  std::vector<std::string> unwritable;       // of `unheard`: refuse the host, but cannot store that
-  std::vector<std::string> down;             // known hosts that are not live
-  std::vector<std::string> earlier_release;  // live members that run one
-  bool was_issuer = false;                   // the host has the key of a trusted CA
-  bool has_store_access = false;             // it may still read the shared database
-  std::vector<std::string> admitted_hosts;   // other hosts that its join tokens admitted
-  std::vector<std::string> issuers_pending;  // issuers that have not confirmed revoking the tokens
-  bool admitted_hosts_truncated = false;
 };
 
 class CaAdmin;

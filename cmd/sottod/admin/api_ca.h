@@ -7,7 +7,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/sottod/admin/json_parts.h"
-#include "cmd/sottod/ca_admin.h"
+#include "store/agent/certs/ca_admin.h"
 
 namespace sotto {
 

@@ -8,7 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/sottod/admin/json_parts.h"
-#include "cmd/sottod/key_admin.h"
+#include "store/agent/keys/key_admin.h"
 
 namespace sotto {
 

@@ -3,7 +3,7 @@
 #include <boost/json.hpp>
 #include <utility>
 
-#include "cmd/sottod/reach_findings.h"
+#include "store/agent/diagnostics/reach_findings.h"
 
 namespace sotto {
 namespace {

@@ -1,0 +1,134 @@
+#include "store/agent/certs/ca_key_exchange.h"
+
+#include <chrono>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "crypto/pki/succession.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/spread_record.h"
+#include "store/certificates/issuer_announcement.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+constexpr char kOfferTopic[] = "issuer-offer";
+constexpr char kKeyTopic[] = "issuer-key";
+// The first byte of an answer says what follows.
+constexpr char kOffer = 'o';
+constexpr char kConfirmation = 'c';  // the receiver's issuer entry
+constexpr char kError = 'e';
+
+constexpr std::chrono::seconds kTimeout{3};
+constexpr size_t kErrorBytesMax = 400;
+
+absl::Status Pending(std::string_view why) {
+  return CodedError(absl::StatusCode::kUnavailable, "ISSUER_PENDING", why);
+}
+
+std::string AnswerOf(const absl::StatusOr<std::string>& result) {
+  if (result.ok()) return *result;
+  return kError + std::string(result.status().message().substr(0, kErrorBytesMax));
+}
+
+}  // namespace
+
+void CaKeyExchange::Serve(AgentQueries* queries) {
+  queries->Register(kOfferTopic, [this](const std::string& /*from*/, const std::string& body) {
+    return AnswerOf(AnswerOffer(body));
+  });
+  queries->Register(kKeyTopic, [this](const std::string& from, const std::string& body) {
+    return AnswerOf(AnswerKey(from, body));
+  });
+}
+
+absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entry) {
+  SOTTO_ASSIGN_OR_RETURN(
+      const std::string line,
+      issuer.SignEntry(options_.cluster, EntryFor(entry, options_.node->Trust()->record())));
+  SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, SpreadRecord(*options_.node, line, kTimeout));
+  if (!spread.stored.empty()) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+      "no member confirmed that it saved the change to the list of hosts that hold the CA key");
+}
+
+absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::string_view topic,
+                                               std::string_view body) {
+  if (is_stopped_) return Pending("this daemon is stopping");
+  SOTTO_ASSIGN_OR_RETURN(auto answers, AskAgents(*options_.node, topic, body, {name}, kTimeout));
+  const std::string& answer = answers[name];
+  if (answer.empty()) return Pending(name + " did not answer");
+  if (answer.front() == kError) return Pending(name + " reports: " + answer.substr(1));
+  return answer;
+}
+
+absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiver) {
+  Node& node = *options_.node;
+  SOTTO_ASSIGN_OR_RETURN(std::string answer, Ask(receiver.name, kOfferTopic, receiver.ca));
+  if (answer.front() == kOffer) {
+    const CertificateRef certificate = node.MemberCertificates()[receiver.name];
+    if (certificate == nullptr || AdmittedMs(*certificate) != receiver.admitted_ms) {
+      return Pending("another host now uses the name " + receiver.name);
+    }
+    SOTTO_ASSIGN_OR_RETURN(const std::string encrypted,
+                           EncryptCaKey(issuer.authority(), *certificate, answer.substr(1)));
+    // From here on, evicting the receiver must warn that it may have the key.
+    if (StateOf(receiver, node.Trust()->record()) != IssuerState::kSent) {
+      IssuerEntry sent = receiver;
+      sent.state = IssuerState::kSent;
+      SOTTO_RETURN_IF_ERROR(Record(issuer, sent));
+    }
+    // An eviction may have arrived meanwhile.
+    SOTTO_RETURN_IF_ERROR(
+        node.Trust()->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status());
+    SOTTO_ASSIGN_OR_RETURN(answer, Ask(receiver.name, kKeyTopic, encrypted));
+    options_.log({LogLevel::kInfo, "ca_key_sent", {{"member", receiver.name}}});
+  }
+  SOTTO_RETURN_IF_ERROR(SpreadRecord(node, answer.substr(1), kTimeout).status());
+  if (StateOf(receiver, node.Trust()->record()) == IssuerState::kActive) return absl::OkStatus();
+  return Pending(receiver.name + " has not confirmed the key yet");
+}
+
+std::string CaKeyExchange::HeldCa() const {
+  const auto issuer = Issuer::OpenTrusted(options_.state_dir, options_.node->Tls().ca_pem);
+  if (!issuer.ok()) return {};
+  const auto held =
+      Credentials::FromPem(issuer->authority().certificate_pem, issuer->authority().key_pem);
+  return held.ok() ? CaKeyId(*(*held)->certificate()) : std::string();
+}
+
+absl::StatusOr<std::string> CaKeyExchange::Confirmation(const std::string& ca) {
+  options_.announce();
+  const IssuerEntry self{options_.name, AdmittedMs(*options_.keeper->InUse()->certificate()), ca};
+  return kConfirmation + options_.node->Trust()->record().LineOf(kIssuerKind, SubjectOf(self));
+}
+
+absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
+  if (!ca.empty() && HeldCa() == ca) return Confirmation(ca);
+  if (FindTrustedCa(*options_.node->Trust(), ca) == nullptr) {
+    return Pending("it does not trust this CA");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string offer, receiver_.Offer(*options_.keeper->InUse()));
+  return kOffer + offer;
+}
+
+absl::StatusOr<std::string> CaKeyExchange::AnswerKey(const std::string& from,
+                                                     const std::string& encrypted) {
+  const TrustStoreRef trust = options_.node->Trust();
+  SOTTO_ASSIGN_OR_RETURN(PemPair pair, receiver_.Accept(encrypted, trust->authorities()));
+  const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef authority,
+                         Certificate::FromPem(pair.certificate_pem));
+  const std::string ca = CaKeyId(*authority), held = HeldCa();
+  if (!held.empty() && held != ca && !IsYoungest(*authority, trust->authorities())) {
+    return Pending("it already has the key of a newer CA");
+  }
+  SOTTO_RETURN_IF_ERROR(InstallAuthority(options_.state_dir, pair));
+  options_.log({LogLevel::kInfo, "ca_key_received", {{"from", from}}});
+  return Confirmation(ca);
+}
+
+}  // namespace sotto

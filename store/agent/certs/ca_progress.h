@@ -1,0 +1,34 @@
+// How far each host is in a CA rotation, and the health notes for what is unfinished.
+//
+// Threads: as plain functions, without I/O.
+#ifndef SOTTO_STORE_AGENT_CERTS_CA_PROGRESS_H_
+#define SOTTO_STORE_AGENT_CERTS_CA_PROGRESS_H_
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "store/agent/health_note.h"
+#include "store/agent/certs/ca_admin.h"
+#include "crypto/pki/certificate.h"
+
+namespace sotto {
+
+// What this node knows about one host.
+struct KnownHost {
+  bool is_live = false;
+  bool is_earlier_release = false;
+  CertificateRef certificate;  // null: unknown, or no longer trusted
+};
+using KnownHosts = std::map<std::string, KnownHost>;
+
+// The step of each host, judged by its certificate.
+std::vector<CaStatus::Host> CaSteps(const TrustStore& trust, const KnownHosts& hosts);
+// The names of the hosts at `step`.
+std::vector<std::string> HostsAt(const CaStatus& status, CaStep step);
+// Empty in the phase kStable, unless there is a problem.
+std::vector<HealthNote> CaNotes(const CaStatus& status);
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_AGENT_CERTS_CA_PROGRESS_H_
