@@ -1,42 +1,8 @@
 #include "cmd/start_exit.h"
 
-#include <algorithm>
 #include <iterator>
 
 namespace sotto {
-namespace {
-
-// Sorted.
-constexpr std::string_view kMendedByTime[] = {
-    "ADDRESS_IN_USE",
-    // DHCP, a VPN or a virtual address that has not come yet.
-    "ADDRESS_NOT_LOCAL",
-    // A directory service that is not up yet.
-    "ADMIN_GROUP_UNKNOWN",
-    "ADMIN_SOCKET_IN_USE",
-    "DB_CONFLICT",
-    "DB_CONNECTION_LOST",
-    "DB_FULL",
-    "DB_HOST_UNKNOWN",
-    "DB_HOST_UNREACHABLE",
-    "DB_LOCKED",
-    // A failover that has not ended.
-    "DB_READ_ONLY",
-    "DB_REFUSED",
-    "DB_TIMEOUT",
-    "DB_TOO_MANY_CLIENTS",
-    "DB_UNAVAILABLE",
-    "DISK_FULL",
-    "KEY_RING_FULL",
-    "ROW_CHANGED",
-    "STATE_IN_USE",
-};
-
-}  // namespace
-
-bool TimeMends(std::string_view code) {
-  return std::binary_search(std::begin(kMendedByTime), std::end(kMendedByTime), code);
-}
 
 StartExit ExitOfFindings(const std::vector<ConfigFinding>& findings) {
   StartExit exit = kStartReady;

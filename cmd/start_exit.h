@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "cmd/config/config.h"
+#include "store/agent/temporary_error.h"
 
 namespace sotto {
 
@@ -16,10 +17,6 @@ enum StartExit : int {
   kStartTryAgain = 75,
   kStartBadConfig = 78,
 };
-
-// Whether a later start with the same files may go well: something is in use, away, full or not
-// there yet.
-bool TimeMends(std::string_view code);
 
 // 78 where one error at least needs a person, 75 where time may mend them all, 0 without errors.
 StartExit ExitOfFindings(const std::vector<ConfigFinding>& findings);

@@ -40,11 +40,6 @@
 namespace sotto {
 namespace {
 
-// The PEM text of the certificate or revocation file that the setting `key` names.
-absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::string& path) {
-  return key == "sync.tls.crl" ? ReadRevocationFile(path) : ReadPemFile(path);
-}
-
 // `config check` waits no longer for a database server.
 constexpr std::chrono::seconds kServerDeadline{3};
 
@@ -395,84 +390,6 @@ std::string CreateStoreFix(const std::string& file) {
 
 std::vector<ConfigFinding> CheckConfig(const ConfigResult& loaded, const CheckOptions& options) {
   return Checker(loaded, options).Run();
-}
-
-absl::StatusOr<TlsFiles> ReadTlsFiles(const Config& config, std::optional<uid_t> also_owner) {
-  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadConfiguredTlsFiles(config, also_owner));
-  PemPair pair{std::move(files.cert_pem), std::move(files.key_pem)};
-  SOTTO_RETURN_IF_ERROR(UseReplacedCa(config.node.state_dir, &files.ca_pem, &pair, also_owner));
-  files.configured = UseRenewedPair(config.node.state_dir, &pair, also_owner);
-  files.evicted = ReadEvicted(config.node.state_dir);
-  files.cert_pem = std::move(pair.certificate_pem);
-  files.key_pem = std::move(pair.key_pem);
-  return files;
-}
-
-absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const Config& config,
-                                                std::optional<uid_t> also_owner) {
-  TlsFiles files;
-  struct Source {
-    std::string_view key;
-    const std::string& path;
-    std::string* text;
-  };
-  for (const Source& source : {Source{"sync.tls.ca", config.tls.ca, &files.ca_pem},
-                               Source{"sync.tls.cert", config.tls.cert, &files.cert_pem},
-                               Source{"sync.tls.crl", config.tls.crl, &files.crl_pem}}) {
-    if (source.path.empty()) continue;
-    absl::StatusOr<std::string> text = ReadPublicFile(source.key, source.path);
-    if (!text.ok()) return WithContext(text.status(), source.key);
-    *source.text = *std::move(text);
-  }
-  if (!config.tls.crl.empty()) files.crl_pem = RevocationText(std::move(files.crl_pem));
-  const absl::StatusOr<SecretBytes> key =
-      ReadSecretText(config.tls.key, SecretForm::kPem, {.also_owner = also_owner});
-  if (!key.ok()) return WithContext(key.status(), "sync.tls.key");
-  files.key_pem.assign(key->view().begin(), key->view().end());
-  return files;
-}
-
-std::optional<uid_t> ServiceOwner(const Config& config) {
-  struct stat info {};
-  if (geteuid() != 0 || stat(config.node.state_dir.c_str(), &info) != 0) return std::nullopt;
-  return info.st_uid;
-}
-
-KekSettings KekSettingsOf(const Config& config, std::optional<uid_t> also_owner) {
-  return {config.encryption.kek, config.encryption.kek_active, config.encryption.allow_weak_key,
-          also_owner};
-}
-
-KeyPolicy KeyPolicyOf(const Config& config, KekRingRef keks) {
-  KeyPolicy policy;
-  policy.allow_weak = config.encryption.allow_weak_key;
-  policy.allow_hex_looking = config.encryption.allow_hex_looking_key;
-  policy.keks = std::move(keks);
-  policy.accept_plain = config.encryption.accept_plain_update;
-  return policy;
-}
-
-bool IsServerStore(const Config& config) {
-  const absl::StatusOr<StoreUrl> url = ParseStoreUrl(config.store.url);
-  return url.ok() && url->dialect != SqlDialect::kSqlite;
-}
-
-StoreOptions StoreOptionsOf(const Config& config, std::optional<uid_t> also_owner) {
-  StoreOptions options;
-  options.create = config.store.create;
-  options.also_owner = also_owner;
-  options.password = config.store.password_file.empty()
-                         ? config.store.password
-                         : absl::StrCat("file:", config.store.password_file);
-  return options;
-}
-
-bool MayMintKey(const Config& config) {
-  if (IsServerStore(config)) return true;
-  return std::none_of(config.gossip.join.begin(), config.gossip.join.end(),
-                      [&config](const std::string& contact) {
-                        return IsOutsideThisMachine(contact, config.gossip.bind);
-                      });
 }
 
 }  // namespace sotto

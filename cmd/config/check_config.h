@@ -15,6 +15,8 @@
 #include "store/cluster_key.h"
 #include "store/files/kek_source.h"
 #include "store/open_store.h"
+#include "store/agent/settings.h"
+#include "store/agent/certs/tls_files.h"
 
 namespace sotto {
 
@@ -36,40 +38,8 @@ struct CheckOptions {
 std::vector<ConfigFinding> CheckConfig(const ConfigResult& loaded,
                                        const CheckOptions& options = {});
 
-// The four files of [sync.tls], read under the rules of store/files/file_rules.h.
-struct TlsFiles {
-  std::string ca_pem, cert_pem, key_pem, crl_pem;
-  std::string configured;  // the fingerprint of the configured certificate: renewed_pair.h
-  std::string evicted;     // what the state folder says of them: evicted_file.h
-};
-// The first error, with the setting's name in it. `also_owner` as in FileRules.
-absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const Config& config,
-                                                std::optional<uid_t> also_owner = std::nullopt);
-// The same with the pair that an issuer has renewed, where there is one (renewed_pair.h), and who
-// was thrown out: what the node uses.
-absl::StatusOr<TlsFiles> ReadTlsFiles(const Config& config,
-                                      std::optional<uid_t> also_owner = std::nullopt);
-
-// For a tool that root runs on a service's files: the owner of the state folder, who may own
-// secrets. Nothing for other users, or where there is no such folder.
-std::optional<uid_t> ServiceOwner(const Config& config);
-
 // What to do where the store is not made yet: a line for the user of the settings in `file`.
 std::string CreateStoreFix(const std::string& file);
-
-// What `encryption` says, for store/files/kek_source.h and store/cluster_key.h. `also_owner` as in
-// FileRules.
-KekSettings KekSettingsOf(const Config& config, std::optional<uid_t> also_owner = std::nullopt);
-KeyPolicy KeyPolicyOf(const Config& config, KekRingRef keks);
-
-// Whether a key may be minted in this store: on a database server, which all nodes share, always;
-// in an SQLite file only without a contact outside this machine, which would have another key.
-bool MayMintKey(const Config& config);
-// Whether the store is on a database server.
-bool IsServerStore(const Config& config);
-
-// How [store] is opened. `also_owner` as in FileRules.
-StoreOptions StoreOptionsOf(const Config& config, std::optional<uid_t> also_owner = std::nullopt);
 
 }  // namespace sotto
 

@@ -28,6 +28,7 @@
 #include "store/files/secret_source.h"
 #include "store/files/state_folder.h"
 #include "store/sql/store_url.h"
+#include "store/agent/settings.h"
 
 extern char** environ;
 
@@ -195,10 +196,7 @@ class Loader {
   void SetAll() {
     // The profile first: single timers lie over it.
     Set(*FindKey("gossip.profile"));
-    const std::string& profile = config().gossip.profile;
-    config().gossip.protocol = profile == "local" ? ProtocolOptions::Local()
-                               : profile == "wan" ? ProtocolOptions::Wan()
-                                                  : ProtocolOptions::Lan();
+    config().gossip.protocol = ProtocolOfProfile(config().gossip.profile);
     Set(*FindKey("gossip.patience"));
     config().gossip.protocol.hasty = config().gossip.patience == "fast";
     for (const KeySpec& spec : ConfigSchema()) Set(spec);

@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/base/error_lines.h"
 
 namespace sotto::cli {
 
-// `label` is one of tried, what, why, state, do.
-absl::Status WithLine(absl::Status status, std::string_view label, std::string_view text);
-std::vector<std::pair<std::string, std::string>> LinesOf(const absl::Status& status);
+using sotto::LinesOf;
+using sotto::WithLine;
 
 // Whether a safety rule says no, whatever kind of status the code comes with: exit 5.
 bool IsRefusal(std::string_view code);

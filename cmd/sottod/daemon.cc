@@ -17,7 +17,6 @@
 #include <string>
 #include <thread>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -27,32 +26,17 @@
 #include "cmd/http/http_listener.h"
 #include "cmd/sottod/admin/admin_server.h"
 #include "cmd/sottod/admin/health.h"
-#include "store/agent/certs/certificate_summary.h"
-#include "store/agent/discovery/discovery_keeper.h"
 #include "cmd/sottod/end_guard.h"
-#include "store/agent/discovery/ephemeral_reaper.h"
-#include "store/agent/events/event_gate.h"
-#include "cmd/sottod/event_ring.h"
-#include "cmd/sottod/evidence_text.h"
-#include "cmd/sottod/handlers/handled_events.h"
-#include "cmd/sottod/handlers/handler_runner.h"
-#include "store/agent/certs/issuer_service.h"
-#include "store/agent/keys/key_operations.h"
-#include "cmd/sottod/log/event_log.h"
 #include "cmd/sottod/node_backend.h"
-#include "store/agent/discovery/peer_keeper.h"
 #include "cmd/sottod/process.h"
-#include "store/agent/diagnostics/reverse_ping.h"
 #include "cmd/sottod/start_guard.h"
 #include "cmd/version.h"
-#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/certificate_keeper.h"
-#include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
-#include "store/keys/key_keeper.h"
-#include "store/sql/database.h"
+#include "cmd/sottod/event_output.h"
+#include "store/agent/agent.h"
+#include "store/agent/agent_parts.h"
 
 namespace sotto {
 namespace {
@@ -101,12 +85,6 @@ bool ShareFolder(const Config::Admin& admin) {
   return FolderOf(admin.socket) == FolderOf(admin.view_socket) && admin.view_group != admin.group;
 }
 
-// Only the host that created a cluster has the CA key before it has met another member.
-bool IsFirstNode(const Config& config, const PeerBook& peers) {
-  return peers.recovered().ok() && !peers.left() && peers.Peers().empty() &&
-         access((AuthorityFolderIn(config.node.state_dir) + "/ca.key").c_str(), F_OK) == 0;
-}
-
 class Daemon {
  public:
   Daemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log, EndGuard* guard)
@@ -128,18 +106,10 @@ class Daemon {
   void WaitForTick();
   void Tick();
   void FollowAddress();
-  void BeginDiscovery();
-  IssuerService* MakeIssuerService();
-  void MakeCaKeeper();
-  void ServeMembers();
-  void Subscribe();
+  AgentOptions OptionsOfAgent();
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenViewSocket(const Config::Admin& admin);
   void LogReady();
-  void OnItem(const WatchItem& item);
-  void OnEvent(const Event& event, const NodeView& view);
-  void OnUserEvent(const UserEvent& event);
-  void OnQuery(const ReceivedQuery& query);
   [[noreturn]] void EndDuringStart(const AdminSocket& socket);
   [[noreturn]] void EndAtOnce();
 
@@ -148,7 +118,6 @@ class Daemon {
   DaemonLog* const log_;
   EndGuard* const guard_;
   SelfRestart* restart_ = nullptr;
-  EventRing events_;
   asio::io_context io_{1};
   asio::signal_set signals_;
   asio::steady_timer tick_;
@@ -160,50 +129,10 @@ class Daemon {
   std::string manager_status_;  // as the service manager was last told
   std::string view_trouble_;    // why nobody can look at admin.view_socket
 
-  std::atomic<int64_t> key_trouble_ns_{0};
-
   // Destroyed from the last to the first.
-  std::unique_ptr<PeerKeeper> peers_;
-  std::unique_ptr<HandledEvents> handled_;
-  std::unique_ptr<HandlerRunner> handlers_;
-  RunningParts parts_;
-  std::unique_ptr<KeyOperations> key_operations_;
-  std::unique_ptr<DiscoveryKeeper> discovery_;
-  std::unique_ptr<CaKeeper> ca_keeper_;
+  EventOutput output_{loaded_.config, log_};
+  std::unique_ptr<Agent> agent_;
   std::unique_ptr<NodeBackend> backend_;
-  std::unique_ptr<IssuerService> issuers_;
-  struct GuestStop {
-    JoinServer* server = nullptr;
-    EvictionGuard* guard = nullptr;
-    ~GuestStop() {
-      if (guard != nullptr) guard->Stop();
-      if (server != nullptr) server->Stop();
-    }
-  } guest_stop_;
-  // The node outlives the backend, and may bring a certificate until then.
-  struct RenewalStop {
-    CertificateKeeper* keeper = nullptr;
-    ~RenewalStop() {
-      if (keeper != nullptr) keeper->ApplyBy(nullptr);
-    }
-  } renewal_stop_;
-  // The CA keeper's thread uses the parts above.
-  struct CaStop {
-    CaKeeper* keeper = nullptr;
-    ~CaStop() {
-      if (keeper != nullptr) keeper->Stop();
-    }
-  } ca_stop_;
-  // Handlers of agent queries use the parts above.
-  struct AgentQueriesStop {
-    AgentQueries* queries = nullptr;
-    ~AgentQueriesStop() {
-      if (queries != nullptr) queries->Clear();
-    }
-  } agent_queries_stop_;
-  std::unique_ptr<EphemeralReaper> reaper_;
-  std::unique_ptr<EventGate> gate_;
-  std::unique_ptr<Node::Subscription> subscription_;
   std::unique_ptr<AdminServer> server_;
   std::thread leaver_;
   std::thread reloader_;
@@ -225,58 +154,15 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   KeepSocketsReachable(**socket, serving.view_socket.get());
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
-    absl::StatusOr<RunningParts> parts = StartParts(
-        config, accept_rollback, [log = log_](const LogRecord& record) { log->Write(record); });
-    if (!parts.ok()) return parts.status();
-    parts_ = *std::move(parts);
+    SOTTO_ASSIGN_OR_RETURN(agent_, Agent::Start(OptionsOfAgent(), AgentHost{&io_, accept_rollback}));
   }
-
-  NodeBackend::Parts view;
-  view.node = parts_.node.get();
-  view.log = log_;
-  view.key_trouble_ns = &key_trouble_ns_;
-  view.store_url = parts_.database->display_url();
-  view.lasting_notes = StartNotes((*socket)->group_note(), secrets_locked);
-  absl::StatusOr<std::vector<CertificateSummary>> certificates =
-      SummarizeCertificates(parts_.tls_files, config.node.cluster);
-  if (!certificates.ok()) return certificates.status();
-  view.certificates = *std::move(certificates);
-  view.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
-  view.before_reload = [this] { RestoreSocketGroups(); };
-  view.is_first_node = IsFirstNode(config, *parts_.peers);
-  peers_ = std::make_unique<PeerKeeper>(
-      std::move(parts_.peers), [log = log_](const LogRecord& record) { log->Write(record); });
-  view.peers = peers_.get();
-  handlers_ = std::make_unique<HandlerRunner>(
-      config.handlers, HandlerIdentity{config.node.cluster, config.node.name, config.admin.socket},
-      config.node.tags, [log = log_](const LogRecord& record) { log->Write(record); });
-  view.handlers = handlers_.get();
-
-  view.key_cache = parts_.key_cache.get();
-  view.kek_loader = parts_.kek_loader;
-  view.keeper = parts_.keeper.get();
-  key_operations_ =
-      std::make_unique<KeyOperations>(parts_.keeper.get(), parts_.node.get(), view.store_url);
-  view.key_operations = key_operations_.get();
-  if (config.discovery.enabled) BeginDiscovery();
-  view.discovery = discovery_.get();
-  gate_ = std::make_unique<EventGate>(
-      io_, parts_.node.get(),
-      [this](const Event& event, const NodeView& seen) { OnEvent(event, seen); });
-  view.flapping = [this] { return gate_->Held(); };
-  view.certificate_keeper = parts_.certificate_keeper.get();
-  view.issuers = MakeIssuerService();
-  view.join_server = parts_.join_server.get();
-  view.eviction_guard = parts_.eviction_guard.get();
-  MakeCaKeeper();
-  view.ca = ca_keeper_.get();
-  backend_ = std::make_unique<NodeBackend>(std::move(view), sources_, loaded_,
-                                           std::move(parts_.tls_files));
-  ServeMembers();
-  Subscribe();
-
+  NodeBackend::Hooks hooks;
+  hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
+  hooks.before_reload = [this] { RestoreSocketGroups(); };
+  backend_ = std::make_unique<NodeBackend>(agent_.get(), &output_.handlers(), log_, sources_, loaded_,
+      StartNotes((*socket)->group_note(), secrets_locked), std::move(hooks));
   server_ = std::make_unique<AdminServer>(std::move(serving), *std::move(socket), backend_.get(),
-                                          &events_);
+                                          &output_.history());
   LogReady();
   return absl::OkStatus();
 }
@@ -318,66 +204,26 @@ void Daemon::RestoreSocketGroups() const {
   }
 }
 
-void Daemon::BeginDiscovery() {
-  const Config& config = loaded_.config;
-  DiscoveryKeeper::Options options;
-  options.cluster = config.node.cluster;
-  options.node = config.node.name;
-  options.interval = std::chrono::milliseconds(config.discovery.interval.millis());
+AgentOptions Daemon::OptionsOfAgent() {
+  AgentOptions options;
+  static_cast<AgentConfig&>(options) = loaded_.config;
   options.log = [log = log_](const LogRecord& record) { log->Write(record); };
-  discovery_ =
-      std::make_unique<DiscoveryKeeper>(std::move(options), parts_.database, parts_.node.get());
-}
-
-IssuerService* Daemon::MakeIssuerService() {
-  const Config::Node& node = loaded_.config.node;
-  issuers_ = std::make_unique<IssuerService>(IssuerService::Options{
-      node.cluster, node.name, node.state_dir, parts_.node.get(), parts_.certificate_keeper.get(),
-      parts_.agent_queries.get(), [log = log_](const LogRecord& record) { log->Write(record); }});
-  return issuers_.get();
-}
-
-void Daemon::MakeCaKeeper() {
-  CaKeeper::Parts parts;
-  parts.host = {loaded_.config, parts_.node.get(), parts_.keeper.get(), parts_.join_server.get(),
-                [this] { return backend_->ReloadTlsFiles(); }};
-  parts.renew_soon = [this] {
-    issuers_->WakeRounds();
-    asio::post(io_, [this] { issuers_->Tick(); });
+  options.configure_node = [this](NodeOptions& node) {
+    node.software = BuildVersion();
+    output_.LoadHandled(loaded_.config.node.state_dir);  // the directory is locked now
   };
-  parts.log = [log = log_](const LogRecord& record) { log->Write(record); };
-  ca_keeper_ = std::make_unique<CaKeeper>(std::move(parts));
-  ca_stop_.keeper = ca_keeper_.get();
-}
-
-// Renews certificates, and lets hosts in that have a token.
-void Daemon::ServeMembers() {
-  agent_queries_stop_.queries = parts_.agent_queries.get();
-  ServeReversePings(std::bind_front(&Node::Ping, parts_.node.get()), parts_.agent_queries.get());
-  guest_stop_.server = parts_.join_server.get();
-  parts_.join_server->Begin(parts_.node.get());
-  guest_stop_.guard = parts_.eviction_guard.get();
-  parts_.eviction_guard->Begin(parts_.node.get(), parts_.join_server.get(),
-                               parts_.agent_queries.get());
-  renewal_stop_.keeper = parts_.certificate_keeper.get();
-  parts_.certificate_keeper->ApplyBy([this] { return backend_->UseRenewed(); });
-  issuers_->Begin();
-  reaper_ = std::make_unique<EphemeralReaper>(
-      parts_.node.get(), parts_.keeper->reconciler().context().roster.Get().gone,
-      [this](const std::string& name) { return backend_->Forget(name); },
-      [log = log_](const LogRecord& record) { log->Write(record); });
-}
-
-void Daemon::Subscribe() {
-  handled_ = std::make_unique<HandledEvents>(
-      loaded_.config.node.state_dir, [log = log_](const LogRecord& record) { log->Write(record); });
-  subscription_ = parts_.node->Watch([this](const WatchItem& item) { OnItem(item); },
-                                     WatchOptions{.answers_queries = true});
+  options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
+    output_.OnEvent(agent, event, view);
+    if (IsUrgent(event)) asio::post(io_, [this] { Tick(); });
+  };
+  options.on_user_event = [this](Agent&, const UserEvent& event) { output_.OnUserEvent(event); };
+  options.on_query = std::bind_front(&EventOutput::OnQuery, &output_);
+  return options;
 }
 
 // What is odd about this start; told in the log, too.
 std::vector<HealthNote> Daemon::StartNotes(const std::string& group_note, bool secrets_locked) {
-  std::vector<HealthNote> notes = CheckAdvertised(loaded_.config, *parts_.node->View());
+  std::vector<HealthNote> notes = CheckAdvertised(loaded_.config, *agent_->node().View());
   if (!group_note.empty()) {
     notes.push_back({"ADMIN_GROUP_SHUT_OUT", NoteLevel::kYellow, group_note});
   }
@@ -397,7 +243,7 @@ std::vector<HealthNote> Daemon::StartNotes(const std::string& group_note, bool s
 }
 
 void Daemon::LogReady() {
-  const std::shared_ptr<const NodeView> view = parts_.node->View();
+  const std::shared_ptr<const NodeView> view = agent_->node().View();
   const Config& config = loaded_.config;
   LogRecord record{LogLevel::kInfo,
                    "ready",
@@ -407,7 +253,7 @@ void Daemon::LogReady() {
                     {"advertised", JoinEndpoints(view->advertised)},
                     {"cipher", std::string(ToString(view->algorithm))},
                     {"key", ToString(view->sealing_key)},
-                    {"boot", absl::StrCat(parts_.boot_number)},
+                    {"boot", absl::StrCat(agent_->parts().boot_number)},
                     {"admin", config.admin.socket}}};
   if (!config.http.bind.empty()) record.fields.emplace_back("http", config.http.bind);
   record.fields.emplace_back("version", BuildVersion());
@@ -418,9 +264,12 @@ void Daemon::LogReady() {
 DaemonExit Daemon::Run(SelfRestart* restart) {
   restart_ = restart;
   WaitForSignal();
-  WaitForTick();
   if (const auto timeout = WatchdogTimeout()) FeedWatchdog(*timeout / 6);
-  Tick();
+  // After the agent's first tick, which is already waiting on this loop.
+  asio::post(io_, [this] {
+    Tick();
+    WaitForTick();
+  });
   io_.run();
 
   const DaemonExit exit = restart->is_prepared() ? kExitTryAgain : kExitOk;
@@ -434,10 +283,10 @@ DaemonExit Daemon::Run(SelfRestart* restart) {
   if (leaver_.joinable()) leaver_.join();
   if (reloader_.joinable()) reloader_.join();
   // Who has said goodbye is not to be looked for here.
-  if (discovery_ != nullptr) discovery_->Stop(/*remove=*/!restarting_);
+  if (const auto& discovery = agent_->parts().discovery) discovery->Stop(/*remove=*/!restarting_);
   // Before the node goes, whose queries they answer.
-  handlers_->Replace({});
-  handled_->Flush();
+  output_.handlers().Replace({});
+  output_.Flush();
   log_->Write({LogLevel::kInfo, "stopped", {{"node", loaded_.config.node.name}}});
   log_->Finish();
   // A command that still waits for its timeout holds a pool thread; the process does not wait for
@@ -487,7 +336,7 @@ void Daemon::BeginReload() {
 
 void Daemon::EndForRestart() {
   leaving_ = restarting_ = true;
-  peers_->BeginLeave();
+  agent_->parts().peers->BeginLeave();
   log_->Write({LogLevel::kInfo, "ending_for_restart", {{"node", loaded_.config.node.name}}});
   io_.stop();
 }
@@ -495,11 +344,10 @@ void Daemon::EndForRestart() {
 void Daemon::BeginLeave() {
   leaving_ = true;
   guard_->Arm(kLeaveTimeout + kEndLimit, kExitFailed);
-  peers_->BeginLeave();
   NotifyStopping();
   log_->Write({LogLevel::kInfo, "leaving", {{"node", loaded_.config.node.name}}});
   leaver_ = std::thread([this] {
-    const absl::Status status = parts_.node->Leave(kLeaveTimeout);
+    const absl::Status status = agent_->Leave(kLeaveTimeout);
     if (!status.ok()) {
       log_->Write({LogLevel::kWarn, "leave_unheard", {{"message", std::string(status.message())}}});
     }
@@ -528,7 +376,7 @@ void Daemon::EndAtOnce() {
 // The service manager hears nothing while this thread or the protocol loop is stuck.
 void Daemon::FeedWatchdog(std::chrono::microseconds interval) {
   const auto patience = std::min<std::chrono::microseconds>(interval, kTickInterval);
-  if (parts_.node->IsResponsive(std::chrono::ceil<std::chrono::milliseconds>(patience))) {
+  if (agent_->node().IsResponsive(std::chrono::ceil<std::chrono::milliseconds>(patience))) {
     NotifyAlive();
   }
   watchdog_.expires_after(interval);
@@ -548,7 +396,7 @@ void Daemon::WaitForTick() {
 }
 
 void Daemon::FollowAddress() {
-  const Standing standing = parts_.node->View()->standing;
+  const Standing standing = agent_->node().View()->standing;
   if (leaving_ || standing.leaving || standing.left) return;
   if (!restart_->IsDue([this](const LogRecord& record) { log_->Write(record); })) return;
   restart_->Prepare(backend_->Tags());
@@ -560,12 +408,7 @@ void Daemon::FollowAddress() {
 void Daemon::Tick() {
   log_->Tick();
   RestoreSocketGroups();
-  parts_.callbacks->Tick();
-  parts_.eviction_guard->Tick();
-  if (!parts_.eviction_guard->is_evicted()) issuers_->Tick();
-  ca_keeper_->Tick();
-  reaper_->Tick();
-  handled_->Flush();
+  output_.Flush();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));
@@ -587,74 +430,6 @@ void Daemon::Tick() {
     record.fields.emplace_back("message", notes.front().text);
   }
   log_->Write(record);
-}
-
-void Daemon::OnItem(const WatchItem& item) {
-  peers_->Note(item.view);
-  if (const auto* snapshot = std::get_if<WatchSnapshot>(&item.body); snapshot != nullptr) {
-    if (snapshot->missed == 0) {
-      // The node was running before anybody listened.
-      for (const Event& event : EventsBefore(*snapshot->view)) OnEvent(event, *snapshot->view);
-      return;
-    }
-    gate_->Recover(*snapshot->view);
-    log_->Write({LogLevel::kWarn, "events_missed", {{"count", absl::StrCat(snapshot->missed)}}});
-  } else if (const auto* event = std::get_if<Event>(&item.body); event != nullptr) {
-    gate_->Offer(*event, *item.view);
-  } else if (const auto* said = std::get_if<UserEvent>(&item.body); said != nullptr) {
-    OnUserEvent(*said);
-  } else if (const auto* query = std::get_if<ReceivedQuery>(&item.body); query != nullptr) {
-    OnQuery(*query);
-  }
-}
-
-void Daemon::OnEvent(const Event& event, const NodeView& view) {
-  if (event.kind == EventKind::kKeyTrouble) key_trouble_ns_ = SteadyNanos();
-  const LogRecord record = ToLogRecord(event);
-  log_->Write(record);
-  RingEvent shown = ToRingEvent(event, UnixMillis());
-  if (event.kind == EventKind::kSuspected || event.kind == EventKind::kDied) {
-    const std::string evidence = LastEvidence(backend_->Cases(event.member));
-    if (!evidence.empty()) {
-      shown.detail += (shown.detail.empty() ? "" : "; ") + evidence;
-    }
-  }
-  events_.Append(std::move(shown));
-  // What an operator must see at once does not wait for the next look at health.
-  if (event.kind == EventKind::kIsolated || event.kind == EventKind::kMinority ||
-      event.kind == EventKind::kReconnected || event.kind == EventKind::kSendsRefused) {
-    asio::post(io_, [this] { Tick(); });
-  }
-  const MemberInfo* member = nullptr;
-  for (const MemberInfo& row : view.members) {
-    if (row.name == event.member) member = &row;
-  }
-  if (parts_.eviction_guard->MayRunHandlers(event)) handlers_->OnEvent(record.event, event, member);
-}
-
-void Daemon::OnUserEvent(const UserEvent& event) {
-  const bool is_handled = handled_->Contains(event);
-  RingEvent shown = ToRingEvent(event, UnixMillis());
-  shown.said->replayed = event.replayed || is_handled;
-  events_.Append(std::move(shown));
-  if (is_handled) return;
-  // Recorded before the handler starts, because the handler may restart sottod or the host.
-  handlers_->OnUserEvent({event.from, event.name, event.payload, event.lamport, event.replayed},
-                         [handled = handled_.get(), event] { handled->Add(event); });
-}
-
-void Daemon::OnQuery(const ReceivedQuery& query) {
-  events_.Append(ToRingEvent(query, UnixMillis()));
-  const std::chrono::steady_clock::time_point deadline{
-      std::chrono::nanoseconds(query.deadline.nanos())};
-  const auto answer = [node = parts_.node.get(), id = query.id](const std::string& payload) {
-    // Too late is no fault: the query may have ended while the program ran.
-    const absl::Status ignored = node->Answer(id, payload);
-    static_cast<void>(ignored);
-  };
-  // Who asks need not wait for a node that has no program for it.
-  const HandlerMessage message{query.from, query.name, query.payload, 0, false};
-  if (!handlers_->OnQuery(message, deadline, answer)) answer("");
 }
 
 }  // namespace

@@ -84,12 +84,9 @@ Reloader::Reloader(ConfigSources sources, ConfigResult started, TlsFiles files, 
 
 Reloader::~Reloader() { WipeText(&files_.key_pem); }
 
-absl::Status Reloader::RunTls() {
-  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(current_.config));
-  SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files));
+void Reloader::SetFilesInUse(const TlsFiles& files) {
   WipeText(&files_.key_pem);
-  files_ = std::move(files);
-  return absl::OkStatus();
+  files_ = files;
 }
 
 absl::StatusOr<ReloadSummary> Reloader::Run() {

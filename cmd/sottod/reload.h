@@ -42,9 +42,10 @@ class Reloader {
   // FAILED_PRECONDITION RELOAD_FAILED, or the code of the file or certificate that is wrong:
   // nothing has changed.
   absl::StatusOr<ReloadSummary> Run();
-  // Takes over the certificates alone, of the settings that count now: an issuer has renewed this
-  // node's. Codes of ReadTlsFiles and of the node.
-  absl::Status RunTls();
+  // A renewal changes the certificates between two reloads.
+  void SetFilesInUse(const TlsFiles& files);
+  // As of the last successful reload.
+  const Config& config() const { return current_.config; }
 
  private:
   ConfigSources sources_;

@@ -4,7 +4,7 @@
 //
 // Each channel has a context of its own: no certificate, session or key of it means anything to the
 // streams between members. Threads: one at a time; it blocks, up to the deadline at most. The
-// process has to ignore SIGPIPE: the other end may go at any time.
+// caller has to block SIGPIPE: the other end may go at any time.
 // Errors: GUEST_TIMEOUT, GUEST_CUT (the connection broke), GUEST_WRONG_HOST, JOIN_BUSY.
 #ifndef SOTTO_CRYPTO_PKI_GUEST_CHANNEL_H_
 #define SOTTO_CRYPTO_PKI_GUEST_CHANNEL_H_

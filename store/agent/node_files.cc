@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <algorithm>
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate.h"
@@ -15,7 +16,8 @@
 #include "store/files/revocation_file.h"
 #include "store/files/secret_text.h"
 #include "store/files/state_folder.h"
-#include "store/keys/kept_keys.h"
+#include "store/agent/keys/key_startup.h"
+#include "store/agent/settings.h"
 
 namespace sotto {
 namespace {
@@ -55,18 +57,37 @@ absl::StatusOr<CertificateIdentity> IdentityOf(const TlsMaterial& tls) {
   return certificate->Identity();
 }
 
-KeySources SourcesOf(const NodeFiles& files, const std::string& cluster, const std::string& name,
-                     std::shared_ptr<NodeState> state) {
-  KeySources sources;
-  sources.cluster = cluster;
-  sources.node = name;
-  sources.store = StoreUrlIn(state->folder(), files.state, files.store);
-  sources.password = files.store_password;
-  sources.kek = files.kek;
-  sources.state = std::move(state);
-  sources.rotation.interval_ms = files.rotation_interval.count();
-  sources.rotation.retire_after_ms = files.retire_after.count();
-  return sources;
+// A plain node has no key cache, and never creates a key.
+KeyStartup KeyStartupOf(const NodeFiles& files, const std::string& cluster, const std::string& name,
+                        std::shared_ptr<NodeState> state) {
+  KeyStartup start;
+  AgentConfig& config = start.config;
+  config.node = {cluster, name, {}, state->folder()};
+  config.encryption.kek = files.kek;
+  config.store.url = StoreUrlIn(state->folder(), files.state, files.store);
+  config.store.password = files.store_password;
+  config.store.when_down = "refuse";
+  // "For ever" must not overflow in nanoseconds.
+  const auto bounded = [](std::chrono::milliseconds time) {
+    constexpr int64_t kCenturyMs = int64_t{36'500} * 86'400'000;
+    return Duration::Millis(std::clamp<int64_t>(time.count(), -kCenturyMs, kCenturyMs));
+  };
+  config.rotation.interval = bounded(files.rotation_interval);
+  config.rotation.retire_after = bounded(files.retire_after);
+  start.state = std::move(state);
+  start.is_read_only = true;
+  return start;
+}
+
+// The message of an error begins with "kek", "store" or "state".
+absl::StatusOr<std::shared_ptr<KeyKeeper>> OpenKeyKeeper(const KeyStartup& start) {
+  const absl::StatusOr<KekRingRef> keks = KekLoader().Load(KekSettingsOf(start.config));
+  if (!keks.ok()) return WithContext(keks.status(), "kek");
+  const absl::StatusOr<FirstKeys> keys = ReadFirstKeys(start, *keks);
+  if (!keys.ok()) return WithContext(keys.status(), "store");
+  const absl::Status stored = RememberKeys(*keys->agent, start.state.get());
+  if (!stored.ok()) return WithContext(stored, "state");
+  return MakeKeyKeeper(start, *keys, /*cache=*/nullptr);
 }
 
 // The pair that took the place of the one in the files, if any, and who sees to the next.
@@ -105,7 +126,7 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
       NodeState::Open(StateFolderIn(files.state), cluster, name);
   if (!opened.ok()) return WithContext(opened.status(), "state");
   const std::shared_ptr<NodeState> state = *std::move(opened);
-  SOTTO_ASSIGN_OR_RETURN(KeptKeys keys, ReadKeptKeys(SourcesOf(files, cluster, name, state)));
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyKeeper> keeper, OpenKeyKeeper(KeyStartupOf(files, cluster, name, state)));
   // Durable before anything is said under it.
   const absl::StatusOr<uint32_t> boot_number = state->Bump();
   if (!boot_number.ok()) return WithContext(boot_number.status(), "state");
@@ -114,8 +135,8 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
   options->cluster = cluster;
   options->name = name;
   options->tls = std::move(tls);
-  options->keys = std::move(keys.keys);
-  options->courier = std::move(keys.keeper);
+  options->keys = keeper->agent().ring().Keys();
+  options->courier = keeper->courier();
   options->boot_number = *boot_number;
   options->persist_boot = [state](uint32_t boot) { return state->RaiseTo(boot); };
   return absl::OkStatus();

@@ -22,6 +22,7 @@
 #include "gossip/network/udp_transport.h"
 #include "store/enroll/invite.pb.h"
 #include "store/files/file_rules.h"
+#include "gossip/base/no_sigpipe.h"
 
 namespace sotto {
 namespace {
@@ -223,6 +224,7 @@ void WipeGift(Joined* joined) {
 absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& name,
                                  const std::string& key_pem, std::chrono::milliseconds within,
                                  const JoinOptions& options) {
+  const NoSigpipe no_sigpipe;
   std::mt19937 random(std::random_device{}());
   std::string unresolved;
   std::vector<Endpoint> addresses = AddressesOf(token, random, &unresolved);

@@ -36,6 +36,7 @@
 #include "store/enroll/replacement.h"
 #include "store/enroll/token_desk.h"
 #include "store/files/file_rules.h"
+#include "gossip/base/no_sigpipe.h"
 
 namespace sotto {
 namespace {
@@ -278,6 +279,7 @@ void JoinServer::Impl::Receive(int fd) {
     lock.unlock();
     // Who still waits at the end is not served: its turn might come late.
     if (is_open) {
+      const NoSigpipe no_sigpipe;
       Serve(fd);
     } else {
       close(fd);

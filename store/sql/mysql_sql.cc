@@ -27,6 +27,7 @@
 #include "store/sql/libmariadb.h"
 #include "store/sql/server_list.h"
 #include "store/sql/sql_internal.h"
+#include "gossip/base/no_sigpipe.h"
 
 namespace sotto {
 namespace {
@@ -47,33 +48,6 @@ constexpr char kSession[] =
     "completion_type = 0";
 constexpr char kAuthPlugins[] =
     "mysql_native_password,client_ed25519,caching_sha2_password,sha256_password";
-
-// libmariadb writes to sockets that may be closed. A SIGPIPE that this causes is for nobody.
-class NoSigpipe {
- public:
-  NoSigpipe() {
-    sigset_t pending;
-    sigpending(&pending);
-    was_pending_ = sigismember(&pending, SIGPIPE) == 1;
-    sigemptyset(&pipe_);
-    sigaddset(&pipe_, SIGPIPE);
-    pthread_sigmask(SIG_BLOCK, &pipe_, &before_);
-  }
-  ~NoSigpipe() {
-    const timespec none{};
-    if (!was_pending_) {
-      while (sigtimedwait(&pipe_, nullptr, &none) == SIGPIPE) {
-      }
-    }
-    pthread_sigmask(SIG_SETMASK, &before_, nullptr);
-  }
-  NoSigpipe(const NoSigpipe&) = delete;
-  NoSigpipe& operator=(const NoSigpipe&) = delete;
-
- private:
-  sigset_t pipe_{}, before_{};
-  bool was_pending_ = false;
-};
 
 struct ErrorRow {
   unsigned number;

@@ -90,15 +90,4 @@ std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow) {
   return WorstFirst(CheckConfig(loaded, options));
 }
 
-std::optional<uid_t> FolderOwner(const std::string& folder) {
-  struct stat info {};
-  if (geteuid() != 0 || stat(folder.c_str(), &info) != 0) return std::nullopt;
-  return info.st_uid;
-}
-
-bool FileExists(const std::string& path) {
-  struct stat info {};
-  return lstat(path.c_str(), &info) == 0;
-}
-
 }  // namespace sotto::cli

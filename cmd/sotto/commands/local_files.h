@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/context.h"
+#include "store/files/file_info.h"
 
 namespace sotto::cli {
 
@@ -23,10 +24,6 @@ ConfigResult LoadConfigured(const Context& context);
 // What `sotto config check` tells, the worst first. `shallow`: of the files' text alone.
 std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow);
 
-// Where root works in somebody's folder: that user, whose files count as safe too (FileRules).
-std::optional<uid_t> FolderOwner(const std::string& folder);
-
-bool FileExists(const std::string& path);
 
 }  // namespace sotto::cli
 

@@ -13,10 +13,6 @@
 
 namespace sotto {
 
-// What had happened before the subscription began, as far as its first snapshot tells: this node's
-// announcement, and whoever is alive, in the order in which they were first heard of.
-std::vector<Event> EventsBefore(const NodeView& first);
-
 RingEvent ToRingEvent(const Event& event, int64_t unix_ms);
 RingEvent ToRingEvent(const UserEvent& event, int64_t unix_ms);
 RingEvent ToRingEvent(const ReceivedQuery& query, int64_t unix_ms);

@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "cmd/config/check_config.h"
+#include "store/agent/settings.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/clock.h"
@@ -14,7 +14,6 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
-#include "store/keys/local_server.h"
 
 namespace sotto {
 namespace {
@@ -174,7 +173,7 @@ KnownHosts CaKeeper::Hosts() const {
 }
 
 CaStatus CaKeeper::Publish(const KnownHosts& hosts) {
-  const Config& config = parts_.host.config;
+  const AgentConfig& config = parts_.host.config;
   const TrustStoreRef trust = node_->Trust();
   CaStatus status;
   status.cluster = config.node.cluster;
@@ -199,7 +198,7 @@ CaStatus CaKeeper::Publish(const KnownHosts& hosts) {
     }
   }
   status.has_key = rotator_.HasNewestKey();
-  status.has_shared_store = IsServerStore(config) && !IsLocalServer(config.store.url);
+  status.has_shared_store = IsRemoteStore(config);
   status.has_kek = !config.encryption.kek.empty();
   status.problem = problem_;
 

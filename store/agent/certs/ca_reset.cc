@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "cmd/config/check_config.h"
+#include "store/agent/certs/tls_files.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
@@ -16,7 +16,7 @@
 namespace sotto {
 namespace {
 
-absl::StatusOr<PemPair> IssueOwn(const PemPair& ca, const Config& config) {
+absl::StatusOr<PemPair> IssueOwn(const PemPair& ca, const AgentConfig& config) {
   IssueRequest request;
   request.identity = {config.node.cluster, CertificateRole::kNode, config.node.name};
   request.admitted_unix_ms = UnixMillis();

@@ -8,7 +8,7 @@
 #include <functional>
 
 #include "absl/status/status.h"
-#include "cmd/config/config.h"
+#include "store/agent/agent_config.h"
 #include "crypto/pki/authority.h"
 #include "gossip/node.h"
 #include "store/certificates/staged_ca.h"
@@ -20,7 +20,7 @@ namespace sotto {
 class CaReset {
  public:
   struct Parts {
-    Config config;
+    AgentConfig config;
     Node* node = nullptr;
     KeyKeeper* keys = nullptr;
     JoinServer* join_server = nullptr;

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/config/check_config.h"
+#include "store/agent/certs/tls_files.h"
 #include "crypto/pki/certificate.h"
 
 namespace sotto {

@@ -172,11 +172,11 @@ absl::Status EvictionGuard::CheckMayAdmit(Node& node) {
       absl::StrCat(name_, " has been evicted, so it issues no tokens and admits no hosts"));
 }
 
-bool EvictionGuard::MayRunHandlers(const Event& event) {
+bool EvictionGuard::MayRunHandlers(Node& node, const Event& event) {
   // These two make a node give up what it holds, which is right for an evicted node.
   if (event.kind == EventKind::kIsolated || event.kind == EventKind::kMinority) return true;
   const bool is_loss = event.kind == EventKind::kSuspected || event.kind == EventKind::kDied;
-  if (is_loss || is_evicted()) Update(*node_);
+  if (is_loss || is_evicted()) Update(node);
   const std::lock_guard lock(mutex_);
   return !self_.is_evicted() && !(is_loss && self_.IsRejectedBy(event.member));
 }

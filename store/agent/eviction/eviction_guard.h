@@ -40,7 +40,7 @@ class EvictionGuard {
   // FAILED_PRECONDITION ISSUER_EVICTED. Contacts a few members first, to notice a recent eviction.
   absl::Status CheckMayAdmit(Node& node);
   // False for the events that would make an evicted node take over from healthy members.
-  bool MayRunHandlers(const Event& event);
+  bool MayRunHandlers(Node& node, const Event& event);
   std::vector<HealthNote> Notes() const;
 
  private:

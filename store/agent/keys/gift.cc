@@ -2,20 +2,19 @@
 
 #include <utility>
 
-#include "cmd/config/check_config.h"
+#include "store/agent/settings.h"
 #include "crypto/base64.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/keys/local_server.h"
 
 namespace sotto {
 
-absl::StatusOr<ClusterGift> GiftOf(const Config& config, const KeyAgent& agent) {
+absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent) {
   ClusterGift gift;
   gift.profile = config.gossip.profile;
   const KekRingRef keks = agent.policy().keks;
   if (keks != nullptr) gift.kek = EncodeBase64(keks->active()->secret().view());
-  if (IsServerStore(config) && !IsLocalServer(config.store.url)) {
+  if (IsRemoteStore(config)) {
     gift.store_url = config.store.url;
     return gift;
   }

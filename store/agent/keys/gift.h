@@ -3,7 +3,7 @@
 #define SOTTO_STORE_AGENT_KEYS_GIFT_H_
 
 #include "absl/status/statusor.h"
-#include "cmd/config/config.h"
+#include "store/agent/agent_config.h"
 #include "store/enroll/cluster_gift.h"
 #include "store/keys/key_agent.h"
 
@@ -12,7 +12,7 @@ namespace sotto {
 // Where all share a database server, its URL, in which no password stands: the key is there. Else
 // the key itself, and the KEK that is to wrap it. FAILED_PRECONDITION KEY_MISSING; codes of
 // ReadTlsFiles. Blocks on the disk.
-absl::StatusOr<ClusterGift> GiftOf(const Config& config, const KeyAgent& agent);
+absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent);
 
 }  // namespace sotto
 

@@ -14,7 +14,7 @@
 #include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
-#include "cmd/sotto/commands/setup/host_identity.h"
+#include "store/agent/enrollment/host_identity.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/rejoin.h"
@@ -34,7 +34,6 @@
 namespace sotto::cli {
 namespace {
 
-constexpr std::chrono::seconds kAskWithin{20};
 constexpr std::chrono::seconds kMeetWithin{30};
 
 absl::Status NeedsPassword(const std::string& url) {

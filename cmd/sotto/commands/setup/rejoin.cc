@@ -27,8 +27,6 @@
 namespace sotto::cli {
 namespace {
 
-constexpr std::chrono::seconds kAskWithin{20};
-
 using Host = ConfiguredHost;
 
 absl::Status AlreadySetUp(const Host& host, const std::string& why) {
@@ -195,22 +193,6 @@ std::string ExistingConfig(const Context& context, const JoinHostFlags& flags) {
   std::error_code ignored;
   return FileExists(path) ? std::filesystem::absolute(path, ignored).lexically_normal().string()
                           : "";
-}
-
-absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
-                                  PendingKey* key, const JoinOptions& options) {
-  absl::StatusOr<Joined> joined = AskToJoin(token, name, key->pem(), kAskWithin, options);
-  if (ErrorCode(joined.status()) != "CERT_REVOKED" || key->is_new()) return joined;
-  SOTTO_RETURN_IF_ERROR(key->Replace());
-  return AskToJoin(token, name, key->pem(), kAskWithin, options);
-}
-
-void UseAnsweringAddress(Joined* joined) {
-  if (joined->contacts.empty()) return;
-  const absl::StatusOr<Endpoint> issuer = ParseEndpoint(joined->contacts.front());
-  if (issuer.ok() && IsV4(*issuer) != IsV4(joined->found_at)) {
-    joined->contacts.front() = ToString(joined->found_at);
-  }
 }
 
 absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,

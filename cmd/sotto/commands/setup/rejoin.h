@@ -8,7 +8,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "cmd/sotto/commands/setup/host_identity.h"
+#include "store/agent/enrollment/host_identity.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/context.h"
@@ -30,14 +30,6 @@ struct JoinedHost {
 
 // The configuration file that the flags refer to; empty if it does not exist.
 std::string ExistingConfig(const Context& context, const JoinHostFlags& flags);
-
-// AskToJoin with `key`. If the cluster has revoked that key, it tries again with a new one.
-absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
-                                  PendingKey* key, const JoinOptions& options);
-
-// An issuer sends each member's first address, which may be of an IP version that this host lacks.
-// This replaces the issuer's own address with the one that answered.
-void UseAnsweringAddress(Joined* joined);
 
 // A member that repeats its original token keeps its files, and sottod is started if needed. The
 // same holds for any other token from the same cluster that does not permit a rejoin.

@@ -1,4 +1,4 @@
-#include "cmd/sotto/commands/setup/host_store.h"
+#include "store/agent/enrollment/host_store.h"
 
 #include <unistd.h>
 
@@ -6,24 +6,20 @@
 #include <memory>
 #include <string>
 
-#include "cmd/config/check_config.h"
-#include "cmd/sotto/commands/keys/store_target.h"
-#include "cmd/sotto/complaint.h"
+#include "store/agent/settings.h"
+#include "store/files/file_info.h"
+#include "gossip/base/error_lines.h"
 #include "crypto/kek/kek.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/keys/key_table.h"
-#include "store/keys/local_server.h"
+#include "store/systems_table.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
 
-namespace sotto::cli {
+namespace sotto {
 namespace {
-
-bool IsRemoteStore(const Config& config) {
-  return IsServerStore(config) && !IsLocalServer(config.store.url);
-}
 
 absl::Status SettingsDiffer(const std::string& message, const std::string& fix) {
   return WithLine(
@@ -31,32 +27,34 @@ absl::Status SettingsDiffer(const std::string& message, const std::string& fix) 
       fix + ", then run the same command again.");
 }
 
-absl::StatusOr<KekRingRef> OwnKeks(const Config& config) {
+absl::StatusOr<KekRingRef> OwnKeks(const AgentConfig& config) {
   return LookAtKeks(KekSettingsOf(config, ServiceOwner(config)));
 }
 
 // Only sottod can read a KEK from a systemd credential or from its environment. The cluster's KEK
 // is assumed to be that one.
-absl::StatusOr<KekRingRef> KeksFor(const Config& config, const Joined& joined) {
+absl::StatusOr<KekRingRef> KeksFor(const AgentConfig& config, const Joined& joined) {
   absl::StatusOr<KekRingRef> own = OwnKeks(config);
   if (own.ok() || joined.gift.kek.empty()) return own;
   SOTTO_ASSIGN_OR_RETURN(const KekRef kek, ParseKekText(joined.gift.kek));
   return KekRing::Create(kek, {});
 }
 
-absl::StatusOr<std::shared_ptr<Database>> OpenOrCreate(const Config& config) {
+absl::StatusOr<std::shared_ptr<Database>> OpenOrCreate(const AgentConfig& config) {
   StoreOptions options = StoreOptionsOf(config, ServiceOwner(config));
   options.create = true;
   const absl::StatusOr<std::string> path = SqlitePath(config.store.url);
-  if (path.ok()) SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(*path), 0700));
-  SetFileOwner(config.store.url, &options);
+  if (path.ok()) {
+    SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(*path), 0700));
+    options.also_owner = FolderOwner(FolderOf(*path));
+  }
   SOTTO_ASSIGN_OR_RETURN(std::shared_ptr<Database> database,
                          OpenDatabase(config.store.url, options));
   SOTTO_RETURN_IF_ERROR(CheckStore(*database, /*create=*/true));
   return database;
 }
 
-absl::StatusOr<bool> Replace(const Config& config, const ClusterKeyRef& key,
+absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key,
                              const KeyPolicy& policy) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
   KeyTable table(database, config.node.cluster);
@@ -83,7 +81,7 @@ absl::StatusOr<bool> Replace(const Config& config, const ClusterKeyRef& key,
 }
 
 // Only the default file in the state directory is certain to hold nothing but this node's keys.
-bool DeleteDefaultStore(const Config& config) {
+bool DeleteDefaultStore(const AgentConfig& config) {
   const std::string path = config.node.state_dir + "/sotto.db";
   if (config.store.url != "sqlite:" + path) return false;
   for (const char* suffix : {"-wal", "-shm", "-journal", ""}) unlink((path + suffix).c_str());
@@ -92,7 +90,7 @@ bool DeleteDefaultStore(const Config& config) {
 
 }  // namespace
 
-absl::Status CheckStoreFits(const Config& config, const Joined& offer) {
+absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
   if (!offer.gift.store_url.empty() && !IsServerStore(config)) {
     return SettingsDiffer("the cluster keeps its key in " + RedactStoreUrl(offer.gift.store_url) +
                               ", but this host is configured for an SQLite file",
@@ -107,7 +105,7 @@ absl::Status CheckStoreFits(const Config& config, const Joined& offer) {
   return IsServerStore(config) ? OpenOrCreate(config).status() : absl::OkStatus();
 }
 
-absl::StatusOr<bool> ReplaceClusterKeys(const Config& config, const Joined& joined) {
+absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {
   if (!joined.gift.store_url.empty() || IsRemoteStore(config)) return false;
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, KeksFor(config, joined));
   const KeyPolicy policy = KeyPolicyOf(config, std::move(keks));
@@ -119,4 +117,4 @@ absl::StatusOr<bool> ReplaceClusterKeys(const Config& config, const Joined& join
   return is_damaged && DeleteDefaultStore(config) ? Replace(config, key, policy) : replaced;
 }
 
-}  // namespace sotto::cli
+}  // namespace sotto

@@ -1,4 +1,4 @@
-#include "cmd/sotto/commands/setup/host_identity.h"
+#include "store/agent/enrollment/host_identity.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -16,10 +16,10 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/config/check_config.h"
-#include "cmd/sotto/commands/local_files.h"
-#include "cmd/sotto/commands/setup/host_store.h"
-#include "cmd/sotto/complaint.h"
+#include "store/agent/settings.h"
+#include "store/files/file_info.h"
+#include "store/agent/enrollment/host_store.h"
+#include "gossip/base/error_lines.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/succession.h"
@@ -37,7 +37,7 @@
 #include "store/files/peer_book.h"
 #include "store/files/secret_text.h"
 
-namespace sotto::cli {
+namespace sotto {
 namespace {
 
 // The state files that belong to the former certificate and the former keys. The tokens in
@@ -69,7 +69,7 @@ std::string ReadPrivateKey(const std::string& path, std::optional<uid_t> owner) 
 
 // Keeps the owner, group and mode of the file that it replaces. A new file in root's directory goes
 // to the owner of the state directory, who runs sottod.
-absl::Status ReplaceFile(const Config& config, const std::string& path, const std::string& text,
+absl::Status ReplaceFile(const AgentConfig& config, const std::string& path, const std::string& text,
                          mode_t mode) {
   if (mode != 0600 && ReadPlainFile(path).value_or("") == text) return absl::OkStatus();
   struct stat old {};
@@ -87,7 +87,7 @@ absl::Status ReplaceFile(const Config& config, const std::string& path, const st
   return SyncDirectory(FolderOf(path));
 }
 
-absl::Status WriteTlsFiles(const Config& config, const Joined& joined, const std::string& key_pem) {
+absl::Status WriteTlsFiles(const AgentConfig& config, const Joined& joined, const std::string& key_pem) {
   // Several settings may name one file.
   std::map<std::string, std::string> files;
   const absl::Cleanup wipe = [&] { WipeText(&files[config.tls.key]); };
@@ -104,7 +104,7 @@ absl::Status WriteTlsFiles(const Config& config, const Joined& joined, const std
 }
 
 // A KEK file gets the cluster's KEK. Its former content is kept, because backups may need it.
-absl::Status WriteKek(const Config& config, const std::string& kek) {
+absl::Status WriteKek(const AgentConfig& config, const std::string& kek) {
   const absl::StatusOr<KekSource> source = ParseKekSource(config.encryption.kek);
   if (kek.empty() || !source.ok() || source->kind != KekSource::Kind::kFile) {
     return absl::OkStatus();
@@ -121,7 +121,7 @@ absl::Status WriteKek(const Config& config, const std::string& kek) {
 }
 
 // The configured contacts may all be gone by now.
-absl::Status AddPeers(const Config& config, const Joined& joined) {
+absl::Status AddPeers(const AgentConfig& config, const Joined& joined) {
   PeerBook peers(config.node.state_dir, config.node.cluster, config.node.name);
   peers.set_left(false);
   for (size_t i = 0; i < std::min(joined.contacts.size(), joined.contact_names.size()); ++i) {
@@ -133,7 +133,7 @@ absl::Status AddPeers(const Config& config, const Joined& joined) {
 }
 
 // The key of a CA that the cluster no longer trusts would only cause warnings.
-absl::Status SetUntrustedCaAside(const Config& config, const Joined& joined) {
+absl::Status SetUntrustedCaAside(const AgentConfig& config, const Joined& joined) {
   const std::string folder = AuthorityFolderIn(config.node.state_dir);
   const absl::StatusOr<std::string> own = ReadPlainFile(folder + "/ca.crt");
   if (!own.ok() || CheckTrustedAuthority(*own, joined.authority_pem).ok()) return absl::OkStatus();
@@ -142,7 +142,7 @@ absl::Status SetUntrustedCaAside(const Config& config, const Joined& joined) {
 }
 
 // Whether the cluster trusts a CA of this host, or has retired one in a planned replacement.
-bool HasCommonCa(const Config& config, const Joined& offer) {
+bool HasCommonCa(const AgentConfig& config, const Joined& offer) {
   const std::string record = ReadEvicted(config.node.state_dir) + "\n" + offer.evicted;
   // After `sotto ca rotate --compromised`, the configured files still hold the stolen CA.
   std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
@@ -205,7 +205,23 @@ absl::Status PendingKey::Replace(const std::string& pem) {
 
 void PendingKey::Remove() { unlink(path_.c_str()); }
 
-std::string PreviousKey(const Config& config) {
+absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
+                                  PendingKey* key, const JoinOptions& options) {
+  absl::StatusOr<Joined> joined = AskToJoin(token, name, key->pem(), kAskWithin, options);
+  if (ErrorCode(joined.status()) != "CERT_REVOKED" || key->is_new()) return joined;
+  SOTTO_RETURN_IF_ERROR(key->Replace());
+  return AskToJoin(token, name, key->pem(), kAskWithin, options);
+}
+
+void UseAnsweringAddress(Joined* joined) {
+  if (joined->contacts.empty()) return;
+  const absl::StatusOr<Endpoint> issuer = ParseEndpoint(joined->contacts.front());
+  if (issuer.ok() && IsV4(*issuer) != IsV4(joined->found_at)) {
+    joined->contacts.front() = ToString(joined->found_at);
+  }
+}
+
+std::string PreviousKey(const AgentConfig& config) {
   const std::optional<uid_t> owner = FolderOwner(config.tls.key);
   PemPair pair{ReadPemFile(config.tls.cert).value_or(""), ReadPrivateKey(config.tls.key, owner)};
   std::string ca_pem;
@@ -217,8 +233,8 @@ std::string PreviousKey(const Config& config) {
   return std::move(pair.key_pem);
 }
 
-bool HasValidCertificate(const Config& config) {
-  const Config::Node& node = config.node;
+bool HasValidCertificate(const AgentConfig& config) {
+  const AgentConfig::Node& node = config.node;
   std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
   PemPair pair{ReadPemFile(config.tls.cert).value_or(""),
                ReadPrivateKey(config.tls.key, FolderOwner(config.tls.key))};
@@ -234,7 +250,7 @@ bool HasValidCertificate(const Config& config) {
   return identity.ok() && identity->name == node.name;
 }
 
-absl::Status CheckSameCluster(const Config& config, const Joined& offer, bool accept_new_ca) {
+absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bool accept_new_ca) {
   const auto refuse = [](std::string_view code, const std::string& message) {
     return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, code, message), "state",
                     "Nothing was changed on this host.");
@@ -253,7 +269,7 @@ absl::Status CheckSameCluster(const Config& config, const Joined& offer, bool ac
                              "replaced, add --new-ca"));
 }
 
-absl::Status CheckInstallable(const Config& config, const Joined& offer) {
+absl::Status CheckInstallable(const AgentConfig& config, const Joined& offer) {
   const absl::Status state =
       NodeState::Read(config.node.state_dir, config.node.cluster, config.node.name).status();
   if (ErrorCode(state) != "STATE_CORRUPT") SOTTO_RETURN_IF_ERROR(state);
@@ -266,7 +282,7 @@ absl::Status CheckInstallable(const Config& config, const Joined& offer) {
   return absl::OkStatus();
 }
 
-absl::Status InstallIdentity(const Config& config, const Joined& joined,
+absl::Status InstallIdentity(const AgentConfig& config, const Joined& joined,
                              const std::string& key_pem) {
   const std::string& state_dir = config.node.state_dir;
   SOTTO_RETURN_IF_ERROR(MakeFolders(state_dir, 0700));
@@ -300,4 +316,4 @@ absl::Status InstallIdentity(const Config& config, const Joined& joined,
   return SyncDirectory(state_dir);
 }
 
-}  // namespace sotto::cli
+}  // namespace sotto

@@ -1,24 +1,24 @@
 // Puts the cluster key from a join answer into the store of a configuration.
 //
 // Threads: none; all calls block on the disk or the database.
-#ifndef SOTTO_CMD_SOTTO_COMMANDS_SETUP_HOST_STORE_H_
-#define SOTTO_CMD_SOTTO_COMMANDS_SETUP_HOST_STORE_H_
+#ifndef SOTTO_STORE_AGENT_ENROLLMENT_HOST_STORE_H_
+#define SOTTO_STORE_AGENT_ENROLLMENT_HOST_STORE_H_
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/config/config.h"
+#include "store/agent/agent_config.h"
 #include "store/enroll/join_client.h"
 
-namespace sotto::cli {
+namespace sotto {
 
 // Whether this host can get the cluster key with its store and KEK settings. FAILED_PRECONDITION
 // JOIN_SETTINGS_DIFFER; codes of OpenDatabase for a database server on this host.
-absl::Status CheckStoreFits(const Config& config, const Joined& offer);
+absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer);
 
 // Deletes this cluster's keys from the host's own store and imports the new key. Creates the store
 // if it is missing. Returns false, and changes nothing, if other members use the same store.
-absl::StatusOr<bool> ReplaceClusterKeys(const Config& config, const Joined& joined);
+absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined);
 
-}  // namespace sotto::cli
+}  // namespace sotto
 
-#endif  // SOTTO_CMD_SOTTO_COMMANDS_SETUP_HOST_STORE_H_
+#endif  // SOTTO_STORE_AGENT_ENROLLMENT_HOST_STORE_H_

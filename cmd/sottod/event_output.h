@@ -1,0 +1,45 @@
+// Passes the agent's events to the log, the API's event history and the handlers.
+//
+// Threads: the On methods are the agent's callbacks. Ownership: it must outlive the agent.
+#ifndef SOTTO_CMD_SOTTOD_EVENT_OUTPUT_H_
+#define SOTTO_CMD_SOTTOD_EVENT_OUTPUT_H_
+
+#include <memory>
+#include <string>
+
+#include "cmd/config/config.h"
+#include "cmd/sottod/event_ring.h"
+#include "cmd/sottod/handlers/handled_events.h"
+#include "cmd/sottod/handlers/handler_runner.h"
+#include "cmd/sottod/log/log.h"
+#include "store/agent/agent.h"
+
+namespace sotto {
+
+class EventOutput {
+ public:
+  EventOutput(const Config& config, DaemonLog* log);
+
+  // Reads which user events have been handled. Call it before the first event, with the state
+  // directory locked.
+  void LoadHandled(const std::string& state_dir);
+  // Retries a failed write of that file.
+  void Flush() { handled_->Flush(); }
+
+  void OnEvent(Agent& agent, const Event& event, const NodeView& view);
+  void OnUserEvent(const UserEvent& event);
+  void OnQuery(Agent& agent, const ReceivedQuery& query);
+
+  EventRing& history() { return events_; }
+  HandlerRunner& handlers() { return handlers_; }
+
+ private:
+  DaemonLog* const log_;
+  EventRing events_;
+  std::unique_ptr<HandledEvents> handled_;
+  HandlerRunner handlers_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_EVENT_OUTPUT_H_

@@ -1,0 +1,100 @@
+// A complete cluster member, as sottod runs it: a node with enrollment by token, certificate
+// renewal, key rotation, eviction, remembered peers and discovery.
+//
+//   sotto::AgentOptions options;
+//   options.node.name = "app-1";
+//   options.node.state_dir = "/var/lib/app/sotto";
+//   options.gossip.bind = {"10.0.3.11:7950"};
+//   options.token = token;  // from `sotto invite`; only the first start needs it
+//   auto agent = sotto::Agent::Start(std::move(options));
+//
+// Threads: every method may be called from any thread, and all but Leave also from a callback.
+// Ownership: the agent locks its state directory. The destructor waits for running callbacks, so
+// do not destroy the agent from one. The destructor does not announce a leave.
+// Errors: statuses with codes; nothing throws.
+#ifndef SOTTO_STORE_AGENT_AGENT_H_
+#define SOTTO_STORE_AGENT_AGENT_H_
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "gossip/node.h"
+#include "store/agent/agent_config.h"
+#include "store/agent/health_note.h"
+
+namespace sotto {
+
+class Agent;
+struct AgentHost;
+struct AgentParts;
+
+// node.state_dir and gossip.bind are required, and so is node.name at the first start.
+//
+// If `tls` is empty, the agent enrolls with `token` and keeps its files in node.state_dir. The
+// cluster then determines node.cluster, gossip.profile and gossip.protocol. It also supplies
+// defaults for store.url and encryption.kek, and a shared database enables discovery.
+// If `tls` names files, all settings are used as they are, and `token` must be empty.
+struct AgentOptions : AgentConfig {
+  // From `sotto invite`. A later start ignores the token that it has already used. With another
+  // token it rejoins, for example after an eviction.
+  std::string token;
+  // Rejoin even if the token's cluster has a CA that this node does not know.
+  bool accept_new_ca = false;
+
+  // These three run one at a time, receive everything since the node started, and must not throw.
+  // They can be called before Start returns. Each may be null.
+  //
+  // Membership events. The return of a flapping member is delayed, as for sottod's handlers.
+  std::function<void(Agent&, const Event&, const NodeView&)> on_event;
+  std::function<void(Agent&, const UserEvent&)> on_user_event;
+  // Reply with Node::Answer.
+  std::function<void(Agent&, const ReceivedQuery&)> on_query;
+
+  // Receives one record at a time. It must not block or call the agent. Null: silent.
+  LogSink log;
+  // Sets further node options, such as `on_message` or `protocol`. It runs once, when the state
+  // directory is locked. The agent sets the threads, keys, certificates and boot number afterwards.
+  std::function<void(NodeOptions&)> configure_node;
+};
+
+class Agent {
+ public:
+  // Blocks on the disk, the database and, during enrollment, the issuer. After any failure or
+  // crash, the same call can be repeated. OPTIONS_INVALID, NOT_ENROLLED, TOKEN_INVALID,
+  // STATE_IN_USE, the issuer's refusals such as TOKEN_USED_UP, and the codes of Node::Start.
+  static absl::StatusOr<std::unique_ptr<Agent>> Start(AgentOptions options);
+  ~Agent();
+  Agent(const Agent&) = delete;
+  Agent& operator=(const Agent&) = delete;
+
+  // For views, messages, events, queries and tags. Do not change its keys or certificates.
+  Node& node();
+
+  // Whether the members reject this node as evicted. It then needs a new token.
+  bool is_evicted() const;
+  // False if a failover must ignore the event: to an evicted node, healthy members look dead.
+  bool MayActOn(const Event& event);
+  // What is wrong with the database, keys, certificates, discovery or this node's membership.
+  std::vector<HealthNote> Problems() const;
+
+  // Announces a graceful leave, as Node::Leave. The next start joins the cluster again.
+  absl::Status Leave(std::chrono::milliseconds timeout);
+
+  // For sottod, which checks its configuration and certificates itself. Not a stable interface.
+  static absl::StatusOr<std::unique_ptr<Agent>> Start(AgentOptions options, const AgentHost& host);
+  AgentParts& parts() { return *parts_; }
+
+ private:
+  Agent();
+
+  const std::unique_ptr<AgentParts> parts_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_AGENT_AGENT_H_

@@ -1,0 +1,201 @@
+#include "store/agent/agent_parts.h"
+
+#include <unistd.h>
+
+#include <boost/asio/post.hpp>
+#include <chrono>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/agent/diagnostics/reverse_ping.h"
+#include "store/agent/discovery/first_contacts.h"
+#include "store/agent/keys/gift.h"
+#include "store/agent/operations.h"
+#include "store/certificates/issuer.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::chrono::seconds kAgentTickInterval{5};
+
+absl::StatusOr<std::shared_ptr<NodeState>> OpenState(const AgentConfig& config, const LogSink& log) {
+  SOTTO_ASSIGN_OR_RETURN(
+      std::unique_ptr<NodeState> state,
+      NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name));
+  if (!state->recovered().ok()) {
+    log({LogLevel::kWarn,
+         "state_recovered",
+         {{"code", ErrorCode(state->recovered())},
+          {"message", std::string(state->recovered().message())}}});
+  }
+  return std::shared_ptr<NodeState>(std::move(state));
+}
+
+// Only the host that created a cluster has the CA key before it has met another member.
+bool IsFirstNode(const AgentConfig& config, const PeerBook& peers) {
+  return peers.recovered().ok() && !peers.left() && peers.Peers().empty() &&
+         access((AuthorityFolderIn(config.node.state_dir) + "/ca.key").c_str(), F_OK) == 0;
+}
+
+std::set<std::string> GoneMembers(const AgentParts& parts) {
+  return parts.keys->keeper()->reconciler().context().roster.Get().gone;
+}
+
+// Reads everything that the node needs from the disk and the database.
+absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& parts) {
+  const AgentConfig& config = parts.config;
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
+  SOTTO_ASSIGN_OR_RETURN(parts.state, OpenState(config, parts.log));
+  parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log);
+  unlink((config.node.state_dir + "/left").c_str());  // a start undoes `sotto leave`
+  std::unique_ptr<PeerBook> peers = OpenPeers(config, parts.log);
+  SOTTO_ASSIGN_OR_RETURN(
+      parts.keys,
+      KeyService::Open({config, parts.state, peers->Peers(), parts.log, accept_rollback}));
+  // The boot number must be on disk before the node sends anything.
+  SOTTO_ASSIGN_OR_RETURN(parts.boot_number, parts.state->Bump());
+  const bool wants_hints = config.discovery.enabled && !parts.keys->started_from_cache();
+  FirstContacts contacts = ChooseFirstContacts(
+      config, parts.boot_number, GoneMembers(parts),
+      wants_hints ? parts.keys->keeper()->database() : nullptr, peers.get(), parts.log);
+  parts.is_first_node = IsFirstNode(config, *peers);
+  parts.peers = std::make_unique<PeerKeeper>(std::move(peers), parts.log);
+  return contacts;
+}
+
+void MakeJoinServer(AgentParts& parts) {
+  const AgentConfig::Node& own = parts.config.node;
+  parts.eviction_guard = std::make_shared<EvictionGuard>(own.name, own.state_dir,
+                                                         parts.tls->files().cert_pem, parts.log);
+  const std::shared_ptr<KeyKeeper>& keeper = parts.keys->keeper();
+  parts.join_server = std::make_shared<JoinServer>(JoinServer::Options{
+      own.cluster, own.state_dir,
+      [config = parts.config, keeper] { return GiftOf(config, keeper->agent()); }, parts.log,
+      [guard = parts.eviction_guard](Node& node) { return guard->CheckMayAdmit(node); },
+      [keeper](const std::string& name) -> std::optional<MemberState> {
+        const Roster::Census census = keeper->reconciler().context().roster.Get();
+        if (census.dead.contains(name)) return MemberState::kDead;
+        return census.left.contains(name) ? std::optional(MemberState::kLeft) : std::nullopt;
+      }});
+}
+
+// The node binds its sockets, but does nothing until its loop is released.
+absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOptions&)>& configure,
+                        AgentParts& parts) {
+  const AgentConfig& config = parts.config;
+  NodeOptions options;
+  options.bind = config.gossip.bind;
+  options.advertise = config.gossip.advertise;
+  options.join = std::move(contacts.join);
+  options.hints = std::move(contacts.hints);
+  options.tags = config.node.tags;
+  options.protocol = config.gossip.protocol;
+  if (configure) configure(options);
+  options.cluster = config.node.cluster;
+  options.name = config.node.name;
+  options.tls = ToMaterial(parts.tls->files());
+  options.certificates = parts.tls->keeper();
+  options.keys = parts.keys->keeper()->agent().ring().Keys();
+  options.courier = parts.keys->keeper()->courier();
+  options.on_guest = [server = parts.join_server](int fd) { server->Receive(fd); };
+  options.on_agent_query = std::bind_front(&AgentQueries::Answer, parts.queries);
+  options.boot_number = parts.boot_number;
+  options.persist_boot = std::bind_front(&NodeState::RaiseTo, parts.state);
+  options.log = parts.log;
+  options.io = &parts.protocol_loop.emplace("sotto-protocol").io();
+  options.callbacks_io = nullptr;
+  options.post_callback = std::bind_front(&CallbackThread::Post, &parts.callbacks);
+  SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
+  return absl::OkStatus();
+}
+
+void MakeServices(boost::asio::io_context& timers, AgentParts& parts) {
+  const AgentConfig& config = parts.config;
+  Node* const node = parts.node.get();
+  KeyKeeper* const keeper = parts.keys->keeper().get();
+  parts.key_operations =
+      std::make_unique<KeyOperations>(keeper, node, keeper->database()->display_url());
+  if (config.discovery.enabled) {
+    const std::chrono::milliseconds interval(config.discovery.interval.millis());
+    parts.discovery = std::make_unique<DiscoveryKeeper>(
+        DiscoveryKeeper::Options{config.node.cluster, config.node.name, interval, parts.log},
+        keeper->database(), node);
+  }
+  parts.issuers = std::make_unique<IssuerService>(
+      IssuerService::Options{config.node.cluster, config.node.name, config.node.state_dir, node,
+                             parts.tls->keeper().get(), parts.queries.get(), parts.log});
+  CaKeeper::Parts ca;
+  ca.host = {config, node, keeper, parts.join_server.get(),
+             std::bind_front(&TlsIdentity::Reload, parts.tls.get())};
+  ca.renew_soon = [&timers, issuers = parts.issuers.get()] {
+    issuers->WakeRounds();
+    boost::asio::post(timers, [issuers] { issuers->Tick(); });
+  };
+  ca.log = parts.log;
+  parts.ca = std::make_unique<CaKeeper>(std::move(ca));
+  parts.reaper = std::make_unique<EphemeralReaper>(
+      node, GoneMembers(parts),
+      [node, keeper, ca_keeper = parts.ca.get()](const std::string& name) {
+        return ForgetMember(*node, *keeper, *ca_keeper, name);
+      },
+      parts.log);
+}
+
+void TickServices(AgentParts& parts) {
+  parts.callbacks.Tick();
+  parts.eviction_guard->Tick();
+  if (!parts.eviction_guard->is_evicted()) parts.issuers->Tick();
+  parts.ca->Tick();
+  parts.reaper->Tick();
+}
+
+}  // namespace
+
+absl::Status AgentParts::Start(const AgentHost& host,
+                               const std::function<void(NodeOptions&)>& configure_node,
+                               EventFeed::Consumers consumers) {
+  SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, OpenStorage(host.accept_rollback, *this));
+  MakeJoinServer(*this);
+  SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, *this));
+  SOTTO_RETURN_IF_ERROR(tls->Begin(node.get()));
+  boost::asio::io_context& timers =
+      host.io != nullptr ? *host.io : timer_loop.emplace("sotto-agent").io();
+  MakeServices(timers, *this);
+  ticker = std::make_unique<Ticker>(timers, kAgentTickInterval, [this] { TickServices(*this); });
+
+  consumers.log = log;
+  consumers.on_view = std::bind_front(&PeerKeeper::Note, peers.get());
+  consumers.on_event = [next = std::move(consumers.on_event), ticks = ticker.get()](
+                           const Event& event, const NodeView& view) {
+    if (IsUrgent(event)) ticks->TickSoon();
+    if (next) next(event, view);
+  };
+  events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
+  events->Subscribe();
+  protocol_loop->Release();
+
+  ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
+  join_server->Begin(node.get());
+  eviction_guard->Begin(node.get(), join_server.get(), queries.get());
+  issuers->Begin();
+  if (timer_loop) timer_loop->Release();
+  return absl::OkStatus();
+}
+
+AgentParts::~AgentParts() {
+  if (timer_loop) timer_loop->Stop();
+  if (events == nullptr) return;  // the start failed before the node ran
+  events->Unsubscribe();
+  reaper.reset();
+  queries->Clear();
+  ca->Stop();
+  tls->Stop();
+  eviction_guard->Stop();
+  join_server->Stop();
+  if (discovery != nullptr) discovery->Stop(/*remove=*/has_left);
+}
+
+}  // namespace sotto

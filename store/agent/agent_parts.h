@@ -1,0 +1,85 @@
+// The parts of an agent, and the order in which they start and stop.
+//
+// Threads: the pointers are constant once the agent has started, and each part states its own
+// rules. Ownership: members are destroyed from last to first, and each uses only earlier ones.
+#ifndef SOTTO_STORE_AGENT_AGENT_PARTS_H_
+#define SOTTO_STORE_AGENT_AGENT_PARTS_H_
+
+#include <atomic>
+#include <boost/asio/io_context.hpp>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "absl/status/status.h"
+#include "gossip/node.h"
+#include "store/agent/agent_config.h"
+#include "store/agent/agent_queries.h"
+#include "store/agent/callback_thread.h"
+#include "store/agent/certs/ca_keeper.h"
+#include "store/agent/certs/issuer_service.h"
+#include "store/agent/certs/tls_identity.h"
+#include "store/agent/discovery/discovery_keeper.h"
+#include "store/agent/discovery/ephemeral_reaper.h"
+#include "store/agent/discovery/peer_keeper.h"
+#include "store/agent/events/event_feed.h"
+#include "store/agent/eviction/eviction_guard.h"
+#include "store/agent/keys/key_operations.h"
+#include "store/agent/keys/key_service.h"
+#include "store/agent/paused_loop.h"
+#include "store/agent/ticker.h"
+#include "store/enroll/join_server.h"
+#include "store/files/node_state.h"
+
+namespace sotto {
+
+// What only sottod asks of an agent.
+struct AgentHost {
+  // Runs the agent's timers, which saves a thread. It must not run before Start returns, and must
+  // have stopped before the agent is destroyed. Null: the agent starts a thread.
+  boost::asio::io_context* io = nullptr;
+  bool accept_rollback = false;  // trust a database that is older than this node, once
+};
+
+struct AgentParts {
+  // Locks the state directory, reads the keys, raises the boot number and starts everything.
+  // `config` and `log` must be set. The feed's `on_view` and `log` are filled in here.
+  absl::Status Start(const AgentHost& host, const std::function<void(NodeOptions&)>& configure_node,
+                     EventFeed::Consumers consumers);
+  // Stops the parts that the node and other parts call into.
+  ~AgentParts();
+
+  AgentConfig config;  // as started
+  LogSink log;         // never null
+  uint32_t boot_number = 0;
+  bool is_first_node = false;  // it has the CA key and knew no peer when it started
+  std::atomic<bool> has_left{false};
+
+  // The node uses these.
+  std::shared_ptr<NodeState> state;
+  std::unique_ptr<PeerKeeper> peers;
+  std::unique_ptr<KeyService> keys;
+  std::unique_ptr<TlsIdentity> tls;
+  std::shared_ptr<EvictionGuard> eviction_guard;
+  std::shared_ptr<JoinServer> join_server;
+  const std::shared_ptr<AgentQueries> queries = std::make_shared<AgentQueries>();
+  CallbackThread callbacks;
+  std::optional<PausedLoop> timer_loop;  // empty with AgentHost::io
+  std::optional<PausedLoop> protocol_loop;
+
+  std::unique_ptr<Node> node;
+
+  // These use the node.
+  std::unique_ptr<KeyOperations> key_operations;
+  std::unique_ptr<DiscoveryKeeper> discovery;  // null: not enabled
+  std::unique_ptr<CaKeeper> ca;
+  std::unique_ptr<IssuerService> issuers;
+  std::unique_ptr<EphemeralReaper> reaper;
+  std::unique_ptr<Ticker> ticker;
+  std::unique_ptr<EventFeed> events;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_AGENT_AGENT_PARTS_H_

@@ -1,0 +1,45 @@
+// Reads a node's certificates, with the renewals and CA replacements in its state directory.
+//
+// Threads: as plain functions; they block on the disk.
+#ifndef SOTTO_STORE_AGENT_CERTS_TLS_FILES_H_
+#define SOTTO_STORE_AGENT_CERTS_TLS_FILES_H_
+
+#include <sys/types.h>
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "gossip/node/tls_material.h"
+#include "store/agent/agent_config.h"
+
+namespace sotto {
+
+// The four files of [sync.tls], read under the rules of store/files/file_rules.h.
+struct TlsFiles {
+  std::string ca_pem, cert_pem, key_pem, crl_pem;
+  std::string configured;  // the fingerprint of the configured certificate: renewed_pair.h
+  std::string evicted;     // what the state folder says of them: evicted_file.h
+};
+// The first error, with the setting's name in it. `also_owner` as in FileRules.
+absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
+                                                std::optional<uid_t> also_owner = std::nullopt);
+// The same with the pair that an issuer has renewed, where there is one (renewed_pair.h), and who
+// was thrown out: what the node uses.
+absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config,
+                                      std::optional<uid_t> also_owner = std::nullopt);
+
+// The PEM text of the certificate or revocation file that the setting `key` names.
+absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::string& path);
+
+TlsMaterial ToMaterial(const TlsFiles& files);
+
+// Call it before the certificates are checked. It lets an issuer replace its own certificate if a
+// CA rotation has retired it. FAILED_PRECONDITION REJOIN_UNFINISHED.
+absl::Status PrepareIdentity(const AgentConfig& config);
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_AGENT_CERTS_TLS_FILES_H_

@@ -1,0 +1,255 @@
+#include "store/agent/enrollment/enrollment.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/agent/enrollment/enrollment_file.h"
+#include "store/agent/enrollment/host_identity.h"
+#include "store/agent/settings.h"
+#include "store/certificates/issuer.h"
+#include "store/enroll/token.h"
+#include "store/files/file_info.h"
+#include "store/files/file_rules.h"
+#include "store/files/node_state.h"
+#include "store/files/state_folder.h"
+#include "store/sql/store_url.h"
+
+namespace sotto {
+namespace {
+
+absl::Status BadOption(const char* field, const char* problem) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "OPTIONS_INVALID",
+                    absl::StrCat(field, ": ", problem));
+}
+
+bool HasOwnCertificates(const AgentConfig& config) {
+  const AgentConfig::Tls& tls = config.tls;
+  return !tls.ca.empty() || !tls.cert.empty() || !tls.key.empty() || !tls.crl.empty();
+}
+
+// Runs first, so that bad options do not use up a token.
+absl::Status CheckAgentOptions(const AgentOptions& options) {
+  if (options.node.state_dir.empty()) {
+    return BadOption("node.state_dir", "must name a directory for this node's keys and state");
+  }
+  if (options.gossip.bind.empty()) {
+    return BadOption("gossip.bind", "must have an address to listen on, such as 10.0.3.11:7950");
+  }
+  if (options.store.poll.millis() <= 0) return BadOption("store.poll", "must be positive");
+  if (options.discovery.interval.millis() <= 0) {
+    return BadOption("discovery.interval", "must be positive");
+  }
+  if (options.rotation.interval.millis() < 0 || options.rotation.retire_after.millis() < 0 ||
+      options.rotation.frames_max < 0) {
+    return BadOption("rotation", "must not have a negative value");
+  }
+  if (options.store.when_down != "cached" && options.store.when_down != "refuse") {
+    return BadOption("store.when_down", "must be \"cached\" or \"refuse\"");
+  }
+  const bool has_own = HasOwnCertificates(options);
+  if (has_own && !options.token.empty()) {
+    return BadOption("token", "cannot be combined with tls, because the token supplies the "
+                     "certificates. Set only one of them");
+  }
+  if (has_own && (options.tls.ca.empty() || options.tls.cert.empty() || options.tls.key.empty())) {
+    return BadOption("tls", "must name ca, cert and key, or be empty to join with a token");
+  }
+  // An enrollment supplies the names that are missing here.
+  const auto or_any = [has_own](const std::string& name) {
+    return name.empty() && !has_own ? "any" : name;
+  };
+  NodeOptions node;
+  node.cluster = or_any(options.node.cluster);
+  node.name = or_any(options.node.name);
+  node.bind = options.gossip.bind;
+  node.advertise = options.gossip.advertise;
+  node.join = options.gossip.join;
+  node.tags = options.node.tags;
+  node.protocol = options.gossip.protocol;
+  const absl::Status status = node.Validate();
+  // Validate checks the certificates last, and there are none yet.
+  return absl::StartsWith(status.message(), "tls.") ? absl::OkStatus() : status;
+}
+
+std::string OwnStoreUrl(const AgentConfig& config) {
+  return "sqlite:" + config.node.state_dir + "/sotto.db";
+}
+
+std::string PkiFile(const AgentConfig& config, const char* name) {
+  return absl::StrCat(config.node.state_dir, "/pki/", name);
+}
+
+// The program's settings, completed with those of the cluster.
+AgentConfig WithEnrollment(AgentConfig config, const Enrollment& enrollment) {
+  if (config.node.cluster.empty()) config.node.cluster = enrollment.cluster;
+  if (config.node.name.empty()) config.node.name = enrollment.name;
+  config.tls = {PkiFile(config, "ca.crt"), PkiFile(config, "node.crt"), PkiFile(config, "node.key"),
+                PkiFile(config, "ca.crl")};
+  if (!FileExists(config.tls.crl)) config.tls.crl.clear();
+  if (!enrollment.profile.empty()) config.gossip.profile = enrollment.profile;
+  config.gossip.protocol = ProtocolOfProfile(config.gossip.profile);
+  config.gossip.protocol.hasty = config.gossip.patience == "fast";
+  if (config.store.url.empty()) config.store.url = enrollment.store_url;
+  if (config.store.url.empty()) config.store.url = OwnStoreUrl(config);
+  if (IsServerStore(config)) config.discovery.enabled = true;
+  if (enrollment.uses_kek && config.encryption.kek.empty()) {
+    config.encryption.kek = "file:" + PkiFile(config, "kek");
+  }
+  if (!config.gossip.join.empty()) return config;
+  for (const std::string& contact : enrollment.contacts) {
+    // A contact of an IP version that the node does not listen on would only cause warnings.
+    const bool is_usable = std::ranges::any_of(config.gossip.bind, [&](const std::string& bound) {
+      return bound.starts_with('[') == contact.starts_with('[');
+    });
+    if (is_usable) config.gossip.join.push_back(contact);
+  }
+  return config;
+}
+
+Enrollment EnrollmentOf(const Joined& joined, const std::string& name, const InviteToken& token) {
+  return {joined.cluster,        name,           TokenIdOf(token), joined.gift.profile,
+          joined.gift.store_url, joined.uses_kek, joined.contacts};
+}
+
+// Whether the issuer's offer fits this node. `has_joined`: the node has been a member before.
+absl::Status CheckOffer(const AgentConfig& config, const Joined& offer, bool has_joined,
+                        bool accept_new_ca) {
+  const absl::Status same = CheckSameCluster(config, offer, accept_new_ca || !has_joined);
+  if (ErrorCode(same) == "JOIN_OTHER_CA") {
+    return CodedError(same.code(), "JOIN_OTHER_CA",
+                      absl::StrCat("the token is for a cluster named ", offer.cluster,
+                                   " whose CA this node does not know. If your cluster's CA was "
+                                   "replaced, set AgentOptions::accept_new_ca"));
+  }
+  SOTTO_RETURN_IF_ERROR(same);
+  if (!offer.gift.store_url.empty() && StoreOptionsOf(config).password.empty()) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "STORE_PASSWORD_MISSING",
+                      absl::StrCat("this cluster uses the database ",
+                                   RedactStoreUrl(offer.gift.store_url),
+                                   ", and a token has no password. Set store.password_file and "
+                                   "start again with the same token"));
+  }
+  return CheckInstallable(config, offer);
+}
+
+// `former` is the complete enrollment that a rejoin replaces, if any.
+absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken& token,
+                                  const std::optional<Enrollment>& former) {
+  const AgentConfig before = WithEnrollment(options, former.value_or(Enrollment()));
+  const std::string& name = before.node.name;
+  if (name.empty()) return BadOption("node.name", "must be set to join with a token");
+  PendingKey key(before.tls.key);
+  SOTTO_RETURN_IF_ERROR(key.Open());
+  std::string previous_key = PreviousKey(before);
+  Joined joined;
+  const absl::Cleanup wipe = [&] {
+    WipeText(&previous_key);
+    WipeGift(&joined);
+  };
+  // The first request leaves the token unused.
+  SOTTO_ASSIGN_OR_RETURN(
+      joined, AskWithKey(token, name, &key, {.check_only = true, .previous_key_pem = previous_key}));
+  WipeGift(&joined);
+  AgentConfig config = WithEnrollment(options, EnrollmentOf(joined, name, token));
+  if (former) config.node.cluster = before.node.cluster;
+  // The directory may also be that of a sottod, or have lost its enrollment file.
+  const auto memory = NodeState::Read(config.node.state_dir, config.node.cluster, name);
+  const bool has_joined = former.has_value() || (memory.ok() && memory->boot_number > 0);
+  SOTTO_RETURN_IF_ERROR(CheckOffer(config, joined, has_joined, options.accept_new_ca));
+
+  SOTTO_ASSIGN_OR_RETURN(joined, AskWithKey(token, name, &key, {.previous_key_pem = previous_key}));
+  UseAnsweringAddress(&joined);
+  Enrollment enrollment = EnrollmentOf(joined, name, token);
+  config = WithEnrollment(options, enrollment);
+  if (!joined.revoked_pem.empty()) config.tls.crl = PkiFile(config, "ca.crl");
+  SOTTO_RETURN_IF_ERROR(InstallIdentity(config, joined, key.pem()));
+  SOTTO_RETURN_IF_ERROR(WriteEnrollment(config.node.state_dir, enrollment));
+  key.Remove();
+  return enrollment;
+}
+
+absl::Status NotEnrolled(const std::string& state_dir, const absl::Status& read) {
+  const bool is_missing = ErrorCode(read) == "FILE_MISSING";
+  const bool is_unfinished = read.ok() || (is_missing && FileExists(state_dir + "/pki/node.key.join"));
+  const char* const advice =
+      is_unfinished ? " holds an unfinished enrollment. Start with the same token or a new one"
+      : is_missing  ? " holds no enrollment. Start with a token from `sotto invite`"
+                    : " has a damaged or unreadable enrollment file. Restore the file, or start "
+                      "with a new token from `sotto invite NAME`";
+  return CodedError(absl::StatusCode::kFailedPrecondition, "NOT_ENROLLED",
+                    absl::StrCat("no token was given, and ", state_dir, advice));
+}
+
+// Whether a member may keep its identity after a new token has failed with `error`.
+bool MayResume(const AgentConfig& config, const absl::Status& error) {
+  const std::string& state_dir = config.node.state_dir;
+  // A token for another cluster is a mistake that the operator must see.
+  return !absl::StartsWith(ErrorCode(error), "JOIN_OTHER_") &&
+         !FileExists(state_dir + "/rejoin-unfinished") && !FileExists(state_dir + "/revoked") &&
+         HasValidCertificate(config);
+}
+
+absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
+  const std::string& state_dir = options.node.state_dir;
+  std::optional<InviteToken> token;
+  if (!options.token.empty()) {
+    const auto parsed = ParseToken(std::string(absl::StripAsciiWhitespace(options.token)));
+    if (!parsed.ok()) return WithContext(parsed.status(), "token");
+    token = *parsed;
+    SOTTO_RETURN_IF_ERROR(MakeFolders(state_dir, 0700));
+  }
+  const AuthorityLock one_enrollment_at_a_time(state_dir);
+  if (NodeState::IsInUse(state_dir)) {
+    return CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+                      "another agent or sottod uses " + state_dir +
+                          ". Stop it, or give each node its own node.state_dir");
+  }
+  absl::StatusOr<Enrollment> stored = ReadEnrollment(state_dir);
+  const bool is_complete = stored.ok() && !FileExists(state_dir + "/rejoin-unfinished");
+  if (is_complete && (!token || TokenIdOf(*token) == stored->token_id)) return stored;
+  if (!token) return NotEnrolled(state_dir, stored.status());
+  absl::StatusOr<Enrollment> enrolled =
+      Enroll(options, *token, stored.ok() ? std::optional(*stored) : std::nullopt);
+  if (enrolled.ok() || !is_complete ||
+      !MayResume(WithEnrollment(options, *stored), enrolled.status())) {
+    return enrolled;
+  }
+  if (options.log) {
+    options.log({LogLevel::kWarn,
+                 "token_not_used",
+                 {{"code", ErrorCode(enrolled.status())},
+                  {"message", std::string(enrolled.status().message())}}});
+  }
+  return stored;
+}
+
+}  // namespace
+
+absl::Status CompleteOptions(AgentOptions* options) {
+  SOTTO_RETURN_IF_ERROR(CheckAgentOptions(*options));
+  AgentConfig& config = *options;
+  std::error_code error;
+  const std::string named = std::filesystem::absolute(config.node.state_dir, error).string();
+  if (error) return BadOption("node.state_dir", "is relative, and there is no working directory");
+  config.node.state_dir = StateFolderIn(named);
+  config.store.url = StoreUrlIn(config.node.state_dir, named, config.store.url);
+  if (HasOwnCertificates(config)) {
+    if (config.store.url.empty()) config.store.url = OwnStoreUrl(config);
+    return absl::OkStatus();
+  }
+  const absl::Cleanup wipe = [options] { WipeText(&options->token); };
+  SOTTO_ASSIGN_OR_RETURN(const Enrollment enrollment, ResumeOrEnroll(*options));
+  config = WithEnrollment(config, enrollment);
+  return absl::OkStatus();
+}
+
+}  // namespace sotto

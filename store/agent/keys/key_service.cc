@@ -1,0 +1,68 @@
+#include "store/agent/keys/key_service.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/agent/settings.h"
+
+namespace sotto {
+
+absl::StatusOr<std::unique_ptr<KeyService>> KeyService::Open(const KeyStartup& start) {
+  std::unique_ptr<KeyService> service(new KeyService());
+  SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, service->ReadKeks(start.config));
+  SOTTO_ASSIGN_OR_RETURN(const FirstKeys keys, ReadFirstKeys(start, std::move(keks)));
+  SOTTO_RETURN_IF_ERROR(RememberKeys(*keys.agent, start.state.get()));
+  service->started_from_cache_ = keys.from_cache;
+  service->cache_ = MakeKeyCache(start, keys);
+  service->keeper_ = MakeKeyKeeper(start, keys, service->cache_.get());
+  return service;
+}
+
+absl::StatusOr<KekRingRef> KeyService::ReadKeks(const AgentConfig& config) {
+  return kek_loader_.Load(KekSettingsOf(config));
+}
+
+void KeyService::ApplyKeks(const AgentConfig& config, const KekRingRef& keks) {
+  keeper_->agent().SetKeks(keks, config.encryption.accept_plain_update);
+  if (cache_ != nullptr) cache_->SetKeks(keks);
+  keeper_->Wake(KeyWake::kNow);
+}
+
+std::vector<HealthNote> KeyService::Notes(const KeyReport& report, const NodeView& view,
+                                          std::vector<Unmet>* unmet) const {
+  std::vector<HealthNote> notes;
+  if (report.from_cache) {
+    notes.push_back({"KEY_FROM_CACHE", NoteLevel::kYellow,
+                                  "this node started with its cached keys and has not been able to "
+                                  "read the database since"});
+  } else if (report.kek.empty() && keeper_->agent().policy().keks != nullptr) {
+    notes.push_back({"KEY_PLAIN", NoteLevel::kYellow,
+                                  "the cluster key is stored unencrypted in the database, although "
+                                  "this node has a key-encryption key"});
+  }
+  *unmet = report.unmet;
+  const bool has_said = std::any_of(unmet->begin(), unmet->end(), [](const Unmet& one) {
+    return one.code == "STATE_UNWRITABLE";
+  });
+  if (!view.record_status.ok() && !has_said) {
+    unmet->push_back(StateNotWritten(keeper_->reconciler().context().options.node, view.record_status));
+  }
+  for (const Unmet& one : *unmet) {
+    notes.push_back({one.code, NoteLevel::kYellow, one.message});
+  }
+  if (!report.blocked.ok()) {
+    notes.push_back({ErrorCode(report.blocked),
+                                  report.by_design ? NoteLevel::kNote : NoteLevel::kYellow,
+                                  std::string(report.blocked.message())});
+  }
+  if (!report.remark.ok()) {
+    notes.push_back(
+        {ErrorCode(report.remark), NoteLevel::kYellow, std::string(report.remark.message())});
+  }
+  return notes;
+}
+
+}  // namespace sotto

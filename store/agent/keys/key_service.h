@@ -1,0 +1,46 @@
+// Owns an agent's key material: the key keeper, the key cache and the key-encryption keys (KEKs).
+//
+// Threads: ReadKeks and ApplyKeks one call at a time; the rest from any thread.
+// Ownership: it must outlive the node that uses the keeper's courier.
+#ifndef SOTTO_STORE_AGENT_KEYS_KEY_SERVICE_H_
+#define SOTTO_STORE_AGENT_KEYS_KEY_SERVICE_H_
+
+#include <memory>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "store/agent/health_note.h"
+#include "store/agent/keys/key_startup.h"
+#include "store/files/kek_source.h"
+
+namespace sotto {
+
+class KeyService {
+ public:
+  // Blocks on the disk and the database. Codes of KekLoader and ReadFirstKeys.
+  static absl::StatusOr<std::unique_ptr<KeyService>> Open(const KeyStartup& start);
+
+  const std::shared_ptr<KeyKeeper>& keeper() const { return keeper_; }
+  bool started_from_cache() const { return started_from_cache_; }
+
+  // The KEKs that `config` names; null for none. It changes nothing that runs.
+  absl::StatusOr<KekRingRef> ReadKeks(const AgentConfig& config);
+  void ApplyKeks(const AgentConfig& config, const KekRingRef& keks);
+
+  // What is wrong with the keys. `unmet` gets the unmet intents, each of which is also a note.
+  std::vector<HealthNote> Notes(const KeyReport& report, const NodeView& view,
+                                std::vector<Unmet>* unmet) const;
+
+ private:
+  KeyService() = default;
+
+  KekLoader kek_loader_;
+  bool started_from_cache_ = false;
+  std::unique_ptr<KeyCacheKeeper> cache_;  // may be null
+  std::shared_ptr<KeyKeeper> keeper_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_AGENT_KEYS_KEY_SERVICE_H_
