@@ -88,7 +88,7 @@ class Variant(NamedTuple):
 VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti",)),
             Variant("clang", "clang++-16"), Variant("clang-plain", "clang++-16", ("-fno-rtti",)))
 SHIPPED_BYTES_MAX = 3_000_000  # of the package sotto
-PROGRAMS = ("main", "watcher", "leader", "registry", "failover_test", "embedder")
+PROGRAMS = ("main", "agent", "watcher", "leader", "registry", "failover_test", "embedder")
 
 
 class Programs:
@@ -101,7 +101,8 @@ class Programs:
         for name in ("watcher.cc", "leader.cc", "registry.cc", "failover.h", "failover_test.cc"):
             shutil.copy(os.path.join(EXAMPLES, name), folder)
         shutil.copy(os.path.join(HERE, "embedder.cc"), folder)
-        write(f"{folder}/main.cc", from_the_page("cpp", "int main("))
+        write(f"{folder}/main.cc", from_the_page("cpp", "// greeter "))
+        write(f"{folder}/agent.cc", from_the_page("cpp", "// agent "))
 
     def flags(self, package: str, what: str) -> list[str]:
         places = [os.path.dirname(path) for path in

@@ -90,6 +90,8 @@ absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
   return files;
 }
 
+std::string RevocationText(std::string text) { return text.empty() ? "\n" : std::move(text); }
+
 TlsMaterial ToMaterial(const TlsFiles& files) {
   TlsMaterial material{files.ca_pem, files.cert_pem, files.key_pem, files.crl_pem};
   material.evicted = files.evicted;

@@ -34,6 +34,10 @@ absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config,
 // The PEM text of the certificate or revocation file that the setting `key` names.
 absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::string& path);
 
+// The text of a file of revocation lists, for TrustStore::Create: an empty file is no list, which
+// is refused, and not the same as no file.
+std::string RevocationText(std::string text);
+
 TlsMaterial ToMaterial(const TlsFiles& files);
 
 // Call it before the certificates are checked. It lets an issuer replace its own certificate if a

@@ -207,10 +207,10 @@ void PendingKey::Remove() { unlink(path_.c_str()); }
 
 absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
                                   PendingKey* key, const JoinOptions& options) {
-  absl::StatusOr<Joined> joined = AskToJoin(token, name, key->pem(), kAskWithin, options);
+  absl::StatusOr<Joined> joined = AskToJoin(token, name, key->pem(), kIssuerTimeout, options);
   if (ErrorCode(joined.status()) != "CERT_REVOKED" || key->is_new()) return joined;
   SOTTO_RETURN_IF_ERROR(key->Replace());
-  return AskToJoin(token, name, key->pem(), kAskWithin, options);
+  return AskToJoin(token, name, key->pem(), kIssuerTimeout, options);
 }
 
 void UseAnsweringAddress(Joined* joined) {

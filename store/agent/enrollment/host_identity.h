@@ -16,7 +16,7 @@
 namespace sotto {
 
 // How long a join waits for the issuer.
-inline constexpr std::chrono::seconds kAskWithin{20};
+inline constexpr std::chrono::seconds kIssuerTimeout{20};
 
 // The private key for the new certificate. It is stored next to the node's key until the join is
 // complete, so that an interrupted join can repeat its request with the same token.

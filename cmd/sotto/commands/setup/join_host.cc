@@ -106,7 +106,7 @@ absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
   }
   SOTTO_ASSIGN_OR_RETURN(std::string node_key, KeyOnDisk(place));
   const absl::Cleanup wipe = [&node_key] { WipeText(&node_key); };
-  absl::StatusOr<Joined> repeated = AskToJoin(token, name, node_key, kAskWithin, options);
+  absl::StatusOr<Joined> repeated = AskToJoin(token, name, node_key, kIssuerTimeout, options);
   if (!repeated.ok()) return joined;
   SOTTO_RETURN_IF_ERROR(key->Replace(node_key));
   return repeated;

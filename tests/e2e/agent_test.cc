@@ -1,0 +1,201 @@
+// An Agent in this process is a member of a cluster of real daemons.
+#include <fcntl.h>
+#include <gmock/gmock.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <boost/json/object.hpp>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gossip/base/descriptor.h"
+#include "store/agent/agent.h"
+#include "tests/e2e/tool.h"
+#include "tests/support/daemon_cluster.h"
+#include "tests/support/read_file.h"
+#include "tests/support/status_matchers.h"
+
+namespace sotto {
+namespace {
+
+class EmbeddedAgent : public DaemonTest {
+ protected:
+  void SetUp() override {
+    LabOptions options;
+    options.sotto = std::filesystem::current_path().string() + "/cmd/sotto/sotto";
+    options.relay = false;
+    MakeLab(options);
+    for (int i = 0; i < 2; ++i) {
+      ASSERT_TRUE(lab_->AddMember({}).ok());
+      ASSERT_TRUE(lab_->Start(i).ok());
+      ASSERT_TRUE(Eventually([&] { return lab_->Get(i, "/v1/version").ok(); }));
+    }
+    ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
+  }
+
+  bool Eventually(const std::function<bool()>& condition) {
+    return lab_->WaitUntil(Seconds(60), condition);
+  }
+  std::string Dir() const { return folder_.File("app"); }
+
+  std::string Invite(const boost::json::object& body = {{"uses", 1}}) {
+    const auto answer = lab_->Post(0, "/v1/invite", body);
+    EXPECT_THAT(answer, IsOk());
+    return answer.ok() ? At(*answer, "data.token")->as_string().c_str() : "";
+  }
+
+  // Runs the CLI on the issuer.
+  std::optional<int> Sotto(std::vector<std::string> words) {
+    words.insert(words.begin(), {"--config", lab_->File(0, "sottod.toml"), "--target",
+                                 "unix:" + lab_->File(0, "admin.sock"), "--yes"});
+    std::filesystem::remove(folder_.File("tool.log"));
+    Tool tool(words, folder_.File("tool.log"));
+    const std::optional<int> exit = tool.Wait(Seconds(90));
+    output_ = tool.Output();
+    return exit;
+  }
+
+  AgentOptions Options(const std::string& token) {
+    AgentOptions options;
+    options.node.state_dir = Dir();
+    options.node.name = "app";
+    options.gossip.bind = {"127.0.0.1:0"};
+    options.token = token;
+    options.on_event = [this](Agent&, const Event& event, const NodeView&) {
+      if (event.kind == EventKind::kJoined && event.member != "app") ++joins_;
+    };
+    options.on_user_event = [this](Agent&, const UserEvent& event) {
+      if (event.name == "deploy") ++deploys_;
+    };
+    options.on_query = [](Agent& agent, const ReceivedQuery& query) {
+      agent.node().Answer(query.id, "from the program").IgnoreError();
+    };
+    return options;
+  }
+
+  absl::Status Restart(const std::string& token) {
+    agent_.reset();
+    joins_ = deploys_ = 0;
+    auto agent = Agent::Start(Options(token));
+    if (agent.ok()) agent_ = *std::move(agent);
+    return agent.status();
+  }
+
+  // The agent has met both daemons in this run, and both see it alive.
+  bool BecomesMember() {
+    return Eventually([&] {
+      return joins_ >= 2 && lab_->StatesAt(0)["app"] == "alive" &&
+             lab_->StatesAt(1)["app"] == "alive";
+    });
+  }
+  std::string Key() const { return ToString(agent_->node().View()->sealing_key); }
+  std::string Certificate() const { return agent_->node().Tls().cert_pem; }
+
+  std::string output_;
+  std::atomic<int> joins_{0}, deploys_{0};
+  std::unique_ptr<Agent> agent_;
+};
+
+TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
+  const std::string token = Invite();
+  SOTTO_ASSERT_OK(Restart(token));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  ASSERT_EQ(Sotto({"query", "load"}), 0) << output_;
+  EXPECT_THAT(output_, testing::HasSubstr("from the program"));
+
+  const std::string first_key = Key();
+  ASSERT_EQ(Sotto({"keys", "rotate"}), 0) << output_;
+  EXPECT_TRUE(Eventually([&] { return Key() == lab_->StatusText(0, "key.id"); }));
+  EXPECT_NE(Key(), first_key);
+
+  // A CA rotation makes every member renew its certificate.
+  const std::string first_certificate = Certificate();
+  ASSERT_EQ(Sotto({"ca", "rotate"}), 0) << output_;
+  const std::string renewed = Certificate();
+  EXPECT_NE(renewed, first_certificate);
+
+  for (const std::string& given : {std::string(), token}) {
+    SOTTO_ASSERT_OK(Restart(given));
+    ASSERT_TRUE(BecomesMember()) << Views();
+    EXPECT_EQ(Certificate(), renewed);
+    EXPECT_EQ(Key(), lab_->StatusText(0, "key.id"));
+    EXPECT_FALSE(agent_->is_evicted());
+  }
+
+  ASSERT_EQ(Sotto({"evict", "app"}), 0) << output_;
+  ASSERT_TRUE(Eventually([&] { return agent_->is_evicted(); }));
+  EXPECT_THAT(agent_->Problems(), testing::Contains(testing::Field(&HealthNote::code, "EVICTED")));
+  Event death;
+  death.kind = EventKind::kDied;
+  death.member = lab_->name(0);
+  EXPECT_FALSE(agent_->MayActOn(death));
+  SOTTO_ASSERT_OK(Restart(token));
+  EXPECT_TRUE(agent_->is_evicted());
+
+  SOTTO_ASSERT_OK(Restart(Invite({{"name", "app"}})));
+  EXPECT_TRUE(BecomesMember()) << Views();
+  EXPECT_FALSE(agent_->is_evicted());
+  SOTTO_EXPECT_OK(agent_->Leave(Seconds(5)));
+  EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; })) << Views();
+}
+
+// A directory in the place of a file makes the enrollment fail after the token has been used.
+TEST_F(EmbeddedAgent, RepeatsAnInterruptedEnrollmentWithTheSameToken) {
+  const std::string token = Invite();
+  std::filesystem::create_directory(Dir());
+  std::filesystem::permissions(Dir(), std::filesystem::perms::owner_all);
+  for (const char* file : {"/peers", "/pki/node.crt", "/enrollment"}) {
+    std::filesystem::remove(Dir() + file);
+    std::filesystem::create_directories(Dir() + file + "/obstacle");
+    EXPECT_FALSE(Restart(token).ok()) << file;
+    std::filesystem::remove_all(Dir() + file);
+    EXPECT_THAT(Restart(""), HasCode("NOT_ENROLLED")) << file;
+  }
+  SOTTO_ASSERT_OK(Restart(token));
+  EXPECT_TRUE(BecomesMember()) << Views();
+
+  AgentOptions other = Options(token);
+  other.node.state_dir = folder_.File("other");
+  other.node.name = "other";
+  EXPECT_THAT(Agent::Start(other), HasCode("TOKEN_USED_UP"));
+}
+
+TEST_F(EmbeddedAgent, KeepsItsIdentityIfANewTokenFailsAndMissesNoEarlyEvent) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  const std::string certificate = Certificate();
+  const std::string foreign = Invite({{"name", "other"}});
+  agent_.reset();
+  SOTTO_ASSERT_OK(lab_->Post(0, "/v1/event", boost::json::object{{"name", "deploy"}}));
+  SOTTO_ASSERT_OK(Restart(foreign));
+  EXPECT_EQ(Certificate(), certificate);
+  EXPECT_TRUE(BecomesMember()) << Views();
+  EXPECT_TRUE(Eventually([&] { return deploys_ == 1; }));
+}
+
+TEST_F(EmbeddedAgent, TheExampleOfTheManualJoinsAndLeaves) {
+  int ends[2];
+  ASSERT_EQ(pipe2(ends, O_CLOEXEC), 0);
+  const Descriptor input(ends[0]);
+  auto keeps_input_open = std::make_unique<Descriptor>(ends[1]);
+  ChildProcess::Options options;
+  options.argv = {std::filesystem::current_path().string() + "/docs/examples/agent", Dir(), "app",
+                  "127.0.0.1:0", Invite()};
+  options.output = folder_.File("example.log");
+  options.input = input.get();
+  const auto example = ChildProcess::Start(options);
+  SOTTO_ASSERT_OK(example);
+  ASSERT_TRUE(Eventually([&] {
+    return lab_->StatesAt(1)["app"] == "alive" &&
+           ReadFile(options.output).find(lab_->name(1) + " joined") != std::string::npos;
+  })) << ReadFile(options.output);
+  keeps_input_open.reset();
+  EXPECT_EQ((*example)->Wait(Seconds(20)), 0) << ReadFile(options.output);
+  EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; })) << Views();
+}
+
+}  // namespace
+}  // namespace sotto
