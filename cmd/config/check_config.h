@@ -12,11 +12,11 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/config/config.h"
+#include "store/agent/certs/tls_files.h"
+#include "store/agent/settings.h"
 #include "store/cluster_key.h"
 #include "store/files/kek_source.h"
 #include "store/open_store.h"
-#include "store/agent/settings.h"
-#include "store/agent/certs/tls_files.h"
 
 namespace sotto {
 

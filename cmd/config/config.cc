@@ -23,12 +23,12 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/member.h"
 #include "gossip/node/contacts.h"
+#include "store/agent/settings.h"
 #include "store/files/file_rules.h"
 #include "store/files/kek_source.h"
 #include "store/files/secret_source.h"
 #include "store/files/state_folder.h"
 #include "store/sql/store_url.h"
-#include "store/agent/settings.h"
 
 extern char** environ;
 

@@ -27,16 +27,16 @@
 #include "cmd/sottod/admin/admin_server.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/end_guard.h"
+#include "cmd/sottod/event_output.h"
 #include "cmd/sottod/node_backend.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/start_guard.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/files/file_rules.h"
-#include "cmd/sottod/event_output.h"
 #include "store/agent/agent.h"
 #include "store/agent/agent_parts.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -154,12 +154,14 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   KeepSocketsReachable(**socket, serving.view_socket.get());
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
-    SOTTO_ASSIGN_OR_RETURN(agent_, Agent::Start(OptionsOfAgent(), AgentHost{&io_, accept_rollback}));
+    SOTTO_ASSIGN_OR_RETURN(agent_,
+                           Agent::Start(OptionsOfAgent(), AgentHost{&io_, accept_rollback}));
   }
   NodeBackend::Hooks hooks;
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.before_reload = [this] { RestoreSocketGroups(); };
-  backend_ = std::make_unique<NodeBackend>(agent_.get(), &output_.handlers(), log_, sources_, loaded_,
+  backend_ = std::make_unique<NodeBackend>(
+      agent_.get(), &output_.handlers(), log_, sources_, loaded_,
       StartNotes((*socket)->group_note(), secrets_locked), std::move(hooks));
   server_ = std::make_unique<AdminServer>(std::move(serving), *std::move(socket), backend_.get(),
                                           &output_.history());

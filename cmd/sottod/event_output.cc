@@ -46,7 +46,7 @@ void EventOutput::OnUserEvent(const UserEvent& event) {
   if (is_handled) return;
   // Recorded before the handler starts, because the handler may restart sottod or the host.
   handlers_.OnUserEvent({event.from, event.name, event.payload, event.lamport, event.replayed},
-                         [handled = handled_.get(), event] { handled->Add(event); });
+                        [handled = handled_.get(), event] { handled->Add(event); });
 }
 
 void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query) {

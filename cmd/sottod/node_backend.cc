@@ -10,15 +10,15 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/sottod/admin/health.h"
-#include "store/agent/eviction/evictor.h"
 #include "cmd/sottod/process.h"
-#include "store/agent/diagnostics/reverse_ping.h"
 #include "cmd/version.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/enroll/join_server.h"
+#include "store/agent/diagnostics/reverse_ping.h"
+#include "store/agent/eviction/evictor.h"
 #include "store/agent/operations.h"
+#include "store/enroll/join_server.h"
 
 namespace sotto {
 namespace {
@@ -195,8 +195,8 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
   // A log file that was moved aside is opened anew, whatever became of the rest.
   if (const absl::Status status = log_->Reopen(); !status.ok()) {
     log_->Write({LogLevel::kWarn,
-                       "log_not_reopened",
-                       {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+                 "log_not_reopened",
+                 {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
   }
   LogReload(result);
   std::lock_guard lock(mutex_);
@@ -228,9 +228,9 @@ absl::StatusOr<UnconfirmedIssuers> NodeBackend::RevokeToken(const std::string& i
 void NodeBackend::LogReload(const absl::StatusOr<ReloadSummary>& result) {
   if (!result.ok()) {
     log_->Write({LogLevel::kError,
-                       "reload_refused",
-                       {{"code", ErrorCode(result.status())},
-                        {"message", std::string(result.status().message())}}});
+                 "reload_refused",
+                 {{"code", ErrorCode(result.status())},
+                  {"message", std::string(result.status().message())}}});
     return;
   }
   LogRecord record{

@@ -21,7 +21,8 @@ namespace {
 
 constexpr std::chrono::seconds kAgentTickInterval{5};
 
-absl::StatusOr<std::shared_ptr<NodeState>> OpenState(const AgentConfig& config, const LogSink& log) {
+absl::StatusOr<std::shared_ptr<NodeState>> OpenState(const AgentConfig& config,
+                                                     const LogSink& log) {
   SOTTO_ASSIGN_OR_RETURN(
       std::unique_ptr<NodeState> state,
       NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name));
@@ -52,9 +53,8 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log);
   unlink((config.node.state_dir + "/left").c_str());  // a start undoes `sotto leave`
   std::unique_ptr<PeerBook> peers = OpenPeers(config, parts.log);
-  SOTTO_ASSIGN_OR_RETURN(
-      parts.keys,
-      KeyService::Open({config, parts.state, peers->Peers(), parts.log, accept_rollback}));
+  SOTTO_ASSIGN_OR_RETURN(parts.keys, KeyService::Open({config, parts.state, peers->Peers(),
+                                                       parts.log, accept_rollback}));
   // The boot number must be on disk before the node sends anything.
   SOTTO_ASSIGN_OR_RETURN(parts.boot_number, parts.state->Bump());
   const bool wants_hints = config.discovery.enabled && !parts.keys->started_from_cache();

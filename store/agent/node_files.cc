@@ -1,14 +1,16 @@
 #include "store/agent/node_files.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
-#include <algorithm>
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/keys/key_startup.h"
+#include "store/agent/settings.h"
 #include "store/certificates/certificate_keeper.h"
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/renewed_pair.h"
@@ -16,8 +18,6 @@
 #include "store/files/revocation_file.h"
 #include "store/files/secret_text.h"
 #include "store/files/state_folder.h"
-#include "store/agent/keys/key_startup.h"
-#include "store/agent/settings.h"
 
 namespace sotto {
 namespace {
@@ -126,7 +126,8 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
       NodeState::Open(StateFolderIn(files.state), cluster, name);
   if (!opened.ok()) return WithContext(opened.status(), "state");
   const std::shared_ptr<NodeState> state = *std::move(opened);
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyKeeper> keeper, OpenKeyKeeper(KeyStartupOf(files, cluster, name, state)));
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyKeeper> keeper,
+                         OpenKeyKeeper(KeyStartupOf(files, cluster, name, state)));
   // Durable before anything is said under it.
   const absl::StatusOr<uint32_t> boot_number = state->Bump();
   if (!boot_number.ok()) return WithContext(boot_number.status(), "state");

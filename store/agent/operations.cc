@@ -59,16 +59,15 @@ absl::StatusOr<bool> LeaveForGood(AgentParts& parts, std::chrono::milliseconds t
                                   : AtomicWrite(parts.config.node.state_dir + "/left", "", 0600);
   if (!marked.ok()) {
     parts.log({LogLevel::kWarn,
-                       "leave_not_recorded",
-                       {{"code", ErrorCode(marked)}, {"message", std::string(marked.message())}}});
+               "leave_not_recorded",
+               {{"code", ErrorCode(marked)}, {"message", std::string(marked.message())}}});
   }
   // Nobody waits for a key of who is gone for good. The answer does not wait for a database.
   const absl::Status forgotten = parts.keys->keeper()->reconciler().GiveUpRow();
   if (!forgotten.ok()) {
-    parts.log(
-        {LogLevel::kWarn,
-         "key_row_not_removed",
-         {{"code", ErrorCode(forgotten)}, {"message", std::string(forgotten.message())}}});
+    parts.log({LogLevel::kWarn,
+               "key_row_not_removed",
+               {{"code", ErrorCode(forgotten)}, {"message", std::string(forgotten.message())}}});
   }
   parts.has_left = true;
   return !unheard;
@@ -93,8 +92,8 @@ absl::Status ForgetMember(Node& node, KeyKeeper& keys, CaKeeper& ca, std::string
 absl::StatusOr<EvictOutcome> EvictMember(AgentParts& parts, const EvictOrder& order) {
   // Notes the host's group token while its certificate is still known. A failure is reported below.
   parts.join_server->Reconcile().IgnoreError();
-  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
-                         Evict(*parts.node, *parts.keys->keeper(), parts.config.node.state_dir, order));
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, Evict(*parts.node, *parts.keys->keeper(),
+                                                     parts.config.node.state_dir, order));
   if (!parts.config.encryption.kek.empty()) outcome.still_knows.emplace_back("encryption.kek");
   if (!parts.config.store.password.empty() || !parts.config.store.password_file.empty()) {
     outcome.still_knows.emplace_back("store.password");
@@ -109,13 +108,14 @@ absl::StatusOr<EvictOutcome> EvictMember(AgentParts& parts, const EvictOrder& or
   for (const auto& [issuer, code] : tokens.failed) outcome.issuers_pending.push_back(issuer);
   if (order.check) return outcome;
   // The eviction stands even if a step below fails, so a failure is only logged.
-  const absl::Status forgotten = ForgetMember(*parts.node, *parts.keys->keeper(), *parts.ca, order.name);
+  const absl::Status forgotten =
+      ForgetMember(*parts.node, *parts.keys->keeper(), *parts.ca, order.name);
   if (!forgotten.ok() && ErrorCode(forgotten) != "MEMBER_UNKNOWN") {
     parts.log({LogLevel::kWarn,
-                       "evicted_not_forgotten",
-                       {{"member", order.name},
-                        {"code", ErrorCode(forgotten)},
-                        {"message", std::string(forgotten.message())}}});
+               "evicted_not_forgotten",
+               {{"member", order.name},
+                {"code", ErrorCode(forgotten)},
+                {"message", std::string(forgotten.message())}}});
   }
   const absl::Status told = parts.node->SendEvent(kEvictedEvent, order.name, /*coalesce=*/false);
   if (!told.ok()) {

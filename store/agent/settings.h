@@ -23,7 +23,8 @@ std::optional<uid_t> ServiceOwner(const AgentConfig& config);
 
 // What `encryption` says, for store/files/kek_source.h and store/cluster_key.h. `also_owner` as in
 // FileRules.
-KekSettings KekSettingsOf(const AgentConfig& config, std::optional<uid_t> also_owner = std::nullopt);
+KekSettings KekSettingsOf(const AgentConfig& config,
+                          std::optional<uid_t> also_owner = std::nullopt);
 KeyPolicy KeyPolicyOf(const AgentConfig& config, KekRingRef keks);
 
 // Whether a key may be minted in this store: on a database server, which all nodes share, always;
@@ -33,7 +34,8 @@ bool MayMintKey(const AgentConfig& config);
 bool IsServerStore(const AgentConfig& config);
 
 // How [store] is opened. `also_owner` as in FileRules.
-StoreOptions StoreOptionsOf(const AgentConfig& config, std::optional<uid_t> also_owner = std::nullopt);
+StoreOptions StoreOptionsOf(const AgentConfig& config,
+                            std::optional<uid_t> also_owner = std::nullopt);
 
 // Whether the store is on a database server that other hosts can use too.
 bool IsRemoteStore(const AgentConfig& config);

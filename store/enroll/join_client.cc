@@ -18,11 +18,11 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/udp_transport.h"
 #include "store/enroll/invite.pb.h"
 #include "store/files/file_rules.h"
-#include "gossip/base/no_sigpipe.h"
 
 namespace sotto {
 namespace {

@@ -25,6 +25,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
 #include "store/certificates/ephemeral_members.h"
@@ -36,7 +37,6 @@
 #include "store/enroll/replacement.h"
 #include "store/enroll/token_desk.h"
 #include "store/files/file_rules.h"
-#include "gossip/base/no_sigpipe.h"
 
 namespace sotto {
 namespace {

@@ -22,12 +22,12 @@
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/sql/libmariadb.h"
 #include "store/sql/server_list.h"
 #include "store/sql/sql_internal.h"
-#include "gossip/base/no_sigpipe.h"
 
 namespace sotto {
 namespace {

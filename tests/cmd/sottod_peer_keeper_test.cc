@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "store/agent/discovery/peer_keeper.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
+#include "store/agent/discovery/peer_keeper.h"
 #include "tests/cmd/fake_backend.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

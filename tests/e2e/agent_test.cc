@@ -1,4 +1,6 @@
 // An Agent in this process is a member of a cluster of real daemons.
+#include "store/agent/agent.h"
+
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <unistd.h>
@@ -12,7 +14,6 @@
 #include <vector>
 
 #include "gossip/base/descriptor.h"
-#include "store/agent/agent.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "store/agent/discovery/ephemeral_reaper.h"
 #include "crypto/pki/ca_rotation.h"
 #include "gossip/node/contacts.h"
+#include "store/agent/discovery/ephemeral_reaper.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer_list.h"
 #include "store/enroll/name_reuse.h"

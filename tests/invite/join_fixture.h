@@ -17,11 +17,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "store/agent/agent_queries.h"
-#include "store/agent/eviction/token_revocation.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/guest_channel.h"
 #include "gossip/base/clock.h"
+#include "store/agent/agent_queries.h"
+#include "store/agent/eviction/token_revocation.h"
 #include "store/certificates/certificate_keeper.h"
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/issuer.h"

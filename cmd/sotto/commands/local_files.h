@@ -24,7 +24,6 @@ ConfigResult LoadConfigured(const Context& context);
 // What `sotto config check` tells, the worst first. `shallow`: of the files' text alone.
 std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow);
 
-
 }  // namespace sotto::cli
 
 #endif  // SOTTO_CMD_SOTTO_COMMANDS_LOCAL_FILES_H_

@@ -18,20 +18,20 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "store/agent/certs/certificate_summary.h"
 #include "cmd/sottod/handlers/handler_runner.h"
-#include "store/agent/keys/key_admin.h"
-#include "store/agent/diagnostics/reach_findings.h"
 #include "crypto/keyring.h"
 #include "gossip/base/time.h"
 #include "gossip/node.h"
 #include "gossip/protocol/case_book.h"
 #include "gossip/protocol/said.h"
 #include "gossip/protocol/statement.h"
-#include "store/enroll/invitations.h"
-#include "store/agent/health_note.h"
+#include "store/agent/certs/certificate_summary.h"
 #include "store/agent/certs/member_certificate.h"
+#include "store/agent/diagnostics/reach_findings.h"
 #include "store/agent/eviction/evict_order.h"
+#include "store/agent/health_note.h"
+#include "store/agent/keys/key_admin.h"
+#include "store/enroll/invitations.h"
 
 namespace sotto {
 

@@ -6,12 +6,12 @@
 #include <set>
 #include <utility>
 
-#include "store/agent/settings.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/settings.h"
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 

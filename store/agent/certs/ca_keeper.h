@@ -15,12 +15,12 @@
 #include <string_view>
 #include <vector>
 
+#include "gossip/base/log.h"
+#include "gossip/base/worker_pool.h"
 #include "store/agent/certs/ca_admin.h"
 #include "store/agent/certs/ca_progress.h"
 #include "store/agent/certs/ca_reset.h"
 #include "store/agent/certs/ca_rotator.h"
-#include "gossip/base/log.h"
-#include "gossip/base/worker_pool.h"
 #include "store/certificates/awaited_hosts.h"
 
 namespace sotto {

@@ -13,9 +13,9 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "store/agent/agent_queries.h"
 #include "gossip/base/log.h"
 #include "gossip/node.h"
+#include "store/agent/agent_queries.h"
 #include "store/certificates/ca_key_transfer.h"
 #include "store/certificates/certificate_keeper.h"
 #include "store/certificates/issuer.h"

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "store/agent/health_note.h"
-#include "store/agent/certs/ca_admin.h"
 #include "crypto/pki/certificate.h"
+#include "store/agent/certs/ca_admin.h"
+#include "store/agent/health_note.h"
 
 namespace sotto {
 

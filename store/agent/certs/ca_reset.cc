@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "store/agent/certs/tls_files.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/certs/tls_files.h"
 #include "store/certificates/effective_ca.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"

@@ -8,9 +8,9 @@
 #include <functional>
 
 #include "absl/status/status.h"
-#include "store/agent/agent_config.h"
 #include "crypto/pki/authority.h"
 #include "gossip/node.h"
+#include "store/agent/agent_config.h"
 #include "store/certificates/staged_ca.h"
 #include "store/enroll/join_server.h"
 #include "store/keys/key_keeper.h"

@@ -14,10 +14,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "store/agent/certs/ca_admin.h"
-#include "store/agent/certs/ca_progress.h"
 #include "crypto/pki/authority.h"
 #include "gossip/node.h"
+#include "store/agent/certs/ca_admin.h"
+#include "store/agent/certs/ca_progress.h"
 #include "store/certificates/staged_ca.h"
 
 namespace sotto {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "store/agent/certs/tls_files.h"
 #include "crypto/pki/certificate.h"
+#include "store/agent/certs/tls_files.h"
 
 namespace sotto {
 

@@ -14,13 +14,13 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "store/agent/health_note.h"
-#include "store/agent/certs/member_certificate.h"
-#include "store/agent/agent_queries.h"
-#include "store/agent/certs/ca_key_exchange.h"
 #include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node.h"
+#include "store/agent/agent_queries.h"
+#include "store/agent/certs/ca_key_exchange.h"
+#include "store/agent/certs/member_certificate.h"
+#include "store/agent/health_note.h"
 #include "store/certificates/certificate_keeper.h"
 #include "store/certificates/issuer_health.h"
 #include "store/certificates/issuer_rounds.h"

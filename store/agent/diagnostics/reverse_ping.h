@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "store/agent/agent_queries.h"
 #include "gossip/node.h"
+#include "store/agent/agent_queries.h"
 
 namespace sotto {
 

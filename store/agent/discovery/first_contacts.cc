@@ -32,10 +32,10 @@ void UseReachableAddress(const AgentConfig& config, const std::vector<KnownPeer>
 
 // Ephemeral peers may have stopped for good, so they are dialed once and are not contacts.
 // Those that still run keep dialing the permanent members.
-std::vector<std::string> TakeEphemeralPeers(const AgentConfig& config, const std::set<std::string>& gone, PeerBook* peers) {
+std::vector<std::string> TakeEphemeralPeers(const AgentConfig& config,
+                                            const std::set<std::string>& gone, PeerBook* peers) {
   const std::vector<KnownPeer> book = peers->Peers();
-  std::vector<std::string> addresses =
-      DropGonePeers(gone, peers);
+  std::vector<std::string> addresses = DropGonePeers(gone, peers);
   if (peers->left() && !config.gossip.rejoin_after_leave) return {};
   for (std::string& address : addresses) UseReachableAddress(config, book, &address);
   return addresses;

@@ -57,7 +57,8 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
   }
   const bool has_own = HasOwnCertificates(options);
   if (has_own && !options.token.empty()) {
-    return BadOption("token", "cannot be combined with tls, because the token supplies the "
+    return BadOption("token",
+                     "cannot be combined with tls, because the token supplies the "
                      "certificates. Set only one of them");
   }
   if (has_own && (options.tls.ca.empty() || options.tls.cert.empty() || options.tls.key.empty())) {
@@ -116,8 +117,9 @@ AgentConfig WithEnrollment(AgentConfig config, const Enrollment& enrollment) {
 }
 
 Enrollment EnrollmentOf(const Joined& joined, const std::string& name, const InviteToken& token) {
-  return {joined.cluster,        name,           TokenIdOf(token), joined.gift.profile,
-          joined.gift.store_url, joined.uses_kek, joined.contacts};
+  return {
+      joined.cluster,  name,           TokenIdOf(token), joined.gift.profile, joined.gift.store_url,
+      joined.uses_kek, joined.contacts};
 }
 
 // Whether the issuer's offer fits this node. `has_joined`: the node has been a member before.
@@ -132,11 +134,11 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer, bool has
   }
   SOTTO_RETURN_IF_ERROR(same);
   if (!offer.gift.store_url.empty() && StoreOptionsOf(config).password.empty()) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "STORE_PASSWORD_MISSING",
-                      absl::StrCat("this cluster uses the database ",
-                                   RedactStoreUrl(offer.gift.store_url),
-                                   ", and a token has no password. Set store.password_file and "
-                                   "start again with the same token"));
+    return CodedError(
+        absl::StatusCode::kFailedPrecondition, "STORE_PASSWORD_MISSING",
+        absl::StrCat("this cluster uses the database ", RedactStoreUrl(offer.gift.store_url),
+                     ", and a token has no password. Set store.password_file and "
+                     "start again with the same token"));
   }
   return CheckInstallable(config, offer);
 }
@@ -157,7 +159,8 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
   };
   // The first request leaves the token unused.
   SOTTO_ASSIGN_OR_RETURN(
-      joined, AskWithKey(token, name, &key, {.check_only = true, .previous_key_pem = previous_key}));
+      joined,
+      AskWithKey(token, name, &key, {.check_only = true, .previous_key_pem = previous_key}));
   WipeGift(&joined);
   AgentConfig config = WithEnrollment(options, EnrollmentOf(joined, name, token));
   if (former) config.node.cluster = before.node.cluster;
@@ -179,7 +182,8 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
 
 absl::Status NotEnrolled(const std::string& state_dir, const absl::Status& read) {
   const bool is_missing = ErrorCode(read) == "FILE_MISSING";
-  const bool is_unfinished = read.ok() || (is_missing && FileExists(state_dir + "/pki/node.key.join"));
+  const bool is_unfinished =
+      read.ok() || (is_missing && FileExists(state_dir + "/pki/node.key.join"));
   const char* const advice =
       is_unfinished ? " holds an unfinished enrollment. Start with the same token or a new one"
       : is_missing  ? " holds no enrollment. Start with a token from `sotto invite`"

@@ -16,10 +16,6 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "store/agent/settings.h"
-#include "store/files/file_info.h"
-#include "store/agent/enrollment/host_store.h"
-#include "gossip/base/error_lines.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/succession.h"
@@ -27,11 +23,15 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/enrollment/host_store.h"
+#include "store/agent/settings.h"
 #include "store/certificates/effective_ca.h"
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/issuer.h"
 #include "store/certificates/renewed_pair.h"
+#include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/peer_book.h"
@@ -69,8 +69,8 @@ std::string ReadPrivateKey(const std::string& path, std::optional<uid_t> owner) 
 
 // Keeps the owner, group and mode of the file that it replaces. A new file in root's directory goes
 // to the owner of the state directory, who runs sottod.
-absl::Status ReplaceFile(const AgentConfig& config, const std::string& path, const std::string& text,
-                         mode_t mode) {
+absl::Status ReplaceFile(const AgentConfig& config, const std::string& path,
+                         const std::string& text, mode_t mode) {
   if (mode != 0600 && ReadPlainFile(path).value_or("") == text) return absl::OkStatus();
   struct stat old {};
   const bool exists = stat(path.c_str(), &old) == 0;
@@ -87,7 +87,8 @@ absl::Status ReplaceFile(const AgentConfig& config, const std::string& path, con
   return SyncDirectory(FolderOf(path));
 }
 
-absl::Status WriteTlsFiles(const AgentConfig& config, const Joined& joined, const std::string& key_pem) {
+absl::Status WriteTlsFiles(const AgentConfig& config, const Joined& joined,
+                           const std::string& key_pem) {
   // Several settings may name one file.
   std::map<std::string, std::string> files;
   const absl::Cleanup wipe = [&] { WipeText(&files[config.tls.key]); };

@@ -5,8 +5,8 @@
 #ifndef SOTTO_STORE_AGENT_ENROLLMENT_HOST_IDENTITY_H_
 #define SOTTO_STORE_AGENT_ENROLLMENT_HOST_IDENTITY_H_
 
-#include <string>
 #include <chrono>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"

@@ -6,17 +6,17 @@
 #include <memory>
 #include <string>
 
-#include "store/agent/settings.h"
-#include "store/files/file_info.h"
-#include "gossip/base/error_lines.h"
 #include "crypto/kek/kek.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/settings.h"
+#include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/keys/key_table.h"
-#include "store/systems_table.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
+#include "store/systems_table.h"
 
 namespace sotto {
 namespace {

@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "store/agent/events/event_damper.h"
 #include "gossip/node.h"
+#include "store/agent/events/event_damper.h"
 
 namespace sotto {
 

@@ -10,10 +10,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "store/agent/eviction/token_revocation.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "store/agent/eviction/token_revocation.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer.h"
 

@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "store/agent/health_note.h"
-#include "store/agent/agent_queries.h"
-#include "store/agent/eviction/self_eviction.h"
 #include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node.h"
+#include "store/agent/agent_queries.h"
+#include "store/agent/eviction/self_eviction.h"
+#include "store/agent/health_note.h"
 #include "store/enroll/join_server.h"
 
 namespace sotto {

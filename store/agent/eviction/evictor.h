@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "store/agent/eviction/evict_order.h"
 #include "gossip/node.h"
+#include "store/agent/eviction/evict_order.h"
 #include "store/keys/key_keeper.h"
 
 namespace sotto {

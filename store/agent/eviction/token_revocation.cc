@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "store/agent/agent_queries.h"
 #include "gossip/base/coded_error.h"
+#include "store/agent/agent_queries.h"
 #include "store/certificates/issuer.h"
 
 namespace sotto {

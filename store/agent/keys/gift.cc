@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "store/agent/settings.h"
 #include "crypto/base64.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/settings.h"
 
 namespace sotto {
 

@@ -9,10 +9,10 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "store/agent/keys/key_holders.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/keys/key_holders.h"
 #include "store/cluster_key.h"
 
 namespace sotto {

@@ -9,8 +9,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "store/agent/keys/key_admin.h"
 #include "gossip/node.h"
+#include "store/agent/keys/key_admin.h"
 #include "store/keys/key_answers.h"
 #include "store/keys/key_keeper.h"
 

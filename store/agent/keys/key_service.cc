@@ -36,27 +36,28 @@ std::vector<HealthNote> KeyService::Notes(const KeyReport& report, const NodeVie
   std::vector<HealthNote> notes;
   if (report.from_cache) {
     notes.push_back({"KEY_FROM_CACHE", NoteLevel::kYellow,
-                                  "this node started with its cached keys and has not been able to "
-                                  "read the database since"});
+                     "this node started with its cached keys and has not been able to "
+                     "read the database since"});
   } else if (report.kek.empty() && keeper_->agent().policy().keks != nullptr) {
     notes.push_back({"KEY_PLAIN", NoteLevel::kYellow,
-                                  "the cluster key is stored unencrypted in the database, although "
-                                  "this node has a key-encryption key"});
+                     "the cluster key is stored unencrypted in the database, although "
+                     "this node has a key-encryption key"});
   }
   *unmet = report.unmet;
   const bool has_said = std::any_of(unmet->begin(), unmet->end(), [](const Unmet& one) {
     return one.code == "STATE_UNWRITABLE";
   });
   if (!view.record_status.ok() && !has_said) {
-    unmet->push_back(StateNotWritten(keeper_->reconciler().context().options.node, view.record_status));
+    unmet->push_back(
+        StateNotWritten(keeper_->reconciler().context().options.node, view.record_status));
   }
   for (const Unmet& one : *unmet) {
     notes.push_back({one.code, NoteLevel::kYellow, one.message});
   }
   if (!report.blocked.ok()) {
     notes.push_back({ErrorCode(report.blocked),
-                                  report.by_design ? NoteLevel::kNote : NoteLevel::kYellow,
-                                  std::string(report.blocked.message())});
+                     report.by_design ? NoteLevel::kNote : NoteLevel::kYellow,
+                     std::string(report.blocked.message())});
   }
   if (!report.remark.ok()) {
     notes.push_back(

@@ -65,7 +65,8 @@ absl::StatusOr<NodeKeys> ReadCache(const AgentConfig& config, const KekRing& kek
   return ring;
 }
 
-std::shared_ptr<KeyAgent> MakeAgent(const KeyStartup& start, const KeyPolicy& policy, NodeKeys ring) {
+std::shared_ptr<KeyAgent> MakeAgent(const KeyStartup& start, const KeyPolicy& policy,
+                                    NodeKeys ring) {
   return std::make_shared<KeyAgent>(
       KeyAgent::Options{start.config.node.cluster, start.config.node.name, policy,
                         start.state->removed_keys(), KeyLineage::Load(start.state->folder())},
@@ -74,7 +75,8 @@ std::shared_ptr<KeyAgent> MakeAgent(const KeyStartup& start, const KeyPolicy& po
 
 // The agent of a node whose database gave `table_status`; that status again where the cache does
 // not serve, or the trouble is of a kind that a person has to mend.
-absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& table_status, FirstKeys* keys) {
+absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& table_status,
+                               FirstKeys* keys) {
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
   const bool is_away = IsTemporary(table_status);
@@ -134,8 +136,8 @@ absl::Status StartWithRowAlone(const KeyStartup& start, const absl::Status& why,
   SOTTO_ASSIGN_OR_RETURN(StoredKey key, KeyOfSystems(start, *keys));
   UseSingleKey(start, std::move(key.key), keys);
   start.log({LogLevel::kWarn,
-       "no_key_table",
-       {{"code", ErrorCode(why)}, {"message", std::string(why.message())}}});
+             "no_key_table",
+             {{"code", ErrorCode(why)}, {"message", std::string(why.message())}}});
   return absl::OkStatus();
 }
 
@@ -179,8 +181,7 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
     look = keys->agent->Look(*table);
     // What this node remembers stays where the table cannot be used.
     if (keys->agent->ring().keys.empty()) return look.status;
-    SOTTO_RETURN_IF_ERROR(
-        start.state->AcceptRollbackTo(keys->agent->ring().sealing_generation()));
+    SOTTO_RETURN_IF_ERROR(start.state->AcceptRollbackTo(keys->agent->ring().sealing_generation()));
     log({LogLevel::kWarn,
          "rollback_accepted",
          {{"generation", absl::StrCat(keys->agent->ring().sealing_generation())}}});
@@ -213,7 +214,8 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   const StoreOptions options = StoreOptionsOf(config);
   SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
   absl::Status status = CheckStore(*keys.database, options.create);
-  if (status.ok()) status = start.is_read_only ? PeekAtTable(start, &keys) : ReadTable(start, &keys);
+  if (status.ok())
+    status = start.is_read_only ? PeekAtTable(start, &keys) : ReadTable(start, &keys);
   if (status.ok()) return keys;
   SOTTO_RETURN_IF_ERROR(IsNotAllowed(status) ? StartWithRowAlone(start, status, &keys)
                                              : StartWithoutTable(start, status, &keys));

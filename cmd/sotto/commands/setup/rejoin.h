@@ -8,10 +8,10 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "store/agent/enrollment/host_identity.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/context.h"
+#include "store/agent/enrollment/host_identity.h"
 #include "store/enroll/join_client.h"
 #include "store/enroll/token.h"
 
