@@ -1,4 +1,5 @@
-// Attaches labeled lines of advice to a status. The CLI prints them below the error. Pure functions.
+// Attaches labeled lines of advice to a status. The CLI prints them below the error.
+// Threads: as plain functions.
 #ifndef SOTTO_GOSSIP_BASE_ERROR_LINES_H_
 #define SOTTO_GOSSIP_BASE_ERROR_LINES_H_
 

@@ -4,6 +4,7 @@
 
 #include <boost/asio/post.hpp>
 #include <chrono>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -14,6 +15,8 @@
 #include "store/agent/discovery/first_contacts.h"
 #include "store/agent/keys/gift.h"
 #include "store/agent/operations.h"
+#include "store/agent/paused_loop_internal.h"
+#include "store/agent/ticker_internal.h"
 #include "store/certificates/issuer.h"
 
 namespace sotto {
@@ -105,7 +108,8 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.boot_number = parts.boot_number;
   options.persist_boot = std::bind_front(&NodeState::RaiseTo, parts.state);
   options.log = parts.log;
-  options.io = &parts.protocol_loop.emplace("sotto-protocol").io();
+  parts.protocol_loop = std::make_unique<PausedLoop>("sotto-protocol");
+  options.io = &parts.protocol_loop->io();
   options.callbacks_io = nullptr;
   options.post_callback = std::bind_front(&CallbackThread::Post, &parts.callbacks);
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
@@ -154,6 +158,8 @@ void TickServices(AgentParts& parts) {
 
 }  // namespace
 
+AgentParts::AgentParts() = default;
+
 absl::Status AgentParts::Start(const AgentHost& host,
                                const std::function<void(NodeOptions&)>& configure_node,
                                EventFeed::Consumers consumers) {
@@ -161,8 +167,8 @@ absl::Status AgentParts::Start(const AgentHost& host,
   MakeJoinServer(*this);
   SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, *this));
   SOTTO_RETURN_IF_ERROR(tls->Begin(node.get()));
-  boost::asio::io_context& timers =
-      host.io != nullptr ? *host.io : timer_loop.emplace("sotto-agent").io();
+  if (host.io == nullptr) timer_loop = std::make_unique<PausedLoop>("sotto-agent");
+  boost::asio::io_context& timers = host.io != nullptr ? *host.io : timer_loop->io();
   MakeServices(timers, *this);
   ticker = std::make_unique<Ticker>(timers, kAgentTickInterval, [this] { TickServices(*this); });
 

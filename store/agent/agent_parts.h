@@ -6,11 +6,9 @@
 #define SOTTO_STORE_AGENT_AGENT_PARTS_H_
 
 #include <atomic>
-#include <boost/asio/io_context.hpp>
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 
 #include "absl/status/status.h"
 #include "gossip/node.h"
@@ -27,12 +25,13 @@
 #include "store/agent/eviction/eviction_guard.h"
 #include "store/agent/keys/key_operations.h"
 #include "store/agent/keys/key_service.h"
-#include "store/agent/paused_loop.h"
-#include "store/agent/ticker.h"
 #include "store/enroll/join_server.h"
 #include "store/files/node_state.h"
 
 namespace sotto {
+
+class PausedLoop;
+class Ticker;
 
 // What only sottod asks of an agent.
 struct AgentHost {
@@ -43,6 +42,7 @@ struct AgentHost {
 };
 
 struct AgentParts {
+  AgentParts();
   // Locks the state directory, reads the keys, raises the boot number and starts everything.
   // `config` and `log` must be set. The feed's `on_view` and `log` are filled in here.
   absl::Status Start(const AgentHost& host, const std::function<void(NodeOptions&)>& configure_node,
@@ -65,8 +65,8 @@ struct AgentParts {
   std::shared_ptr<JoinServer> join_server;
   const std::shared_ptr<AgentQueries> queries = std::make_shared<AgentQueries>();
   CallbackThread callbacks;
-  std::optional<PausedLoop> timer_loop;  // empty with AgentHost::io
-  std::optional<PausedLoop> protocol_loop;
+  std::unique_ptr<PausedLoop> timer_loop;  // null with AgentHost::io
+  std::unique_ptr<PausedLoop> protocol_loop;
 
   std::unique_ptr<Node> node;
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
+#include "store/agent/events/event_gate_internal.h"
 
 namespace sotto {
 
@@ -16,7 +17,11 @@ bool IsUrgent(const Event& event) {
 EventFeed::EventFeed(boost::asio::io_context& io, Node* node, Consumers consumers)
     : node_(node),
       consumers_(std::move(consumers)),
-      gate_(io, node, std::bind_front(&EventFeed::OnEvent, this)) {}
+      gate_(std::make_unique<EventGate>(io, node, std::bind_front(&EventFeed::OnEvent, this))) {}
+
+EventFeed::~EventFeed() = default;
+
+std::vector<std::string> EventFeed::Flapping() { return gate_->Held(); }
 
 void EventFeed::Subscribe() {
   subscription_ = node_->Watch(std::bind_front(&EventFeed::OnItem, this),
@@ -27,10 +32,10 @@ void EventFeed::OnItem(const WatchItem& item) {
   consumers_.on_view(item.view);
   if (const auto* snapshot = std::get_if<WatchSnapshot>(&item.body)) {
     if (snapshot->missed == 0) return;  // the first one: nothing has happened yet
-    gate_.Recover(*snapshot->view);
+    gate_->Recover(*snapshot->view);
     consumers_.log({LogLevel::kWarn, "events_missed", {{"count", absl::StrCat(snapshot->missed)}}});
   } else if (const auto* event = std::get_if<Event>(&item.body)) {
-    gate_.Offer(*event, *item.view);
+    gate_->Offer(*event, *item.view);
   } else if (const auto* user_event = std::get_if<UserEvent>(&item.body)) {
     const std::lock_guard lock(consumer_mutex_);
     if (consumers_.on_user_event) consumers_.on_user_event(*user_event);

@@ -6,7 +6,6 @@
 #define SOTTO_STORE_AGENT_EVENTS_EVENT_FEED_H_
 
 #include <atomic>
-#include <boost/asio/io_context.hpp>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -15,9 +14,10 @@
 #include <vector>
 
 #include "gossip/node.h"
-#include "store/agent/events/event_gate.h"
 
 namespace sotto {
+
+class EventGate;
 
 // Whether the event changes this node's health in a way that must be reported without delay.
 bool IsUrgent(const Event& event);
@@ -26,13 +26,14 @@ class EventFeed {
  public:
   struct Consumers {
     std::function<void(std::shared_ptr<const NodeView>)> on_view;  // called for every change
-    EventGate::Tell on_event;
+    std::function<void(const Event&, const NodeView&)> on_event;
     std::function<void(const UserEvent&)> on_user_event;  // may be null
     std::function<void(const ReceivedQuery&)> on_query;   // null: queries get an empty answer
     LogSink log;
   };
 
   EventFeed(boost::asio::io_context& io, Node* node, Consumers consumers);
+  ~EventFeed();
 
   // Call it before the node's loop runs, so that no event is missed.
   void Subscribe();
@@ -40,7 +41,7 @@ class EventFeed {
   void Unsubscribe() { subscription_.reset(); }
 
   // The members whose return is being held back. Do not call it from a consumer.
-  std::vector<std::string> Flapping() { return gate_.Held(); }
+  std::vector<std::string> Flapping();
   // When frames of known members last failed to decrypt, by SteadyNanos(); 0: never.
   int64_t key_failure_ns() const { return key_failure_ns_; }
 
@@ -52,7 +53,7 @@ class EventFeed {
   const Consumers consumers_;
   std::mutex consumer_mutex_;  // held while a consumer runs
   std::atomic<int64_t> key_failure_ns_{0};
-  EventGate gate_;
+  const std::unique_ptr<EventGate> gate_;
   std::unique_ptr<Node::Subscription> subscription_;  // last, so that it ends first
 };
 

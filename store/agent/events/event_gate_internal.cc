@@ -1,4 +1,4 @@
-#include "store/agent/events/event_gate.h"
+#include "store/agent/events/event_gate_internal.h"
 
 #include <boost/asio/post.hpp>
 #include <chrono>

@@ -4,8 +4,8 @@
 // Threads: Offer and Recover from the node's callbacks; `tell` is called there or on the
 // io_context, never twice at once. Ownership: destroy the subscription first, then this, then the
 // io_context.
-#ifndef SOTTO_STORE_AGENT_EVENTS_EVENT_GATE_H_
-#define SOTTO_STORE_AGENT_EVENTS_EVENT_GATE_H_
+#ifndef SOTTO_STORE_AGENT_EVENTS_EVENT_GATE_INTERNAL_H_
+#define SOTTO_STORE_AGENT_EVENTS_EVENT_GATE_INTERNAL_H_
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -49,4 +49,4 @@ class EventGate {
 
 }  // namespace sotto
 
-#endif  // SOTTO_STORE_AGENT_EVENTS_EVENT_GATE_H_
+#endif  // SOTTO_STORE_AGENT_EVENTS_EVENT_GATE_INTERNAL_H_

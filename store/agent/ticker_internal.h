@@ -1,8 +1,8 @@
 // Calls a function on an event loop: once at the start, then periodically and on request.
 //
 // Threads: TickSoon from any thread. Ownership: stop the loop before destroying the ticker.
-#ifndef SOTTO_STORE_AGENT_TICKER_H_
-#define SOTTO_STORE_AGENT_TICKER_H_
+#ifndef SOTTO_STORE_AGENT_TICKER_INTERNAL_H_
+#define SOTTO_STORE_AGENT_TICKER_INTERNAL_H_
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -39,4 +39,4 @@ class Ticker {
 
 }  // namespace sotto
 
-#endif  // SOTTO_STORE_AGENT_TICKER_H_
+#endif  // SOTTO_STORE_AGENT_TICKER_INTERNAL_H_

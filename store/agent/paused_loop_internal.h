@@ -1,8 +1,8 @@
 // An event loop on its own thread that runs nothing until Release is called.
 //
 // Threads: Release and Stop from the owner. Ownership: the destructor stops the loop.
-#ifndef SOTTO_STORE_AGENT_PAUSED_LOOP_H_
-#define SOTTO_STORE_AGENT_PAUSED_LOOP_H_
+#ifndef SOTTO_STORE_AGENT_PAUSED_LOOP_INTERNAL_H_
+#define SOTTO_STORE_AGENT_PAUSED_LOOP_INTERNAL_H_
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -36,4 +36,4 @@ class PausedLoop {
 
 }  // namespace sotto
 
-#endif  // SOTTO_STORE_AGENT_PAUSED_LOOP_H_
+#endif  // SOTTO_STORE_AGENT_PAUSED_LOOP_INTERNAL_H_
