@@ -8,6 +8,8 @@
 #include <atomic>
 #include <boost/json/object.hpp>
 #include <filesystem>
+#include <fstream>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -175,6 +177,19 @@ TEST_F(EmbeddedAgent, KeepsItsIdentityIfANewTokenFailsAndMissesNoEarlyEvent) {
   EXPECT_EQ(Certificate(), certificate);
   EXPECT_TRUE(BecomesMember()) << Views();
   EXPECT_TRUE(Eventually([&] { return deploys_ == 1; }));
+}
+
+TEST_F(EmbeddedAgent, StoresTheKeyEncryptionKeyOfTheCluster) {
+  const std::string kek = folder_.File("kek");
+  ASSERT_EQ(Sotto({"kek", "generate", "--to", kek}), 0) << output_;
+  std::ofstream(lab_->File(0, "conf.d/kek.toml")) << "[encryption]\nkek = \"file:" + kek + "\"\n";
+  ASSERT_EQ(Sotto({"reload"}), 0) << output_;
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  EXPECT_TRUE(std::filesystem::exists(Dir() + "/pki/kek"));
+  SOTTO_ASSERT_OK(Restart(""));
+  EXPECT_TRUE(BecomesMember()) << Views();
+  EXPECT_THAT(agent_->Problems(),
+              testing::Not(testing::Contains(testing::Field(&HealthNote::code, "KEY_PLAIN"))));
 }
 
 TEST_F(EmbeddedAgent, TheExampleOfTheManualJoinsAndLeaves) {
