@@ -82,6 +82,11 @@ constexpr CodeInfo kJoiningPages[] = {
     {"NEEDS_ROOT", "This user does not have permission to set up the system service.",
      "The command was not run as root.",
      "Run the same command with sudo. To run a node as this user, add --dir DIR."},
+    {"NOT_ENROLLED", "A program's embedded agent has no identity, and was given no token.",
+     "The state directory is new or wrong, an enrollment was interrupted, or the file `enrollment` "
+     "is damaged.",
+     "Check AgentOptions::node.state_dir. Set AgentOptions::token to a token from `sotto invite`. "
+     "After an interruption, the same token still works."},
     {"NOT_INSTALLED", "sotto cannot set up the system service on this host.",
      "The sotto package is not installed.",
      "Install the package. To run without it, add --dir DIR."},

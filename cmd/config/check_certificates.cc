@@ -12,6 +12,7 @@
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
+#include "store/agent/certs/tls_files.h"
 
 namespace sotto {
 namespace {
@@ -153,7 +154,5 @@ std::vector<ConfigFinding> CheckCertificates(const Config& config, const TlsText
                                              int64_t now_unix_s) {
   return CertificateChecker(config, texts, now_unix_s).Run();
 }
-
-std::string RevocationText(std::string text) { return text.empty() ? "\n" : std::move(text); }
 
 }  // namespace sotto

@@ -20,10 +20,6 @@ struct TlsTexts {
 std::vector<ConfigFinding> CheckCertificates(const Config& config, const TlsTexts& texts,
                                              int64_t now_unix_s);
 
-// The text of a file of revocation lists, for TrustStore::Create: an empty file is no list, which
-// is refused, and not the same as no file.
-std::string RevocationText(std::string text);
-
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_CONFIG_CHECK_CERTIFICATES_H_

@@ -23,6 +23,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/member.h"
 #include "gossip/node/contacts.h"
+#include "store/agent/settings.h"
 #include "store/files/file_rules.h"
 #include "store/files/kek_source.h"
 #include "store/files/secret_source.h"
@@ -195,10 +196,7 @@ class Loader {
   void SetAll() {
     // The profile first: single timers lie over it.
     Set(*FindKey("gossip.profile"));
-    const std::string& profile = config().gossip.profile;
-    config().gossip.protocol = profile == "local" ? ProtocolOptions::Local()
-                               : profile == "wan" ? ProtocolOptions::Wan()
-                                                  : ProtocolOptions::Lan();
+    config().gossip.protocol = ProtocolOfProfile(config().gossip.profile);
     Set(*FindKey("gossip.patience"));
     config().gossip.protocol.hasty = config().gossip.patience == "fast";
     for (const KeySpec& spec : ConfigSchema()) Set(spec);

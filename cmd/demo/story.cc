@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "cmd/api/client/error_lines.h"
+#include "gossip/base/error_lines.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
@@ -125,7 +125,7 @@ absl::Status Story::Begin() {
           absl::StrCat("the daemon exited with code ", *exit, " (", lab_.name(node), ")");
       say_.Say(absl::StrCat(ended, ". Its log:"));
       say_.Plain(lab_.LogOf(node));
-      return api::WithLine(CodedError(absl::StatusCode::kInternal, "DEMO_STEP_MISSED", ended),
+      return WithLine(CodedError(absl::StatusCode::kInternal, "DEMO_STEP_MISSED", ended),
                            "why", "the daemon's log is printed above");
     }
     return Missed("all five nodes see five members");

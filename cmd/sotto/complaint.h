@@ -8,12 +8,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/api/client/error_lines.h"
+#include "gossip/base/error_lines.h"
 
 namespace sotto::cli {
 
-using api::LinesOf;
-using api::WithLine;
 
 // Whether a safety rule says no, whatever kind of status the code comes with: exit 5.
 bool IsRefusal(std::string_view code);

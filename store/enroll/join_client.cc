@@ -18,6 +18,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/udp_transport.h"
 #include "store/enroll/invite.pb.h"
@@ -222,6 +223,7 @@ void WipeGift(Joined* joined) {
 absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& name,
                                  const std::string& key_pem, std::chrono::milliseconds within,
                                  const JoinOptions& options) {
+  const NoSigpipe no_sigpipe;
   std::mt19937 random(std::random_device{}());
   std::string unresolved;
   std::vector<Endpoint> addresses = AddressesOf(token, random, &unresolved);

@@ -25,6 +25,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
 #include "store/certificates/ephemeral_members.h"
@@ -277,6 +278,7 @@ void JoinServer::Impl::Receive(int fd) {
     lock.unlock();
     // Who still waits at the end is not served: its turn might come late.
     if (is_open) {
+      const NoSigpipe no_sigpipe;
       Serve(fd);
     } else {
       close(fd);

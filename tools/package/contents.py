@@ -29,8 +29,8 @@ class Library(NamedTuple):
 
 
 LIBRARIES = (
-    Library("sotto", "sotto", "sotto", "//tools/package:sotto", ("sotto/node.h", "sotto/store.h"),
-            "Encrypted cluster membership"),
+    Library("sotto", "sotto", "sotto", "//tools/package:sotto",
+            ("sotto/agent.h", "sotto/node.h", "sotto/store.h"), "Encrypted cluster membership"),
     Library("sotto_testing", "testing", "sotto-testing", "//tools/package:sotto_testing",
             ("sotto/testing.h",), "Simulated sotto clusters for unit tests", needs=("sotto",)),
 )

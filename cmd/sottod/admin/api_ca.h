@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cmd/sottod/admin/json_parts.h"
-#include "cmd/sottod/ca_admin.h"
+#include "store/agent/certs/ca_admin.h"
 
 namespace sotto {
 

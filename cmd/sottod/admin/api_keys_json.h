@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cmd/sottod/admin/json_parts.h"
-#include "cmd/sottod/key_admin.h"
+#include "store/agent/keys/key_admin.h"
 
 namespace sotto {
 

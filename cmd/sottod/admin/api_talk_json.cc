@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "cmd/api/json_text.h"
-#include "cmd/sottod/reach_findings.h"
+#include "store/agent/diagnostics/reach_findings.h"
 
 namespace sotto {
 

@@ -14,7 +14,6 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/commands/local_files.h"
-#include "cmd/sotto/commands/setup/host_identity.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/rejoin.h"
@@ -25,6 +24,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/enrollment/host_identity.h"
 #include "store/certificates/issuer.h"
 #include "store/enroll/join_client.h"
 #include "store/enroll/token.h"
@@ -34,7 +34,6 @@
 namespace sotto::cli {
 namespace {
 
-constexpr std::chrono::seconds kAskWithin{20};
 constexpr std::chrono::seconds kMeetWithin{30};
 
 absl::Status NeedsPassword(const std::string& url) {
@@ -107,7 +106,7 @@ absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
   }
   SOTTO_ASSIGN_OR_RETURN(std::string node_key, KeyOnDisk(place));
   const absl::Cleanup wipe = [&node_key] { WipeText(&node_key); };
-  absl::StatusOr<Joined> repeated = AskToJoin(token, name, node_key, kAskWithin, options);
+  absl::StatusOr<Joined> repeated = AskToJoin(token, name, node_key, kIssuerTimeout, options);
   if (!repeated.ok()) return joined;
   SOTTO_RETURN_IF_ERROR(key->Replace(node_key));
   return repeated;
