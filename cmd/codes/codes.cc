@@ -7,17 +7,11 @@
 
 #include "cmd/codes/code_pages_internal.h"
 #include "gossip/base/edit_distance.h"
+#include "absl/strings/ascii.h"
 
 namespace sotto {
 namespace {
 
-std::string Lower(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return lower;
-}
 
 std::vector<CodeInfo> Collect() {
   std::vector<CodeInfo> all;
@@ -47,19 +41,19 @@ const CodeInfo* FindCode(std::string_view code) {
   for (const CodeInfo& info : AllCodes()) {
     if (info.code == code) return &info;
   }
-  const std::string lower = Lower(code);
+  const std::string lower = absl::AsciiStrToLower(std::string(code));
   for (const CodeInfo& info : AllCodes()) {
-    if (Lower(info.code) == lower) return &info;
+    if (absl::AsciiStrToLower(std::string(info.code)) == lower) return &info;
   }
   return nullptr;
 }
 
 std::string_view NearestCode(std::string_view code) {
-  const std::string lower = Lower(code);
+  const std::string lower = absl::AsciiStrToLower(std::string(code));
   std::string_view best;
   size_t best_distance = 1 + lower.size() / 4;  // nothing farther than this is meant
   for (const CodeInfo& info : AllCodes()) {
-    const size_t distance = EditDistance(lower, Lower(info.code));
+    const size_t distance = EditDistance(lower, absl::AsciiStrToLower(std::string(info.code)));
     if (distance < best_distance || (best.empty() && distance == best_distance)) {
       best = info.code;
       best_distance = distance;

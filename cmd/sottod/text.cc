@@ -1,39 +1,20 @@
 #include "cmd/sottod/text.h"
 
-#include <cstdio>
-#include <ctime>
-
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
 
 namespace sotto {
-namespace {
-
-std::string Utc(int64_t unix_s) {
-  const std::time_t seconds = static_cast<std::time_t>(unix_s);
-  std::tm parts{};
-  // Years that do not fit are a broken clock's or a foreign certificate's; show the end of time.
-  if (gmtime_r(&seconds, &parts) == nullptr) return "9999-12-31T23:59:59";
-  char buffer[64];
-  const size_t size = std::strftime(buffer, sizeof buffer, "%Y-%m-%dT%H:%M:%S", &parts);
-  return std::string(buffer, size);
-}
-
-}  // namespace
 
 std::string UtcMillis(int64_t unix_ms) {
-  int64_t seconds = unix_ms / 1000;
-  int64_t millis = unix_ms % 1000;
-  if (millis < 0) {
-    millis += 1000;
-    --seconds;
-  }
-  char fraction[16];
-  std::snprintf(fraction, sizeof fraction, ".%03dZ", static_cast<int>(millis));
-  return Utc(seconds) + fraction;
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms),
+                          absl::UTCTimeZone());
 }
 
-std::string UtcSeconds(int64_t unix_s) { return Utc(unix_s) + "Z"; }
+std::string UtcSeconds(int64_t unix_s) {
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(unix_s),
+                          absl::UTCTimeZone());
+}
 
 std::string Shorten(std::string_view text, size_t bytes_max) {
   if (text.size() <= bytes_max) return std::string(text);

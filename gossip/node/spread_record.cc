@@ -9,6 +9,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/said.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -27,7 +28,7 @@ std::vector<std::string> LiveMembers(const Node& node) {
     const int64_t admitted_ms = used == certificates.end() ? 0 : AdmittedMs(*used->second);
     const int64_t until_ms = trust->evictions().UntilMs(member.name);
     const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
-    if (member.state <= MemberState::kSuspect && !is_evicted) names.push_back(member.name);
+    if (IsLiving(member.state) && !is_evicted) names.push_back(member.name);
   }
   return names;
 }

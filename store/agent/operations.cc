@@ -16,6 +16,7 @@
 #include "store/agent/eviction/token_revocation.h"
 #include "store/files/file_rules.h"
 #include "store/schema.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -128,7 +129,7 @@ absl::StatusOr<ReachReport> AskReach(Node& node, std::chrono::milliseconds timeo
   std::vector<std::string> living;
   const std::shared_ptr<const NodeView> view = node.View();
   for (const MemberInfo& member : view->members) {
-    if (member.state <= MemberState::kSuspect) living.push_back(member.name);
+    if (IsLiving(member.state)) living.push_back(member.name);
   }
   QueryParams params;
   params.name = "_sotto/reach";

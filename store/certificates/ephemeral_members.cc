@@ -4,6 +4,7 @@
 
 #include "crypto/pki/authority.h"
 #include "store/certificates/issuer_list.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 
@@ -14,7 +15,7 @@ std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
     // Replacing a compromised CA removes the tokens, and their hosts may rejoin as permanent ones.
     const std::shared_ptr<const NodeView> view = node.View();
     for (const MemberInfo& member : view->members) {
-      if (member.state <= MemberState::kSuspect) delays[member.name] = 0;
+      if (IsLiving(member.state)) delays[member.name] = 0;
     }
     return delays;
   }

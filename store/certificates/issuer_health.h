@@ -11,6 +11,7 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/base/member.h"
 #include "store/certificates/issuer_list.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 
@@ -23,7 +24,7 @@ struct MemberFacts {
   int64_t in_state_s = 0;      // for how long it has been in `state`
   bool is_earlier_release = false;
 
-  bool is_live() const { return state <= MemberState::kSuspect; }
+  bool is_live() const { return IsLiving(state); }
 };
 
 // What a node stores about its contact with issuers, so that warnings survive a restart.

@@ -13,6 +13,7 @@
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/said.h"
 #include "store/certificates/renewal_rules.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -115,7 +116,7 @@ void IssuerRounds::GoRound(const std::stop_token& stop, Report* report) {
   const std::shared_ptr<const NodeView> view = node_->View();
   for (const MemberInfo& member : view->members) {
     const auto used = present.find(member.name);
-    if (member.state > MemberState::kSuspect || used == present.end()) continue;
+    if (!IsLiving(member.state) || used == present.end()) continue;
     if (requests.contains(member.name) || !succeeds(*used->second)) continue;
     absl::StrAppend(&unready, unready.empty() ? "" : ",", member.name);
   }

@@ -37,6 +37,7 @@
 #include "store/enroll/replacement.h"
 #include "store/enroll/token_desk.h"
 #include "store/files/file_rules.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -409,7 +410,7 @@ absl::StatusOr<NameReuse> JoinServer::Impl::CheckName(const Applicant& applicant
   }
   const bool is_same_host =
       applicant.grant.is_for_name && HasKey(applicant.in_use, applicant.previous_key);
-  if (is_known && member->state <= MemberState::kSuspect && !is_same_host) {
+  if (is_known && IsLiving(member->state) && !is_same_host) {
     return Refused("NAME_TAKEN", absl::StrCat("a member named ", name,
                                               " is alive. If its host is gone, try again when "
                                               "`sotto members` shows it as dead"));

@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "gossip/protocol/event.h"
+
 namespace sotto {
 namespace {
 
@@ -132,7 +134,7 @@ std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
   const std::shared_ptr<const NodeView> view = context_.host.View();
   const Roster::Census census = context_.roster.Get();
   for (const MemberInfo& member : view->members) {
-    if (member.state > MemberState::kSuspect || census.gone.contains(member.name)) continue;
+    if (!IsLiving(member.state) || census.gone.contains(member.name)) continue;
     living.push_back(member.name);
   }
   return WithAnswers(living, rows, Answers(), context_.options.node,

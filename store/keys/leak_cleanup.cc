@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -139,7 +140,7 @@ std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
   const std::shared_ptr<const NodeView> view = context_.host.View();
   for (const MemberInfo& member : view->members) {
     const bool is_earlier =
-        member.state <= MemberState::kSuspect && member.claims->software.empty();
+        IsLiving(member.state) && member.claims->software.empty();
     if (is_earlier && informed.contains(member.name)) names.push_back(member.name);
   }
   return names;

@@ -10,6 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/checked_file.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -129,7 +130,7 @@ void Roster::See(const MemberInfo& member) {
     host.keys = Keys::kTakes;
     host.asked_boot = host.boot;
   }
-  if (member.state <= MemberState::kSuspect) {
+  if (IsLiving(member.state)) {
     host.state = State::kLive;
     has_met_member_ = true;
     return;

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -227,7 +228,7 @@ bool FirstRows::HasMoved(const KeyMember& row) const {
 
 std::set<std::string> StillApart(std::set<std::string> apart, const std::vector<SeenMember>& seen) {
   for (const SeenMember& member : seen) {
-    const bool is_living = member.state <= MemberState::kSuspect;
+    const bool is_living = IsLiving(member.state);
     const bool has_no_row = member.row == RowSays::kNone;
     if (member.state == MemberState::kForgotten || (is_living && member.row == RowSays::kShared)) {
       apart.erase(member.name);
@@ -244,7 +245,7 @@ std::set<std::string> StillUnsure(const std::set<std::string>& unsure,
   std::set<std::string> out;
   for (const SeenMember& member : seen) {
     if (member.state == MemberState::kForgotten) continue;
-    const bool is_living = member.state <= MemberState::kSuspect;
+    const bool is_living = IsLiving(member.state);
     const bool is_unsure =
         member.row == RowSays::kUnsure || (member.row == RowSays::kStale && !is_living);
     if (is_unsure && (is_living || unsure.contains(member.name))) out.insert(member.name);

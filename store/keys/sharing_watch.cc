@@ -6,6 +6,7 @@
 
 #include "gossip/base/endpoint_text.h"
 #include "store/cluster_key.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -34,7 +35,6 @@ bool HasOthers(const KeyRows& rows, const NodeView& view,
   });
 }
 
-bool IsLiving(const SeenMember& member) { return member.state <= MemberState::kSuspect; }
 
 bool WritesNoRow(const SeenMember& member) {
   return member.row == RowSays::kNone || member.row == RowSays::kStale;
@@ -75,12 +75,12 @@ RowSays SharingWatch::Judge(const MemberInfo& member, const KeyRows& rows, int64
 // way to it, or have left it.
 bool SharingWatch::Counts(const SeenMember& member) const {
   return options_.one_machine || member.state == MemberState::kForgotten || !WritesNoRow(member) ||
-         (IsLiving(member) && readers_.contains(member.name));
+         (IsLiving(member.state) && readers_.contains(member.name));
 }
 
 // Whether only its own word tells what a change of the key means to it.
 bool SharingWatch::IsToAsk(const SeenMember& member) const {
-  if (!IsLiving(member) || programs_.contains(member.name)) return false;
+  if (!IsLiving(member.state) || programs_.contains(member.name)) return false;
   if (!options_.one_machine) return !Counts(member);
   return member.row != RowSays::kShared && !takers_.contains(member.name);
 }
@@ -110,7 +110,7 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
     if (member.is_self) continue;
     seen.push_back({member.name, member.state, Judge(member, rows, now_ms)});
     NoteBoot(member);
-    const bool is_new = IsLiving(seen.back()) && !member.claims->software.empty();
+    const bool is_new = IsLiving(seen.back().state) && !member.claims->software.empty();
     if (is_new && options_.one_machine && !answered_.contains(member.name)) {
       presumed_takers_.insert(member.name);
     }

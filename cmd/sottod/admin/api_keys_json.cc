@@ -4,6 +4,7 @@
 
 #include "cmd/sottod/text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -17,7 +18,7 @@ std::string TextOrEmpty(const std::optional<T>& value) {
 }
 
 bool IsLiving(const KeyHolderView& holder) {
-  return holder.state && *holder.state <= MemberState::kSuspect;
+  return holder.state && IsLiving(*holder.state);
 }
 
 api::Error ErrorOf(const absl::Status& status) {

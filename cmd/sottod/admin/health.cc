@@ -12,6 +12,7 @@
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -89,7 +90,7 @@ std::string AdvertisedOf(const NodeView& view) {
 
 bool IsAlone(const NodeView& view) {
   return std::none_of(view.members.begin(), view.members.end(), [](const MemberInfo& member) {
-    return !member.is_self && member.state <= MemberState::kSuspect;
+    return !member.is_self && IsLiving(member.state);
   });
 }
 
@@ -144,7 +145,7 @@ std::string WhyOf(const ContactInfo& contact) {
 bool IsAlive(const NodeView& view, const std::string& address) {
   return std::any_of(view.members.begin(), view.members.end(), [&](const MemberInfo& member) {
     const std::vector<Endpoint>& addresses = member.claims->addresses;
-    return !member.is_self && member.state <= MemberState::kSuspect &&
+    return !member.is_self && IsLiving(member.state) &&
            std::any_of(addresses.begin(), addresses.end(),
                        [&](const Endpoint& endpoint) { return ToString(endpoint) == address; });
   });

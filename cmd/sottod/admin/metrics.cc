@@ -131,7 +131,7 @@ void AddNode(const DaemonSnapshot& s, Families& out) {
 std::vector<const MemberInfo*> MembersWithSeries(std::vector<const MemberInfo*> shown) {
   if (shown.size() <= kMemberSeriesMax) return shown;
   const auto gone = std::stable_partition(shown.begin(), shown.end(), [](const MemberInfo* member) {
-    return member->state <= MemberState::kSuspect;
+    return IsLiving(member->state);
   });
   if (gone - shown.begin() > static_cast<ptrdiff_t>(kMemberSeriesMax)) return {};
   std::stable_sort(gone, shown.end(),

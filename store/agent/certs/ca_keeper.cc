@@ -14,6 +14,7 @@
 #include "store/agent/settings.h"
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -157,7 +158,7 @@ KnownHosts CaKeeper::Hosts() const {
   const std::map<std::string, CertificateRef> certificates = node_->MemberCertificates();
   const std::shared_ptr<const NodeView> view = node_->View();
   for (const MemberInfo& member : view->members) {
-    const bool is_live = member.state <= MemberState::kSuspect;
+    const bool is_live = IsLiving(member.state);
     if (member.state == MemberState::kForgotten) {
       hosts.erase(member.name);
       continue;

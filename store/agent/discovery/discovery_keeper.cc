@@ -12,6 +12,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/node/contacts.h"
 #include "store/schema.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -34,15 +35,12 @@ constexpr size_t kOfferedMax = 64;
 
 SqlTime In(milliseconds time) { return std::chrono::steady_clock::now() + time; }
 
-bool IsLiving(const MemberInfo& member) {
-  return member.state == MemberState::kAlive || member.state == MemberState::kSuspect;
-}
 
 // Others may be there that this node does not see.
 bool IsUrgent(const NodeView& view) {
   const bool has_company =
       std::any_of(view.members.begin(), view.members.end(),
-                  [](const MemberInfo& member) { return !member.is_self && IsLiving(member); });
+                  [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
   return !has_company || view.standing.isolated || view.standing.minority;
 }
 
@@ -55,7 +53,7 @@ bool WantsVisitors(const NodeView& view) {
 std::vector<Endpoint> AddressesOfLiving(const NodeView& view) {
   std::vector<Endpoint> out;
   for (const MemberInfo& member : view.members) {
-    if (!IsLiving(member) || !member.claims) continue;
+    if (!IsLiving(member.state) || !member.claims) continue;
     out.insert(out.end(), member.claims->addresses.begin(), member.claims->addresses.end());
   }
   return out;

@@ -12,6 +12,7 @@
 #include "store/certificates/ephemeral_members.h"
 #include "store/enroll/group_tokens.h"
 #include "store/enroll/name_reuse.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -36,7 +37,7 @@ std::vector<std::string> DueToForget(const NodeView& view,
   if (self == view.members.end() || HasStopped(*self) || delay_of(*self) > 0) return {};
   if (MayBeCutOff(view, delays_s)) return {};
   const bool is_first = std::none_of(view.members.begin(), self, [&](const MemberInfo& member) {
-    return member.state <= MemberState::kSuspect && delay_of(member) == 0;
+    return IsLiving(member.state) && delay_of(member) == 0;
   });
   std::vector<std::string> names;
   for (const MemberInfo& member : view.members) {

@@ -8,6 +8,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 PeerKeeper::PeerKeeper(std::unique_ptr<PeerBook> book, LogSink log, std::chrono::milliseconds pause)
@@ -89,7 +90,7 @@ void PeerKeeper::Apply(const NodeView& view, bool leaving) {
     const bool is_gone =
         member.state == MemberState::kLeft || member.state == MemberState::kForgotten;
     const bool is_living =
-        member.state == MemberState::kAlive || member.state == MemberState::kSuspect;
+        IsLiving(member.state);
     has_company = has_company || is_living;
     if (is_living || (member.state == MemberState::kDead && !book_->Contains(member.name))) {
       const int64_t ago_s = is_living ? 0 : (view.now - member.since).nanos() / 1'000'000'000;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -104,7 +105,7 @@ void EventDamper::Recover(Instant now, const std::vector<MemberInfo>& members) {
         members.begin(), members.end(), name,
         [](const MemberInfo& member, const std::string& wanted) { return member.name < wanted; });
     const bool known = it != members.end() && it->name == name;
-    if (!known || it->state > MemberState::kSuspect) {
+    if (!known || !IsLiving(it->state)) {
       flapper.waiting.reset();
     } else {
       flapper.waiting->answers_since = it->state == MemberState::kAlive ? now : Instant::Never();

@@ -16,6 +16,7 @@
 #include "store/agent/eviction/token_revocation.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -53,7 +54,7 @@ bool IsAnsweredByAMember(Node& node) {
   const std::shared_ptr<const NodeView> view = node.View();
   int pings = 0;
   for (const MemberInfo& member : view->members) {
-    if (member.is_self || member.state > MemberState::kSuspect) continue;
+    if (member.is_self || !IsLiving(member.state)) continue;
     if (++pings > kPingsMax) break;
     const absl::StatusOr<PingResult> result = node.Ping(member.name, kPingWithin);
     if (!result.ok() || result->udp || result->tcp) return true;

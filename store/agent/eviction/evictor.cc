@@ -15,6 +15,7 @@
 #include "gossip/node/spread_record.h"
 #include "store/certificates/issuer.h"
 #include "store/certificates/issuer_list.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -131,7 +132,7 @@ absl::StatusOr<EvictOutcome> Evict(Node& node, KeyKeeper& keys, const std::strin
              spread.unwritable.end(), std::back_inserter(outcome.unheard));
   const std::shared_ptr<const NodeView> view = node.View();
   for (const MemberInfo& member : view->members) {
-    const bool is_live = member.state <= MemberState::kSuspect && member.name != order.name;
+    const bool is_live = IsLiving(member.state) && member.name != order.name;
     if (is_live && member.claims->software.empty()) outcome.earlier_release.push_back(member.name);
   }
   KeyContext& context = keys.reconciler().context();

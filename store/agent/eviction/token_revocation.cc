@@ -13,6 +13,7 @@
 #include "gossip/base/coded_error.h"
 #include "store/agent/agent_queries.h"
 #include "store/certificates/issuer.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -68,7 +69,7 @@ TokenRevocation AskTokenRevocation(Node& node, const std::string& name,
   TokenRevocation result;
   const std::shared_ptr<const NodeView> view = node.View();
   for (const MemberInfo& member : view->members) {
-    if (member.state > MemberState::kSuspect || member.name == name) continue;
+    if (!IsLiving(member.state) || member.name == name) continue;
     const auto answer = answers.find(member.name);
     AddAnswer(member.name, answer == answers.end() ? kRevocationPending : answer->second, &result);
   }

@@ -14,6 +14,8 @@
 #include "gossip/base/status_macros.h"
 #include "store/agent/keys/key_holders.h"
 #include "store/cluster_key.h"
+#include "gossip/protocol/event.h"
+#include "absl/strings/ascii.h"
 
 namespace sotto {
 namespace {
@@ -25,12 +27,6 @@ constexpr std::chrono::milliseconds kAskAgain{900};
 // As long a refusal is told of in the status.
 constexpr int64_t kMismatchMs = 600'000;
 
-std::string Lower(std::string_view state) {
-  std::string out(state);
-  std::transform(out.begin(), out.end(), out.begin(),
-                 [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; });
-  return out;
-}
 
 std::string KekText(const std::string& value) {
   const std::optional<KekId> kek = WrappingKekOf(value);
@@ -127,7 +123,7 @@ void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
   const std::set<std::string> programs = keys_.context().sharing.Get().programs;
   const std::shared_ptr<const NodeView> view = node_->View();
   for (const MemberInfo& member : view->members) {
-    if (member.state > MemberState::kSuspect) continue;
+    if (!IsLiving(member.state)) continue;
     const auto answer = answers.find(member.name);
     bool is_exposed = member.is_self && marks.Of(view->sealing_key) != KeyMark::kNone;
     if (!member.is_self && answer != answers.end()) {
@@ -170,7 +166,7 @@ void KeyOperations::AddKeys(const KeyRows& rows, bool removed, KeyOverview* out)
     KeyRowView view;
     view.generation = row->generation;
     view.id = row->id;
-    view.state = Lower(ToString(row->state));
+    view.state = absl::AsciiStrToLower(std::string(ToString(row->state)));
     view.kek = KekText(row->value);
     const NodeKey* held = ring.Find(row->id);
     if (held != nullptr) view.algorithm = held->key->algorithm();
@@ -194,7 +190,7 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
     view.generation = held.key->generation();
     view.id = held.key->id();
     view.seals_here = held.key->id() == ring.sealing;
-    view.state = view.seals_here ? "active" : Lower(ToString(held.state));
+    view.state = view.seals_here ? "active" : absl::AsciiStrToLower(std::string(ToString(held.state)));
     view.kek = KekText(held.wrapped);
     view.algorithm = held.key->algorithm();
     view.held_here = true;
@@ -449,7 +445,7 @@ absl::Status KeyOperations::CheckNotSplit() const {
   const std::shared_ptr<const NodeView> view = node_->View();
   const bool has_company =
       std::any_of(view->members.begin(), view->members.end(), [](const MemberInfo& member) {
-        return !member.is_self && member.state <= MemberState::kSuspect;
+        return !member.is_self && IsLiving(member.state);
       });
   if (has_company) return absl::OkStatus();
   const std::vector<Refusal> refusals = node_->Refusals();
