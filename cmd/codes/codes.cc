@@ -5,13 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "cmd/codes/code_pages_internal.h"
 #include "gossip/base/edit_distance.h"
-#include "absl/strings/ascii.h"
 
 namespace sotto {
 namespace {
-
 
 std::vector<CodeInfo> Collect() {
   std::vector<CodeInfo> all;

@@ -12,8 +12,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/error_lines.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
@@ -125,8 +125,8 @@ absl::Status Story::Begin() {
           absl::StrCat("the daemon exited with code ", *exit, " (", lab_.name(node), ")");
       say_.Say(absl::StrCat(ended, ". Its log:"));
       say_.Plain(lab_.LogOf(node));
-      return WithLine(CodedError(absl::StatusCode::kInternal, "DEMO_STEP_MISSED", ended),
-                           "why", "the daemon's log is printed above");
+      return WithLine(CodedError(absl::StatusCode::kInternal, "DEMO_STEP_MISSED", ended), "why",
+                      "the daemon's log is printed above");
     }
     return Missed("all five nodes see five members");
   }

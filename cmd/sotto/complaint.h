@@ -12,7 +12,6 @@
 
 namespace sotto::cli {
 
-
 // Whether a safety rule says no, whatever kind of status the code comes with: exit 5.
 bool IsRefusal(std::string_view code);
 // Whether a little time may heal it: the daemon starts or restarts, a row was just written.

@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
-#include "gossip/protocol/said.h"
 #include "gossip/protocol/event.h"
+#include "gossip/protocol/said.h"
 
 namespace sotto {
 namespace {

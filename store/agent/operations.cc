@@ -12,11 +12,11 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
+#include "gossip/protocol/event.h"
 #include "store/agent/eviction/evictor.h"
 #include "store/agent/eviction/token_revocation.h"
 #include "store/files/file_rules.h"
 #include "store/schema.h"
-#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {

@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "crypto/pki/authority.h"
-#include "store/certificates/issuer_list.h"
 #include "gossip/protocol/event.h"
+#include "store/certificates/issuer_list.h"
 
 namespace sotto {
 

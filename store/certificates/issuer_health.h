@@ -10,8 +10,8 @@
 
 #include "crypto/pki/certificate.h"
 #include "gossip/base/member.h"
-#include "store/certificates/issuer_list.h"
 #include "gossip/protocol/event.h"
+#include "store/certificates/issuer_list.h"
 
 namespace sotto {
 

@@ -11,9 +11,9 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
+#include "gossip/protocol/event.h"
 #include "gossip/protocol/said.h"
 #include "store/certificates/renewal_rules.h"
-#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {

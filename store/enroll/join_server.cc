@@ -28,6 +28,7 @@
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
+#include "gossip/protocol/event.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer.h"
 #include "store/certificates/issuer_list.h"
@@ -37,7 +38,6 @@
 #include "store/enroll/replacement.h"
 #include "store/enroll/token_desk.h"
 #include "store/files/file_rules.h"
-#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {

@@ -139,8 +139,7 @@ std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
   if (informed.empty()) return names;
   const std::shared_ptr<const NodeView> view = context_.host.View();
   for (const MemberInfo& member : view->members) {
-    const bool is_earlier =
-        IsLiving(member.state) && member.claims->software.empty();
+    const bool is_earlier = IsLiving(member.state) && member.claims->software.empty();
     if (is_earlier && informed.contains(member.name)) names.push_back(member.name);
   }
   return names;

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
-#include "store/files/checked_file.h"
 #include "gossip/protocol/event.h"
+#include "store/files/checked_file.h"
 
 namespace sotto {
 namespace {

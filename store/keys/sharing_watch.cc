@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "gossip/base/endpoint_text.h"
-#include "store/cluster_key.h"
 #include "gossip/protocol/event.h"
+#include "store/cluster_key.h"
 
 namespace sotto {
 namespace {
@@ -34,7 +34,6 @@ bool HasOthers(const KeyRows& rows, const NodeView& view,
     return self != view.members.end() && row.name != self->name && counts(row.name);
   });
 }
-
 
 bool WritesNoRow(const SeenMember& member) {
   return member.row == RowSays::kNone || member.row == RowSays::kStale;

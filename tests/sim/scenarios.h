@@ -37,6 +37,12 @@ struct ScenarioResult {
 // `nodes` 0 is the scenario's own size.
 ScenarioResult RunScenario(const Scenario& scenario, uint64_t seed, uint32_t nodes = 0);
 
+// Starts all nodes, and expects them to agree on the member list.
+inline bool StartAgreed(World& world) {
+  world.StartAll();
+  return world.ExpectAgreement(Duration::Seconds(15), "start");
+}
+
 // The families, one source each.
 const std::vector<Scenario>& MembershipScenarios();
 const std::vector<Scenario>& PartitionScenarios();

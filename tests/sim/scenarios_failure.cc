@@ -8,11 +8,6 @@
 namespace sotto::sim {
 namespace {
 
-bool StartAgreed(World& world) {
-  world.StartAll();
-  return world.ExpectAgreement(Duration::Seconds(15), "start");
-}
-
 bool DeadEverywhere(const World& world, const std::string& name) {
   for (uint32_t i = 0; i < world.size(); ++i) {
     if (world.running(i) && world.StateAt(i, name) != MemberState::kDead) return false;

@@ -8,11 +8,6 @@
 namespace sotto::sim {
 namespace {
 
-bool StartAgreed(World& world) {
-  world.StartAll();
-  return world.ExpectAgreement(Duration::Seconds(15), "start");
-}
-
 // A certified member accuses everybody, again and again, of dying: nobody is evicted.
 void Accuser(World& world) {
   if (!StartAgreed(world)) return;

@@ -10,11 +10,6 @@ namespace {
 
 using Groups = std::vector<std::vector<uint32_t>>;
 
-bool StartAgreed(World& world) {
-  world.StartAll();
-  return world.ExpectAgreement(Duration::Seconds(15), "start");
-}
-
 // The addresses in groups of these sizes; what is left over joins the last.
 Groups GroupsOf(const World& world, const std::vector<uint32_t>& sizes) {
   Groups groups;

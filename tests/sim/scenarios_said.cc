@@ -12,11 +12,6 @@
 namespace sotto::sim {
 namespace {
 
-bool StartAgreed(World& world) {
-  world.StartAll();
-  return world.ExpectAgreement(Duration::Seconds(15), "start");
-}
-
 void SetLoss(World& world, int percent) {
   LinkQuality quality;
   quality.loss_percent = percent;

@@ -15,6 +15,16 @@ for source in $(SRCS); do
 done >$@
 """
 
+def joined_tests(name, tests):
+    """Writes <name>.cc, which holds the sources of these tests."""
+    native.genrule(
+        name = name + "_source",
+        testonly = True,
+        srcs = [test + ".cc" for test in tests],
+        outs = [name + ".cc"],
+        cmd = _JOIN,
+    )
+
 def test_group(
         name,
         deps,
@@ -38,13 +48,7 @@ def test_group(
       data: the files that the tests read or run.
       tags: the tags of each test.
     """
-    native.genrule(
-        name = name + "_source",
-        testonly = True,
-        srcs = [test + ".cc" for test in small + medium + large],
-        outs = [name + ".cc"],
-        cmd = _JOIN,
-    )
+    joined_tests(name, small + medium + large)
     native.cc_binary(
         name = name,
         testonly = True,

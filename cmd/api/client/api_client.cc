@@ -26,9 +26,9 @@
 
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/duration_text.h"
-#include "gossip/base/error_lines.h"
 #include "cmd/api/json_text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::api {

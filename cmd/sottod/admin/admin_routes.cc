@@ -36,7 +36,7 @@ struct Call {
 
 using Answer = absl::StatusOr<std::string>;
 
-Observer ObserverOf(const AdminBackend& backend) {
+Observer CurrentObserver(const AdminBackend& backend) {
   const DaemonSnapshot snapshot = backend.Look();
   return {snapshot.node, snapshot.unix_ms};
 }
@@ -95,13 +95,13 @@ Answer GetMember(const Call& call, const api::MemberRequest& request) {
 }
 
 Answer GetTags(const Call& call, const api::EmptyRequest&) {
-  return TagsJson(ObserverOf(call.backend), call.backend.Tags());
+  return TagsJson(CurrentObserver(call.backend), call.backend.Tags());
 }
 
 Answer PostTags(const Call& call, const api::TagsRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const std::vector<Tag> tags,
                          call.backend.ChangeTags(TagsFrom(request.set), request.unset));
-  return TagsJson(ObserverOf(call.backend), tags);
+  return TagsJson(CurrentObserver(call.backend), tags);
 }
 
 Answer PostJoin(const Call& call, const api::JoinRequest& request) {
@@ -112,18 +112,18 @@ Answer PostJoin(const Call& call, const api::JoinRequest& request) {
   }
   SOTTO_ASSIGN_OR_RETURN(const int answered,
                          call.backend.Join(request.contacts, TimeoutFrom(request.timeout_s)));
-  return Respond(api::kPostJoin, ObserverOf(call.backend), {static_cast<uint64_t>(answered)});
+  return Respond(api::kPostJoin, CurrentObserver(call.backend), {static_cast<uint64_t>(answered)});
 }
 
 Answer PostLeave(const Call& call, const api::TimeoutRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const bool heard, call.backend.Leave(TimeoutFrom(request.timeout_s)));
-  return Respond(api::kPostLeave, ObserverOf(call.backend), {heard});
+  return Respond(api::kPostLeave, CurrentObserver(call.backend), {heard});
 }
 
 Answer PostForget(const Call& call, const api::NameRequest& request) {
   AdviseAbout(call, request.name);
   SOTTO_RETURN_IF_ERROR(call.backend.Forget(request.name));
-  return Respond(api::kPostForget, ObserverOf(call.backend), {request.name});
+  return Respond(api::kPostForget, CurrentObserver(call.backend), {request.name});
 }
 
 Answer PostEvict(const Call& call, const api::EvictRequest& request) {
@@ -135,12 +135,12 @@ Answer PostEvict(const Call& call, const api::EvictRequest& request) {
                          .access_removed = request.access_removed,
                          .check = request.check};
   SOTTO_ASSIGN_OR_RETURN(const EvictOutcome outcome, call.backend.Evict(order));
-  return EvictJson(ObserverOf(call.backend), request.name, outcome);
+  return EvictJson(CurrentObserver(call.backend), request.name, outcome);
 }
 
 Answer PostReload(const Call& call, const api::EmptyRequest&) {
   SOTTO_ASSIGN_OR_RETURN(const ReloadSummary summary, call.backend.Reload());
-  return Respond(api::kPostReload, ObserverOf(call.backend),
+  return Respond(api::kPostReload, CurrentObserver(call.backend),
                  {summary.applied, summary.unchanged, summary.needs_restart});
 }
 
@@ -149,13 +149,13 @@ Answer GetEvents(const Call& call, const api::EventsRequest& request) {
       std::min<uint64_t>(request.limit.value_or(EventRing::kCapacity), EventRing::kCapacity);
   const EventRing::Page page =
       request.since ? call.events.Read(*request.since, limit) : call.events.ReadLast(limit);
-  return EventsJson(ObserverOf(call.backend), page);
+  return EventsJson(CurrentObserver(call.backend), page);
 }
 
 Answer PostEvent(const Call& call, const api::EventRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const std::string payload, PayloadFrom(request.content));
   SOTTO_RETURN_IF_ERROR(call.backend.SendEvent({request.name, payload, request.coalesce}));
-  return Respond(api::kPostEvent, ObserverOf(call.backend), {request.name, payload.size()});
+  return Respond(api::kPostEvent, CurrentObserver(call.backend), {request.name, payload.size()});
 }
 
 Answer GetPing(const Call& call, const api::PingRequest& request) {
@@ -164,7 +164,7 @@ Answer GetPing(const Call& call, const api::PingRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const PingResult outcome,
                          request.reverse ? call.backend.ReversePing(request.name, timeout)
                                          : call.backend.Ping(request.name, timeout));
-  return PingJson(ObserverOf(call.backend), request.name, outcome);
+  return PingJson(CurrentObserver(call.backend), request.name, outcome);
 }
 
 Answer GetRtt(const Call& call, const api::RttRequest& request) {
@@ -172,7 +172,7 @@ Answer GetRtt(const Call& call, const api::RttRequest& request) {
     return api::BadRequest(
         "the parameter \"a\" is missing: name the member to measure the round-trip time from");
   AdviseAbout(call, request.a);
-  const Observer observer = ObserverOf(call.backend);
+  const Observer observer = CurrentObserver(call.backend);
   const std::string& b = request.b.empty() ? observer.node : request.b;
   SOTTO_ASSIGN_OR_RETURN(const Duration rtt, call.backend.Rtt(request.a, b));
   return Respond(api::kGetRtt, observer, {request.a, b, Seconds(rtt)});
@@ -187,26 +187,26 @@ Answer GetReach(const Call& call, const api::TimeoutRequest& request) {
 Answer GetKeys(const Call& call, const api::KeysRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys,
                          call.backend.keys().Keys(request.ask, request.removed));
-  return KeysJson(ObserverOf(call.backend), keys);
+  return KeysJson(CurrentObserver(call.backend), keys);
 }
 
 Answer GetKeyStatus(const Call& call, const api::KeysRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys,
                          call.backend.keys().Keys(request.ask, request.removed));
-  return KeyStatusJson(ObserverOf(call.backend), keys);
+  return KeyStatusJson(CurrentObserver(call.backend), keys);
 }
 
 Answer GetKeyHistory(const Call& call, const api::KeyHistoryRequest& request) {
   const uint64_t limit = std::min<uint64_t>(request.limit.value_or(100), 10'000);
   SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyEvent> rows, call.backend.keys().KeyHistory(limit));
-  return KeyHistoryJson(ObserverOf(call.backend), rows);
+  return KeyHistoryJson(CurrentObserver(call.backend), rows);
 }
 
 Answer PostKeyPrepare(const Call& call, const api::PrepareKeyRequest& request) {
   const PrepareOrder order{
       .actor = ActorOf(call), .skip = request.skip, .automatic = request.automatic};
   SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().PrepareKey(order));
-  return KeyPrepareJson(ObserverOf(call.backend), outcome);
+  return KeyPrepareJson(CurrentObserver(call.backend), outcome);
 }
 
 Answer PostKeyReplace(const Call& call, const api::ReplaceKeyRequest& request) {
@@ -215,7 +215,7 @@ Answer PostKeyReplace(const Call& call, const api::ReplaceKeyRequest& request) {
                            .leaked = request.leaked,
                            .lock_out = request.lock_out};
   SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().ReplaceKey(order));
-  return KeyPrepareJson(ObserverOf(call.backend), outcome);
+  return KeyPrepareJson(CurrentObserver(call.backend), outcome);
 }
 
 Answer PostKeyActivate(const Call& call, const api::ActivateKeyRequest& request) {
@@ -224,20 +224,20 @@ Answer PostKeyActivate(const Call& call, const api::ActivateKeyRequest& request)
                             .retire_after_s = request.retire_after_s,
                             .actor = ActorOf(call)};
   SOTTO_RETURN_IF_ERROR(call.backend.keys().ActivateKey(order));
-  return Respond(api::kPostKeyActivate, ObserverOf(call.backend), {request.generation});
+  return Respond(api::kPostKeyActivate, CurrentObserver(call.backend), {request.generation});
 }
 
 Answer PostKeyRemove(const Call& call, const api::RemoveKeyRequest& request) {
   const RemoveOrder order{
       .generation = request.generation, .lock_out = request.lock_out, .actor = ActorOf(call)};
   SOTTO_RETURN_IF_ERROR(call.backend.keys().RemoveKey(order));
-  return Respond(api::kPostKeyRemove, ObserverOf(call.backend), {request.generation});
+  return Respond(api::kPostKeyRemove, CurrentObserver(call.backend), {request.generation});
 }
 
 Answer PostKeyVerify(const Call& call, const api::VerifyKeysRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyCheck> checks,
                          call.backend.keys().VerifyKeys(request.repair, ActorOf(call)));
-  return KeyVerifyJson(ObserverOf(call.backend), checks);
+  return KeyVerifyJson(CurrentObserver(call.backend), checks);
 }
 
 Answer GetCerts(const Call& call, const api::EmptyRequest&) {
@@ -245,24 +245,24 @@ Answer GetCerts(const Call& call, const api::EmptyRequest&) {
 }
 
 Answer GetMemberCerts(const Call& call, const api::EmptyRequest&) {
-  return MemberCertsJson(ObserverOf(call.backend), call.backend.MemberCertificates());
+  return MemberCertsJson(CurrentObserver(call.backend), call.backend.MemberCertificates());
 }
 
 Answer PostIssuer(const Call& call, const api::NameRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const IssuerOutcome outcome, call.backend.AddIssuer(request.name));
-  return Respond(api::kPostIssuer, ObserverOf(call.backend), {request.name, outcome.waiting_for},
-                 outcome.is_done);
+  return Respond(api::kPostIssuer, CurrentObserver(call.backend),
+                 {request.name, outcome.waiting_for}, outcome.is_done);
 }
 
 Answer GetCa(const Call& call, const api::EmptyRequest&) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
-  return CaJson(ObserverOf(call.backend), ca->Status());
+  return CaJson(CurrentObserver(call.backend), ca->Status());
 }
 
 Answer PostCaPrepare(const Call& call, const api::PrepareCaRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
   SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Prepare(request.compromised));
-  return Respond(api::kPostCaPrepare, ObserverOf(call.backend),
+  return Respond(api::kPostCaPrepare, CurrentObserver(call.backend),
                  {recovery.fingerprint, recovery.text});
 }
 
@@ -272,38 +272,38 @@ Answer PostCaRotate(const Call& call, const api::RotateCaRequest& request) {
     if (!IsValidMemberName(name)) return api::BadRequest("\"lock_out\" must contain member names");
   }
   SOTTO_RETURN_IF_ERROR(ca->Rotate({request.fingerprint, request.lock_out}));
-  return CaJson(ObserverOf(call.backend), ca->Status());
+  return CaJson(CurrentObserver(call.backend), ca->Status());
 }
 
 Answer PostCaRecovery(const Call& call, const api::EmptyRequest&) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
   SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Recovery());
-  return Respond(api::kPostCaRecovery, ObserverOf(call.backend),
+  return Respond(api::kPostCaRecovery, CurrentObserver(call.backend),
                  {recovery.fingerprint, recovery.text});
 }
 
 Answer PostInvite(const Call& call, const api::InviteRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const InviteParams params, InviteParamsOf(request));
   SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.Invite(params));
-  return InviteJson(ObserverOf(call.backend), params, token);
+  return InviteJson(CurrentObserver(call.backend), params, token);
 }
 
 Answer GetTokens(const Call& call, const api::EmptyRequest&) {
   SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, call.backend.ListTokens());
-  return TokensJson(ObserverOf(call.backend), tokens);
+  return TokensJson(CurrentObserver(call.backend), tokens);
 }
 
 Answer PostTokenRevoke(const Call& call, const api::RevokeTokenRequest& request) {
   SOTTO_RETURN_IF_ERROR(CheckTokenId(request.id));
   SOTTO_ASSIGN_OR_RETURN(const UnconfirmedIssuers unconfirmed,
                          call.backend.RevokeToken(request.id));
-  return Respond(api::kPostTokenRevoke, ObserverOf(call.backend), {request.id, unconfirmed},
+  return Respond(api::kPostTokenRevoke, CurrentObserver(call.backend), {request.id, unconfirmed},
                  unconfirmed.empty());
 }
 
 Answer PostInviteEnd(const Call& call, const api::EmptyRequest&) {
   SOTTO_ASSIGN_OR_RETURN(const size_t ended, call.backend.EndInvitations());
-  return Respond(api::kPostInviteEnd, ObserverOf(call.backend), {ended});
+  return Respond(api::kPostInviteEnd, CurrentObserver(call.backend), {ended});
 }
 
 struct Binding {
@@ -452,8 +452,8 @@ std::string QueryReplyEvent(const QueryReply& reply) {
 
 std::string QueryEndEvent(const AdminBackend& backend, const QueryParams& params,
                           const QuerySummary& outcome) {
-  return absl::StrCat("event: summary\ndata: ", QueryEndJson(ObserverOf(backend), params, outcome),
-                      "\n\n");
+  return absl::StrCat(
+      "event: summary\ndata: ", QueryEndJson(CurrentObserver(backend), params, outcome), "\n\n");
 }
 
 ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const EventRing& events,

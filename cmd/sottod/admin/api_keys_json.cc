@@ -17,9 +17,7 @@ std::string TextOrEmpty(const std::optional<T>& value) {
   return value ? std::string(ToString(*value)) : "";
 }
 
-bool IsLiving(const KeyHolderView& holder) {
-  return holder.state && IsLiving(*holder.state);
-}
+bool IsLiving(const KeyHolderView& holder) { return holder.state && IsLiving(*holder.state); }
 
 api::Error ErrorOf(const absl::Status& status) {
   if (status.ok()) return {};
@@ -27,7 +25,7 @@ api::Error ErrorOf(const absl::Status& status) {
   return {code.empty() ? "INTERNAL" : code, std::string(status.message())};
 }
 
-api::Key ToApi(const KeyRowView& key, const KeyOverview& keys) {
+api::Key KeysToApi(const KeyRowView& key, const KeyOverview& keys) {
   api::Key out{.id = ToString(key.id),
                .state = key.state,
                .algorithm = TextOrEmpty(key.algorithm),
@@ -59,7 +57,7 @@ api::Key ToApi(const KeyRowView& key, const KeyOverview& keys) {
   return out;
 }
 
-api::KeyHolder ToApi(const KeyHolderView& member) {
+api::KeyHolder KeysToApi(const KeyHolderView& member) {
   api::KeyHolder out{.name = member.name,
                      .state = TextOrEmpty(member.state),
                      .living = IsLiving(member),
@@ -90,7 +88,7 @@ api::KeySecurity SecurityOf(const KeyOverview& keys) {
 
 std::string KeysJson(const Observer& observer, const KeyOverview& keys) {
   std::vector<api::Key> rows;
-  for (const KeyRowView& key : keys.keys) rows.push_back(ToApi(key, keys));
+  for (const KeyRowView& key : keys.keys) rows.push_back(KeysToApi(key, keys));
   return Respond(api::kGetKeys, observer, rows, keys.store.ok());
 }
 
@@ -119,7 +117,7 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
   }
   out.key_agreed = !out.active.id.empty();
   for (const KeyHolderView& member : keys.members) {
-    out.members.push_back(ToApi(member));
+    out.members.push_back(KeysToApi(member));
     if (IsLiving(member) && member.sealing != out.active.generation) out.key_agreed = false;
   }
   return Respond(api::kGetKeyStatus, observer, out, keys.store.ok());

@@ -130,9 +130,8 @@ void AddNode(const DaemonSnapshot& s, Families& out) {
 // Those that have series of their own.
 std::vector<const MemberInfo*> MembersWithSeries(std::vector<const MemberInfo*> shown) {
   if (shown.size() <= kMemberSeriesMax) return shown;
-  const auto gone = std::stable_partition(shown.begin(), shown.end(), [](const MemberInfo* member) {
-    return IsLiving(member->state);
-  });
+  const auto gone = std::stable_partition(
+      shown.begin(), shown.end(), [](const MemberInfo* member) { return IsLiving(member->state); });
   if (gone - shown.begin() > static_cast<ptrdiff_t>(kMemberSeriesMax)) return {};
   std::stable_sort(gone, shown.end(),
                    [](const MemberInfo* a, const MemberInfo* b) { return a->since > b->since; });

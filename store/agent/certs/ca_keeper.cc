@@ -11,10 +11,10 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/protocol/event.h"
 #include "store/agent/settings.h"
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
-#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {

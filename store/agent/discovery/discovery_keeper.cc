@@ -11,8 +11,8 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/contacts.h"
-#include "store/schema.h"
 #include "gossip/protocol/event.h"
+#include "store/schema.h"
 
 namespace sotto {
 namespace {
@@ -35,12 +35,11 @@ constexpr size_t kOfferedMax = 64;
 
 SqlTime In(milliseconds time) { return std::chrono::steady_clock::now() + time; }
 
-
 // Others may be there that this node does not see.
 bool IsUrgent(const NodeView& view) {
-  const bool has_company =
-      std::any_of(view.members.begin(), view.members.end(),
-                  [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
+  const bool has_company = std::any_of(
+      view.members.begin(), view.members.end(),
+      [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
   return !has_company || view.standing.isolated || view.standing.minority;
 }
 

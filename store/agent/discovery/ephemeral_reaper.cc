@@ -9,10 +9,10 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
+#include "gossip/protocol/event.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/enroll/group_tokens.h"
 #include "store/enroll/name_reuse.h"
-#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {

@@ -89,8 +89,7 @@ void PeerKeeper::Apply(const NodeView& view, bool leaving) {
     if (member.is_self) continue;
     const bool is_gone =
         member.state == MemberState::kLeft || member.state == MemberState::kForgotten;
-    const bool is_living =
-        IsLiving(member.state);
+    const bool is_living = IsLiving(member.state);
     has_company = has_company || is_living;
     if (is_living || (member.state == MemberState::kDead && !book_->Contains(member.name))) {
       const int64_t ago_s = is_living ? 0 : (view.now - member.since).nanos() / 1'000'000'000;

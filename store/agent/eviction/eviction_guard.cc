@@ -13,10 +13,10 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/protocol/event.h"
 #include "store/agent/eviction/token_revocation.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer.h"
-#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {

@@ -13,9 +13,9 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
+#include "gossip/protocol/event.h"
 #include "store/certificates/issuer.h"
 #include "store/certificates/issuer_list.h"
-#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {

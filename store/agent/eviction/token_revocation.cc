@@ -11,9 +11,9 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/protocol/event.h"
 #include "store/agent/agent_queries.h"
 #include "store/certificates/issuer.h"
-#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {

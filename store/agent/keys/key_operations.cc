@@ -7,15 +7,15 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/protocol/event.h"
 #include "store/agent/keys/key_holders.h"
 #include "store/cluster_key.h"
-#include "gossip/protocol/event.h"
-#include "absl/strings/ascii.h"
 
 namespace sotto {
 namespace {
@@ -26,7 +26,6 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds kAskAgain{900};
 // As long a refusal is told of in the status.
 constexpr int64_t kMismatchMs = 600'000;
-
 
 std::string KekText(const std::string& value) {
   const std::optional<KekId> kek = WrappingKekOf(value);
@@ -190,7 +189,8 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
     view.generation = held.key->generation();
     view.id = held.key->id();
     view.seals_here = held.key->id() == ring.sealing;
-    view.state = view.seals_here ? "active" : absl::AsciiStrToLower(std::string(ToString(held.state)));
+    view.state =
+        view.seals_here ? "active" : absl::AsciiStrToLower(std::string(ToString(held.state)));
     view.kek = KekText(held.wrapped);
     view.algorithm = held.key->algorithm();
     view.held_here = true;
@@ -443,10 +443,9 @@ std::vector<KeyTable::HeldKey> KeyOperations::Held() const {
 // held here.
 absl::Status KeyOperations::CheckNotSplit() const {
   const std::shared_ptr<const NodeView> view = node_->View();
-  const bool has_company =
-      std::any_of(view->members.begin(), view->members.end(), [](const MemberInfo& member) {
-        return !member.is_self && IsLiving(member.state);
-      });
+  const bool has_company = std::any_of(
+      view->members.begin(), view->members.end(),
+      [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
   if (has_company) return absl::OkStatus();
   const std::vector<Refusal> refusals = node_->Refusals();
   const auto last = std::find_if(refusals.rbegin(), refusals.rend(), [](const Refusal& refusal) {
