@@ -84,7 +84,7 @@ void Protocol::HandleWallClock(Instant now, int64_t unix_s) {
 
 void Protocol::HandleUntrusted(Instant now, std::span<const Hash256> certificates) {
   router_->At(now).peers.OnUntrusted(certificates);
-  for (Extension* extension : router_->extensions) extension->OnUntrusted(certificates);
+  for (const auto& extension : router_->extensions) extension->OnUntrusted(certificates);
 }
 
 void Protocol::HandleRebooted(Instant now, const BootId& boot_id) {

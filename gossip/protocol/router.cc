@@ -23,6 +23,14 @@ const ProtocolOptions& Validated(const ProtocolOptions& options) {
 
 }  // namespace
 
+template <typename T, typename... Args>
+T& ProtocolRouter::AddExtension(Args&... args) {
+  const auto index = static_cast<uint32_t>(extensions.size());
+  extensions.push_back(std::make_unique<T>(
+      ExtensionHost(index, ctx, members, gossip, detector.prober(), sync), args...));
+  return static_cast<T&>(*extensions.back());
+}
+
 ProtocolRouter::ProtocolRouter(const ProtocolOptions& options, SelfIdentity identity,
                                uint32_t contacts, uint64_t seed, Instant now)
     : self(std::move(identity)),
@@ -36,16 +44,12 @@ ProtocolRouter::ProtocolRouter(const ProtocolOptions& options, SelfIdentity iden
             detector.suspicions().history()),
       peers(ctx, members, gossip, health, detector, sync),
       user_messages(ctx, members),
-      events(HostFor(0), user_messages),
-      queries(HostFor(1), user_messages) {}
-
-ExtensionHost ProtocolRouter::HostFor(uint32_t index) {
-  return {index, ctx, members, gossip, detector.prober(), sync};
-}
+      events(AddExtension<UserEvents>(user_messages)),
+      queries(AddExtension<Queries>(user_messages)) {}
 
 template <typename Offer>
 void ProtocolRouter::OfferToExtensions(Offer offer) {
-  for (Extension* extension : extensions) {
+  for (const auto& extension : extensions) {
     if (offer(*extension)) return;
   }
   ++ctx.counters.ignored;
@@ -74,7 +78,7 @@ void ProtocolRouter::OnPause(Duration late, Duration unseen) {
   detector.OnPause(unseen);
   health.OnPause();
   if (late > ctx.options.sync_settle_max) {
-    for (Extension* extension : extensions) extension->OnResumed();
+    for (const auto& extension : extensions) extension->OnResumed();
   }
   // Overdue timers fire now, or the next input would detect the same pause.
   FireDueTimers();
@@ -169,7 +173,7 @@ void ProtocolRouter::OnTraffic() {
   if (!was_silent) return;
   health.EndSilence();
   detector.suspicions().ExtendAll();
-  for (Extension* extension : extensions) extension->OnResumed();
+  for (const auto& extension : extensions) extension->OnResumed();
 }
 
 void ProtocolRouter::OnPacket(const Source& from, const Packet& packet) {
@@ -225,7 +229,7 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
 
 Ack ProtocolRouter::MakeAck(uint64_t nonce) const {
   Ack ack{nonce, members.hash().low};
-  for (const Extension* extension : extensions) extension->AddDigest(ack);
+  for (const auto& extension : extensions) extension->AddDigest(ack);
   return ack;
 }
 
@@ -245,7 +249,7 @@ void ProtocolRouter::OnAck(MemberEntry& from, const Ack& ack) {
     return;
   }
   if (sync.OnView(from, ack.set_hash)) prober.HurryRandomProbe();
-  for (Extension* extension : extensions) extension->OnAck(from, ack);
+  for (const auto& extension : extensions) extension->OnAck(from, ack);
 }
 
 // ---- streams ------------------------------------------------------------------------------------
@@ -296,7 +300,7 @@ void ProtocolRouter::OnSyncFinished(SyncId id, SyncOutcome outcome, const Source
   sync.OnSyncFinished(finished, outcome, peer, reached);
   if (finished.contact) local.TryAnnounce();
   if (finished.reason == SyncReason::kTwin) local.OnConflictCheckFinished(reached ? peer : nullptr);
-  for (Extension* extension : extensions) extension->OnSyncFinished(finished.reason, outcome);
+  for (const auto& extension : extensions) extension->OnSyncFinished(finished.reason, outcome);
 }
 
 void ProtocolRouter::NotifyIfAccused(const Source& peer) {

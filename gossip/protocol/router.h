@@ -6,8 +6,8 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_ROUTER_H_
 #define SOTTO_GOSSIP_PROTOCOL_ROUTER_H_
 
-#include <array>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "gossip/protocol/context.h"
@@ -55,13 +55,14 @@ struct ProtocolRouter {
   LocalMember local;
   PeerLifecycle peers;
   UserMessageGate user_messages;
-  UserEvents events;
-  Queries queries;
-  // In the order of the indexes given to HostFor.
-  const std::array<Extension*, 2> extensions{&events, &queries};
+  std::vector<std::unique_ptr<Extension>> extensions;
+  UserEvents& events;
+  Queries& queries;
 
  private:
-  ExtensionHost HostFor(uint32_t index);
+  // Creates an extension with its host, and routes to it from now on.
+  template <typename T, typename... Args>
+  T& AddExtension(Args&... args);
   void Fire(TimerId timer);
   // `source` may be null. With `quiet`, the statement is not gossiped. True if a row changed.
   bool Apply(const StatementRef& statement, const MemberEntry* source, bool quiet);

@@ -13,17 +13,20 @@ namespace {
 constexpr size_t kSocketQueue = 208;
 constexpr uint16_t kPort = 7950;
 
-std::string Describe(const Message& message) {
-  if (auto* ping = std::get_if<Ping>(&message)) return "ping " + std::to_string(ping->nonce % 9973);
-  if (auto* ack = std::get_if<Ack>(&message)) return "ack " + std::to_string(ack->nonce % 9973);
-  if (auto* ask = std::get_if<IndirectPing>(&message)) return "ask " + ask->target;
-  if (auto* nack = std::get_if<Nack>(&message)) return "nack " + std::to_string(nack->nonce % 9973);
-  if (auto* receipt = std::get_if<AnswerReceipt>(&message)) {
-    return "receipt " + std::to_string(receipt->answer % 9973);
+// A new message kind does not compile until it has a line here.
+struct MessageText {
+  std::string operator()(const Ping& m) const { return "ping " + std::to_string(m.nonce % 9973); }
+  std::string operator()(const Ack& m) const { return "ack " + std::to_string(m.nonce % 9973); }
+  std::string operator()(const IndirectPing& m) const { return "ask " + m.target; }
+  std::string operator()(const Nack& m) const { return "nack " + std::to_string(m.nonce % 9973); }
+  std::string operator()(const WantOwner& m) const { return "want " + m.name; }
+  std::string operator()(const AnswerReceipt& m) const {
+    return "receipt " + std::to_string(m.answer % 9973);
   }
-  if (auto* datagram = std::get_if<AppDatagram>(&message)) return "say " + datagram->payload;
-  return "want " + std::get<WantOwner>(message).name;
-}
+  std::string operator()(const AppDatagram& m) const { return "say " + m.payload; }
+};
+
+std::string Describe(const Message& message) { return std::visit(MessageText(), message); }
 
 }  // namespace
 
