@@ -56,6 +56,8 @@ bool Agent::MayActOn(const Event& event) {
 }
 
 std::vector<HealthNote> Agent::Problems() const {
+  const std::lock_guard lock(parts_->stop_mutex);
+  if (parts_->is_stopping) return {};
   const KeyReport report = parts_->keys->keeper()->Report();
   std::vector<HealthNote> notes = ServiceNotes(*parts_, report.status.ok());
   if (!report.status.ok()) {

@@ -80,6 +80,7 @@ class Agent {
   // False if a failover must ignore the event: to an evicted node, healthy members look dead.
   bool MayActOn(const Event& event);
   // What is wrong with the database, keys, certificates, discovery or this node's membership.
+  // Empty if a callback calls it while the agent is being destroyed.
   std::vector<HealthNote> Problems() const;
 
   // Announces a graceful leave, as Node::Leave. The next start joins the cluster again.

@@ -195,6 +195,10 @@ AgentParts::~AgentParts() {
   if (timer_loop) timer_loop->Stop();
   if (events == nullptr) return;  // the start failed before the node ran
   events->Unsubscribe();
+  {
+    const std::lock_guard lock(stop_mutex);
+    is_stopping = true;
+  }
   reaper.reset();
   queries->Clear();
   ca->Stop();

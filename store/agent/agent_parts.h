@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 
 #include "absl/status/status.h"
 #include "gossip/node.h"
@@ -55,6 +56,10 @@ struct AgentParts {
   uint32_t boot_number = 0;
   bool is_first_node = false;  // it has the CA key and knew no peer when it started
   std::atomic<bool> has_left{false};
+  // The node's callbacks can run until the node is destroyed. To use a part that is declared after
+  // the node, they must hold the mutex and check the flag.
+  std::mutex stop_mutex;
+  bool is_stopping = false;
 
   // The node uses these.
   std::shared_ptr<NodeState> state;

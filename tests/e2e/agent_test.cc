@@ -7,12 +7,14 @@
 
 #include <atomic>
 #include <boost/json/object.hpp>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "gossip/base/descriptor.h"
@@ -177,6 +179,25 @@ TEST_F(EmbeddedAgent, KeepsItsIdentityIfANewTokenFailsAndMissesNoEarlyEvent) {
   EXPECT_EQ(Certificate(), certificate);
   EXPECT_TRUE(BecomesMember()) << Views();
   EXPECT_TRUE(Eventually([&] { return deploys_ == 1; }));
+}
+
+TEST_F(EmbeddedAgent, ACallbackCanAskForProblemsDuringDestruction) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  Agent& agent = *agent_;
+  Node& node = agent.node();
+  std::atomic<bool> is_called{false}, has_asked{false};
+  const auto subscription = node.Watch([&](const WatchItem&) {
+    if (is_called.exchange(true)) return;
+    // The node stops after the parts that use it have been destroyed.
+    while (!absl::IsCancelled(node.Send("nobody", "x", std::chrono::milliseconds(0)))) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    EXPECT_THAT(agent.Problems(), testing::IsEmpty());
+    has_asked = true;
+  });
+  EXPECT_TRUE(Eventually([&] { return is_called.load(); }));
+  agent_.reset();
+  EXPECT_TRUE(has_asked);
 }
 
 TEST_F(EmbeddedAgent, StoresTheKeyEncryptionKeyOfTheCluster) {
