@@ -200,6 +200,20 @@ TEST_F(EmbeddedAgent, ACallbackCanAskForProblemsDuringDestruction) {
   EXPECT_TRUE(has_asked);
 }
 
+TEST_F(EmbeddedAgent, DamagedStateDoesNotMakeItAcceptAnUnknownCa) {
+  AgentOptions options = Options(Invite());
+  for (const char* file : {"/enrollment", "/node.state"}) {
+    std::filesystem::remove_all(Dir());
+    std::filesystem::create_directory(Dir());
+    std::filesystem::permissions(Dir(), std::filesystem::perms::owner_all);
+    std::ofstream(Dir() + file) << "damaged\n";
+    std::filesystem::permissions(Dir() + file, std::filesystem::perms::owner_read);
+    EXPECT_THAT(Agent::Start(options), HasCode("JOIN_OTHER_CA")) << file;
+  }
+  options.accept_new_ca = true;
+  SOTTO_EXPECT_OK(Agent::Start(options).status());
+}
+
 TEST_F(EmbeddedAgent, StoresTheKeyEncryptionKeyOfTheCluster) {
   const std::string kek = folder_.File("kek");
   ASSERT_EQ(Sotto({"kek", "generate", "--to", kek}), 0) << output_;

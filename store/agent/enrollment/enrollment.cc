@@ -143,9 +143,17 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer, bool has
   return CheckInstallable(config, offer);
 }
 
-// `former` is the complete enrollment that a rejoin replaces, if any.
+// Whether a node has run in the state directory. It may have been sottod. A damaged file counts,
+// so that damage does not switch off the check of the CA.
+bool HasJoined(const AgentConfig& config, const absl::Status& enrollment_file) {
+  if (ErrorCode(enrollment_file) != "FILE_MISSING") return true;
+  const auto memory = NodeState::Read(config.node.state_dir, config.node.cluster, config.node.name);
+  return memory.ok() ? memory->boot_number > 0 : ErrorCode(memory.status()) == "STATE_CORRUPT";
+}
+
+// `former` is the result of ReadEnrollment.
 absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken& token,
-                                  const std::optional<Enrollment>& former) {
+                                  const absl::StatusOr<Enrollment>& former) {
   const AgentConfig before = WithEnrollment(options, former.value_or(Enrollment()));
   const std::string& name = before.node.name;
   if (name.empty()) return BadOption("node.name", "must be set to join with a token");
@@ -163,10 +171,8 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
       AskWithKey(token, name, &key, {.check_only = true, .previous_key_pem = previous_key}));
   WipeGift(&joined);
   AgentConfig config = WithEnrollment(options, EnrollmentOf(joined, name, token));
-  if (former) config.node.cluster = before.node.cluster;
-  // The directory may also be that of a sottod, or have lost its enrollment file.
-  const auto memory = NodeState::Read(config.node.state_dir, config.node.cluster, name);
-  const bool has_joined = former.has_value() || (memory.ok() && memory->boot_number > 0);
+  if (former.ok()) config.node.cluster = before.node.cluster;
+  const bool has_joined = HasJoined(config, former.status());
   SOTTO_RETURN_IF_ERROR(CheckOffer(config, joined, has_joined, options.accept_new_ca));
 
   SOTTO_ASSIGN_OR_RETURN(joined, AskWithKey(token, name, &key, {.previous_key_pem = previous_key}));
@@ -221,8 +227,7 @@ absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
   const bool is_complete = stored.ok() && !FileExists(state_dir + "/rejoin-unfinished");
   if (is_complete && (!token || TokenIdOf(*token) == stored->token_id)) return stored;
   if (!token) return NotEnrolled(state_dir, stored.status());
-  absl::StatusOr<Enrollment> enrolled =
-      Enroll(options, *token, stored.ok() ? std::optional(*stored) : std::nullopt);
+  absl::StatusOr<Enrollment> enrolled = Enroll(options, *token, stored);
   if (enrolled.ok() || !is_complete ||
       !MayResume(WithEnrollment(options, *stored), enrolled.status())) {
     return enrolled;
