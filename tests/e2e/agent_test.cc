@@ -162,6 +162,12 @@ TEST_F(EmbeddedAgent, RepeatsAnInterruptedEnrollmentWithTheSameToken) {
   SOTTO_ASSERT_OK(Restart(token));
   EXPECT_TRUE(BecomesMember()) << Views();
 
+  // The last step of an enrollment deletes this file.
+  const std::string pending_key = Dir() + "/pki/node.key.join";
+  ASSERT_TRUE(std::filesystem::copy_file(Dir() + "/pki/node.key", pending_key));
+  SOTTO_ASSERT_OK(Restart(token));
+  EXPECT_FALSE(std::filesystem::exists(pending_key));
+
   AgentOptions other = Options(token);
   other.node.state_dir = folder_.File("other");
   other.node.name = "other";

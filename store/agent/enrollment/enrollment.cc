@@ -225,7 +225,12 @@ absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
   }
   absl::StatusOr<Enrollment> stored = ReadEnrollment(state_dir);
   const bool is_complete = stored.ok() && !FileExists(state_dir + "/rejoin-unfinished");
-  if (is_complete && (!token || TokenIdOf(*token) == stored->token_id)) return stored;
+  if (is_complete && !token) return stored;
+  if (is_complete && TokenIdOf(*token) == stored->token_id) {
+    // A crash at the end of Enroll leaves this copy of the private key behind.
+    PendingKey(PkiFile(options, "node.key")).Remove();
+    return stored;
+  }
   if (!token) return NotEnrolled(state_dir, stored.status());
   absl::StatusOr<Enrollment> enrolled = Enroll(options, *token, stored);
   if (enrolled.ok() || !is_complete ||
