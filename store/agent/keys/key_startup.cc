@@ -214,8 +214,12 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   const StoreOptions options = StoreOptionsOf(config);
   SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
   absl::Status status = CheckStore(*keys.database, options.create);
-  if (status.ok())
-    status = start.is_read_only ? PeekAtTable(start, &keys) : ReadTable(start, &keys);
+  if (start.is_read_only) {
+    SOTTO_RETURN_IF_ERROR(status);
+    status = PeekAtTable(start, &keys);
+  } else if (status.ok()) {
+    status = ReadTable(start, &keys);
+  }
   if (status.ok()) return keys;
   SOTTO_RETURN_IF_ERROR(IsNotAllowed(status) ? StartWithRowAlone(start, status, &keys)
                                              : StartWithoutTable(start, status, &keys));
