@@ -55,10 +55,11 @@ struct AgentOptions : AgentConfig {
   // Reply with Node::Answer.
   std::function<void(Agent&, const ReceivedQuery&)> on_query;
 
-  // Receives one record at a time. It must not block or call the agent. Null: silent.
+  // Receives one record at a time. It must not block, throw or call the agent. Null: silent.
   LogSink log;
   // Sets further node options, such as `on_message` or `protocol`. It runs once, when the state
-  // directory is locked. The agent sets the threads, keys, certificates and boot number afterwards.
+  // directory is locked. Afterwards the agent sets the names, threads, log, keys, certificates,
+  // boot number, `on_guest` and `on_agent_query`.
   std::function<void(NodeOptions&)> configure_node;
 };
 
