@@ -7,12 +7,14 @@
 
 #include <atomic>
 #include <boost/json/object.hpp>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "gossip/base/descriptor.h"
@@ -160,6 +162,12 @@ TEST_F(EmbeddedAgent, RepeatsAnInterruptedEnrollmentWithTheSameToken) {
   SOTTO_ASSERT_OK(Restart(token));
   EXPECT_TRUE(BecomesMember()) << Views();
 
+  // The last step of an enrollment deletes this file.
+  const std::string pending_key = Dir() + "/pki/node.key.join";
+  ASSERT_TRUE(std::filesystem::copy_file(Dir() + "/pki/node.key", pending_key));
+  SOTTO_ASSERT_OK(Restart(token));
+  EXPECT_FALSE(std::filesystem::exists(pending_key));
+
   AgentOptions other = Options(token);
   other.node.state_dir = folder_.File("other");
   other.node.name = "other";
@@ -177,6 +185,39 @@ TEST_F(EmbeddedAgent, KeepsItsIdentityIfANewTokenFailsAndMissesNoEarlyEvent) {
   EXPECT_EQ(Certificate(), certificate);
   EXPECT_TRUE(BecomesMember()) << Views();
   EXPECT_TRUE(Eventually([&] { return deploys_ == 1; }));
+}
+
+TEST_F(EmbeddedAgent, ACallbackCanAskForProblemsDuringDestruction) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  Agent& agent = *agent_;
+  Node& node = agent.node();
+  std::atomic<bool> is_called{false}, has_asked{false};
+  const auto subscription = node.Watch([&](const WatchItem&) {
+    if (is_called.exchange(true)) return;
+    // The node stops after the parts that use it have been destroyed.
+    while (!absl::IsCancelled(node.Send("nobody", "x", std::chrono::milliseconds(0)))) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    EXPECT_THAT(agent.Problems(), testing::IsEmpty());
+    has_asked = true;
+  });
+  EXPECT_TRUE(Eventually([&] { return is_called.load(); }));
+  agent_.reset();
+  EXPECT_TRUE(has_asked);
+}
+
+TEST_F(EmbeddedAgent, DamagedStateDoesNotMakeItAcceptAnUnknownCa) {
+  AgentOptions options = Options(Invite());
+  for (const char* file : {"/enrollment", "/node.state"}) {
+    std::filesystem::remove_all(Dir());
+    std::filesystem::create_directory(Dir());
+    std::filesystem::permissions(Dir(), std::filesystem::perms::owner_all);
+    std::ofstream(Dir() + file) << "damaged\n";
+    std::filesystem::permissions(Dir() + file, std::filesystem::perms::owner_read);
+    EXPECT_THAT(Agent::Start(options), HasCode("JOIN_OTHER_CA")) << file;
+  }
+  options.accept_new_ca = true;
+  SOTTO_EXPECT_OK(Agent::Start(options).status());
 }
 
 TEST_F(EmbeddedAgent, StoresTheKeyEncryptionKeyOfTheCluster) {
