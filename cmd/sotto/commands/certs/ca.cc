@@ -137,15 +137,15 @@ std::string RecoveryDirectory(const Context& context) {
 }
 
 // Never overwrites a file: the old recovery file is needed until the rotation has finished.
-absl::StatusOr<RecoveryFile> WriteRecovery(const Context& context,
-                                           const api::Response<api::CaRecovery>& answer,
+// Wipes `answer->recovery`.
+absl::StatusOr<RecoveryFile> WriteRecovery(const Context& context, api::CaRecovery* answer,
                                            const std::string& cluster, const std::string& path) {
-  RecoveryFile file{path, answer.data.fingerprint};
+  RecoveryFile file{path, answer->fingerprint};
   if (path.empty()) {
     file.path =
         RecoveryDirectory(context) + "/" + cluster + "-" + Short(file.fingerprint) + ".recovery";
   }
-  std::string text = answer.data.recovery;
+  std::string& text = answer->recovery;
   const absl::Cleanup wipe = [&text] { WipeText(&text); };
   const absl::Status written = AtomicCreate(file.path, text, 0600);
   if (written.ok()) return file;
@@ -159,8 +159,8 @@ absl::StatusOr<RecoveryFile> WriteRecovery(const Context& context,
 absl::StatusOr<RecoveryFile> ExportRecovery(const Context& context, const ApiClient& client,
                                             const std::string& path) {
   SOTTO_ASSIGN_OR_RETURN(const auto status, client.Call(api::kGetCa));
-  SOTTO_ASSIGN_OR_RETURN(const auto answer, client.Call(api::kPostCaRecovery));
-  return WriteRecovery(context, answer, status.data.cluster, path);
+  SOTTO_ASSIGN_OR_RETURN(auto answer, client.Call(api::kPostCaRecovery));
+  return WriteRecovery(context, &answer.data, status.data.cluster, path);
 }
 
 std::string RecoveryLine(const std::string& path) {
@@ -198,10 +198,10 @@ absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
     SOTTO_RETURN_IF_ERROR(client.Call(api::kPostCaRotate, order).status());
     return RecoveryFile();
   }
-  SOTTO_ASSIGN_OR_RETURN(const auto prepared,
+  SOTTO_ASSIGN_OR_RETURN(auto prepared,
                          client.Call(api::kPostCaPrepare, {.compromised = flags.compromised}));
   SOTTO_ASSIGN_OR_RETURN(const RecoveryFile file,
-                         WriteRecovery(context, prepared, data.cluster, flags.recovery));
+                         WriteRecovery(context, &prepared.data, data.cluster, flags.recovery));
   order.fingerprint = file.fingerprint;
   const absl::Status started = client.Call(api::kPostCaRotate, order).status();
   if (started.ok()) {
