@@ -153,7 +153,7 @@ TEST(EventStreamParser, TakesEventsHoweverTheyAreCut) {
   }
 }
 
-TEST(PathSegment, LeavesNothingThatEndsASegment) {
+TEST(TargetOf, PercentEncodesTheNameInThePath) {
   EXPECT_EQ(api::TargetOf(api::kGetMember, {"gw-1.a_b~"}), "/v1/members/gw-1.a_b~");
   EXPECT_EQ(api::TargetOf(api::kGetMember, {"../x?y#z %\n"}),
             "/v1/members/..%2Fx%3Fy%23z%20%25%0A");
