@@ -85,8 +85,10 @@ class Variant(NamedTuple):
     flags: tuple[str, ...] = ()
 
 
-VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti",)),
-            Variant("clang", "clang++-16"), Variant("clang-plain", "clang++-16", ("-fno-rtti",)))
+GOLD = "-fuse-ld=gold"  # several times faster than the default linker, which one variant tests
+VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti", GOLD)),
+            Variant("clang", "clang++-16", (GOLD,)),
+            Variant("clang-plain", "clang++-16", ("-fno-rtti", GOLD)))
 SHIPPED_BYTES_MAX = 3_000_000  # of the package sotto
 PROGRAMS = ("main", "agent", "watcher", "leader", "registry", "failover_test", "embedder")
 
@@ -187,10 +189,13 @@ def check_names(library: str) -> None:
 
 def unpack_packages(work: str, config: str) -> str:
     """Debian's packages in a folder of their own; where their /usr is."""
-    run(os.path.join(ROOT, "tools/package/deb"), "--out", f"{work}/debs", "--config", config,
-        limit=1200)
+    packages = os.environ.get("SOTTO_DEBS")  # tools/check builds them once
+    if not packages:
+        packages = f"{work}/debs"
+        run(os.path.join(ROOT, "tools/package/deb"), "--out", packages, "--config", config,
+            limit=1200)
     for name in ("sotto", "libsotto-dev"):
-        package, = glob.glob(f"{work}/debs/{name}_*.deb")
+        package, = glob.glob(f"{packages}/{name}_*.deb")
         size = os.path.getsize(package)
         if name == "sotto" and config == "opt" and size >= SHIPPED_BYTES_MAX:
             raise Failure(f"{package} has {size} bytes; at most {SHIPPED_BYTES_MAX}")

@@ -21,7 +21,9 @@ def with_one_object_each(package: str, folder: str) -> str:
     run("dpkg-deb", "--raw-extract", package, folder)
     os.unlink(f"{folder}/DEBIAN/md5sums")
     for archive in glob.glob(f"{folder}/usr/lib/*.a"):
-        run("ar", "d", archive, *run("ar", "t", archive).split()[1:])
+        members = sorted((int(line.split()[2]), line.split()[-1])
+                         for line in run("ar", "tv", archive).splitlines())
+        run("ar", "d", archive, *(name for _, name in members[1:]))
     run("dpkg-deb", "--root-owner-group", "--build", folder, f"{folder}.deb")
     return f"{folder}.deb"
 
@@ -36,10 +38,12 @@ class Packages(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.folder = tempfile.TemporaryDirectory(prefix="sotto-packages-")
         cls.addClassCleanup(cls.folder.cleanup)
-        run("tools/package/deb", "--out", cls.folder.name, "--config", "fastbuild")
-        cls.tool, = glob.glob(f"{cls.folder.name}/sotto_*.deb")
-        cls.development, = glob.glob(f"{cls.folder.name}/libsotto-dev_*.deb")
-        cls.web, = glob.glob(f"{cls.folder.name}/sotto-web_*.deb")
+        packages = os.environ.get("SOTTO_DEBS", cls.folder.name)  # tools/check builds them once
+        if packages == cls.folder.name:
+            run("tools/package/deb", "--out", packages, "--config", "fastbuild")
+        cls.tool, = glob.glob(f"{packages}/sotto_*.deb")
+        cls.development, = glob.glob(f"{packages}/libsotto-dev_*.deb")
+        cls.web, = glob.glob(f"{packages}/sotto-web_*.deb")
         run("dpkg-deb", "--extract", cls.tool, f"{cls.folder.name}/tool")
         run("dpkg-deb", "--extract", cls.web, f"{cls.folder.name}/web")
 
