@@ -3,10 +3,12 @@
 #include <mutex>
 #include <utility>
 
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/agent/agent_parts.h"
 #include "store/agent/certs/tls_files.h"
+#include "store/agent/diagnostics/member_health.h"
 #include "store/agent/enrollment/enrollment.h"
 #include "store/agent/operations.h"
 
@@ -22,15 +24,23 @@ LogSink SerializedLog(LogSink log) {
   };
 }
 
+double SecondsSince(int64_t steady_ns) {
+  return static_cast<double>(SteadyNanos() - steady_ns) / 1e9;
+}
+
 }  // namespace
 
 Agent::Agent() : parts_(std::make_unique<AgentParts>()) {}
 Agent::~Agent() = default;
 
 absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options) {
+  const bool uses_tokens = options.tls.cert.empty();
   SOTTO_RETURN_IF_ERROR(CompleteOptions(&options));
   SOTTO_RETURN_IF_ERROR(PrepareIdentity(options));
-  return Start(std::move(options), AgentHost());
+  const AgentConfig config = options;
+  absl::StatusOr<std::unique_ptr<Agent>> agent = Start(std::move(options), AgentHost());
+  if (agent.ok() || !uses_tokens) return agent;
+  return WithRepairAdvice(config, agent.status());
 }
 
 absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const AgentHost& host) {
@@ -60,17 +70,27 @@ std::vector<HealthNote> Agent::Problems() const {
   if (parts_->is_stopping) return {};
   const KeyReport report = parts_->keys->keeper()->Report();
   std::vector<HealthNote> notes = ServiceNotes(*parts_, report.status.ok());
-  if (!report.status.ok()) {
-    const std::string code = ErrorCode(report.status);
-    notes.push_back({code.empty() ? "DB_UNAVAILABLE" : code, NoteLevel::kYellow,
-                     std::string(report.status.message())});
+  // Flapping members are left out, because a callback must not ask the event feed for them.
+  HealthFacts facts;
+  facts.node = parts_->config.node.name;
+  facts.view = parts_->node->View();
+  facts.refusals = parts_->node->Refusals();
+  facts.certificates = parts_->tls->Summaries();
+  facts.unix_ms = UnixMillis();
+  facts.up_s = SecondsSince(parts_->started_ns);
+  if (const int64_t failure_ns = parts_->events->key_failure_ns(); failure_ns != 0) {
+    facts.key_trouble_s_ago = SecondsSince(failure_ns);
   }
+  facts.is_store_ok = report.status.ok();
+  facts.store_code = ErrorCode(report.status);
+  if (facts.store_code.empty()) facts.store_code = "DB_UNAVAILABLE";
+  facts.store_message = std::string(report.status.message());
   std::vector<Unmet> unmet;
-  for (HealthNote& note : parts_->keys->Notes(report, *parts_->node->View(), &unmet)) {
+  for (HealthNote& note : parts_->keys->Notes(report, *facts.view, &unmet)) {
     notes.push_back(std::move(note));
   }
   parts_->issuers->AddNotes(&notes);
-  return notes;
+  return DiagnoseMember(facts, std::move(notes));
 }
 
 absl::Status Agent::Leave(std::chrono::milliseconds timeout) {

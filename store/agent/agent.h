@@ -38,10 +38,11 @@ struct AgentParts;
 // If `tls` is empty, the agent enrolls with `token` and keeps its files in node.state_dir. The
 // cluster then determines node.cluster, gossip.profile and gossip.protocol. It also supplies
 // defaults for store.url and encryption.kek, and a shared database enables discovery.
-// If `tls` names files, all settings are used as they are, and `token` must be empty.
+// A token may come with `tls.ca` alone: the first enrollment then accepts only that CA's cluster.
+// If `tls` names all files, all settings are used as they are, and `token` must be empty.
 struct AgentOptions : AgentConfig {
   // From `sotto invite`. A later start ignores the token that it has already used. With another
-  // token it rejoins, for example after an eviction.
+  // token it rejoins, for example after an eviction. Surrounding text is ignored.
   std::string token;
   // Rejoin even if the token's cluster has a CA that this node does not know.
   bool accept_new_ca = false;
@@ -81,6 +82,7 @@ class Agent {
   // False if a failover must ignore the event: to an evicted node, healthy members look dead.
   bool MayActOn(const Event& event);
   // What is wrong with the database, keys, certificates, discovery or this node's membership.
+  // The worst comes first; NoteLevel::kNote needs no action by itself.
   // Empty if a callback calls it while the agent is being destroyed.
   std::vector<HealthNote> Problems() const;
 

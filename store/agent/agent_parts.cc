@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/agent/diagnostics/reverse_ping.h"
@@ -180,6 +181,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
     if (next) next(event, view);
   };
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
+  started_ns = SteadyNanos();
   events->Subscribe();
   protocol_loop->Release();
 

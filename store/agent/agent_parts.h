@@ -54,6 +54,7 @@ struct AgentParts {
   AgentConfig config;  // as started
   LogSink log;         // never null
   uint32_t boot_number = 0;
+  int64_t started_ns = 0;      // when the node began to run, by SteadyNanos()
   bool is_first_node = false;  // it has the CA key and knew no peer when it started
   std::atomic<bool> has_left{false};
   // The node's callbacks can run until the node is destroyed. To use a part that is declared after

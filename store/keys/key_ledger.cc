@@ -305,7 +305,10 @@ void KeyLedger::Load() {
     return;
   }
   // A new host has none of the three files, and `sotto join` removes them from one that rejoins.
-  if (IsMissing(body.status()) && IsMissing(lineage) && !Roster::Exists(folder)) return;
+  if (IsMissing(body.status()) && IsMissing(lineage) && !Roster::Exists(folder)) {
+    on_disk_ = "none";  // Save must write even an empty history, because the roster implies one.
+    return;
+  }
   stored_orders_ = Orders();
   NoteDamage(lineage);
   // Earlier releases wrote neither this file nor the roster.

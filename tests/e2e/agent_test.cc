@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "gossip/base/descriptor.h"
+#include "gossip/base/endpoint_text.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
@@ -95,6 +96,11 @@ class EmbeddedAgent : public DaemonTest {
       return joins_ >= 2 && lab_->StatesAt(0)["app"] == "alive" &&
              lab_->StatesAt(1)["app"] == "alive";
     });
+  }
+  void ExpectNewTokenAdvice(const std::string& token, const std::string& file) {
+    const std::string message(Restart(token).message());
+    EXPECT_THAT(message, testing::HasSubstr(file));
+    EXPECT_THAT(message, testing::HasSubstr("start with a new token"));
   }
   std::string Key() const { return ToString(agent_->node().View()->sealing_key); }
   std::string Certificate() const { return agent_->node().Tls().cert_pem; }
@@ -218,6 +224,81 @@ TEST_F(EmbeddedAgent, DamagedStateDoesNotMakeItAcceptAnUnknownCa) {
   }
   options.accept_new_ca = true;
   SOTTO_EXPECT_OK(Agent::Start(options).status());
+}
+
+TEST_F(EmbeddedAgent, ReportsThatItIsIsolated) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  const auto is_cut_off =
+      testing::Contains(testing::Field(&HealthNote::code, testing::AnyOf("ISOLATED", "MINORITY")));
+  EXPECT_THAT(agent_->Problems(), testing::Not(is_cut_off));
+  for (int i = 0; i < 2; ++i) lab_->Kill(i);
+  EXPECT_TRUE(Eventually([&] { return testing::Value(agent_->Problems(), is_cut_off); }));
+}
+
+TEST_F(EmbeddedAgent, RejoinsWithItsCaAfterItRanWithItsOwnCertificates) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  ASSERT_EQ(Sotto({"evict", "app"}), 0) << output_;
+  agent_.reset();
+  // Like that of sottod, the state directory now has neither an enrollment nor certificates.
+  const std::string pki = folder_.File("own-pki");
+  std::filesystem::rename(Dir() + "/pki", pki);
+  ASSERT_TRUE(std::filesystem::remove(Dir() + "/enrollment"));
+  AgentOptions options = Options(Invite({{"name", "app"}}));
+  EXPECT_THAT(Agent::Start(options), HasCode("JOIN_OTHER_CA"));
+  options.tls.ca = pki + "/ca.crt";
+  SOTTO_ASSERT_OK(Agent::Start(options).status());
+  options.token.clear();
+  SOTTO_ASSERT_OK(Agent::Start(options).status());
+  SOTTO_ASSERT_OK(Restart(""));
+  EXPECT_TRUE(BecomesMember()) << Views();
+}
+
+TEST_F(EmbeddedAgent, AFirstEnrollmentChecksTheGivenCa) {
+  AgentOptions options = Options(Invite());
+  options.tls.ca = folder_.File("given.crt");
+  std::ofstream(options.tls.ca) << "not the cluster's CA\n";
+  EXPECT_THAT(Agent::Start(options), HasCode("JOIN_OTHER_CA"));
+}
+
+TEST_F(EmbeddedAgent, SaysThatANewTokenRepairsDamagedFiles) {
+  const std::string token = Invite();
+  SOTTO_ASSERT_OK(Restart(token));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  SOTTO_ASSERT_OK(agent_->Leave(Seconds(5)));
+  ASSERT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; })) << Views();
+  agent_.reset();
+  const std::string garbage(4096, 'x');
+  const std::string certificate = ReadFile(Dir() + "/pki/node.crt");
+  std::ofstream(Dir() + "/pki/node.crt") << garbage;
+  ExpectNewTokenAdvice(token, "certificate");
+  std::ofstream(Dir() + "/pki/node.crt") << certificate;
+  std::filesystem::remove(Dir() + "/sotto.db-wal");
+  std::ofstream(Dir() + "/sotto.db") << garbage;
+  ExpectNewTokenAdvice(token, "sotto.db");
+  std::ofstream(Dir() + "/pki/node.crt") << garbage;
+  std::filesystem::resize_file(Dir() + "/enrollment", 30);
+  ExpectNewTokenAdvice(token, "/enrollment is damaged");
+  std::filesystem::remove(Dir() + "/enrollment");
+  ExpectNewTokenAdvice(token, "/enrollment is missing");
+  SOTTO_ASSERT_OK(Restart(Invite({{"name", "app"}})));
+  EXPECT_TRUE(BecomesMember()) << Views();
+}
+
+TEST_F(EmbeddedAgent, AFailedFirstStartLeavesNoDamage) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  AgentOptions options = Options(Invite());
+  options.node.state_dir = folder_.File("other");
+  options.node.name = "other";
+  options.gossip.bind = {ToString(agent_->node().View()->bound.front())};
+  EXPECT_THAT(Agent::Start(options), HasCode("ADDRESS_IN_USE"));
+  EXPECT_TRUE(std::filesystem::exists(options.node.state_dir + "/key-history"));
+  options.gossip.bind = {"127.0.0.1:0"};
+  std::atomic<int> recoveries{0};
+  options.log = [&](const LogRecord& record) { recoveries += record.event == "state_recovered"; };
+  SOTTO_EXPECT_OK(Agent::Start(options).status());
+  EXPECT_EQ(recoveries, 0);
 }
 
 TEST_F(EmbeddedAgent, StoresTheKeyEncryptionKeyOfTheCluster) {

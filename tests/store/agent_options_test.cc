@@ -74,7 +74,8 @@ TEST_F(AgentStart, NamesTheBadOptionBeforeItUsesTheToken) {
       {[](AgentOptions& o) { o.store.poll = Duration(); }, "OPTIONS_INVALID", "store.poll"},
       {[](AgentOptions& o) { o.store.when_down = "x"; }, "OPTIONS_INVALID", "store.when_down"},
       {[](AgentOptions& o) { o.rotation.frames_max = -1; }, "OPTIONS_INVALID", "rotation"},
-      {[](AgentOptions& o) { o.tls.ca = "ca.crt"; }, "OPTIONS_INVALID", "token"},
+      {[](AgentOptions& o) { o.tls.cert = "node.crt"; }, "OPTIONS_INVALID", "token"},
+      {[](AgentOptions& o) { o.tls.ca = "missing.crt"; }, "FILE_MISSING", "tls.ca"},
       {[](AgentOptions& o) { std::swap(o.tls.ca, o.token); }, "OPTIONS_INVALID", "tls"},
   };
   for (const Case& one : cases) {
@@ -94,6 +95,18 @@ TEST_F(AgentStart, RejectsAMalformedTokenAndCreatesNothing) {
   EXPECT_THAT(Start(), HasCode("TOKEN_INVALID"));
   ExpectNotEnrolled("holds no enrollment");
   EXPECT_FALSE(std::filesystem::exists(dir()));
+}
+
+TEST_F(AgentStart, FindsTheTokenInPastedTextAndIgnoresABlankOne) {
+  const std::string token = options_.token;
+  for (const char* blank : {"\n", " \t\r\n", "\xEF\xBB\xBF\r\n"}) {
+    options_.token = blank;
+    EXPECT_THAT(Start(), HasCode("NOT_ENROLLED"));
+  }
+  for (const std::string& text : {"\xEF\xBB\xBF" + token, "sotto join " + token + " --yes\r\n"}) {
+    options_.token = text;
+    EXPECT_THAT(Start(), HasCode("JOIN_UNREACHABLE"));
+  }
 }
 
 TEST_F(AgentStart, KeepsItsKeyWhileTheIssuerIsUnreachable) {

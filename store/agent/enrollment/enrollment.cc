@@ -10,6 +10,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/agent/enrollment/enrollment_file.h"
@@ -17,9 +18,11 @@
 #include "store/agent/settings.h"
 #include "store/certificates/issuer.h"
 #include "store/enroll/token.h"
+#include "store/enroll/token_search.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
+#include "store/files/secret_text.h"
 #include "store/files/state_folder.h"
 #include "store/sql/store_url.h"
 
@@ -31,9 +34,18 @@ absl::Status BadOption(const char* field, const char* problem) {
                     absl::StrCat(field, ": ", problem));
 }
 
-bool HasOwnCertificates(const AgentConfig& config) {
-  const AgentConfig::Tls& tls = config.tls;
-  return !tls.ca.empty() || !tls.cert.empty() || !tls.key.empty() || !tls.crl.empty();
+// An editor may put a UTF-8 byte order mark into an empty file.
+bool IsBlankToken(absl::string_view text) {
+  absl::ConsumePrefix(&text, "\xEF\xBB\xBF");
+  return absl::StripAsciiWhitespace(text).empty();
+}
+
+// `tls.ca` alone only names the CA that an enrollment must lead to.
+bool HasOwnCertificates(const AgentOptions& options) {
+  const AgentConfig::Tls& tls = options.tls;
+  if (!tls.cert.empty() || !tls.key.empty() || !tls.crl.empty()) return true;
+  return !tls.ca.empty() && options.token.empty() &&
+         !FileExists(StateFolderIn(options.node.state_dir) + "/enrollment");
 }
 
 // Runs first, so that bad options do not use up a token.
@@ -58,8 +70,8 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
   const bool has_own = HasOwnCertificates(options);
   if (has_own && !options.token.empty()) {
     return BadOption("token",
-                     "cannot be combined with tls, because the token supplies the "
-                     "certificates. Set only one of them");
+                     "cannot be combined with tls.cert, tls.key or tls.crl, because the token "
+                     "supplies them. To rejoin with a token, keep only tls.ca");
   }
   if (has_own && (options.tls.ca.empty() || options.tls.cert.empty() || options.tls.key.empty())) {
     return BadOption("tls", "must name ca, cert and key, or be empty to join with a token");
@@ -122,14 +134,17 @@ Enrollment EnrollmentOf(const Joined& joined, const std::string& name, const Inv
       joined.uses_kek, joined.contacts};
 }
 
-// Whether the issuer's offer fits this node. `has_joined`: the node has been a member before.
-absl::Status CheckOffer(const AgentConfig& config, const Joined& offer, bool has_joined,
-                        bool accept_new_ca) {
-  const absl::Status same = CheckSameCluster(config, offer, accept_new_ca || !has_joined);
+// Whether the issuer's offer fits this node. `trusted_ca` is a file, which is only read.
+absl::Status CheckOffer(const AgentConfig& config, const Joined& offer,
+                        const std::string& trusted_ca, bool accept_new_ca) {
+  AgentConfig trusting = config;
+  trusting.tls.ca = trusted_ca;
+  const absl::Status same = CheckSameCluster(trusting, offer, accept_new_ca);
   if (ErrorCode(same) == "JOIN_OTHER_CA") {
     return CodedError(same.code(), "JOIN_OTHER_CA",
                       absl::StrCat("the token is for a cluster named ", offer.cluster,
-                                   " whose CA this node does not know. If your cluster's CA was "
+                                   " whose CA this node does not know. If this node ran with the "
+                                   "tls options, keep tls.ca set. If your cluster's CA was "
                                    "replaced, set AgentOptions::accept_new_ca"));
   }
   SOTTO_RETURN_IF_ERROR(same);
@@ -157,6 +172,12 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
   const AgentConfig before = WithEnrollment(options, former.value_or(Enrollment()));
   const std::string& name = before.node.name;
   if (name.empty()) return BadOption("node.name", "must be set to join with a token");
+  // After the first enrollment, the state directory has the current CA, and tls.ca may be outdated.
+  const bool has_given_ca = !options.tls.ca.empty() && ErrorCode(former.status()) == "FILE_MISSING";
+  if (has_given_ca) {
+    const absl::Status readable = ReadPemFile(options.tls.ca).status();
+    if (!readable.ok()) return WithContext(readable, "tls.ca");
+  }
   PendingKey key(before.tls.key);
   SOTTO_RETURN_IF_ERROR(key.Open());
   std::string previous_key = PreviousKey(before);
@@ -172,8 +193,9 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
   WipeGift(&joined);
   AgentConfig config = WithEnrollment(options, EnrollmentOf(joined, name, token));
   if (former.ok()) config.node.cluster = before.node.cluster;
-  const bool has_joined = HasJoined(config, former.status());
-  SOTTO_RETURN_IF_ERROR(CheckOffer(config, joined, has_joined, options.accept_new_ca));
+  const bool knows_ca = has_given_ca || HasJoined(config, former.status());
+  SOTTO_RETURN_IF_ERROR(CheckOffer(config, joined, has_given_ca ? options.tls.ca : config.tls.ca,
+                                   options.accept_new_ca || !knows_ca));
 
   SOTTO_ASSIGN_OR_RETURN(joined, AskWithKey(token, name, &key, {.previous_key_pem = previous_key}));
   UseAnsweringAddress(&joined);
@@ -184,6 +206,28 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
   SOTTO_RETURN_IF_ERROR(WriteEnrollment(config.node.state_dir, enrollment));
   key.Remove();
   return enrollment;
+}
+
+absl::Status WithNewTokenAdvice(const absl::Status& error, const std::string& reason) {
+  absl::string_view message = error.message();
+  absl::ConsumeSuffix(&message, ".");
+  return CodedError(
+      error.code(), ErrorCode(error),
+      absl::StrCat(message, ". ", reason, " start with a new token from `sotto invite NAME`"));
+}
+
+// Explains why an agent that has enrolled before tried to use its token again. `read` is the result
+// of ReadEnrollment.
+absl::Status WithLostEnrollment(const AgentConfig& config, const absl::Status& read,
+                                const absl::Status& error) {
+  const bool is_missing = ErrorCode(read) == "FILE_MISSING";
+  // After other errors, the token may still be valid.
+  if (!absl::StartsWith(ErrorCode(error), "TOKEN_")) return error;
+  if (read.ok() || (is_missing && !FileExists(PkiFile(config, "node.crt")))) return error;
+  const std::string reason = absl::StrCat(
+      "The agent must enroll again, because ", config.node.state_dir, "/enrollment is ",
+      is_missing ? "missing" : "damaged or unreadable", ". Restore that file, or");
+  return WithNewTokenAdvice(error, reason);
 }
 
 absl::Status NotEnrolled(const std::string& state_dir, const absl::Status& read) {
@@ -212,7 +256,7 @@ absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
   const std::string& state_dir = options.node.state_dir;
   std::optional<InviteToken> token;
   if (!options.token.empty()) {
-    const auto parsed = ParseToken(std::string(absl::StripAsciiWhitespace(options.token)));
+    const auto parsed = FindToken(options.token);
     if (!parsed.ok()) return WithContext(parsed.status(), "token");
     token = *parsed;
     SOTTO_RETURN_IF_ERROR(MakeFolders(state_dir, 0700));
@@ -233,8 +277,9 @@ absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
   }
   if (!token) return NotEnrolled(state_dir, stored.status());
   absl::StatusOr<Enrollment> enrolled = Enroll(options, *token, stored);
-  if (enrolled.ok() || !is_complete ||
-      !MayResume(WithEnrollment(options, *stored), enrolled.status())) {
+  if (enrolled.ok()) return enrolled;
+  if (!is_complete) return WithLostEnrollment(options, stored.status(), enrolled.status());
+  if (!MayResume(WithEnrollment(options, *stored), enrolled.status())) {
     return enrolled;
   }
   if (options.log) {
@@ -249,6 +294,7 @@ absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
 }  // namespace
 
 absl::Status CompleteOptions(AgentOptions* options) {
+  if (IsBlankToken(options->token)) options->token.clear();
   SOTTO_RETURN_IF_ERROR(CheckAgentOptions(*options));
   AgentConfig& config = *options;
   std::error_code error;
@@ -256,7 +302,7 @@ absl::Status CompleteOptions(AgentOptions* options) {
   if (error) return BadOption("node.state_dir", "is relative, and there is no working directory");
   config.node.state_dir = StateFolderIn(named);
   config.store.url = StoreUrlIn(config.node.state_dir, named, config.store.url);
-  if (HasOwnCertificates(config)) {
+  if (HasOwnCertificates(*options)) {
     if (config.store.url.empty()) config.store.url = OwnStoreUrl(config);
     return absl::OkStatus();
   }
@@ -264,6 +310,19 @@ absl::Status CompleteOptions(AgentOptions* options) {
   SOTTO_ASSIGN_OR_RETURN(const Enrollment enrollment, ResumeOrEnroll(*options));
   config = WithEnrollment(config, enrollment);
   return absl::OkStatus();
+}
+
+absl::Status WithRepairAdvice(const AgentConfig& config, const absl::Status& error) {
+  const std::string code = ErrorCode(error);
+  // An enrollment replaces the files in pki/, but deletes only the default database.
+  const bool is_certificate = absl::StartsWith(code, "CERT_") ||
+                              absl::StartsWith(error.message(), "sync.tls.") ||
+                              absl::StartsWith(error.message(), "tls.");
+  const bool is_database = (code == "DB_CORRUPT" || code == "DB_NOT_A_DATABASE" ||
+                            code == "DB_MISSING" || code == "DB_TABLE_MISSING") &&
+                           config.store.url == OwnStoreUrl(config);
+  if (!is_certificate && !is_database) return error;
+  return WithNewTokenAdvice(error, "To replace the agent's certificates and keys,");
 }
 
 }  // namespace sotto

@@ -13,8 +13,11 @@ namespace sotto {
 
 // Checks the options, and fills in what the state directory or the token's issuer knows.
 // INVALID_ARGUMENT OPTIONS_INVALID. FAILED_PRECONDITION NOT_ENROLLED, STORE_PASSWORD_MISSING.
-// Codes of ParseToken, AskToJoin and host_identity.h.
+// Codes of FindToken, AskToJoin and host_identity.h.
 absl::Status CompleteOptions(AgentOptions* options);
+
+// Adds advice to a start error of an enrolled agent if a new token repairs the cause.
+absl::Status WithRepairAdvice(const AgentConfig& config, const absl::Status& error);
 
 }  // namespace sotto
 

@@ -10,60 +10,21 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
 #include "cmd/config/address.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/base/utf16.h"
+#include "store/enroll/token_search.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::cli {
 namespace {
 
 constexpr char kVariable[] = "SOTTO_TOKEN";
-constexpr std::string_view kMark = kTokenPrefix.substr(0, kTokenPrefix.size() - 1);
-constexpr std::string_view kBase32 = "abcdefghijklmnopqrstuvwxyz234567";
-constexpr size_t kTokenLettersMax = 1'500;
 constexpr size_t kHostLabelMax = 63;
 // After the prefix, this many base32 letters are part of a secret and not a host name.
 constexpr size_t kSecretLettersMin = 24;
-
-// The letters and digits of a text in lower case, and the positions where a word of them ends.
-struct Letters {
-  std::string text;
-  std::vector<size_t> word_ends;
-};
-
-Letters LettersOf(std::string_view input) {
-  const std::optional<Utf16Text> utf16 = MarkedUtf16(input);
-  // JSON and templates write line breaks as escapes, and mail encodes them as quoted-printable.
-  const std::string plain = absl::StrReplaceAll(
-      utf16.has_value() ? ToUtf8(*utf16) : std::string(input),
-      {{"\\n", " "}, {"\\r", " "}, {"\\t", " "}, {"=20", " "}, {"=0D", " "}, {"=0A", " "}});
-  Letters out;
-  for (const char c : plain + " ") {
-    if (absl::ascii_isalnum(static_cast<unsigned char>(c))) {
-      out.text += absl::ascii_tolower(static_cast<unsigned char>(c));
-    } else if (out.word_ends.empty() || out.word_ends.back() != out.text.size()) {
-      out.word_ends.push_back(out.text.size());
-    }
-  }
-  return out;
-}
-
-std::optional<InviteToken> TokenAt(const Letters& letters, size_t start) {
-  const size_t limit =
-      std::min(letters.text.find_first_not_of(kBase32, start), start + kTokenLettersMax);
-  for (auto end = std::upper_bound(letters.word_ends.begin(), letters.word_ends.end(), start);
-       end != letters.word_ends.end() && *end <= limit; ++end) {
-    const absl::StatusOr<InviteToken> token =
-        ParseToken(std::string(kTokenPrefix) + letters.text.substr(start, *end - start));
-    if (token.ok()) return *token;
-  }
-  return std::nullopt;
-}
 
 // A damaged token is still a secret, so it must not be resolved or printed as a host name.
 bool LooksLikeToken(const std::vector<std::string>& words) {
@@ -74,7 +35,7 @@ bool LooksLikeToken(const std::vector<std::string>& words) {
     const std::string word = absl::AsciiStrToLower(given);
     if (const size_t at = word.find(kTokenPrefix); at != std::string::npos) {
       const size_t start = at + kTokenPrefix.size();
-      const size_t end = std::min(word.find_first_not_of(kBase32, start), word.size());
+      const size_t end = std::min(word.find_first_not_of(kTokenLetters, start), word.size());
       if (end - start >= kSecretLettersMin || !ParseConfigAddress(word, 1).ok()) return true;
     }
     size_t label = 0;
@@ -125,25 +86,6 @@ absl::StatusOr<std::optional<InviteToken>> TokenFromFile(Context& context,
 }
 
 }  // namespace
-
-absl::StatusOr<InviteToken> FindToken(std::string_view text) {
-  const Letters letters = LettersOf(text);
-  std::optional<InviteToken> found;
-  for (size_t at = letters.text.find(kMark); at != std::string::npos;
-       at = letters.text.find(kMark, at + 1)) {
-    const std::optional<InviteToken> token = TokenAt(letters, at + kMark.size());
-    if (!token.has_value()) continue;
-    if (found.has_value() && found != token) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "TOKEN_INVALID",
-                        "the text contains several different join tokens");
-    }
-    found = token;
-  }
-  if (found.has_value()) return *found;
-  // ParseToken has the errors for a text with and without the prefix.
-  const bool has_prefix = letters.text.find(kMark) != std::string::npos;
-  return ParseToken(has_prefix ? kTokenPrefix : "");
-}
 
 absl::StatusOr<std::string> ReadInputFile(const std::string& path) {
   std::ifstream file(path, std::ios::binary);

@@ -15,10 +15,6 @@
 
 namespace sotto::cli {
 
-// The text may be UTF-16, and may wrap, quote or surround the token. The token's checksum shows
-// where it ends. TOKEN_INVALID: no token, or several different ones. TOKEN_INCOMPLETE.
-absl::StatusOr<InviteToken> FindToken(std::string_view text);
-
 // Nothing if the words are addresses. It removes SOTTO_TOKEN from the environment, which sottod and
 // its handlers would inherit. Codes of FindToken and ReadInputFile; USAGE if there is no input.
 absl::StatusOr<std::optional<InviteToken>> ReadToken(Context& context,
