@@ -43,7 +43,7 @@ TEST(HttpBind, AHostIsANameOrAWholeDomain) {
 TEST(HttpBind, DomainsComeFromTheNamesOfContacts) {
   EXPECT_THAT(DomainsOf({"gw-2.internal:7950", "gw-3.internal:7950", "10.0.3.12:7950", "gw-4:7950",
                          "[::1]:7950", "a.b.example:1"}),
-              testing::ElementsAre("internal", "b.example"));
+              ::testing::ElementsAre("internal", "b.example"));
 }
 
 TEST(HostNames, APageOfAnotherNameReadsNothing) {
@@ -62,9 +62,9 @@ TEST(HostNames, APageOfAnotherNameReadsNothing) {
 
 TEST(HostNames, AMachineGoesByItsNamesAloneAndInItsDomains) {
   const auto names = NamesOfThisHost({"gw-1"}, {"internal"});
-  EXPECT_THAT(names, testing::IsSupersetOf({"gw-1", "gw-1.internal"}));
+  EXPECT_THAT(names, ::testing::IsSupersetOf({"gw-1", "gw-1.internal"}));
   EXPECT_THAT(NamesOfThisHost({"gw-1.old"}, {"internal"}),
-              testing::IsSupersetOf({"gw-1.old", "gw-1", "gw-1.internal"}));
+              ::testing::IsSupersetOf({"gw-1.old", "gw-1", "gw-1.internal"}));
 }
 
 }  // namespace

@@ -9,12 +9,12 @@
 namespace sotto {
 namespace {
 
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::IsEmpty;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 
 // Feeds a damper, and keeps what listeners are told: "died", "returned", …
-class EventDamperTest : public testing::Test {
+class EventDamperTest : public ::testing::Test {
  protected:
   void Happen(EventKind kind, const std::string& member = "a") {
     Event event;

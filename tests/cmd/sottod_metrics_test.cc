@@ -18,8 +18,8 @@
 namespace sotto {
 namespace {
 
-using testing::HasSubstr;
-using testing::Not;
+using ::testing::HasSubstr;
+using ::testing::Not;
 
 // What `command` writes, its exit code last.
 std::string OutputOf(const std::string& command) {

@@ -24,9 +24,9 @@
 namespace sotto {
 namespace {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
-class MonitorTest : public testing::Test {
+class MonitorTest : public ::testing::Test {
  protected:
   void SetUp() override {
     auto socket = AdminSocket::Open(folder_.File("run/admin.sock"), "");
@@ -83,7 +83,7 @@ TEST_F(MonitorTest, ThreeRoutesAndNothingElse) {
     EXPECT_EQ(Ask(std::string("GET ") + target).status, 404) << target;
   }
   EXPECT_EQ(Ask("POST /v1/leave").status, 404);
-  EXPECT_THAT(backend_.audit(), testing::IsEmpty());
+  EXPECT_THAT(backend_.audit(), ::testing::IsEmpty());
 }
 
 TEST_F(MonitorTest, OnlyGetAndHead) {
@@ -103,7 +103,7 @@ TEST_F(MonitorTest, AnotherNameIsRefused) {
   const HttpReply refused = Ask("GET /metrics", "evil.example:7951");
   EXPECT_EQ(refused.status, 421);
   EXPECT_THAT(refused.body, HasSubstr("HTTP_HOST_REFUSED"));
-  EXPECT_THAT(refused.body, testing::Not(HasSubstr("sotto_")));
+  EXPECT_THAT(refused.body, ::testing::Not(HasSubstr("sotto_")));
   UnixHttp two("127.0.0.1", port_);
   two.Send("GET /metrics HTTP/1.1\r\nHost: gw-1\r\nHost: evil.example\r\n\r\n");
   EXPECT_EQ(two.ReadReply().status, 400);
@@ -213,7 +213,7 @@ TEST_F(MonitorTest, ReadyIsWhoHasMetOthersOrIsAloneByChoice) {
     alone(view);
     view.contacts = {self};
   });
-  EXPECT_THAT(Ready("joined"), testing::StartsWith("yes: the node has no other seed address"));
+  EXPECT_THAT(Ready("joined"), ::testing::StartsWith("yes: the node has no other seed address"));
   change([&](NodeView& view) {
     alone(view);
     view.contacts = {self, other};

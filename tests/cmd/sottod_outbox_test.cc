@@ -22,7 +22,7 @@ namespace sotto {
 namespace {
 
 using std::chrono::milliseconds;
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 constexpr milliseconds kPatience{20'000};
 
@@ -50,7 +50,7 @@ struct Place {
   std::function<void(const TempDir&, int* write_end, int* read_end)> open;
 };
 
-class UnreadPlace : public testing::TestWithParam<Place> {};
+class UnreadPlace : public ::testing::TestWithParam<Place> {};
 
 TEST_P(UnreadPlace, HoldsUpNobodyAndTellsWhatWasLost) {
   const TempDir folder;
@@ -104,8 +104,8 @@ void OpenTerminal(const TempDir& /*folder*/, int* write_end, int* read_end) {
 }
 
 INSTANTIATE_TEST_SUITE_P(All, UnreadPlace,
-                         testing::Values(Place{"Pipe", OpenPipe}, Place{"Fifo", OpenFifo},
-                                         Place{"Terminal", OpenTerminal}),
+                         ::testing::Values(Place{"Pipe", OpenPipe}, Place{"Fifo", OpenFifo},
+                                           Place{"Terminal", OpenTerminal}),
                          [](const auto& place) { return place.param.name; });
 
 TEST(Outbox, AFullDiskLosesLinesAndTheirCountIsTold) {

@@ -29,7 +29,7 @@ std::vector<Refusal> RejectedBy(const std::vector<std::string>& peers) {
   return refusals;
 }
 
-class SelfEvictionTest : public testing::Test {
+class SelfEvictionTest : public ::testing::Test {
  protected:
   const TempDir folder_;
   SelfEviction self_{folder_.path(), "17"};

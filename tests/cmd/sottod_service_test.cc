@@ -14,7 +14,7 @@
 namespace sotto {
 namespace {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 const char kUnit[] = "cmd/sottod/sottod.service";
 

@@ -86,8 +86,9 @@ class EmbeddedAgent : public DaemonTest {
     agent_.reset();
     joins_ = deploys_ = 0;
     auto agent = Agent::Start(Options(token));
-    if (agent.ok()) agent_ = *std::move(agent);
-    return agent.status();
+    if (!agent.ok()) return agent.status();
+    agent_ = *std::move(agent);
+    return absl::OkStatus();
   }
 
   // The agent has met both daemons in this run, and both see it alive.

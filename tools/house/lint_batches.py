@@ -5,6 +5,7 @@ Nearly all of its time goes to the headers, which the sources of a module share.
 
 import os
 import re
+from typing import Callable
 
 SOURCES_MAX = 40
 
@@ -24,24 +25,33 @@ def file_local_names(text: str) -> set[str]:
     return defined_names("".join(_UNNAMED_NAMESPACE.findall(text)))
 
 
-def isolated(path: str, text: str) -> str:
-    """Gives a test's file-local names their own namespace, as tests/support/test_group.bzl does."""
+def _isolate(path: str, text: str, wrap: Callable[[str], str]) -> str:
+    """Applies `wrap` to each unnamed namespace that holds the tests of a test file."""
     if not path.endswith("_test.cc"):
         return text
+    return _UNNAMED_NAMESPACE.sub(lambda m: wrap(m[1]) if "\nTEST" in m[0] else m[0], text)
+
+
+def isolated(path: str, text: str) -> str:
+    """Gives a test's file-local names their own namespace, as tests/support/test_group.bzl does."""
     name = os.path.basename(path).removesuffix(".cc")
-    return _UNNAMED_NAMESPACE.sub(lambda m: f"namespace {{ namespace {name} {{\n{m[1]}}} }}", text)
+    return _isolate(path, text, lambda body: f"namespace {{ namespace {name} {{\n{body}}} }}")
+
+
+def _module(path: str) -> list[str]:
+    return os.path.dirname(path).split("/")[:1 if path.startswith("crypto/") else 2]
 
 
 def batches(texts: dict[str, str]) -> list[list[str]]:
-    """The paths in groups, each of one directory and with no name defined twice.
+    """The paths in groups, each of one module and with no name defined twice.
 
     A missed name costs time, because its batch is then split and read again.
     """
-    names = {path: defined_names(_UNNAMED_NAMESPACE.sub("", text) if path.endswith("_test.cc")
-                                 else text) for path, text in texts.items()}
+    names = {path: defined_names(_isolate(path, text, lambda _: ""))
+             for path, text in texts.items()}
 
     def fits(path: str, batch: list[str]) -> bool:
-        return (len(batch) < SOURCES_MAX and os.path.dirname(path) == os.path.dirname(batch[0])
+        return (len(batch) < SOURCES_MAX and _module(path) == _module(batch[0])
                 and all(names[path].isdisjoint(names[other]) for other in batch))
 
     made: list[list[str]] = []

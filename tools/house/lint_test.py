@@ -50,7 +50,7 @@ class Together(unittest.TestCase):
                          [["a/1.cc", "a/3.cc"], ["a/2.cc"], ["b/4.cc"]])
 
     def test_two_tests_may_define_the_same_name(self) -> None:
-        text = "namespace {\nint One() { return 1; }\n}  // namespace\n"
+        text = "namespace {\nusing TEST = int;\nTEST One() { return 1; }\n}  // namespace\n"
         done = lint(a_test=text, b_test=text)
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertNotIn("splitting", done.stdout)

@@ -4,7 +4,10 @@
 
 namespace sotto {
 
-double Seconds(Duration duration) { return static_cast<double>(duration.nanos() / 100'000) / 1e4; }
+double Seconds(Duration duration) {
+  const int64_t tenths_of_ms = duration.nanos() / 100'000;
+  return static_cast<double>(tenths_of_ms) / 1e4;
+}
 
 api::Envelope EnvelopeOf(const Observer& observer, bool complete) {
   return {.observer = observer.node, .as_of = UtcMillis(observer.unix_ms), .complete = complete};

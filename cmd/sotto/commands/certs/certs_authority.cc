@@ -77,7 +77,7 @@ std::vector<std::string> FilesWithPrefix(DIR* folder, const std::string& path,
   return files;
 }
 
-using Folder = std::unique_ptr<DIR, decltype([](DIR* folder) { closedir(folder); })>;
+using DirPtr = std::unique_ptr<DIR, decltype([](DIR* folder) { closedir(folder); })>;
 
 }  // namespace
 
@@ -126,7 +126,7 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
 }
 
 absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir) {
-  const Folder folder(opendir(dir.c_str()));
+  const DirPtr folder(opendir(dir.c_str()));
   if (folder == nullptr) {
     return WithLine(
         CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
@@ -138,7 +138,7 @@ absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir
 
 std::vector<std::string> FormerCertificates(const std::string& dir, const std::string& name) {
   const std::string path = dir + "/former";
-  const Folder folder(opendir(path.c_str()));
+  const DirPtr folder(opendir(path.c_str()));
   std::vector<std::string> files = FilesWithPrefix(folder.get(), path, name + "-");
   // NAME-SERIAL.crt: what begins alike may be another node's, gw-1's beside gw's.
   std::erase_if(files, [&](const std::string& file) {

@@ -58,7 +58,7 @@ std::string MembersText(const api::Status& data) {
          " (digest " + views.set_hash.substr(0, 4) + ")";
 }
 
-std::string KeyText(const api::KeyInUse& key) {
+std::string KeyInUseText(const api::KeyInUse& key) {
   const std::string& id = key.id;
   if (id.empty()) return "none";
   std::string text = "fp " + id + "  " + key.algorithm + "  generation " +
@@ -120,7 +120,7 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
   };
   const api::FrameCounts& frames = data.frames;
   line("members", MembersText(data));
-  line("key", KeyText(data.key));
+  line("key", KeyInUseText(data.key));
   line("messages", HumanCount(frames.received) + " in, " + HumanCount(frames.sent) + " out, " +
                        DropsText(frames.dropped));
   line("database", StoreText(data.store));
