@@ -18,17 +18,18 @@
   static_assert(true, "requires a semicolon")
 
 // The optional arguments are the flags and the rules.
-#define SOTTO_FIELD(member, ...)                                                           \
-  Field {                                                                                  \
-    (#member), TypeOf<decltype(Self::member)>,                                             \
-        [](void* self) -> void* { return &static_cast<Self*>(self)->member; }, __VA_ARGS__ \
+#define SOTTO_FIELD(member, ...)                                                               \
+  Field {                                                                                      \
+    (#member), TypeOf<decltype(Self::member)>,                                                 \
+        [](void* object) -> void* { return &static_cast<Self*>(object)->member; }, __VA_ARGS__ \
   }
 
 // The fields of a base class.
-#define SOTTO_BASE(Base)                                                                          \
-  Field {                                                                                         \
-    "", TypeOf<Base>,                                                                             \
-        [](void* self) -> void* { return static_cast<Base*>(static_cast<Self*>(self)); }, kInline \
+#define SOTTO_BASE(Base)                                                                      \
+  Field {                                                                                     \
+    "", TypeOf<Base>,                                                                         \
+        [](void* object) -> void* { return static_cast<Base*>(static_cast<Self*>(object)); }, \
+        kInline                                                                               \
   }
 
 #endif  // SOTTO_CMD_API_DESCRIBE_INTERNAL_H_

@@ -14,6 +14,8 @@
 namespace sotto::cli {
 namespace {
 
+using Clock = std::chrono::steady_clock;
+
 // The handler's only way to the rest of the process.
 volatile sig_atomic_t g_raised = 0;
 volatile sig_atomic_t g_event = -1;
@@ -57,7 +59,6 @@ Interrupt::~Interrupt() {
 bool Interrupt::raised() const { return g_raised != 0; }
 
 bool Interrupt::Sleep(double seconds) {
-  using Clock = std::chrono::steady_clock;
   const auto end = Clock::now() + std::chrono::duration_cast<Clock::duration>(
                                       std::chrono::duration<double>(seconds));
   while (g_raised == 0) {
