@@ -35,8 +35,8 @@ void AddHandlers(const DaemonSnapshot& s, Notes& notes) {
   }
 }
 
-// Whoever has once met another member is ready, also when all the others are gone: else one crash
-// would take the rest out of service.
+// A node that has met another member stays ready, even if all others are gone. Otherwise one crash
+// would take the remaining nodes out of service.
 HealthCheck CheckJoined(const NodeView& view, bool is_first_node) {
   const Standing& standing = view.standing;
   const auto answer = [](bool ok, std::string_view reason) {

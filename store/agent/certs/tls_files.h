@@ -26,8 +26,8 @@ struct TlsFiles {
 // The first error, with the setting's name in it. `also_owner` as in FileRules.
 absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
                                                 std::optional<uid_t> also_owner = std::nullopt);
-// The same with the pair that an issuer has renewed, where there is one (renewed_pair.h), and who
-// was thrown out: what the node uses.
+// Reads the files that the node uses. These include the renewed certificate and key, if any
+// (renewed_pair.h), and the list of evicted members.
 absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config,
                                       std::optional<uid_t> also_owner = std::nullopt);
 

@@ -19,7 +19,7 @@ struct Enrollment {
   std::string cluster, name;
   std::string token_id;  // the token's public id
   std::string profile;
-  std::string store_url;  // empty: this node has a store of its own
+  std::string store_url;  // empty: the node uses a local SQLite file
   bool uses_kek = false;
   std::vector<std::string> contacts;
 };

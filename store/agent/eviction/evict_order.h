@@ -8,8 +8,8 @@
 
 namespace sotto {
 
-// Whom to throw out for good, and the line by which (crypto/pki/eviction.h); empty: this node is to
-// sign one.
+// The member to evict, and the signed eviction (crypto/pki/eviction.h). If that is empty, this node
+// signs one.
 struct EvictOrder {
   std::string name;
   std::string line;             // may be followed by the line of a removal (crypto/pki/removal.h)

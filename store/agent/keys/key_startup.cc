@@ -30,7 +30,7 @@ KeyCachePlace KeyCachePlaceOf(const AgentConfig& config) {
 
 bool UsesKeyCache(const AgentConfig& config) { return config.store.when_down == "cached"; }
 
-// A node that knew members on other machines founds no second cluster with a key of its own.
+// A node that knows members on other hosts must not generate a key. That would split the cluster.
 bool KnowsOtherMachines(const AgentConfig& config, const std::vector<KnownPeer>& peers) {
   for (const KnownPeer& peer : peers) {
     for (const Endpoint& address : peer.addresses) {

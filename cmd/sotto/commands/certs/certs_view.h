@@ -13,9 +13,9 @@ struct CertificateRow : api::Certificate {
 
 // A view refers to its rows, which must outlive it.
 
-// Of files, or of what a daemon uses.
+// Certificates read from files, or those that a daemon uses.
 ListView CertificatesView(const std::vector<CertificateRow>& rows);
-// Of the members: who has which, and until when.
+// Each member's certificate and its expiry time.
 ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows);
 
 }  // namespace sotto::cli
