@@ -48,13 +48,15 @@ class Contents(unittest.TestCase):
     def test_every_header_of_a_release_compiles_from_an_installation(self):
         released = contents.released_headers(ROOT)
         self.assertEqual(released["store/node_files.h"], "store/agent/node_files.h")
+        # The first include shows that an old path still declares its names.
+        source = "#include <sotto/store/node_files.h>\nusing sotto::LoadNodeFiles;\n"
+        source += "".join(f"#include <sotto/{path}>\n" for path in released)
         with tempfile.TemporaryDirectory() as folder:
             prefix.install(folder, [prefix.Entry(place, text.encode()) for place, text
                                     in contents.header_files(ROOT).items()], "0")
             done = subprocess.run(
                 ["g++", "-std=c++20", "-fsyntax-only", "-Iinclude", "-x", "c++", "-"], cwd=folder,
-                input="".join(f"#include <sotto/{path}>\n" for path in released), check=False,
-                text=True, capture_output=True)
+                input=source, check=False, text=True, capture_output=True)
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_a_face_that_does_not_compile_is_an_error(self):
