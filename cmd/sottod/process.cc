@@ -4,7 +4,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <systemd/sd-daemon.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <cstdint>
@@ -15,6 +15,8 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/strings/numbers.h"
+#include "cmd/service_manager.h"
 #include "cmd/sottod/log/outbox.h"
 #include "crypto/secret_bytes.h"
 
@@ -40,8 +42,7 @@ namespace {
 void Notify(std::string state) {
   if (std::getenv("NOTIFY_SOCKET") == nullptr) return;
   // Never destroyed: its thread may hang in the last message.
-  static Outbox* const manager = new Outbox(
-      [](const std::string& text) { return sd_notify(0, text.c_str()) > 0; }, Outbox::Options());
+  static Outbox* const manager = new Outbox(NotifyServiceManager, Outbox::Options());
   manager->Put(std::move(state));
 }
 
@@ -63,8 +64,14 @@ void NotifyStatus(const std::string& text) { Notify("STATUS=" + text); }
 void NotifyAlive() { Notify("WATCHDOG=1"); }
 
 std::optional<std::chrono::microseconds> WatchdogTimeout() {
-  uint64_t microseconds = 0;
-  if (sd_watchdog_enabled(0, &microseconds) <= 0) return std::nullopt;
+  const char* const timeout = std::getenv("WATCHDOG_USEC");
+  int64_t microseconds = 0;
+  if (timeout == nullptr || !absl::SimpleAtoi(timeout, &microseconds) || microseconds <= 0) {
+    return std::nullopt;
+  }
+  // The variables may be inherited from a parent that the service manager watches.
+  const char* const watched = std::getenv("WATCHDOG_PID");
+  if (watched != nullptr && watched != std::to_string(getpid())) return std::nullopt;
   return std::chrono::microseconds(microseconds);
 }
 

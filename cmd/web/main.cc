@@ -1,6 +1,5 @@
 // sotto-web: the page of a cluster, for browsers and programs (docs/web-ui.md).
 #include <sys/stat.h>
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -15,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/journal.h"
+#include "cmd/service_manager.h"
 #include "cmd/start_exit.h"
 #include "cmd/version.h"
 #include "cmd/web/reload_signal.h"
@@ -134,7 +134,7 @@ int Run(const std::string& path) {
                    settings->is_open() ? " without authentication (open to all local users)" : "",
                    "\n"),
       LogLevel::kInfo);
-  sd_notify(0, "READY=1");
+  NotifyServiceManager("READY=1");
   Reloader reloader(path, server->get());
   while (true) {
     siginfo_t request{};

@@ -100,6 +100,16 @@ TEST(Table, AlignsAndCutsOnlyWhatMayBeCut) {
   EXPECT_EQ(table.Lines(false, 30, false)[1].substr(0, 9), "gateway-2");
 }
 
+TEST(Table, ColorsCellsWithTheirPadding) {
+  Table table({{"LEFT"}, {"RIGHT", true}, {"LAST"}});
+  EXPECT_TRUE(table.Lines(true, 0, true).empty());
+  table.Add({{"a", "red"}, {"b", "yellow"}, {"c", "green"}});
+  EXPECT_EQ(table.Lines(true, 0, true)[1],
+            "\x1b[31ma   \x1b[0m  \x1b[1;33m    b\x1b[0m  \x1b[32mc\x1b[0m");
+  EXPECT_EQ(table.Lines(true, 0, false)[1], "a         b  c");
+  EXPECT_EQ(table.Lines(false, 0, false)[0], "a  b  c");
+}
+
 TEST(Table, AlignsWideAndCombiningLettersInEveryLocale) {
   const char* before = std::getenv("LC_ALL");
   const std::string kept = before == nullptr ? "" : before;

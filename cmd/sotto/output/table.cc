@@ -1,10 +1,6 @@
 #include "cmd/sotto/output/table.h"
 
-#include <libsmartcols/libsmartcols.h>
-
 #include <algorithm>
-#include <cstdlib>
-#include <memory>
 #include <string_view>
 
 #include "cmd/sotto/output/width.h"
@@ -12,23 +8,6 @@
 
 namespace sotto::cli {
 namespace {
-
-struct TableDeleter {
-  void operator()(libscols_table* table) const { scols_unref_table(table); }
-};
-
-std::vector<std::string> Split(std::string_view text) {
-  std::vector<std::string> lines;
-  while (!text.empty()) {
-    const size_t end = text.find('\n');
-    std::string line(text.substr(0, end));
-    while (!line.empty() && line.back() == ' ') line.pop_back();
-    lines.push_back(std::move(line));
-    if (end == std::string_view::npos) break;
-    text.remove_prefix(end + 1);
-  }
-  return lines;
-}
 
 constexpr size_t kGap = 2;       // between two columns
 constexpr size_t kCutWidth = 4;  // no column is cut below this
@@ -50,6 +29,31 @@ std::vector<size_t> Fit(const std::vector<TableColumn>& columns, std::vector<siz
     --total;
   }
   return widths;
+}
+
+std::string_view CellColorSequence(std::string_view color) {
+  if (color == "red") return "\x1b[31m";
+  if (color == "yellow") return "\x1b[1;33m";
+  if (color == "green") return "\x1b[32m";
+  return "";
+}
+
+// Joins the cells of one row, each padded to its column's width.
+std::string AlignedLine(const std::vector<TableColumn>& columns, const std::vector<size_t>& widths,
+                        const std::vector<Cell>& cells) {
+  std::string line;
+  for (size_t i = 0; i < cells.size(); ++i) {
+    const std::string_view color = CellColorSequence(cells[i].color);
+    const size_t padding = widths[i] - WidthOf(cells[i].text);
+    if (i > 0) line.append(kGap, ' ');
+    line += color;
+    if (columns[i].right) line.append(padding, ' ');
+    line += cells[i].text;
+    if (!columns[i].right && i + 1 < cells.size()) line.append(padding, ' ');
+    if (!color.empty()) line += "\x1b[0m";
+  }
+  line.erase(line.find_last_not_of(' ') + 1);
+  return line;
 }
 
 }  // namespace
@@ -78,35 +82,30 @@ std::vector<std::vector<std::string>> Table::Shown(bool headers, int width) cons
 }
 
 std::vector<std::string> Table::Lines(bool headers, int width, bool color) const {
-  // libsmartcols never ends over a letter that the locale cannot read.
-  const Utf8Scope utf8;
-  std::unique_ptr<libscols_table, TableDeleter> table(scols_new_table());
-  SOTTO_CHECK(table != nullptr);
-  scols_table_set_column_separator(table.get(), "  ");
-  scols_table_enable_noencoding(table.get(), 1);  // the cells are safe already
-  scols_table_enable_noheadings(table.get(), headers ? 0 : 1);
-  scols_table_enable_colors(table.get(), color ? 1 : 0);
-  scols_table_set_termforce(table.get(), SCOLS_TERMFORCE_NEVER);
-  for (const TableColumn& column : columns_) {
-    const int flags = column.right ? SCOLS_FL_RIGHT : 0;
-    SOTTO_CHECK(scols_table_new_column(table.get(), column.name.c_str(), 0, flags) != nullptr);
+  // A table without rows prints nothing, not even its headings.
+  if (rows_.empty()) return {};
+  std::vector<std::vector<Cell>> grid;
+  if (headers) {
+    std::vector<Cell>& cells = grid.emplace_back();
+    for (const TableColumn& column : columns_) cells.push_back({column.name, ""});
   }
   const std::vector<std::vector<std::string>> shown = Shown(headers, width);
   for (size_t row = 0; row < rows_.size(); ++row) {
-    libscols_line* line = scols_table_new_line(table.get(), nullptr);
-    SOTTO_CHECK(line != nullptr);
-    for (size_t i = 0; i < shown[row].size(); ++i) {
-      SOTTO_CHECK(scols_line_set_data(line, i, shown[row][i].c_str()) == 0);
-      const std::string& hue = rows_[row][i].color;
-      if (color && !hue.empty()) scols_cell_set_color(scols_line_get_cell(line, i), hue.c_str());
+    std::vector<Cell>& cells = grid.emplace_back();
+    for (size_t i = 0; i < columns_.size(); ++i) {
+      cells.push_back({shown[row][i], color ? rows_[row][i].color : ""});
     }
   }
-  // A table without rows prints nothing, not even its headings.
-  if (rows_.empty()) return {};
-  char* text = nullptr;
-  SOTTO_CHECK(scols_print_table_to_string(table.get(), &text) == 0);
-  const std::unique_ptr<char, decltype(&std::free)> owner(text, &std::free);
-  return Split(text);
+  std::vector<size_t> widths(columns_.size());
+  for (const std::vector<Cell>& cells : grid) {
+    for (size_t i = 0; i < cells.size(); ++i) {
+      widths[i] = std::max(widths[i], WidthOf(cells[i].text));
+    }
+  }
+  std::vector<std::string> lines;
+  lines.reserve(grid.size());
+  for (const std::vector<Cell>& cells : grid) lines.push_back(AlignedLine(columns_, widths, cells));
+  return lines;
 }
 
 }  // namespace sotto::cli

@@ -1,13 +1,11 @@
 #include "cmd/sottod/admin/metrics.h"
 
-#include <prometheus/text_serializer.h>
-
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <numeric>
 #include <optional>
 #include <set>
-#include <sstream>
 #include <string_view>
 #include <utility>
 
@@ -17,10 +15,7 @@
 namespace sotto {
 namespace {
 
-using prometheus::ClientMetric;
-using prometheus::MetricFamily;
-using prometheus::MetricType;
-using Labels = std::vector<std::pair<std::string, std::string>>;
+using Labels = MetricFamily::Labels;
 
 constexpr std::array kStates = {MemberState::kAlive, MemberState::kSuspect, MemberState::kDead,
                                 MemberState::kLeft, MemberState::kForgotten};
@@ -29,19 +24,17 @@ constexpr std::array kStates = {MemberState::kAlive, MemberState::kSuspect, Memb
 class Families {
  public:
   Families& Gauge(std::string_view name, std::string_view help) {
-    return Begin(name, help, MetricType::Gauge);
+    return Begin(name, help, "gauge");
   }
   Families& Counter(std::string_view name, std::string_view help) {
-    return Begin(name, help, MetricType::Counter);
+    return Begin(name, help, "counter");
   }
   Families& Histogram(std::string_view name, std::string_view help) {
-    return Begin(name, help, MetricType::Histogram);
+    return Begin(name, help, "histogram");
   }
 
   Families& Add(const Labels& labels, double value) {
-    MetricFamily& family = families_.back();
-    ClientMetric& metric = Series(labels);
-    (family.type == MetricType::Counter ? metric.counter.value : metric.gauge.value) = value;
+    families_.back().AddSample("", labels, value);
     return *this;
   }
   template <typename Count>
@@ -50,14 +43,19 @@ class Families {
   }
   template <int64_t kFirst, size_t kBounds>
   Families& Add(const Labels& labels, const TimeHistogram<kFirst, kBounds>& times) {
-    ClientMetric::Histogram& out = Series(labels).histogram;
+    MetricFamily& family = families_.back();
+    family.AddSample("_count", labels,
+                     std::accumulate(times.counts.begin(), times.counts.end(), 0.0));
+    family.AddSample("_sum", labels, SecondsOf(times.sum));
+    double count = 0;
     for (size_t i = 0; i <= kBounds; ++i) {
-      out.sample_count += times.counts[i];
+      count += static_cast<double>(times.counts[i]);
       const double bound =
           i < kBounds ? SecondsOf(times.BoundOf(i)) : std::numeric_limits<double>::infinity();
-      out.bucket.push_back({out.sample_count, bound});
+      Labels bucket = labels;
+      bucket.emplace_back("le", MetricNumber(bound));
+      family.AddSample("_bucket", bucket, count);
     }
-    out.sample_sum = SecondsOf(times.sum);
     return *this;
   }
 
@@ -66,14 +64,9 @@ class Families {
  private:
   static double SecondsOf(Duration time) { return static_cast<double>(time.nanos()) / 1e9; }
 
-  Families& Begin(std::string_view name, std::string_view help, MetricType type) {
-    families_.push_back({std::string(name), std::string(help), type, {}});
+  Families& Begin(std::string_view name, std::string_view help, std::string_view type) {
+    families_.push_back(MetricFamily::Declare(name, help, type));
     return *this;
-  }
-  ClientMetric& Series(const Labels& labels) {
-    ClientMetric& metric = families_.back().metric.emplace_back();
-    for (const auto& [name, value] : labels) metric.label.push_back({name, value});
-    return metric;
   }
 
   std::vector<MetricFamily> families_;
@@ -343,9 +336,9 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
 }
 
 std::string MetricsText(const DaemonSnapshot& snapshot, size_t watch_clients) {
-  std::ostringstream out;
-  prometheus::TextSerializer().Serialize(out, MetricFamilies(snapshot, watch_clients));
-  return out.str();
+  std::string text;
+  for (const MetricFamily& family : MetricFamilies(snapshot, watch_clients)) text += family.text;
+  return text;
 }
 
 }  // namespace sotto

@@ -7,13 +7,12 @@
 #ifndef SOTTO_CMD_SOTTOD_ADMIN_METRICS_H_
 #define SOTTO_CMD_SOTTOD_ADMIN_METRICS_H_
 
-#include <prometheus/metric_family.h>
-
 #include <cstddef>
 #include <string>
 #include <vector>
 
 #include "cmd/sottod/admin/admin_backend.h"
+#include "cmd/sottod/admin/metric_family.h"
 
 namespace sotto {
 
@@ -24,8 +23,7 @@ inline constexpr char kMetricsContentType[] = "text/plain; version=0.0.4; charse
 inline constexpr size_t kMemberSeriesMax = 200;
 
 // `watch_clients`: how many follow the events.
-std::vector<prometheus::MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot,
-                                                     size_t watch_clients = 0);
+std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t watch_clients = 0);
 std::string MetricsText(const DaemonSnapshot& snapshot, size_t watch_clients = 0);
 
 }  // namespace sotto
