@@ -46,11 +46,11 @@ def wait_for(what: str, condition: Callable[[], object]) -> None:
 
 
 def mirror() -> str:
-    """Where this machine's apt finds Debian 12 itself."""
-    told = run("apt-get", "indextargets", "--format", "$(ORIGIN) $(CODENAME) $(REPO_URI)",
+    """Where this machine's apt finds Debian itself. A mirror holds every current release."""
+    told = run("apt-get", "indextargets", "--format", "$(LABEL) $(CODENAME) $(REPO_URI)",
                "Created-By: Packages")
     for line in told.splitlines():
-        if line.startswith("Debian bookworm "):
+        if line.startswith(("Debian bookworm ", "Debian trixie ")):
             return line.split()[2]
     return "http://deb.debian.org/debian/"
 
@@ -58,6 +58,17 @@ def mirror() -> str:
 def proxy() -> dict[str, str]:
     told = run("apt-config", "shell", "proxy", "Acquire::http::Proxy")
     return {"http_proxy": shlex.split(told)[0].split("=", 1)[1]} if told else {}
+
+
+def bootstrap(release: str, root: str, *packages: str) -> None:
+    """Installs a minimal Debian into the directory `root`."""
+    include = [f"--include={','.join(packages)}"] if packages else []
+    run("debootstrap", "--variant=minbase", *include, release, root, mirror(), env=proxy(),
+        limit=1200)
+    for path, text in (("etc/dpkg/dpkg.cfg.d/quick", "force-unsafe-io\n"),
+                       ("etc/apt/apt.conf.d/plain", 'APT::Install-Recommends "false";\n')):
+        with open(os.path.join(root, path), "w", encoding="utf-8") as file:
+            file.write(text)
 
 
 class Debian:
@@ -68,20 +79,16 @@ class Debian:
         os.chmod(self.root, 0o755)
         self._proxy = proxy()
         try:
-            run("debootstrap", "--variant=minbase", f"--include={','.join(packages)}", "bookworm",
-                self.root, mirror(), env=self._proxy, limit=1200)
-            self.write("etc/dpkg/dpkg.cfg.d/quick", "force-unsafe-io\n")
-            self.write("etc/apt/apt.conf.d/plain", 'APT::Install-Recommends "false";\n')
+            bootstrap("bookworm", self.root, *packages)
             self._inside = self._enter()
         except BaseException:
             shutil.rmtree(self.root)
             raise
 
-    def _enter(self) -> subprocess.Popen[str]:
+    def _enter(self, mounts: str = 'mount -t proc proc "$1/proc"') -> subprocess.Popen[str]:
         """A process that holds the namespaces; all others in them end with it."""
         # As the first process, the shell also takes leave of those whose parents have ended.
-        script = ('mount -t proc proc "$1/proc" && ip link set lo up && echo ready &&'
-                  ' { sleep infinity & wait; }')
+        script = f"ip link set lo up && {mounts} && echo ready && {{ sleep infinity & wait; }}"
         inside = subprocess.Popen(
             ["unshare", "--mount", "--pid", "--net", "--fork", "--kill-child",
              "sh", "-c", script, "sh", self.root],
@@ -115,9 +122,13 @@ class Debian:
     def command(self, script: str, *, online: bool = False) -> list[str]:
         """How root's shell runs `script` in there; `online`: on the machine's own network."""
         network = [] if online else ["--net"]
-        return ["nsenter", f"--target={self._holder}", "--mount", "--pid", *network, "chroot",
-                self.root, "/usr/bin/env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
-                "LANG=C.UTF-8", "sh", "-c", script]
+        return ["nsenter", f"--target={self._holder}", "--mount", "--pid", *network,
+                *self._launcher(), "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8",
+                "sh", "-c", script]
+
+    def _launcher(self) -> list[str]:
+        """Starts a program in the installation. Environment variables may follow."""
+        return ["chroot", self.root, "/usr/bin/env", "-i"]
 
     def run(self, script: str, limit: float = 120) -> str:
         return run(*self.command(script), limit=limit)
