@@ -88,8 +88,9 @@ constexpr CodeInfo kJoiningPages[] = {
      "Check AgentOptions::node.state_dir. Set AgentOptions::token to a token from `sotto invite`. "
      "After an interruption, the same token still works."},
     {"NOT_INSTALLED", "sotto cannot set up the system service on this host.",
-     "The sotto package is not installed.",
-     "Install the package. To run without it, add --dir DIR."},
+     "The sotto package is not installed, or the install script of the release tarball failed.",
+     "Install the package, or run bin/sotto from the unpacked tarball. To run without a service, "
+     "add --dir DIR."},
     {"NO_ISSUER", "This node cannot issue certificates.",
      "It is not an issuer: it does not have the CA private key.",
      "Run the command on an issuer, usually the host where `sotto init` ran. To make this node an "

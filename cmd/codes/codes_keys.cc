@@ -26,7 +26,8 @@ constexpr CodeInfo kKeysPages[] = {
      "sotto loads the PostgreSQL or MariaDB client library when store.url refers to a database "
      "server.",
      "Run `apt install libpq5` for PostgreSQL or `apt install libmariadb3` for MySQL and MariaDB. "
-     "Then start sottod again."},
+     "On RHEL, the packages are libpq and mariadb-connector-c. The container image has neither; "
+     "build one from the Containerfile. Then start sottod again."},
     {"DB_CONFLICT", "A database transaction failed repeatedly because of concurrent changes.",
      "Several nodes or tools are writing the same rows, or two transactions deadlocked.",
      "Retry. If the error persists, look for a client that keeps a transaction open."},

@@ -30,6 +30,21 @@ constexpr std::string_view kPasswordPlace =
     "the URL must not contain a password, because it appears in logs and command output. Put the "
     "password in a file with mode 0600 and set store.password_file";
 
+// The first CA bundle that this host has. If it has none, Debian's path, which the error then names.
+std::string SystemCaBundle() {
+  constexpr std::array<std::string_view, 5> kBundles = {
+      kSystemAuthorities,                                   // Debian, Ubuntu, Arch
+      "/etc/pki/tls/certs/ca-bundle.crt",                   // RHEL, Amazon Linux
+      "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Fedora
+      "/etc/ssl/ca-bundle.pem",                             // SUSE
+      "/etc/ssl/cert.pem"};
+  for (const std::string_view bundle : kBundles) {
+    std::string path(bundle);
+    if (access(path.c_str(), F_OK) == 0) return path;
+  }
+  return std::string(kSystemAuthorities);
+}
+
 absl::Status InvalidUrl(std::string_view url, std::string_view why) {
   return CodedError(absl::StatusCode::kInvalidArgument, "STORE_URL_INVALID",
                     absl::StrCat("store.url \"", RedactStoreUrl(url), "\": ", std::string(why)));
@@ -213,7 +228,7 @@ class ServerUrl {
       if (!is_system && !value.starts_with('/')) {
         return Invalid(absl::StrCat(name, " must be an absolute path"));
       }
-      out_.ca_file = is_system ? std::string(kSystemAuthorities) : value;
+      out_.ca_file = is_system ? SystemCaBundle() : value;
     } else if (name == "connect_timeout") {
       int seconds = 0;
       const auto read = std::from_chars(value.data(), value.data() + value.size(), seconds);
@@ -350,7 +365,7 @@ class ServerUrl {
     if (!out_.tls && !out_.ca_file.empty()) {
       return Invalid("a CA file is set, but TLS is disabled for this connection");
     }
-    if (out_.tls && out_.ca_file.empty()) out_.ca_file = std::string(kSystemAuthorities);
+    if (out_.tls && out_.ca_file.empty()) out_.ca_file = SystemCaBundle();
     return absl::OkStatus();
   }
 

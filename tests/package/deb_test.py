@@ -4,10 +4,14 @@ import glob
 import os
 import re
 import subprocess
+import sys
 import tempfile
 import unittest
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(ROOT, "tools"))
+from package.machine import is_debian_12  # noqa: E402
+
 MB = 1_000_000
 
 
@@ -69,11 +73,20 @@ class Packages(unittest.TestCase):
 
     def test_dependencies_are_those_of_the_programs(self) -> None:
         needs = run("dpkg-deb", "--field", self.tool, "Depends")
-        for package in ("libc6 (>=", "libssl3", "libsqlite3-0", "libprotobuf32"):
-            self.assertIn(package, needs)
+        if is_debian_12():  # linked statically
+            self.assertEqual(re.findall(r"\blib[^,\n]+", needs), ["libc6 (>= 2.34)", "libgcc-s1"])
+            notices = run("zcat", f"{self.folder.name}/tool/usr/share/doc/sotto/"
+                                  "THIRD-PARTY-NOTICES.gz")
+            for text in ("OpenSSL (Debian package libssl-dev 3.", "Boost Software License",
+                         "GNU LESSER GENERAL PUBLIC LICENSE"):
+                self.assertIn(text, notices)
+        else:
+            for package in ("libc6 (>=", "libssl3", "libsqlite3-0", "libprotobuf32"):
+                self.assertIn(package, needs)
         for package in ("libpq5", "libmariadb3"):
             self.assertNotIn(package, needs)
-        self.assertIn("libssl-dev", run("dpkg-deb", "--field", self.development, "Depends"))
+        for package in ("libssl-dev", "libabsl-dev (<< ", "libprotobuf-dev (<< "):
+            self.assertIn(package, run("dpkg-deb", "--field", self.development, "Depends"))
 
     def test_apt_would_install_both(self) -> None:
         told = run("apt-get", "--simulate", "install", self.tool, self.development)

@@ -26,13 +26,13 @@ def bazel(verb: str, *rest: str) -> list[str]:
     return ["bazel", *startup, verb, *rest]
 
 
-def build(config: str, targets: Iterable[str]) -> str:
+def build(config: str, targets: Iterable[str], more_flags: Iterable[str] = ()) -> str:
     """Builds the targets; the folder where they lie."""
     if snapshot := os.environ.get("SOTTO_BUILT"):  # see snapshot.py
         return snapshot
     # Otherwise an optimised build compiles everything twice, for the programs and for the archive.
     flags = [] if config == "fastbuild" else [f"--config={config}", "--force_pic"]
-    flags += stamp.bazel_flags(ROOT)
+    flags += [*stamp.bazel_flags(ROOT), *more_flags]
     quiet = ["--noshow_loading_progress", "--ui_event_filters=-info,-debug", "--show_result=0"]
     if not sys.stderr.isatty():
         quiet += ["--color=no", "--curses=no", "--show_progress_rate_limit=60"]

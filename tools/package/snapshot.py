@@ -11,13 +11,13 @@ import shutil
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import build, contents, staging  # noqa: E402
+from package import build, contents, machine, staging  # noqa: E402
 
 BENCH = ("//tools/bench:cluster", "tools/bench/cluster")
 
 
 def main(directory: str) -> None:
-    built = build.build("fastbuild", [*staging.TARGETS, BENCH[0]])
+    built = staging.build_all("fastbuild", machine.native(), BENCH[0])
     files = [path for _, _, path in build.PROGRAMS]
     files += [staging.MANUAL[1], staging.WEB[1], BENCH[1]]
     files += [build.archive("", library) + suffix

@@ -11,12 +11,17 @@ import subprocess
 import time
 from email.utils import formatdate
 
-from package import build, contents, prefix
+from package import build, bundled, contents, elf, prefix
+from package.machine import Machine, is_debian_12, output
 
 TEMPLATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "debian")
 MANUAL = ("//cmd/manual", "cmd/manual/manual")
 WEB = ("//cmd/web:sotto-web", "cmd/web/sotto-web")
 TARGETS = (*build.LIBRARY_TARGETS, *(target for _, target, _ in build.PROGRAMS), MANUAL[0], WEB[0])
+NOTICES = "THIRD-PARTY-NOTICES"
+
+# The C++ libraries, whose binary interface changes with each upstream version.
+_EXACT_VERSIONS = ("libabsl-dev", "libprotobuf-dev")
 
 # (a pattern in the tree, the folder that its files go to)
 TREE = (("*.md", "usr/share/doc/sotto"),
@@ -72,6 +77,14 @@ def _development_packages(flags: list[str]) -> list[str]:
     return sorted({line.split(":")[0] for line in owners.splitlines()})
 
 
+def _dependency(package: str) -> str:
+    """apt refuses libsotto-dev where its archives would not link."""
+    if package not in _EXACT_VERSIONS:
+        return package
+    upstream = _told("dpkg-query", "--show", "--showformat=${source:Upstream-Version}\n", package)
+    return "{0} (>= {1}), {0} (<< {1}+)".format(package, upstream.split()[0])
+
+
 def _write(path: str, data: bytes, mode: int = 0o644) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "wb") as file:
@@ -79,7 +92,7 @@ def _write(path: str, data: bytes, mode: int = 0o644) -> None:
     os.chmod(path, mode)
 
 
-def _stage_tool(place: str, built: str) -> None:
+def _stage_tool(place: str, built: str, machine: Machine) -> None:
     for entry in build.program_entries(built):
         _write(f"{place}/usr/{entry.path}", entry.data, entry.mode)
     for pattern, folder in TREE:
@@ -87,10 +100,11 @@ def _stage_tool(place: str, built: str) -> None:
             if os.path.isfile(path):
                 _write(f"{place}/{folder}/{os.path.basename(path)}", build.read(path))
     for shell, path in COMPLETIONS.items():
-        _write(f"{place}/{path}", _told(f"{place}/usr/bin/sotto", "completion", shell).encode())
+        script = output(*machine.emulator, f"{place}/usr/bin/sotto", "completion", shell)
+        _write(f"{place}/{path}", script.encode())
     manual = place + "/manual"
     os.mkdir(manual)
-    _told(os.path.join(built, MANUAL[1]), manual)
+    output(*machine.emulator, os.path.join(built, MANUAL[1]), manual)
     for name in os.listdir(manual):
         folder = f"man/man{name[-1]}" if name[-1].isdigit() else "doc/sotto/examples"
         _write(f"{place}/usr/share/{folder}/{name}", build.read(f"{manual}/{name}"))
@@ -116,7 +130,10 @@ def _write_debian(folder: str, number: str, maintainer: str, libraries: list[str
     shutil.copy(os.path.join(build.ROOT, "cmd/web/sotto-web.service"), folder)
     control = build.read(f"{folder}/control").decode()
     control = control.replace("@MAINTAINER@", maintainer)
-    control = control.replace("@LIBRARIES@", ", ".join(libraries))
+    control = control.replace("@LIBRARIES@", ", ".join(map(_dependency, libraries)))
+    if is_debian_12():  # _stage_portable has checked that these suffice
+        glibc = ".".join(map(str, elf.GLIBC))
+        control = control.replace("${shlibs:Depends}", f"libc6 (>= {glibc}), libgcc-s1")
     _write(f"{folder}/control", control.encode())
     _write(f"{folder}/changelog", f"""\
 sotto ({number}) stable; urgency=medium
@@ -127,19 +144,37 @@ sotto ({number}) stable; urgency=medium
 """.encode())
 
 
-def stage(folder: str, built: str, number: str) -> None:
+def _stage_portable(staged: str, machine: Machine) -> None:
+    """Checks the statically linked programs, and adds the notices that they require."""
+    for program in glob.glob(f"{glob.escape(staged)}/*/usr/bin/*"):
+        elf.check_portable(program, machine.architecture)
+    _write(f"{staged}/sotto/usr/share/doc/sotto/{NOTICES}",
+           bundled.notices(machine, bundled.IN_PROGRAMS))
+
+
+def build_all(config: str, machine: Machine, *more_targets: str) -> str:
+    """Builds what the packages hold, and returns Bazel's output directory."""
+    flags = bundled.bazel_flags(machine) if is_debian_12() else []
+    return build.build(config, [*TARGETS, *more_targets], flags)
+
+
+def stage(folder: str, built: str, number: str, machine: Machine) -> None:
     """Fills `folder` from what Bazel has put into `built`."""
-    _stage_tool(f"{folder}/staged/sotto", built)
+    _stage_tool(f"{folder}/staged/sotto", built, machine)
     _stage_web(f"{folder}/staged/sotto-web", built)
+    if is_debian_12():
+        _stage_portable(f"{folder}/staged", machine)
     for entry in build.entries_of_library(built):
         _write(f"{folder}/staged/libsotto-dev/usr/{entry.path}", entry.data, entry.mode)
     _write_debian(f"{folder}/debian", number, _maintainer(build.ROOT),
                   _development_packages(build.link_flags(built)))
 
 
-def pack(folder: str) -> None:
+def pack(folder: str, machine: Machine) -> None:
     """Makes the packages, beside `folder`."""
-    done = subprocess.run(["dpkg-buildpackage", "--build=binary", "--no-sign", "--no-pre-clean"],
+    cross = [f"--host-arch={machine.architecture}", "--no-check-builddeps"] if machine.root else []
+    done = subprocess.run(["dpkg-buildpackage", "--build=binary", "--no-sign", "--no-pre-clean",
+                           *cross],
                           cwd=folder, check=False, text=True, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if done.returncode != 0:

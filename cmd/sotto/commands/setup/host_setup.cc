@@ -49,12 +49,46 @@ constexpr char kPackageState[] = "/var/lib/sotto";
 
 absl::Status NotInstalled(std::string_view why) {
   return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED", why), "do",
-                  "Install the sotto package, or add --dir DIR to run without it.");
+                  "Install the sotto package, run bin/sotto from the unpacked release tarball, or "
+                  "add --dir DIR to run without a service.");
+}
+
+// The install script of the release tarball that this program belongs to. Empty if there is none.
+std::string TarballInstaller() {
+  std::error_code error;
+  const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
+  const std::string script = self.parent_path().parent_path() / "share/sotto/install";
+  return !error && FileExists(script) ? script : "";
+}
+
+// Installs the tarball's programs, user, directories and unit, unless the host already has them.
+absl::Status InstallFromTarball() {
+  const std::string script = TarballInstaller();
+  if (script.empty()) return absl::OkStatus();
+  if (geteuid() != 0) {
+    if (FileExists(kPackageFolder)) return absl::OkStatus();
+    return CodedError(absl::StatusCode::kFailedPrecondition, "NEEDS_ROOT",
+                      "only root can install the sottod service");
+  }
+  if (RunProgram({"/bin/sh", script, "--if-missing"}) == 0) return absl::OkStatus();
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED",
+                             script + " could not install the sottod service"),
+                  "do", "Fix the error above, then run the same command again.");
 }
 
 std::string SottodBesideUs() {
   std::string path;
   return FindSottod(&path).ok() ? path : "sottod";
+}
+
+// The user sotto may have no access to an unpacked tarball, so the service runs the installed copy.
+std::string SottodFor(const HostPlace& place) {
+  if (place.is_service && !TarballInstaller().empty()) {
+    for (const char* installed : {"/usr/local/bin/sottod", "/usr/bin/sottod"}) {
+      if (FileExists(installed)) return installed;
+    }
+  }
+  return SottodBesideUs();
 }
 
 // The owner of an existing node's state directory, if root runs this command for another user.
@@ -73,7 +107,7 @@ std::vector<std::string> StartLine(const HostPlace& place) {
     words = {"setpriv", "--reuid=" + std::to_string(user->pw_uid),
              "--regid=" + std::to_string(user->pw_gid), "--init-groups"};
   }
-  words.insert(words.end(), {SottodBesideUs(), "--config", place.config});
+  words.insert(words.end(), {SottodFor(place), "--config", place.config});
   for (const std::string& set : place.sets) words.insert(words.end(), {"--set", set});
   return words;
 }
@@ -159,6 +193,7 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
   if (dir.empty()) {
     place = {std::string(kDefaultConfigPath), kPackageFolder, kPackageState, "", true};
     if (HasSystemd()) place.unit = "sottod";
+    if (!FileExists(place.config)) SOTTO_RETURN_IF_ERROR(InstallFromTarball());
     for (const char* folder : {kPackageFolder, kPackageState}) {
       if (!FileExists(folder)) return NotInstalled(std::string(folder) + " does not exist");
       if (access(folder, W_OK) != 0) {

@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""Tests a release on other platforms than the one that built it: Debian 13, glibc 2.34, arm64 under
+qemu-user, and podman. Needs root, micromamba, an amd64 machine and the packages of tools/setup.
+
+  tools/package/release --out DIR && tests/package/portable.py DIR
+"""
+
+import argparse
+import os
+import subprocess
+import sys
+import tempfile
+import time
+
+import portable_hosts
+import portable_image
+import portable_nodes
+from debian_host import Failure
+from portable_release import Release
+
+STEPS = {"cluster": portable_nodes.check_cluster,
+         "databases": portable_nodes.check_databases,
+         "hosts": portable_hosts.check_hosts,
+         "image": portable_image.check_image,
+         "containerfile": portable_image.check_containerfile}
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("release", metavar="DIR", help="the output of tools/package/release")
+    parser.add_argument("--only", action="append", choices=STEPS,
+                        help="run only this step; the exit status is then 3 at best")
+    parser.add_argument("--no-arm64", action="store_true",
+                        help="accept a release for amd64 alone; the exit status is then 3 at best")
+    return parser.parse_args()
+
+
+def run_steps(args: argparse.Namespace, work: str) -> bool:
+    """Returns whether all steps passed. A failed step does not stop the others."""
+    architectures = ["amd64"] if args.no_arm64 else ["amd64", "arm64"]
+    release = Release(os.path.abspath(args.release), architectures, work)
+    has_passed = True
+    for name in args.only or STEPS:
+        began = time.monotonic()
+        try:
+            STEPS[name](release)
+            print(f"ok {name} ({time.monotonic() - began:.0f} s)", flush=True)
+        except (Failure, subprocess.TimeoutExpired) as failure:
+            print(f"FAILED {name}: {failure}", flush=True)
+            has_passed = False
+    return has_passed
+
+
+def main() -> int:
+    args = arguments()
+    if os.geteuid() != 0:
+        print("portable: debootstrap and podman need root", file=sys.stderr)
+        return 2
+    os.umask(0o022)
+    try:
+        with tempfile.TemporaryDirectory(prefix="sotto-portable-", dir="/var/tmp") as work:
+            os.chmod(work, 0o755)
+            if not run_steps(args, work):
+                return 1
+    except (Failure, OSError, subprocess.TimeoutExpired) as error:
+        print(f"portable: {error}", file=sys.stderr)
+        return 1
+    return 3 if args.only or args.no_arm64 else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,116 @@
+"""The third-party code inside the portable programs: its link flags and its licence notices.
+
+Static linking changes only link flags, so the objects of an ordinary build are reused. The linker
+searches a directory first that holds nothing but archives.
+"""
+
+import glob
+import hashlib
+import os
+import re
+import tempfile
+from typing import Iterable, NamedTuple
+
+from package.machine import Machine, cache_directory, output, publish
+from package.prefix import PrefixError
+
+_RUNTIME = os.path.join(os.path.dirname(os.path.abspath(__file__)), "portable_runtime.cc")
+_LICENCE_TEXTS = "/usr/share/common-licenses"
+
+
+class Component(NamedTuple):
+    name: str
+    package: str  # of Debian 12
+    archives: tuple[str, ...] = ()  # patterns of lib*.a; none for a header-only library
+    licence: str = ""  # quote only this licence from a very long copyright file
+
+
+LIBRARIES = (
+    Component("Abseil", "libabsl-dev", ("absl_*",)),
+    Component("Boost", "libboost1.81-dev", licence="BSL-1.0"),
+    Component("Boost.JSON", "libboost-json1.81-dev", ("boost_json",), licence="BSL-1.0"),
+    Component("CLI11", "libcli11-dev"),
+    Component("ldns", "libldns-dev", ("ldns",)),
+    Component("libxcrypt", "libcrypt-dev", ("crypt",)),
+    Component("Mustache", "libkainjow-mustache-dev"),
+    Component("OpenSSL", "libssl-dev", ("ssl", "crypto")),
+    Component("Protocol Buffers", "libprotobuf-dev", ("protobuf",)),
+    Component("SQLite", "libsqlite3-dev", ("sqlite3",)),
+    Component("toml++", "libtomlplusplus-dev"),
+)
+IN_PROGRAMS = (*LIBRARIES, Component("libstdc++", "libstdc++-12-dev"))
+IN_IMAGE = (*IN_PROGRAMS, Component("glibc", "libc6"), Component("libgcc", "libgcc-s1"))
+
+# The headers of the database clients are only compiled against. libc-bin has the image's locale.
+SYSROOT_PACKAGES = (*(library.package for library in LIBRARIES), "libpq-dev", "libmariadb-dev",
+                    "libc6", "libc-bin", "libgcc-s1")
+
+
+def _archives(machine: Machine) -> list[str]:
+    directory = glob.escape(f"{machine.root}/usr/lib/{machine.triplet}")
+    found = [os.path.realpath(output(machine.compiler, "-print-file-name=libstdc++.a"))]
+    for library in LIBRARIES:
+        for pattern in library.archives:
+            if not (paths := glob.glob(f"{directory}/lib{pattern}.a")):
+                raise PrefixError("PACKAGE_NO_ARCHIVE", f"lib{pattern}.a is not in {directory}",
+                                  f"apt install {library.package}")
+            found += sorted(paths)
+    return found
+
+
+def link_options(machine: Machine) -> list[str]:
+    """Compiler options that follow a program's own objects and libraries."""
+    archives = _archives(machine)
+    # Bazel does not track these files. The digest in the path makes it link again after an update.
+    digest = hashlib.sha256()
+    for path in (*archives, _RUNTIME, __file__):
+        with open(path, "rb") as file:
+            digest.update(hashlib.file_digest(file, "sha256").digest())
+    digest.update(machine.root.encode())
+    directory = f"{cache_directory()}/link-{machine.architecture}-{digest.hexdigest()[:12]}"
+    if not os.path.isdir(directory):
+        partial = tempfile.mkdtemp(dir=cache_directory())
+        for path in archives:
+            os.symlink(path, f"{partial}/{os.path.basename(path)}")
+        output(machine.compiler, "-std=c++20", "-O2", "-fPIC", "-fvisibility=hidden", "-c",
+               _RUNTIME, "-o", f"{partial}/runtime.o")
+        with open(f"{partial}/exports", "w", encoding="ascii") as script:
+            script.write("{ local: *; };\n")
+        # Archives use each other, so the linker gets all of them once more, as a group.
+        with open(f"{partial}/archives", "w", encoding="utf-8") as script:
+            script.write("GROUP(" + " ".join(f'"{path}"' for path in archives) + ")\n")
+        publish(partial, directory)
+    return [f"-L{directory}", f"{directory}/runtime.o", f"{directory}/archives", "-lm",
+            f"-Wl,--version-script={directory}/exports", "-Wl,--gc-sections"]
+
+
+def bazel_flags(machine: Machine) -> list[str]:
+    return [*machine.bazel_flags(), *(f"--linkopt={option}" for option in link_options(machine))]
+
+
+def _copyright(component: Component) -> str:
+    with open(f"/usr/share/doc/{component.package}/copyright", encoding="utf-8") as file:
+        text = file.read()
+    if not component.licence:
+        return text
+    paragraph, = (part for part in text.split("\n\n")
+                  if part.startswith(f"License: {component.licence}\n"))
+    return paragraph
+
+
+def notices(machine: Machine, components: Iterable[Component]) -> bytes:
+    """Each component's version and copyright file, then the licences that these refer to."""
+    sections = {f"{one.name} (Debian package {one.package} {machine.version_of(one.package)})":
+                _copyright(one) for one in components}
+    mentioned = re.findall(rf"{_LICENCE_TEXTS}/([\w.-]*\w)", "\n".join(sections.values()))
+    for path in sorted({os.path.realpath(f"{_LICENCE_TEXTS}/{name}") for name in mentioned}):
+        if os.path.isfile(path):
+            with open(path, encoding="utf-8") as file:
+                sections[path] = file.read()
+    head = ("sotto contains the following software, unmodified from Debian 12.\n"
+            "The source of each version is at https://snapshot.debian.org/.\n"
+            "To link sotto with another version, install it and run tools/package/release in\n"
+            "sotto's source.\n")
+    rule = "=" * 79
+    return (head + "".join(f"\n{rule}\n{title}\n{rule}\n{text.strip()}\n"
+                           for title, text in sections.items())).encode()

@@ -1,0 +1,69 @@
+"""Reads what a program needs from the host, with readelf, and checks that it is portable."""
+
+import re
+
+from package.machine import output
+from package.prefix import PrefixError
+
+GLIBC = (2, 34)
+# The newest symbol versions of RHEL 9, by their prefix.
+_VERSIONS_MAX = {"GLIBC": GLIBC, "GCC": (11, 0)}
+_HOST_LIBRARIES = re.compile(r"libc\.so\.6|libm\.so\.6|libgcc_s\.so\.1|ld-linux-[\w-]+\.so\.\d")
+# readelf's name of each architecture, and the largest page size of its kernels.
+_ARCHITECTURES = {"amd64": ("X86-64", 4096), "arm64": ("AArch64", 65536)}
+
+
+def _read(path: str, *options: str) -> str:
+    return output("readelf", "--wide", *options, path)
+
+
+def needed(path: str) -> list[str]:
+    """The names of the shared libraries that the file loads directly."""
+    return re.findall(r"\(NEEDED\).*\[(.+)\]", _read(path, "--dynamic"))
+
+
+def interpreter(path: str) -> str:
+    """The path of the program's dynamic loader."""
+    return "".join(re.findall(r"interpreter: (.+)\]", _read(path, "--program-headers")))
+
+
+def _symbol_problems(path: str) -> list[str]:
+    found = []
+    for row in (line.split() for line in _read(path, "--dyn-syms").splitlines()):
+        if len(row) < 8 or not row[0][:-1].isdigit() or row[4] == "LOCAL":
+            continue
+        # An arm64 symbol can have a column "[VARIANT_PCS]".
+        section, symbol = [word for word in row[6:] if not word.startswith("[")][:2]
+        name, _, version = symbol.partition("@")
+        if not version:
+            # A database client's own OpenSSL would bind to an exported symbol.
+            if section != "UND":
+                found.append(f"it exports {name}")
+            continue
+        parts = re.fullmatch(r"@?([A-Z]+)_([\d.]+)", version)
+        if not parts or tuple(map(int, parts[2].split("."))) > _VERSIONS_MAX.get(parts[1], ()):
+            found.append(f"it needs {symbol}")
+    return found
+
+
+def problems(path: str, architecture: str) -> list[str]:
+    """Why the program would not run on every supported host."""
+    name, page_size = _ARCHITECTURES[architecture]
+    headers = _read(path, "--file-header", "--program-headers", "--dynamic")
+    found = [f"it needs {library}" for library in needed(path)
+             if not _HOST_LIBRARIES.fullmatch(library)]
+    if not re.search(rf"Machine:.*{name}", headers):
+        found.append(f"it is not built for {architecture}")
+    if any(int(alignment, 16) < page_size
+           for alignment in re.findall(r"^ *LOAD .* (0x\w+)$", headers, re.M)):
+        found.append(f"its segments are not aligned to pages of {page_size} bytes")
+    if re.search(r"\((RPATH|RUNPATH)\)", headers):
+        found.append("it has a library search path")
+    return found + _symbol_problems(path)
+
+
+def check_portable(path: str, architecture: str) -> None:
+    if found := problems(path, architecture):
+        raise PrefixError("PACKAGE_NOT_PORTABLE", f"{path}: {'; '.join(found[:10])}",
+                          "add a new library to tools/package/bundled.py, or replace a new glibc "
+                          "function in tools/package/portable_runtime.cc")

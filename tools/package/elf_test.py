@@ -1,0 +1,53 @@
+"""The portability check finds each fault that is planted in a small program."""
+
+import os
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from package import elf, machine  # noqa: E402
+
+NATIVE = machine.native().architecture
+
+
+def problems(source: str, *options: str, architecture: str = NATIVE) -> list[str]:
+    with tempfile.TemporaryDirectory() as work:
+        with open(f"{work}/main.c", "w", encoding="ascii") as file:
+            file.write(source)
+        machine.output("gcc", "main.c", *options, cwd=work)
+        return elf.problems(f"{work}/a.out", architecture)
+
+
+class Portability(unittest.TestCase):
+    EMPTY = "int main(void) { return 0; }"
+
+    def test_a_plain_program_passes(self) -> None:
+        self.assertEqual(problems(self.EMPTY), [])
+
+    def test_a_newer_glibc_function(self) -> None:
+        self.assertEqual(problems("#include <stdlib.h>\nint main(void) { return arc4random(); }"),
+                         ["it needs arc4random@GLIBC_2.36"])
+
+    def test_another_shared_library(self) -> None:
+        self.assertEqual(problems(self.EMPTY, "-Wl,--no-as-needed", "-lcrypto"),
+                         ["it needs libcrypto.so.3"])
+
+    def test_an_exported_symbol(self) -> None:
+        self.assertIn("it exports SSL_new",
+                      problems("void SSL_new(void) {}" + self.EMPTY, "-rdynamic"))
+
+    def test_a_search_path(self) -> None:
+        self.assertEqual(problems(self.EMPTY, "-Wl,-rpath,/opt"), ["it has a library search path"])
+
+    def test_another_architecture(self) -> None:
+        other = "arm64" if NATIVE == "amd64" else "amd64"
+        self.assertIn(f"it is not built for {other}", problems(self.EMPTY, architecture=other))
+
+    def test_small_pages_on_arm64(self) -> None:
+        self.assertIn("its segments are not aligned to pages of 65536 bytes",
+                      problems(self.EMPTY, "-Wl,-z,max-page-size=4096", architecture="arm64"))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,36 @@
+// Linked into the portable programs only (tools/package/bundled.py).
+#include <openssl/crypto.h>
+#include <sys/random.h>
+
+#include <cerrno>
+#include <cstdint>
+#include <cstdlib>
+
+// Debian's archives of libstdc++ and libxcrypt call these two functions, which glibc 2.34 lacks.
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
+extern "C" void arc4random_buf(void* buffer, size_t size) noexcept {
+  auto* next = static_cast<unsigned char*>(buffer);
+  while (size > 0) {
+    const ssize_t count = getrandom(next, size, 0);
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) std::abort();  // as glibc does: the function cannot report an error
+    next += count;
+    size -= static_cast<size_t>(count);
+  }
+}
+
+extern "C" uint32_t arc4random() noexcept {
+  uint32_t value = 0;
+  arc4random_buf(&value, sizeof(value));
+  return value;
+}
+
+namespace {
+
+// The host's openssl.cnf is written for the host's OpenSSL. It can name algorithms that the bundled
+// version lacks, and provider modules that it cannot load.
+__attribute__((constructor(101))) void IgnoreHostOpenSslConfig() {
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
+}
+
+}  // namespace

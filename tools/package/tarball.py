@@ -1,0 +1,62 @@
+"""Makes the release tarball from the files that staging.py has laid out for Debian's packages.
+
+The tarball's directories are those of /usr/local. share/sotto/install copies its files there.
+"""
+
+import gzip
+import os
+import re
+import time
+
+from package import archive, build, image, staging
+from package.machine import Machine
+from package.prefix import Entry
+
+_HERE = os.path.dirname(os.path.abspath(__file__))
+# Debian's directories that have another name below /usr/local, or no meaning there.
+_MOVED = {"lib/python3/dist-packages": "share/sotto/python",
+          "share/zsh/vendor-completions": "share/zsh/site-functions",
+          "lib/systemd/system/sottod.service.d": "share/doc/sotto-web/examples"}
+
+
+def _staged(machine: Machine, usr: str) -> list[Entry]:
+    entries = []
+    for directory, _, names in os.walk(usr):
+        place = os.path.relpath(directory, usr)
+        for name in names:
+            source, path = f"{directory}/{name}", f"{_MOVED.get(place, place)}/{name}"
+            entries.append(Entry(path, image.stripped(machine, source), 0o755) if place == "bin"
+                           else Entry(path, build.read(source)))
+    return entries
+
+
+def _unit(path: str) -> bytes:
+    return re.sub(rb"/usr/(bin|share)/", rb"/usr/local/\1/", build.read(f"{build.ROOT}/{path}"))
+
+
+def _service_files() -> list[Entry]:
+    # Only Debian has start-stop-daemon.
+    logrotate = re.sub(rb"start-stop-daemon .*",
+                       b"systemctl kill --kill-who=main --signal=HUP sottod.service || true",
+                       build.read(f"{staging.TEMPLATE}/sotto.logrotate"))
+    return [Entry("lib/systemd/system/sottod.service", _unit("cmd/sottod/sottod.service")),
+            Entry("lib/sysusers.d/sotto.conf", build.read(f"{staging.TEMPLATE}/sotto.sysusers")),
+            Entry("share/sotto/logrotate", logrotate),
+            Entry("share/doc/sotto-web/examples/sotto-web.service",
+                  _unit("cmd/web/sotto-web.service"))]
+
+
+def write(path: str, machine: Machine, staged: str) -> None:
+    """`path` ends in .tar.gz, and the rest of its name is the tarball's top directory."""
+    entries = [*_staged(machine, f"{staged}/sotto/usr"),
+               *_staged(machine, f"{staged}/sotto-web/usr"), *_service_files(),
+               Entry("share/doc/sotto/LICENSE", build.read(f"{build.ROOT}/LICENSE")),
+               Entry("share/sotto/Containerfile", build.read(f"{_HERE}/Containerfile")),
+               Entry("share/sotto/install", build.read(f"{_HERE}/tarball_install"), 0o755)]
+    listing = "".join(f"{entry.mode:o} {entry.path}\n" for entry in sorted(entries))
+    entries.append(Entry("share/sotto/files", listing.encode()))
+    top = os.path.basename(path).removesuffix(".tar.gz")
+    data = archive.tar((entry._replace(path=f"{top}/{entry.path}") for entry in entries),
+                       int(time.time()))
+    with open(path, "wb") as file:
+        file.write(gzip.compress(data, 6, mtime=0))
