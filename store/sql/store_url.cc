@@ -30,7 +30,7 @@ constexpr std::string_view kPasswordPlace =
     "the URL must not contain a password, because it appears in logs and command output. Put the "
     "password in a file with mode 0600 and set store.password_file";
 
-// The first CA bundle that this host has. If it has none, Debian's path, which the error then names.
+// The first CA bundle that this host has. If it has none, Debian's path, for the error message.
 std::string SystemCaBundle() {
   constexpr std::array<std::string_view, 5> kBundles = {
       kSystemAuthorities,                                   // Debian, Ubuntu, Arch

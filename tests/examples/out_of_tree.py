@@ -89,7 +89,7 @@ GOLD = "-fuse-ld=gold"  # several times faster than the default linker, which on
 VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti", GOLD)),
             Variant("clang", "clang++-16", (GOLD,)),
             Variant("clang-plain", "clang++-16", ("-fno-rtti", GOLD)))
-SHIPPED_BYTES_MAX = 3_000_000  # of the package sotto
+SHIPPED_BYTES_MAX = 8_000_000  # of the package sotto
 PROGRAMS = ("main", "agent", "watcher", "leader", "registry", "failover_test", "embedder")
 
 

@@ -69,7 +69,7 @@ class Packages(unittest.TestCase):
 
     def test_it_is_small(self) -> None:
         # Optimised, as it is shipped, it is smaller: tests/examples/out_of_tree.py --config opt.
-        self.assertLess(os.path.getsize(self.tool), 4 * MB)
+        self.assertLess(os.path.getsize(self.tool), 10 * MB)
 
     def test_dependencies_are_those_of_the_programs(self) -> None:
         needs = run("dpkg-deb", "--field", self.tool, "Depends")

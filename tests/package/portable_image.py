@@ -9,12 +9,16 @@ from debian_root import cached_base
 from fresh_debian import expect
 from portable_release import Release
 
-# $1 is podman's storage. The mounts keep its other files away from this machine.
+# $1 is podman's storage. The mounts keep its other files away from this machine. crun needs
+# cgroup v2 alone, whatever this machine has mounted.
 _PODMAN = """\
 set -e
 for directory in /run /dev/shm /var/lib/containers; do
   [ ! -d $directory ] || mount -t tmpfs none $directory
 done
+mount -t tmpfs none /sys/fs/cgroup
+mount -t cgroup2 none /sys/fs/cgroup
+mount -o remount,bind,ro /sys/fs/cgroup
 storage=$1
 podman() {
   command podman --root "$storage" --storage-driver vfs --runtime crun --log-level error \

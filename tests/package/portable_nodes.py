@@ -11,13 +11,13 @@ from fresh_debian import expect
 from portable_release import Release
 
 # Each precedes the name of a program. The root sees this machine's /usr, for qemu, as /outer.
-NATIVE = "/work/amd64/bin/"
+NATIVE = "/files/amd64/bin/"
 OLD_GLIBC = ("/glibc/x86_64-conda-linux-gnu/sysroot/lib64/ld-linux-x86-64.so.2 --library-path"
              f" /glibc/x86_64-conda-linux-gnu/sysroot/lib64:/glibc/lib {NATIVE}")
 # The arm64 node takes its shared libraries from the arm64 image.
 ARM64 = ("/outer/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2 --library-path"
-         " /outer/lib/x86_64-linux-gnu /outer/bin/qemu-aarch64 -L /work/arm64-image"
-         " /work/arm64/bin/")
+         " /outer/lib/x86_64-linux-gnu /outer/bin/qemu-aarch64 -L /files/arm64-image"
+         " /files/arm64/bin/")
 
 # A program that reads this configuration has no algorithms at all.
 _FOREIGN_OPENSSL_CONFIG = """\
@@ -46,8 +46,8 @@ su postgres -c "psql -c \\"CREATE ROLE sotto LOGIN PASSWORD 'secret'\\" \
 install -d -o mysql /run/mysqld
 mariadbd --user=mysql --ssl-cert=/srv/tls/server.crt --ssl-key=/srv/tls/mysql.key \
   --require-secure-transport </dev/null >/srv/mariadb.log 2>&1 &
-mariadb-admin --wait=60 ping
-mariadb -e "CREATE DATABASE app CHARACTER SET utf8mb4;
+mariadb-admin --skip-ssl --wait=60 ping
+mariadb --skip-ssl -e "CREATE DATABASE app CHARACTER SET utf8mb4;
   CREATE USER sotto@localhost IDENTIFIED BY 'secret'; GRANT ALL ON app.* TO sotto@localhost"
 install -m 600 /dev/null password && echo secret >password
 """
@@ -58,10 +58,11 @@ def old_glibc() -> str:
     directory = f"{os.path.dirname(CACHE)}/glibc-2.34"
     if not os.path.exists(f"{directory}/complete"):
         if not shutil.which("micromamba"):
-            raise Failure("glibc 2.34 comes from conda-forge: install micromamba, and put it on PATH")
+            raise Failure("glibc 2.34 comes from conda-forge: install micromamba")
         shutil.rmtree(directory, ignore_errors=True)
-        run("micromamba", "create", "--quiet", "--yes", "--prefix", directory, "--override-channels",
-            "--channel", "conda-forge", "sysroot_linux-64=2.34", "libgcc", limit=900)
+        run("micromamba", "create", "--quiet", "--yes", "--prefix", directory,
+            "--override-channels", "--channel", "conda-forge", "sysroot_linux-64=2.34", "libgcc",
+            limit=900)
         run("touch", f"{directory}/complete")
     return directory
 
@@ -83,7 +84,8 @@ class Cluster:
                        f" --bind 127.0.0.{10 + number}:7950 --no-start")
         self._host.run(f"{platform}sottod --config {directory}/sottod.toml"
                        f" </dev/null >{directory}/log 2>&1 &")
-        wait_for(f"{name} starts", lambda: os.path.exists(f"{self._host.root}{directory}/admin.sock"))
+        wait_for(f"{name} starts",
+                 lambda: os.path.exists(f"{self._host.root}{directory}/admin.sock"))
         self._tools[name] = f"{platform}sotto --target unix:{directory}/admin.sock"
         return name
 
@@ -104,14 +106,14 @@ class Cluster:
 
 
 def check_cluster(release: Release) -> None:
-    mounts = {release.work: "/work", old_glibc(): "/glibc", "/usr": "/outer"}
+    mounts = {release.work: "/files", old_glibc(): "/glibc", "/usr": "/outer"}
     with DebianRoot("trixie", mounts=mounts) as host:
         expect("the old loader is glibc 2.34",
                "version 2.34" in host.run(f"{OLD_GLIBC.split()[0]} --version"))
         os.makedirs(f"{host.root}/usr/lib/ssl", exist_ok=True)
         host.write("usr/lib/ssl/openssl.cnf", _FOREIGN_OPENSSL_CONFIG)
         # The user sotto has no access to /root.
-        host.run("cp -r /work/amd64 /root/unpacked && chmod 700 /root")
+        host.run("cp -r /files/amd64 /root/unpacked && chmod 700 /root")
         cluster = Cluster(host, "/root/unpacked/bin/sotto")
         host.run("rm -r /root/unpacked")
         owner = host.run("stat -c %U /proc/$(pidof sottod) /etc/sotto /var/lib/sotto").split()
@@ -129,7 +131,7 @@ def check_cluster(release: Release) -> None:
 
 def check_databases(release: Release) -> None:
     """Debian 13's clients load OpenSSL 3.5 beside the OpenSSL 3.0 inside the programs."""
-    with DebianRoot("trixie", mounts={release.work: "/work"}) as host:
+    with DebianRoot("trixie", mounts={release.work: "/files"}) as host:
         host.write("usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n", 0o755)
         host.apt("update")
         host.apt("install postgresql mariadb-server libmariadb3 openssl")
@@ -145,5 +147,5 @@ def check_databases(release: Release) -> None:
             host.run(f"{tool} keys rotate && {tool} wait --healthy", limit=300)
         count = "SELECT count(*) FROM ClusterKeys"
         for query in (f"su postgres -c \"cd / && psql -At app -c '{count}'\"",
-                      f"mariadb -N app -e '{count}'"):
+                      f"mariadb --skip-ssl -N app -e '{count}'"):
             expect(f"both keys are in the database: {query}", host.run(query).strip() == "2")

@@ -23,7 +23,8 @@ SLEEPS = ("tools/bench/", "cmd/", "store/", "tests/attack/", "tests/cmd/sottod_p
           "tests/store/", "tests/support/")
 # OpenSSL's headers, beside crypto/*.cc and *_internal.h: what speaks TLS, hashes, or measures.
 OPENSSL = ("cmd/sottod/process.cc", "cmd/web/web_tls.cc", "gossip/network/stream_channel.cc",
-           "tests/", "tools/bench/allocations.cc", "tools/bench/openssl_gcm.cc")
+           "tests/", "tools/bench/allocations.cc", "tools/bench/openssl_gcm.cc",
+           "tools/package/portable_runtime.cc")
 # Headers that may show Asio, Beast or protobuf: the shell's own, which no public one includes.
 HEAVY_HEADERS = ("cmd/sottod/", "gossip/network/", "gossip/node/", "tests/")
 SQL = ("store/", "tests/", "cmd/sotto/commands/store")

@@ -8,7 +8,7 @@ from package.prefix import PrefixError
 GLIBC = (2, 34)
 # The newest symbol versions of RHEL 9, by their prefix.
 _VERSIONS_MAX = {"GLIBC": GLIBC, "GCC": (11, 0)}
-_HOST_LIBRARIES = re.compile(r"libc\.so\.6|libm\.so\.6|libgcc_s\.so\.1|ld-linux-[\w-]+\.so\.\d")
+_HOST_LIBRARIES = re.compile(r"(libc|libm|libresolv|libgcc_s|ld-linux-[\w-]+)\.so\.\d")
 # readelf's name of each architecture, and the largest page size of its kernels.
 _ARCHITECTURES = {"amd64": ("X86-64", 4096), "arm64": ("AArch64", 65536)}
 

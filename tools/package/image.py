@@ -22,7 +22,7 @@ from package.prefix import Entry, PrefixError  # noqa: E402
 USER = 65532
 STATE = "/var/lib/sotto"
 # Containerfile has the same settings.
-CONFIG = {
+CONFIG: dict[str, object] = {
     "Entrypoint": ["/usr/bin/sotto", "run"],
     "User": f"{USER}:{USER}",
     "Env": ["PATH=/usr/bin", f"SOTTO_CONFIG={STATE}/node/sottod.toml"],
@@ -64,8 +64,9 @@ def files(machine: Machine, programs: Mapping[str, str]) -> list[Entry]:
                 for name, path in programs.items()]
     pending = list(programs.values())
     loader = elf.interpreter(pending[0])
-    seen = {os.path.basename(loader)}
-    entries.append(Entry(loader[1:], _read(_find_library(machine, os.path.basename(loader))), 0o755))
+    loader_name = os.path.basename(loader)
+    entries.append(Entry(loader[1:], _read(_find_library(machine, loader_name)), 0o755))
+    seen = {loader_name}
     while pending:
         for name in set(elf.needed(pending.pop())) - seen:
             seen.add(name)
@@ -98,7 +99,8 @@ class Image:
         platform = {"architecture": architecture, "os": "linux"}
         labels = {"org.opencontainers.image.title": "sotto",
                   "org.opencontainers.image.version": self._tag}
-        config = {**platform, "config": {**CONFIG, "Labels": labels},
+        config = {"architecture": architecture, "os": "linux",
+                  "config": {**CONFIG, "Labels": labels},
                   "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self._time)),
                   "rootfs": {"type": "layers",
                              "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]}}

@@ -3,6 +3,7 @@
 The tarball's directories are those of /usr/local. share/sotto/install copies its files there.
 """
 
+import glob
 import gzip
 import os
 import re
@@ -39,7 +40,8 @@ def _service_files() -> list[Entry]:
     logrotate = re.sub(rb"start-stop-daemon .*",
                        b"systemctl kill --kill-who=main --signal=HUP sottod.service || true",
                        build.read(f"{staging.TEMPLATE}/sotto.logrotate"))
-    return [Entry("lib/systemd/system/sottod.service", _unit("cmd/sottod/sottod.service")),
+    units = ["cmd/sottod/sottod.service", *glob.glob("cmd/sotto/*/*.service", root_dir=build.ROOT)]
+    return [*(Entry(f"lib/systemd/system/{os.path.basename(path)}", _unit(path)) for path in units),
             Entry("lib/sysusers.d/sotto.conf", build.read(f"{staging.TEMPLATE}/sotto.sysusers")),
             Entry("share/sotto/logrotate", logrotate),
             Entry("share/doc/sotto-web/examples/sotto-web.service",
