@@ -26,7 +26,7 @@
 
 namespace sotto {
 
-// The authorities that Debian's ca-certificates gathers: where the URL names none.
+// Debian's CA bundle. A URL that names no CA file uses it, or the bundle of another distribution.
 inline constexpr std::string_view kSystemAuthorities = "/etc/ssl/certs/ca-certificates.crt";
 
 struct StoreHost {

@@ -14,10 +14,12 @@ from portable_release import Release
 NATIVE = "/files/amd64/bin/"
 OLD_GLIBC = ("/glibc/x86_64-conda-linux-gnu/sysroot/lib64/ld-linux-x86-64.so.2 --library-path"
              f" /glibc/x86_64-conda-linux-gnu/sysroot/lib64:/glibc/lib {NATIVE}")
-# The arm64 node takes its shared libraries from the arm64 image.
+# The arm64 node takes its shared libraries from the arm64 image. qemu's option -L would also
+# redirect the root directory there.
 ARM64 = ("/outer/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2 --library-path"
-         " /outer/lib/x86_64-linux-gnu /outer/bin/qemu-aarch64 -L /files/arm64-image"
-         " /files/arm64/bin/")
+         " /outer/lib/x86_64-linux-gnu /outer/bin/qemu-aarch64"
+         " /files/arm64-image/lib/ld-linux-aarch64.so.1 --library-path"
+         " /files/arm64-image/lib/aarch64-linux-gnu /files/arm64/bin/")
 
 # A program that reads this configuration has no algorithms at all.
 _FOREIGN_OPENSSL_CONFIG = """\
@@ -112,10 +114,10 @@ def check_cluster(release: Release) -> None:
                "version 2.34" in host.run(f"{OLD_GLIBC.split()[0]} --version"))
         os.makedirs(f"{host.root}/usr/lib/ssl", exist_ok=True)
         host.write("usr/lib/ssl/openssl.cnf", _FOREIGN_OPENSSL_CONFIG)
-        # The user sotto has no access to /root.
-        host.run("cp -r /files/amd64 /root/unpacked && chmod 700 /root")
-        cluster = Cluster(host, "/root/unpacked/bin/sotto")
-        host.run("rm -r /root/unpacked")
+        # The user sotto has no access to root's home directory.
+        host.run("cp -r /files/amd64 ~/unpacked && chmod 700 ~")
+        cluster = Cluster(host, "~/unpacked/bin/sotto")
+        host.run("rm -r ~/unpacked")
         owner = host.run("stat -c %U /proc/$(pidof sottod) /etc/sotto /var/lib/sotto").split()
         expect(f"the service runs as sotto, not {owner}", owner == ["sotto"] * 3)
         cluster.rotate([cluster.join(NATIVE) for _ in range(2)][0])

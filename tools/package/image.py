@@ -99,8 +99,8 @@ class Image:
         platform = {"architecture": architecture, "os": "linux"}
         labels = {"org.opencontainers.image.title": "sotto",
                   "org.opencontainers.image.version": self._tag}
-        config = {"architecture": architecture, "os": "linux",
-                  "config": {**CONFIG, "Labels": labels},
+        settings: dict[str, object] = {**CONFIG, "Labels": labels}
+        config = {"architecture": architecture, "os": "linux", "config": settings,
                   "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self._time)),
                   "rootfs": {"type": "layers",
                              "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]}}

@@ -1,4 +1,4 @@
-// Rows under headings, aligned and cut to the terminal's width (libsmartcols).
+// Rows under headings, aligned and cut to the terminal's width.
 #ifndef SOTTO_CMD_SOTTO_OUTPUT_TABLE_H_
 #define SOTTO_CMD_SOTTO_OUTPUT_TABLE_H_
 

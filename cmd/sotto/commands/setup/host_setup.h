@@ -29,6 +29,7 @@ struct HostPlace {
 
 bool HasSystemd();
 
+// With an empty `dir`, a program from the release tarball first installs the service.
 // `dir` empty: the package's. FAILED_PRECONDITION NOT_INSTALLED: the package is missing.
 // FAILED_PRECONDITION NEEDS_ROOT. ALREADY_EXISTS HOST_SET_UP: a configuration exists there.
 absl::StatusOr<HostPlace> PlaceFor(const std::string& dir);
