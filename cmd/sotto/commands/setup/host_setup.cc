@@ -26,6 +26,7 @@
 #include "cmd/demo/demo.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
+#include "cmd/sotto/commands/setup/tarball/install_script.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
 #include "crypto/pki/certificate_request.h"
@@ -53,23 +54,27 @@ absl::Status NotInstalled(std::string_view why) {
                   "add --dir DIR to run without a service.");
 }
 
-// The install script of the release tarball that this program belongs to. Empty if there is none.
-std::string TarballInstaller() {
-  std::error_code error;
-  const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
-  const std::string script = self.parent_path().parent_path() / "share/sotto/install";
-  return !error && FileExists(script) ? script : "";
+std::string OwnProgramPath() {
+  std::error_code ignored;
+  return std::filesystem::read_symlink("/proc/self/exe", ignored);
 }
 
 // Installs the tarball's programs, user, directories and unit, unless the host already has them.
 absl::Status InstallFromTarball() {
-  const std::string script = TarballInstaller();
+  const std::string program = OwnProgramPath();
+  const std::string script = InstallScriptOf(program);
   if (script.empty()) return absl::OkStatus();
+  // The installed copy has nothing to install, and /usr/local may be writable by a group.
+  if (program == "/usr/local/bin/sotto" && FileExists(kPackageFolder) &&
+      FileExists(kPackageState)) {
+    return absl::OkStatus();
+  }
   if (geteuid() != 0) {
     if (FileExists(kPackageFolder)) return absl::OkStatus();
     return CodedError(absl::StatusCode::kFailedPrecondition, "NEEDS_ROOT",
                       "only root can install the sottod service");
   }
+  SOTTO_RETURN_IF_ERROR(CheckTarballPermissions(program));
   if (RunProgram({"/bin/sh", script, "--if-missing"}) == 0) return absl::OkStatus();
   return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED",
                              script + " could not install the sottod service"),
@@ -83,7 +88,7 @@ std::string SottodBesideUs() {
 
 // The user sotto may have no access to an unpacked tarball, so the service runs the installed copy.
 std::string SottodFor(const HostPlace& place) {
-  if (place.is_service && !TarballInstaller().empty()) {
+  if (place.is_service && !InstallScriptOf(OwnProgramPath()).empty()) {
     for (const char* installed : {"/usr/local/bin/sottod", "/usr/bin/sottod"}) {
       if (FileExists(installed)) return installed;
     }
