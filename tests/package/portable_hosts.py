@@ -41,6 +41,15 @@ def _check_switch_to_package(host: Host, package: str) -> None:
     expect(f"the tarball's files are gone:\n{left}", not left)
 
 
+def _check_switch_to_tarball(host: Host) -> None:
+    host.run("apt-get -y remove sotto && unpacked/share/sotto/install")
+    for script in ("true", "apt-get -y purge sotto && systemctl restart sottod"):
+        host.run(script)
+        _check_service(host, "/usr/local/bin/sottod")
+        found = host.run("grep -rl /var/log/sotto /etc/logrotate.d").split()
+        expect(f"one file rotates the logs, not {found}", len(found) == 1)
+
+
 def check_hosts(release: Release) -> None:
     def shared(pattern: str) -> str:
         return f"/share/{os.path.basename(release.file(pattern))}"
@@ -66,3 +75,4 @@ def check_hosts(release: Release) -> None:
             second.run("systemctl is-active sotto-web && sotto keys rotate")
             _check_tarball_upgrade(first)
             _check_switch_to_package(first, tool)
+            _check_switch_to_tarball(first)

@@ -37,7 +37,7 @@ def _unit(path: str) -> bytes:
 
 def _service_files() -> list[Entry]:
     # Only Debian has start-stop-daemon.
-    logrotate = re.sub(rb"start-stop-daemon .*",
+    logrotate = re.sub(rb"(?s)sottod=.*--exec \S+",
                        b"systemctl kill --kill-who=main --signal=HUP sottod.service || true",
                        build.read(f"{staging.TEMPLATE}/sotto.logrotate"))
     units = ["cmd/sottod/sottod.service", *glob.glob("cmd/sotto/*/*.service", root_dir=build.ROOT)]

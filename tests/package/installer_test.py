@@ -1,0 +1,90 @@
+"""The tarball's install script and the package's postrm, in a minimal Debian. Needs root.
+
+sottod and systemctl are mocks. portable_hosts.py tests the same scripts with the real ones.
+"""
+
+import os
+import shutil
+import unittest
+
+from debian_root import DebianRoot
+
+SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/package")
+POSTRM = "/var/lib/dpkg/info/sotto.postrm"
+
+SET_UP = f"""set -e
+rm -rf /unpacked /usr/local/* /usr/bin/sottod /etc/sotto /etc/logrotate.d /enabled {POSTRM}
+mkdir -p /unpacked/bin /unpacked/share/sotto /etc/logrotate.d /run/systemd/system
+cd /unpacked
+cp /source/tarball_install share/sotto/install
+echo tarball >share/sotto/logrotate
+printf '755 bin/sottod\\n755 share/sotto/install\\n644 share/sotto/logrotate\\n' >share/sotto/files
+printf '#!/bin/sh\\necho "$*" >>/calls; [ $1 != is-enabled ] || [ -e /enabled ]\\n' >/bin/systemctl
+chmod 755 /bin/systemctl
+: >/calls
+"""
+INSTALL = "sh /unpacked/share/sotto/install"
+
+
+class Installer(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.host = cls.enterClassContext(DebianRoot("trixie"))
+        os.mkdir(f"{cls.host.root}/source")
+        for name in ("tarball_install", "debian/sotto.postrm"):
+            shutil.copy(f"{SOURCE}/{name}", f"{cls.host.root}/source")
+
+    def setUp(self) -> None:
+        self.host.run(SET_UP)
+        self.write_sottod("unpacked", "0.2.0")
+
+    def write_sottod(self, prefix: str, version: str) -> None:
+        self.host.write(f"{prefix}/bin/sottod", f"#!/bin/sh\necho sottod {version}\n", 0o755)
+
+    def leave_removed_package(self) -> None:
+        self.host.run(f"mkdir /etc/sotto && touch /etc/sotto/sottod.toml /etc/logrotate.d/sotto"
+                      f" && cp /source/sotto.postrm {POSTRM}")
+
+    def test_it_starts_the_enabled_node_of_a_removed_package(self) -> None:
+        self.leave_removed_package()
+        self.host.run(f"touch /enabled && {INSTALL}")
+        self.assertIn("start sottod.service", self.host.read("calls").splitlines())
+        self.host.run(f": >/calls && {INSTALL}")  # an upgrade leaves a stopped node stopped
+        self.assertEqual(self.host.read("calls"), "daemon-reload\ntry-restart sottod.service\n")
+
+    def test_it_does_not_start_a_disabled_node(self) -> None:
+        self.leave_removed_package()
+        self.assertIn("systemctl enable --now sottod", self.host.run(INSTALL))
+        self.assertNotIn("start sottod.service", self.host.read("calls").splitlines())
+
+    def test_a_purge_keeps_the_node_and_its_log_rotation(self) -> None:
+        self.leave_removed_package()
+        self.host.run(INSTALL)
+        self.host.run("test ! -e /etc/logrotate.d/sotto-local")
+        self.host.run(f"rm /etc/logrotate.d/sotto && sh {POSTRM} purge")
+        self.host.run("test -e /etc/sotto/sottod.toml && getent passwd sotto")
+        self.assertEqual(self.host.read("etc/logrotate.d/sotto-local"), "tarball\n")
+        self.host.run(f"rm -r /usr/local/* && sh {POSTRM} purge && test ! -e /etc/sotto")
+
+    def test_it_refuses_if_an_older_package_could_purge_the_node(self) -> None:
+        self.host.write(POSTRM[1:], "#!/bin/sh\n")
+        self.assertIn("INSTALL_PACKAGE_PRESENT", self.host.run(f"! {INSTALL}"))
+        self.host.run("test ! -e /usr/local/bin/sottod")
+
+    def test_if_missing_replaces_only_another_version(self) -> None:
+        self.host.run(INSTALL)
+        self.assertEqual(self.host.run(f"{INSTALL} --if-missing"), "")
+        self.write_sottod("unpacked", "0.3.0")
+        self.host.run(f"{INSTALL} --if-missing")
+        self.assertEqual(self.host.run("/usr/local/bin/sottod"), "sottod 0.3.0\n")
+
+    def test_if_missing_refuses_a_package_of_another_version(self) -> None:
+        self.host.run(f"{INSTALL} && rm -r /usr/local/*")
+        self.write_sottod("usr", "0.2.0")
+        self.assertEqual(self.host.run(f"{INSTALL} --if-missing"), "")
+        self.write_sottod("usr", "0.1.0")
+        self.assertIn("sottod 0.1.0", self.host.run(f"! {INSTALL} --if-missing"))
+
+
+if __name__ == "__main__":
+    unittest.main()
