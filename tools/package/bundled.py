@@ -98,10 +98,16 @@ def _copyright(component: Component) -> str:
     return paragraph
 
 
+def _title(machine: Machine, component: Component) -> str:
+    package = component.package
+    if machine.root and package not in SYSROOT_PACKAGES:  # it comes with the cross compiler
+        package += f"-{machine.architecture}-cross"
+    return f"{component.name} (Debian package {package} {machine.version_of(package)})"
+
+
 def notices(machine: Machine, components: Iterable[Component]) -> bytes:
     """Each component's version and copyright file, then the licences that these refer to."""
-    sections = {f"{one.name} (Debian package {one.package} {machine.version_of(one.package)})":
-                _copyright(one) for one in components}
+    sections = {_title(machine, one): _copyright(one) for one in components}
     mentioned = re.findall(rf"{_LICENCE_TEXTS}/([\w.-]*\w)", "\n".join(sections.values()))
     for path in sorted({os.path.realpath(f"{_LICENCE_TEXTS}/{name}") for name in mentioned}):
         if os.path.isfile(path):

@@ -15,7 +15,7 @@ import time
 from typing import Iterable, Mapping
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import archive, elf  # noqa: E402
+from package import archive, build, elf  # noqa: E402
 from package.machine import Machine, native, output  # noqa: E402
 from package.prefix import Entry, PrefixError  # noqa: E402
 
@@ -36,15 +36,10 @@ _LOCALE = "usr/lib/locale/C.utf8/LC_CTYPE"
 _MEDIA_TYPE = "application/vnd.oci.image."
 
 
-def _read(path: str) -> bytes:
-    with open(path, "rb") as file:
-        return file.read()
-
-
 def stripped(machine: Machine, program: str) -> bytes:
     with tempfile.TemporaryDirectory() as work:
         output(machine.tool("strip"), "-o", f"{work}/program", program)
-        return _read(f"{work}/program")
+        return build.read(f"{work}/program")
 
 
 def _find_library(machine: Machine, name: str) -> str:
@@ -59,19 +54,19 @@ def _find_library(machine: Machine, name: str) -> str:
 def files(machine: Machine, programs: Mapping[str, str]) -> list[Entry]:
     """The root file system. `programs` maps each name in /usr/bin to the built program."""
     entries = [Entry(f"etc/{name}", text.encode()) for name, text in _ETC.items()]
-    entries.append(Entry(_LOCALE, _read(f"{machine.root}/{_LOCALE}")))
+    entries.append(Entry(_LOCALE, build.read(f"{machine.root}/{_LOCALE}")))
     entries += [Entry(f"usr/bin/{name}", stripped(machine, path), 0o755)
                 for name, path in programs.items()]
     pending = list(programs.values())
     loader = elf.interpreter(pending[0])
     loader_name = os.path.basename(loader)
-    entries.append(Entry(loader[1:], _read(_find_library(machine, loader_name)), 0o755))
+    entries.append(Entry(loader[1:], build.read(_find_library(machine, loader_name)), 0o755))
     seen = {loader_name}
     while pending:
         for name in set(elf.needed(pending.pop())) - seen:
             seen.add(name)
             pending.append(_find_library(machine, name))
-            entries.append(Entry(f"lib/{machine.triplet}/{name}", _read(pending[-1]), 0o755))
+            entries.append(Entry(f"lib/{machine.triplet}/{name}", build.read(pending[-1]), 0o755))
     return entries
 
 

@@ -109,8 +109,11 @@ def native() -> Machine:
 
 def is_debian_12() -> bool:
     """Only the archives of Debian 12 work with glibc 2.34."""
-    with open("/etc/os-release", encoding="utf-8") as file:
-        return "VERSION_CODENAME=bookworm" in file.read().split()
+    try:
+        with open("/etc/debian_version", encoding="utf-8") as file:
+            return file.read().startswith("12.")
+    except FileNotFoundError:
+        return False
 
 
 def cross(architecture: str, packages: Iterable[str]) -> Machine:
