@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <set>
 #include <span>
 #include <utility>
@@ -89,10 +90,15 @@ absl::Status SetDates(X509* x509, int64_t not_before, int64_t not_after) {
   return absl::OkStatus();
 }
 
-absl::Status AddNameEntry(X509_NAME* name, const char* field, std::string_view value) {
-  if (X509_NAME_add_entry_by_txt(name, field, MBSTRING_UTF8,
+// Changes a copy of the subject, because OpenSSL 4 gives only const access to it.
+absl::Status AddSubjectEntry(X509* x509, const char* field, std::string_view value) {
+  const std::unique_ptr<X509_NAME, internal::OpenSslFree<X509_NAME_free>> name(
+      X509_NAME_dup(X509_get_subject_name(x509)));
+  if (!name ||
+      X509_NAME_add_entry_by_txt(name.get(), field, MBSTRING_UTF8,
                                  reinterpret_cast<const uint8_t*>(value.data()),
-                                 static_cast<int>(value.size()), -1, 0) != 1) {
+                                 static_cast<int>(value.size()), -1, 0) != 1 ||
+      X509_set_subject_name(x509, name.get()) != 1) {
     return Failed("cannot set the certificate subject");
   }
   return absl::OkStatus();
@@ -103,12 +109,12 @@ constexpr char kGroupUnit[] = "sotto-group:";
 constexpr char kTokenUnit[] = "sotto-token:";
 constexpr char kEphemeralUnit[] = "sotto-ephemeral:";
 
-absl::Status AddGroupMark(X509_NAME* subject, const GroupMark& mark) {
+absl::Status AddGroupMark(X509* x509, const GroupMark& mark) {
   if (mark.group.empty()) return absl::OkStatus();
-  SOTTO_RETURN_IF_ERROR(AddNameEntry(subject, "OU", kGroupUnit + mark.group));
-  SOTTO_RETURN_IF_ERROR(AddNameEntry(subject, "OU", kTokenUnit + mark.token));
+  SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "OU", kGroupUnit + mark.group));
+  SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "OU", kTokenUnit + mark.token));
   if (mark.ephemeral_s == 0) return absl::OkStatus();
-  return AddNameEntry(subject, "OU", absl::StrCat(kEphemeralUnit, mark.ephemeral_s));
+  return AddSubjectEntry(x509, "OU", absl::StrCat(kEphemeralUnit, mark.ephemeral_s));
 }
 
 absl::Status AddExtension(X509* x509, int nid, bool critical, void* value) {
@@ -270,10 +276,10 @@ absl::Status FillLeaf(X509* x509, const IssueRequest& request, X509* issuer) {
                             : SetRandomSerial(x509));
   SOTTO_RETURN_IF_ERROR(SetDates(x509, request.not_before_unix_s, request.not_after_unix_s));
   // The name is not put into the subject: OpenSSL refuses common names of more than 64 characters.
-  SOTTO_RETURN_IF_ERROR(AddNameEntry(X509_get_subject_name(x509), "O", request.identity.cluster));
-  SOTTO_RETURN_IF_ERROR(AddGroupMark(X509_get_subject_name(x509), request.mark));
+  SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "O", request.identity.cluster));
+  SOTTO_RETURN_IF_ERROR(AddGroupMark(x509, request.mark));
   if (request.common_name_only) {
-    SOTTO_RETURN_IF_ERROR(AddNameEntry(X509_get_subject_name(x509), "CN", request.identity.name));
+    SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "CN", request.identity.name));
   }
   if (X509_set_issuer_name(x509, X509_get_subject_name(issuer)) != 1) {
     return Failed("cannot set the issuer name");
@@ -405,7 +411,7 @@ absl::StatusOr<PemPair> CreateAuthority(std::string_view cluster, SigningKeyKind
   }
   SOTTO_RETURN_IF_ERROR(SetRandomSerial(x509.get()));
   SOTTO_RETURN_IF_ERROR(SetDates(x509.get(), now_unix_s - kBackdateS, now_unix_s + valid_s));
-  SOTTO_RETURN_IF_ERROR(AddNameEntry(X509_get_subject_name(x509.get()), "O", cluster));
+  SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509.get(), "O", cluster));
   if (X509_set_issuer_name(x509.get(), X509_get_subject_name(x509.get())) != 1) {
     return Failed("cannot set the issuer name");
   }

@@ -82,8 +82,8 @@ int AllowGrace(int preverified, X509_STORE_CTX* context) {
   const auto* grace = static_cast<const Grace*>(X509_STORE_CTX_get_ex_data(context, GraceIndex()));
   const X509* leaf = X509_STORE_CTX_get_current_cert(context);
   if (grace == nullptr || leaf == nullptr) return 0;
-  time_t earlier = static_cast<time_t>(grace->now_unix_s - grace->grace_s);
-  if (X509_cmp_time(X509_get0_notAfter(leaf), &earlier) <= 0) return 0;
+  const time_t earlier = static_cast<time_t>(grace->now_unix_s - grace->grace_s);
+  if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(leaf), earlier) <= 0) return 0;
   X509_STORE_CTX_set_error(context, X509_V_OK);
   return 1;
 }

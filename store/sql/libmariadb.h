@@ -2,7 +2,11 @@
 #ifndef SOTTO_STORE_SQL_LIBMARIADB_H_
 #define SOTTO_STORE_SQL_LIBMARIADB_H_
 
+#if __has_include(<mariadb/mysql.h>)  // Debian
 #include <mariadb/mysql.h>
+#else
+#include <mysql.h>
+#endif
 
 #include <cstdlib>
 

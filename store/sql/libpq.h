@@ -2,7 +2,11 @@
 #ifndef SOTTO_STORE_SQL_LIBPQ_H_
 #define SOTTO_STORE_SQL_LIBPQ_H_
 
+#if __has_include(<postgresql/libpq-fe.h>)  // Debian
 #include <postgresql/libpq-fe.h>
+#else
+#include <libpq-fe.h>
+#endif
 
 #include "store/sql/client_library.h"
 

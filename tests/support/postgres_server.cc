@@ -3,10 +3,14 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <filesystem>
 #include <fstream>
+#include <string>
+#include <string_view>
 #include <thread>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "tests/support/database_server.h"
@@ -14,8 +18,21 @@
 namespace sotto {
 namespace {
 
-constexpr char kBin[] = "/usr/lib/postgresql/15/bin/";
 constexpr char kAdmin[] = "administrator";
+
+// Debian installs the server's programs outside PATH, in a directory for each major version.
+std::string PostgresProgram(std::string_view name) {
+  std::error_code error;
+  int newest_major = 0;
+  for (const auto& entry : std::filesystem::directory_iterator("/usr/lib/postgresql", error)) {
+    int major = 0;
+    if (absl::SimpleAtoi(entry.path().filename().string(), &major) && major > newest_major &&
+        std::filesystem::exists(entry.path() / "bin/postgres", error)) {
+      newest_major = major;
+    }
+  }
+  return absl::StrCat("/usr/lib/postgresql/", newest_major, "/bin/", std::string(name));
+}
 
 class PostgresSession : public RawSession {
  public:
@@ -48,7 +65,7 @@ class PostgresServer : public DatabaseServer {
  public:
   PostgresServer() : DatabaseServer(SIGINT) {
     RequireProgram(Program(), "postgresql");
-    RunTool({absl::StrCat(kBin, "initdb"), "-D", Data(), "-U", kAdmin, "--auth=trust", "--no-sync",
+    RunTool({PostgresProgram("initdb"), "-D", Data(), "-U", kAdmin, "--auth=trust", "--no-sync",
              "--encoding=UTF8", "--locale=C", "--no-instructions"},
             120);
     std::ofstream(absl::StrCat(Data(), "/pg_hba.conf"))
@@ -105,7 +122,7 @@ class PostgresServer : public DatabaseServer {
  protected:
   // The quicker way where nothing is flushed to the disk.
   std::string NewDatabaseOptions() const override { return " STRATEGY file_copy"; }
-  std::string Program() const override { return absl::StrCat(kBin, "postgres"); }
+  std::string Program() const override { return PostgresProgram("postgres"); }
 
   std::vector<std::string> Arguments() const override {
     std::vector<std::string> arguments = {"-D", Data()};

@@ -4,6 +4,7 @@
 #include <openssl/rsa.h>
 
 #include <ctime>
+#include <memory>
 #include <utility>
 
 #include "crypto/openssl_internal.h"
@@ -92,8 +93,10 @@ PemPair TestPki::Make(const OddCertificate& odd) const {
   ASN1_INTEGER_set_int64(X509_get_serialNumber(x509.get()), ++serial);
   ASN1_TIME_set(X509_getm_notBefore(x509.get()), static_cast<time_t>(now_ - 300));
   ASN1_TIME_set(X509_getm_notAfter(x509.get()), static_cast<time_t>(now_ + odd.days * kDayS));
-  X509_NAME_add_entry_by_txt(X509_get_subject_name(x509.get()), "O", MBSTRING_UTF8,
+  const std::unique_ptr<X509_NAME, internal::OpenSslFree<X509_NAME_free>> subject(X509_NAME_new());
+  X509_NAME_add_entry_by_txt(subject.get(), "O", MBSTRING_UTF8,
                              reinterpret_cast<const uint8_t*>(odd.organization.c_str()), -1, -1, 0);
+  X509_set_subject_name(x509.get(), subject.get());
   X509* issuer = x509.get();
   EVP_PKEY* issuer_key = key.get();
   CertificateRef found;
