@@ -1,13 +1,21 @@
-# For programs that take sotto by FetchContent or add_subdirectory: Bazel builds it while CMake
-# configures, and sotto::sotto and sotto::testing are there (docs/library.md).
+# The CMake build of the library and the programs (docs/building.md). It needs no Bazel and installs
+# no packages. The tests build only with Bazel.
 cmake_minimum_required(VERSION 3.24)
-project(sotto CXX)
 
-set(SOTTO_CONFIG opt CACHE STRING "What tools/install takes as --config; fastbuild: not optimised")
-set(sotto_prefix "${CMAKE_CURRENT_BINARY_DIR}/prefix")
-execute_process(
-  COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/tools/install" --prefix "${sotto_prefix}" --no-daemon
-          --config "${SOTTO_CONFIG}"
-  COMMAND_ERROR_IS_FATAL ANY)
-set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON)
-find_package(sotto CONFIG REQUIRED PATHS "${sotto_prefix}" NO_DEFAULT_PATH)
+file(STRINGS gossip/version.h sotto_version REGEX "^#define SOTTO_VERSION \"")
+string(REGEX MATCH "[0-9.]+" sotto_version "${sotto_version}")
+project(sotto VERSION ${sotto_version} LANGUAGES CXX)
+
+option(SOTTO_PROGRAMS "Build sottod, sotto and sotto-web" ${PROJECT_IS_TOP_LEVEL})
+option(SOTTO_INSTALL "Add sotto to `cmake --install`" ${PROJECT_IS_TOP_LEVEL})
+set(SOTTO_CONFIG opt CACHE STRING "opt: optimised; fastbuild: only your own flags; asan; tsan")
+
+include(tools/cmake/dependencies.cmake)
+include(tools/cmake/compile.cmake)
+include(tools/cmake/library.cmake)
+if(SOTTO_PROGRAMS)
+  include(tools/cmake/programs.cmake)
+endif()
+if(SOTTO_INSTALL)
+  include(tools/cmake/install.cmake)
+endif()

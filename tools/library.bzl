@@ -5,6 +5,7 @@ sources of a directory therefore compile together, and their file-local names mu
 `--define=sotto_unity=0` compiles each source alone, which finds missing includes.
 """
 
+load("@rules_cc//cc:defs.bzl", "cc_library")
 load(":copts.bzl", "SOTTO_COPTS")
 
 # Larger units build faster from nothing, and slower after a change.
@@ -51,7 +52,11 @@ def sotto_library(name, files = None, exclude = [], copts = SOTTO_COPTS, **kwarg
             cmd = _CONCATENATE,
             visibility = ["//visibility:private"],
         )
-    native.cc_library(
+
+    # The compiler of a project that depends on sotto may have warnings that ours lack.
+    if Label("//tools:library.bzl").workspace_root:
+        copts = copts + ["-Wno-error"]
+    cc_library(
         name = name,
         srcs = select({"//tools:no_unity": sources, "//conditions:default": joined}),
         hdrs = [file for file in found if file.endswith(".h")],

@@ -23,7 +23,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import NamedTuple
+from typing import Callable, NamedTuple
 
 from embedding import (EXAMPLES, ROOT, Bazel, Cluster, Failure, Member, from_the_page,
                        join_and_leave, run, write)
@@ -86,9 +86,10 @@ class Variant(NamedTuple):
 
 
 GOLD = "-fuse-ld=gold"  # several times faster than the default linker, which one variant tests
+CLANG = "clang++-16" if shutil.which("clang++-16") else "clang++-19"  # Debian 12 and 13
 VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti", GOLD)),
-            Variant("clang", "clang++-16", (GOLD,)),
-            Variant("clang-plain", "clang++-16", ("-fno-rtti", GOLD)))
+            Variant("clang", CLANG, (GOLD,)),
+            Variant("clang-plain", CLANG, ("-fno-rtti", GOLD)))
 SHIPPED_BYTES_MAX = 3_000_000  # of the package sotto
 PROGRAMS = ("main", "agent", "watcher", "leader", "registry", "failover_test", "embedder")
 
@@ -203,11 +204,11 @@ def unpack_packages(work: str, config: str) -> str:
     return f"{work}/unpacked/usr"
 
 
-def build_with_cmake(prefix: str, folder: str) -> str:
+def build_with_cmake(prefix: str, folder: str, *options: str) -> str:
     for name in ("watcher.cc", "failover.h", "failover_test.cc"):
         shutil.copy(os.path.join(EXAMPLES, name), folder)
     write(f"{folder}/CMakeLists.txt", CMAKE)
-    run("cmake", "-S", folder, "-B", f"{folder}/build", f"-DCMAKE_PREFIX_PATH={prefix}")
+    run("cmake", "-S", folder, "-B", f"{folder}/build", f"-DCMAKE_PREFIX_PATH={prefix}", *options)
     run("cmake", "--build", f"{folder}/build", "--parallel", "2")
     told = run(f"{folder}/build/failover_test")
     if "[  PASSED  ] 3 tests." not in told:
@@ -229,7 +230,7 @@ def build_with_bazel(prefix: str, folder: str) -> str:
     return f"{folder}/built"
 
 
-WAYS = {"cmake": build_with_cmake, "bazel": build_with_bazel}
+WAYS: dict[str, Callable[[str, str], str]] = {"cmake": build_with_cmake, "bazel": build_with_bazel}
 
 
 class Clock:

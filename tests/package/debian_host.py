@@ -90,7 +90,8 @@ class Debian:
         # As the first process, the shell also takes leave of those whose parents have ended.
         script = f"ip link set lo up && {mounts} && echo ready && {{ sleep infinity & wait; }}"
         inside = subprocess.Popen(
-            ["unshare", "--mount", "--pid", "--net", "--fork", "--kill-child",
+            ["setpriv", "--pdeathsig", "KILL",  # also if this process is killed
+             "unshare", "--mount", "--pid", "--net", "--fork", "--kill-child",
              "sh", "-c", script, "sh", self.root],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
         assert inside.stdout is not None

@@ -1,4 +1,6 @@
 # Debian's protobuf as the repository that Bazel's own proto rules expect.
+load("@rules_cc//cc:defs.bzl", "cc_library")
+
 package(default_visibility = ["//visibility:public"])
 
 cc_library(

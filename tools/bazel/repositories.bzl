@@ -6,6 +6,8 @@ parts of sotto's own tree. Nothing is downloaded (docs/decisions/0002-bazel-from
     sotto_repositories()
 """
 
+load(":abseil.bzl", "system_abseil")
+
 _DEBIAN = {
     "bazel_skylib": "/usr/share/bazel/tools/skylib",
     "platforms": "/usr/share/bazel/platforms",
@@ -33,6 +35,8 @@ def sotto_repositories():
     for name in ("rules_cc", "remote_coverage_tools"):
         if name not in there:
             _part(name = name)
+    if "sotto_abseil" not in there:
+        system_abseil(name = "sotto_abseil")
     if "chart_js" not in there:
         native.new_local_repository(
             name = "chart_js",

@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+"""Builds sotto with CMake and conda-forge's current compilers and libraries. Warnings are errors.
+A step of tools/check --all. Needs micromamba.
+
+  tests/examples/current_libraries.py [--work DIR] [--jobs N] [gcc | clang]
+
+gcc: builds and installs everything, unoptimised. It then runs `sotto demo`, and examples that use
+the installation through find_package.
+clang: checks the syntax of every source of the library and the programs.
+"""
+
+import argparse
+import concurrent.futures
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+
+import conda
+from embedding import ROOT, Cluster, Failure, join_and_leave, run
+from out_of_tree import build_with_cmake
+
+PACKAGES = ("gxx", "clangxx", "libboost-devel", "libabseil", "libprotobuf", "openssl", "libsqlite",
+            "cli11", "tomlplusplus", "libxcrypt")
+# conda-forge lacks these, or builds them only for OpenSSL 3.
+DEBIAN_HEADERS = ("kainjow", "ldns", "mariadb", "postgresql")
+
+
+def warning_flags() -> list[str]:
+    """Those of the Bazel build."""
+    with open(f"{ROOT}/tools/copts.bzl", encoding="utf-8") as file:
+        first_list = file.read().split("]")[0]
+    return [*re.findall(r'"(-W[^"]+)"', first_list), "-Wno-subobject-linkage",
+            "-Wno-overlength-strings"]
+
+
+def configure(work: str, compiler: str) -> str:
+    """Returns the build directory."""
+    # With all of /usr/include in the search path, Debian's C library would hide conda-forge's.
+    os.makedirs(f"{work}/debian/include", exist_ok=True)
+    for name in DEBIAN_HEADERS:
+        if not os.path.exists(f"{work}/debian/include/{name}"):
+            os.symlink(f"/usr/include/{name}", f"{work}/debian/include/{name}")
+    build = f"{work}/build-{compiler}"
+    ldns = run("g++", "-print-file-name=libldns.so").strip()
+    run("cmake", "-S", ROOT, "-B", build, f"-DCMAKE_CXX_COMPILER={work}/conda/bin/{compiler}",
+        f"-DCMAKE_PREFIX_PATH={work}/conda;{work}/debian", f"-DSOTTO_LDNS_LIBRARY={ldns}",
+        f"-DCMAKE_CXX_FLAGS={' '.join(warning_flags())}", "-DSOTTO_CONFIG=fastbuild",
+        "-DCMAKE_EXE_LINKER_FLAGS=-Wl,--allow-shlib-undefined",  # Debian's ldns needs its OpenSSL
+        "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON")
+    return build
+
+
+def check_gcc(work: str, jobs: int) -> None:
+    build, prefix = configure(work, "g++"), f"{work}/prefix"
+    run("cmake", "--build", build, "--parallel", str(jobs), "--", "--keep-going", limit=5400)
+    run("cmake", "--install", build, "--prefix", prefix)
+    run(f"{prefix}/bin/sotto-web", "--version")
+    run(f"{prefix}/bin/sotto", "demo", "--once")
+    with tempfile.TemporaryDirectory(prefix="sotto-current.", dir="/tmp") as folder:
+        watcher = build_with_cmake(f"{prefix};{work}/conda", folder,
+                                   f"-DCMAKE_CXX_COMPILER={work}/conda/bin/g++")
+        cluster = Cluster(prefix, f"{folder}/cluster")
+        try:
+            cluster.start_daemon("daemon")
+            join_and_leave(cluster, "watcher", watcher)
+        finally:
+            cluster.stop()
+
+
+def syntax_errors(unit: dict[str, str]) -> str:
+    """`unit` is an entry of compile_commands.json."""
+    words = shlex.split(unit["command"])
+    done = subprocess.run([*words[:words.index("-o")], "-fsyntax-only",
+                           "-Wno-unused-command-line-argument", unit["file"]], check=False,
+                          cwd=unit["directory"], text=True, capture_output=True)
+    return "" if done.returncode == 0 else f"{unit['file']}:\n{done.stderr}"
+
+
+def check_clang(work: str, jobs: int) -> None:
+    build = configure(work, "clang++")
+    run("cmake", "--build", build, "--target", "sotto_messages", "sotto_page")
+    with open(f"{build}/compile_commands.json", encoding="utf-8") as file:
+        units = json.load(file)
+    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        errors = "".join(pool.map(syntax_errors, units))
+    if errors:
+        raise Failure(errors)
+
+
+CHECKS = {"gcc": check_gcc, "clang": check_clang}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--work", metavar="DIR", help="keep the packages and the build here")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count(), metavar="N")
+    parser.add_argument("compiler", nargs="?", choices=list(CHECKS), help="default: both")
+    args = parser.parse_args()
+    try:
+        with tempfile.TemporaryDirectory(prefix="sotto-current.", dir="/var/tmp") as temporary:
+            work = os.path.abspath(args.work or temporary)
+            conda.install(f"{work}/conda", *PACKAGES, "openssl>=4", "gtest")
+            print(conda.versions(f"{work}/conda", *PACKAGES), flush=True)
+            for name in [args.compiler] if args.compiler else CHECKS:
+                CHECKS[name](work, args.jobs)
+                print(f"{name}: passed", flush=True)
+    except (Failure, subprocess.TimeoutExpired, OSError, LookupError, ValueError) as error:
+        print(f"current libraries: {type(error).__name__}: {error}", file=sys.stderr)
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,72 @@
+# Finds the system's libraries, and reports all missing ones in one error.
+
+# A project that includes sotto may link these targets too.
+set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON)
+set(sotto_missing "")
+
+# Records a missing dependency unless `found` names a target or a true variable.
+macro(sotto_require found name debian_package)
+  if(NOT TARGET ${found} AND NOT ${found})
+    string(APPEND sotto_missing "  ${name} (Debian: ${debian_package})\n")
+  endif()
+endmacro()
+
+find_package(Threads REQUIRED)
+
+if(NOT TARGET absl::status)
+  find_package(absl CONFIG QUIET)
+endif()
+sotto_require(absl::status "Abseil" libabsl-dev)
+
+find_package(Boost 1.81 CONFIG QUIET)
+sotto_require(Boost_FOUND "Boost 1.81 or later" "libboost-dev, or libboost1.81-dev on Debian 12")
+
+find_package(OpenSSL 3 QUIET)
+sotto_require(OpenSSL_FOUND "OpenSSL 3 or later" libssl-dev)
+
+# Only protobuf's own package knows that it needs Abseil from version 22. Debian does not ship it.
+if(NOT TARGET protobuf::libprotobuf)
+  find_package(Protobuf CONFIG QUIET)
+endif()
+if(NOT TARGET protobuf::libprotobuf)
+  find_package(Protobuf MODULE QUIET)
+endif()
+sotto_require(protobuf::libprotobuf "protobuf" libprotobuf-dev)
+sotto_require(protobuf::protoc "protoc" protobuf-compiler)
+
+find_package(SQLite3 QUIET)
+sotto_require(SQLite3_FOUND "SQLite" libsqlite3-dev)
+
+# The database clients are loaded at run time, so the build needs only their headers.
+find_path(SOTTO_LIBPQ_INCLUDE_DIR libpq-fe.h PATH_SUFFIXES postgresql pgsql)
+sotto_require(SOTTO_LIBPQ_INCLUDE_DIR "libpq" libpq-dev)
+find_path(SOTTO_MARIADB_INCLUDE_DIR mariadb_version.h PATH_SUFFIXES mariadb mysql)
+sotto_require(SOTTO_MARIADB_INCLUDE_DIR "MariaDB Connector/C" libmariadb-dev)
+
+if(SOTTO_PROGRAMS)
+  find_package(Boost 1.81 CONFIG QUIET COMPONENTS json)
+  sotto_require(Boost::json "Boost.JSON" "libboost-json-dev, or libboost-json1.81-dev on Debian 12")
+  find_path(SOTTO_CLI11_INCLUDE_DIR CLI/CLI.hpp)
+  sotto_require(SOTTO_CLI11_INCLUDE_DIR "CLI11" libcli11-dev)
+  find_path(SOTTO_TOML_INCLUDE_DIR toml++/toml.h)
+  sotto_require(SOTTO_TOML_INCLUDE_DIR "toml++" libtomlplusplus-dev)
+  find_path(SOTTO_MUSTACHE_INCLUDE_DIR kainjow/mustache.hpp)
+  sotto_require(SOTTO_MUSTACHE_INCLUDE_DIR "kainjow Mustache" libkainjow-mustache-dev)
+  find_path(SOTTO_LDNS_INCLUDE_DIR ldns/ldns.h)
+  sotto_require(SOTTO_LDNS_INCLUDE_DIR "the headers of ldns" libldns-dev)
+  find_library(SOTTO_LDNS_LIBRARY ldns)
+  sotto_require(SOTTO_LDNS_LIBRARY "ldns" libldns-dev)
+  find_library(SOTTO_CRYPT_LIBRARY crypt)
+  sotto_require(SOTTO_CRYPT_LIBRARY "libxcrypt" libcrypt-dev)
+  find_file(SOTTO_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js)
+  sotto_require(SOTTO_CHART_JS "Chart.js 3; pass -DSOTTO_CHART_JS=DIR/chart.min.js" libjs-chart.js)
+  find_program(SOTTO_PYTHON python3)
+  sotto_require(SOTTO_PYTHON "Python 3" python3)
+endif()
+
+if(sotto_missing)
+  message(FATAL_ERROR
+    "sotto cannot be built, because these dependencies were not found:\n${sotto_missing}"
+    "Install them with their development files, or add their prefix to CMAKE_PREFIX_PATH. "
+    "See ${PROJECT_SOURCE_DIR}/docs/building.md.")
+endif()
