@@ -65,8 +65,10 @@ def wait_until(what: str, condition: Callable[[], bool]) -> None:
 class Bazel:
     """A workspace of its own, with a server that ends with it."""
 
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: str, *command: str) -> None:
+        """`command` runs another Bazel than the system's."""
         self.folder, self.base = folder, f"{folder}.base"
+        self.command = command or ("bazel", *shlex.split(os.environ.get("SOTTO_BAZEL_STARTUP", "")))
         # The settings of this machine, its caches among them.
         write(f"{folder}/.bazelrc", f"try-import {ROOT}/.user.bazelrc\n{NO_DOWNLOADS}")
 
@@ -82,9 +84,8 @@ class Bazel:
             file.write(settings)
 
     def __call__(self, *arguments: str) -> str:
-        startup = shlex.split(os.environ.get("SOTTO_BAZEL_STARTUP", ""))
-        return run("bazel", *startup, f"--output_base={self.base}", *arguments, cwd=self.folder,
-                   limit=LIMIT_S * 20)
+        return run(*self.command, f"--output_base={self.base}", *arguments, cwd=self.folder,
+                   limit=LIMIT_S * 60)
 
     def build(self, target: str) -> str:
         """Builds :target; where it lies."""

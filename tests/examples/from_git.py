@@ -1,33 +1,59 @@
 #!/usr/bin/env python3
-"""Builds docs/examples/watcher.cc with sotto from a git URL, as docs/library.md says, and runs it:
-by Bazel's git_repository and by CMake's FetchContent. Nothing is downloaded: the URL is that of a
-repository on this disk with the tree as it is now. A step of tools/check --all.
+"""Builds docs/examples with sotto from a git URL, as docs/library.md says, and runs the watcher and
+the failover test. The URL is a local repository with the tree as it is now. A step of
+tools/check --all.
 
-  tests/examples/from_git.py [--keep] [bazel | cmake]    some minutes where nothing is cached
+  tests/examples/from_git.py [--keep] [WAY...]    each way takes several minutes
+
+  bazel   Debian's Bazel and git_repository
+  bzlmod  conda-forge's Bazel 7 and git_override; needs micromamba
+  cmake   FetchContent in a Debian 13 that has only the library's dependencies; needs root
 """
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 import time
 
+import conda
+import offline_modules
 from embedding import (EXAMPLES, NO_DOWNLOADS, ROOT, Bazel, Cluster, Failure, from_the_page,
                        join_and_leave, run, write)
 
-BUILD = """\
+PROGRAMS = ("agent", "leader", "registry", "watcher")
+SOURCES = (*(f"{name}.cc" for name in PROGRAMS), "failover.h", "failover_test.cc")
+
+BUILD = f"""\
+[cc_binary(name = name, srcs = [name + ".cc"], deps = ["@sotto"]) for name in {list(PROGRAMS)}]
+
 cc_binary(
-    name = "watcher",
-    srcs = ["watcher.cc"],
-    deps = ["@sotto"],
+    name = "failover_test",
+    testonly = True,
+    srcs = ["failover.h", "failover_test.cc"],
+    linkopts = ["-lgtest_main", "-lgtest"],
+    deps = ["@sotto//:testing"],
 )
 """
 
-CMAKE = """\
+# The project's own flags are strict on purpose: they must not break sotto's sources.
+CMAKE_START = """\
 cmake_minimum_required(VERSION 3.24)
 project(embedder CXX)
+set(CMAKE_CXX_STANDARD 17)
+add_compile_options(-Wall -Werror -fno-rtti)
 add_executable(app watcher.cc)
+"""
+CMAKE_END = """\
+foreach(name agent leader registry)
+  add_executable(${name} ${name}.cc)
+  target_link_libraries(${name} sotto::sotto)
+endforeach()
+find_package(GTest REQUIRED)
+add_executable(failover_test failover_test.cc)
+target_link_libraries(failover_test sotto::testing GTest::gtest_main)
 """
 
 
@@ -48,33 +74,61 @@ def make_repository(folder: str) -> tuple[str, str]:
     return f"file://{folder}", run("git", "rev-parse", "HEAD", cwd=folder).strip()
 
 
+def expect_failover_test(*command: str) -> None:
+    output = run(*command)
+    if "[  PASSED  ] 3 tests." not in output:
+        raise Failure(f"failover_test: {output}")
+
+
+def build_examples(bazel: Bazel) -> str:
+    """Returns the watcher."""
+    write(f"{bazel.folder}/BUILD.bazel", BUILD)
+    built = os.path.dirname(bazel.build("all"))
+    expect_failover_test(f"{built}/failover_test")
+    return shutil.copy(f"{built}/watcher", f"{bazel.folder}/built")
+
+
 def build_with_bazel(folder: str, url: str, commit: str) -> str:
     write(f"{folder}/WORKSPACE", from_the_page("python", "git_repository(", url=url, commit=commit))
-    write(f"{folder}/BUILD.bazel", BUILD)
     with Bazel(folder) as bazel:
-        bazel.set(from_the_page("", "--proto_compiler"))
-        shutil.copy(bazel.build("watcher"), f"{folder}/built")
-    return f"{folder}/built"
+        bazel.set(from_the_page("", "--host_cxxopt"))
+        return build_examples(bazel)
+
+
+def build_with_bzlmod(folder: str, url: str, commit: str) -> str:
+    prefix = f"{folder}.conda"
+    conda.install(prefix, "bazel=7")
+    print(conda.versions(prefix, "bazel"), flush=True)
+    with Bazel(folder, "env", f"JAVA_HOME={prefix}/lib/jvm", f"{prefix}/bin/bazel") as bazel:
+        write(f"{folder}/MODULE.bazel",
+              from_the_page("python", "git_override(", url=url, commit=commit))
+        bazel.set(from_the_page("", "--host_cxxopt"))
+        install_base = bazel("info", "--noenable_bzlmod", "install_base").split()[-1]
+        bazel.set(offline_modules.settings(f"{folder}.modules", install_base))
+        return build_examples(bazel)
 
 
 def build_with_cmake(folder: str, url: str, commit: str) -> str:
+    """Returns a script that runs the watcher in Debian 13, on this machine's loopback."""
     write(f"{folder}/CMakeLists.txt",
-          CMAKE + from_the_page("cmake", "FetchContent", url=url, commit=commit))
-    base = f"--output_base={folder}.base"
-    startup = {"SOTTO_BAZEL_STARTUP": f"{os.environ.get('SOTTO_BAZEL_STARTUP', '')} {base}"}
-    try:
-        run("cmake", "-S", folder, "-B", f"{folder}/build", "-DSOTTO_CONFIG=fastbuild", env=startup,
-            limit=1800)
-        run("cmake", "--build", f"{folder}/build")
-    finally:
-        source = f"{folder}/build/_deps/sotto-src"
-        if os.path.isdir(source):
-            run("bazel", base, "shutdown", cwd=source)
-            run("chmod", "-R", "u+w", f"{folder}.base")
-    return f"{folder}/build/app"
+          CMAKE_START + from_the_page("cmake", "FetchContent", url=url, commit=commit) + CMAKE_END)
+    work = os.path.dirname(folder)
+    debian = [f"{ROOT}/tests/package/debian_root.py", "--keep", "embedder", "--mount",
+              f"{work}:{work}", "trixie"]
+    install = from_the_page("sh", "apt-get install").strip()
+    run(*debian, "--online", f"apt-get update && {install} -y libgtest-dev", limit=1800)
+    # This step has no network.
+    run(*debian, f"! command -v bazel && ! command -v java && cd {folder} &&"
+        " cmake -B build -DSOTTO_CONFIG=fastbuild &&"
+        " cmake --build build --parallel $(nproc)", limit=3600)
+    expect_failover_test(*debian, f"{folder}/build/failover_test")
+    write(f"{folder}/built",
+          f'#!/bin/sh\nexec {shlex.join(debian)} --online "{folder}/build/app $*"\n')
+    os.chmod(f"{folder}/built", 0o755)
+    return f"{folder}/built"
 
 
-WAYS = {"bazel": build_with_bazel, "cmake": build_with_cmake}
+WAYS = {"bazel": build_with_bazel, "bzlmod": build_with_bzlmod, "cmake": build_with_cmake}
 
 
 def check(work: str, ways: list[str]) -> None:
@@ -88,7 +142,8 @@ def check(work: str, ways: list[str]) -> None:
         for way in ways:
             began = time.monotonic()
             os.mkdir(f"{work}/{way}")
-            shutil.copy(os.path.join(EXAMPLES, "watcher.cc"), f"{work}/{way}")
+            for name in SOURCES:
+                shutil.copy(os.path.join(EXAMPLES, name), f"{work}/{way}")
             join_and_leave(cluster, way, WAYS[way](f"{work}/{way}", url, commit))
             print(f"{way}: built from {url}, joined, left; {time.monotonic() - began:.0f} s",
                   flush=True)

@@ -86,7 +86,8 @@ class Variant(NamedTuple):
 
 
 GOLD = "-fuse-ld=gold"  # several times faster than the default linker, which one variant tests
-CLANG = "clang++-16" if shutil.which("clang++-16") else "clang++-19"  # Debian 12 and 13
+# The version that tools/setup installs on this system.
+CLANG = "clang++-" + re.findall(r"^clang-(\d+)$", run(f"{ROOT}/tools/setup", "--list"), re.M)[0]
 VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti", GOLD)),
             Variant("clang", CLANG, (GOLD,)),
             Variant("clang-plain", CLANG, ("-fno-rtti", GOLD)))

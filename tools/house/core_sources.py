@@ -29,7 +29,10 @@ def _targets_of(root, package):
             names.update(_glob.glob(os.path.join(folder, pattern), recursive=True))
         for pattern in exclude:
             names.difference_update(_glob.glob(os.path.join(folder, pattern), recursive=True))
-        return sorted(os.path.relpath(name, folder) for name in names)
+        # As in Bazel, a glob stops at a directory with its own BUILD file.
+        inner = tuple(os.path.dirname(build) + "/" for build in
+                      _glob.glob(os.path.join(folder, "*/**/BUILD.bazel"), recursive=True))
+        return sorted(os.path.relpath(name, folder) for name in names if not name.startswith(inner))
 
     def cc_library(name, srcs=(), hdrs=(), deps=(), **_):
         found[name] = (list(srcs) + list(hdrs), list(deps))
@@ -37,7 +40,8 @@ def _targets_of(root, package):
     def sotto_library(name, files=("**/*.cc", "**/*.h"), exclude=(), deps=(), **_):
         cc_library(name, srcs=glob(files, exclude), deps=deps)
 
-    scope = _Quiet(cc_library=cc_library, sotto_library=sotto_library, glob=glob,
+    scope = _Quiet(cc_library=cc_library, cc_binary=cc_library, sotto_proto_library=cc_library,
+                   sotto_library=sotto_library, glob=glob,
                    load=lambda *a, **k: None, package=lambda *a, **k: None,
                    select=lambda choices: [])
     path = os.path.join(folder, "BUILD.bazel")

@@ -5,6 +5,7 @@ import pty
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -98,9 +99,11 @@ class Setup(unittest.TestCase):
         self.assertEqual(set(self.run_setup("--list")[1].split()), sets[2])
 
     def test_the_check_set_has_every_compiler_that_the_examples_use(self) -> None:
-        examples = os.path.join(os.path.dirname(SETUP), "../tests/examples/out_of_tree.py")
-        with open(examples, encoding="utf-8") as file:
-            versions = set(re.findall(r'"clang\+\+-(\d+)"', file.read()))
+        compilers = subprocess.run(
+            [sys.executable, "-B", "-c", "import out_of_tree; print(out_of_tree.VARIANTS)"],
+            cwd=os.path.join(os.path.dirname(SETUP), "../tests/examples"), check=True, text=True,
+            stdout=subprocess.PIPE).stdout
+        versions = set(re.findall(r"'clang\+\+-(\d+)'", compilers))
         self.assertTrue(versions)
         self.assertLessEqual({f"clang-{version}" for version in versions},
                              set(self.run_setup("check", "--list")[1].split()))
@@ -127,6 +130,14 @@ class Setup(unittest.TestCase):
         code, told = self.run_setup("build", FAKE_ROOT="1")
         self.assertEqual(code, 1)
         self.assertIn("SETUP_INCOMPLETE: still missing: libabsl-dev libpq-dev", told)
+
+    def test_another_distribution_is_told_which_libraries_to_install(self) -> None:
+        os.unlink(os.path.join(self.folder, "dpkg-query"))
+        code, told = self.run_setup("build")
+        self.assertEqual(code, 1)
+        for words in ("SETUP_NOT_DEBIAN", "Abseil", "Boost 1.81", "OpenSSL 3", "cmake -B build"):
+            self.assertIn(words, told)
+        self.assertEqual(self.read("asked") + self.read("installed"), "")
 
     def test_sudo_asks_for_the_password_on_a_terminal(self) -> None:
         code, told = self.run_on_terminal("right\n")
