@@ -2,7 +2,6 @@
 # archive, from which the linker takes what each program uses.
 
 sotto_glob(sotto_page cmd/web/page/*)
-list(APPEND sotto_page "${SOTTO_CHART_JS}")
 add_custom_command(
   OUTPUT "${sotto_generated}/page_files.cc"
   COMMAND "${SOTTO_PYTHON}" cmd/web/embed_page.py ${sotto_page} > "${sotto_generated}/page_files.cc"
