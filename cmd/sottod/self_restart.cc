@@ -5,6 +5,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <boost/algorithm/hex.hpp>
 #include <cstdlib>
 #include <cstring>
 #include <span>
@@ -34,8 +35,12 @@ std::vector<Tag> DecodeTags(const std::string& text) {
   for (const absl::string_view item : absl::StrSplit(text, ',')) {
     const size_t equals = item.find('=');
     if (equals == absl::string_view::npos) continue;
-    tags.push_back(
-        {std::string(item.substr(0, equals)), absl::HexStringToBytes(item.substr(equals + 1))});
+    try {
+      tags.push_back({std::string(item.substr(0, equals)),
+                      boost::algorithm::unhex(std::string(item.substr(equals + 1)))});
+    } catch (const boost::algorithm::hex_decode_error&) {
+      continue;  // EncodeTags did not write this item
+    }
   }
   return tags;
 }

@@ -1,6 +1,7 @@
 #include "cmd/web/sessions.h"
 
 #include <array>
+#include <boost/algorithm/hex.hpp>
 #include <charconv>
 #include <span>
 #include <vector>
@@ -65,7 +66,7 @@ std::optional<Sessions::Session> Sessions::Read(std::string_view cookie) {
       parts[0].size() % 2 != 0) {
     return std::nullopt;
   }
-  session.user = absl::HexStringToBytes(parts[0]);
+  session.user = boost::algorithm::unhex(parts[0]);  // checked above, so it does not throw
   return session;
 }
 

@@ -71,13 +71,13 @@ def check_gcc(work: str, jobs: int) -> None:
             cluster.stop()
 
 
-def syntax_errors(unit: dict[str, str]) -> str:
-    """`unit` is an entry of compile_commands.json."""
+def has_valid_syntax(unit: dict[str, str]) -> bool:
+    """`unit` is an entry of compile_commands.json. The compiler prints the errors."""
     words = shlex.split(unit["command"])
     done = subprocess.run([*words[:words.index("-o")], "-fsyntax-only",
                            "-Wno-unused-command-line-argument", unit["file"]], check=False,
-                          cwd=unit["directory"], text=True, capture_output=True)
-    return "" if done.returncode == 0 else f"{unit['file']}:\n{done.stderr}"
+                          cwd=unit["directory"])
+    return done.returncode == 0
 
 
 def check_clang(work: str, jobs: int) -> None:
@@ -86,9 +86,9 @@ def check_clang(work: str, jobs: int) -> None:
     with open(f"{build}/compile_commands.json", encoding="utf-8") as file:
         units = json.load(file)
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        errors = "".join(pool.map(syntax_errors, units))
-    if errors:
-        raise Failure(errors)
+        failed = list(pool.map(has_valid_syntax, units)).count(False)
+    if failed:
+        raise Failure(f"clang rejects {failed} of {len(units)} units; its errors are above")
 
 
 CHECKS = {"gcc": check_gcc, "clang": check_clang}
