@@ -213,12 +213,12 @@ std::string_view DerLabel(std::string_view bytes) {
 // Callers join PEM texts and send them to other nodes, so DER is converted here.
 SecretBytes PemOfDer(std::string_view der, std::string_view label) {
   constexpr size_t kBytesPerLine = 48;
-  std::string pem, line;
+  std::string pem;
   pem.reserve(der.size() * 2 + 128);  // no reallocation, which would leave a copy of a key
   pem.append("-----BEGIN ").append(label).append("-----\n");
   for (size_t at = 0; at < der.size(); at += kBytesPerLine) {
     const std::string_view part = der.substr(at, kBytesPerLine);
-    absl::Base64Escape(absl::string_view(part.data(), part.size()), &line);
+    std::string line = absl::Base64Escape(absl::string_view(part.data(), part.size()));
     pem.append(line).append("\n");
     WipeText(&line);
   }

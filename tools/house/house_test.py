@@ -1,6 +1,7 @@
 """Tests of the house rules: each rule is broken once, and each near miss passes."""
 
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -246,6 +247,7 @@ class Scripts(unittest.TestCase):
         self.assertIn("bazel-bootstrap\n", listed.stdout)
         self.assertEqual(self.run_tool("./setup", "--what").returncode, 2)
 
+    @unittest.skipUnless(shutil.which("clang-format-14"), "Debian 13 has no clang-format 14")
     def test_format_finds_what_is_not_formatted_and_mends_it(self):
         with tempfile.TemporaryDirectory(dir=self.TOOLS) as folder:
             path = os.path.join(folder, "a.cc")

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -11,6 +12,8 @@ import unittest
 TOOLS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, TOOLS)
 from house import lint_batches  # noqa: E402
+
+needs_clang_tidy = unittest.skipUnless(shutil.which("clang-tidy-14"), "Debian 13 lacks it")
 
 
 def lint_files(cache: str, *paths: pathlib.Path) -> subprocess.CompletedProcess[str]:
@@ -27,17 +30,20 @@ def lint(**sources: str) -> subprocess.CompletedProcess[str]:
 
 
 class Together(unittest.TestCase):
+    @needs_clang_tidy
     def test_a_fault_is_told_with_its_own_file_and_line(self) -> None:
         done = lint(good="int One() { return 1; }\n", bad="bool Same(int a) { return a == a; }\n")
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, r"bad\.cc:1:.*misc-redundant-expression")
         self.assertIn("findings in 1 files", done.stdout)
 
+    @needs_clang_tidy
     def test_a_clash_that_was_not_foreseen_is_no_fault(self) -> None:
         done = lint(first="enum A { kOne };\n", second="enum B { kOne };\n")
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertIn("splitting the batch", done.stdout)
 
+    @needs_clang_tidy
     def test_a_finding_in_either_half_of_a_batch_is_reported(self) -> None:
         done = lint(a="bool A(int a) { return a == a; }\n", b="int B();\n", c="int C();\n",
                     d="int D();\n", e="bool E(int a) { return a == a; }\n")
@@ -49,6 +55,7 @@ class Together(unittest.TestCase):
         self.assertEqual(lint_batches.batches(texts),
                          [["a/1.cc", "a/3.cc"], ["a/2.cc"], ["b/4.cc"]])
 
+    @needs_clang_tidy
     def test_two_tests_may_define_the_same_name(self) -> None:
         text = "namespace {\nusing TEST = int;\nTEST One() { return 1; }\n}  // namespace\n"
         done = lint(a_test=text, b_test=text)
@@ -57,6 +64,7 @@ class Together(unittest.TestCase):
 
 
 class Cache(unittest.TestCase):
+    @needs_clang_tidy
     def test_a_source_is_checked_again_when_its_header_changes(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             source, header = pathlib.Path(folder, "a.cc"), pathlib.Path(folder, "a.h")
