@@ -20,7 +20,7 @@ target_include_directories(sotto_commands SYSTEM PUBLIC
   "${SOTTO_CLI11_INCLUDE_DIR}" "${SOTTO_LDNS_INCLUDE_DIR}" "${SOTTO_MUSTACHE_INCLUDE_DIR}"
   "${SOTTO_TOML_INCLUDE_DIR}")
 target_link_libraries(sotto_commands PUBLIC
-  sotto_library Boost::json OpenSSL::SSL protobuf::libprotobuf "${SOTTO_CRYPT_LIBRARY}")
+  sotto_library Boost::json OpenSSL::SSL protobuf::libprotobuf "${SOTTO_CRYPT_LIBRARY}" resolv)
 
 function(sotto_program name main)
   add_executable(${name})
