@@ -85,7 +85,8 @@ def build_examples(bazel: Bazel) -> str:
     write(f"{bazel.folder}/BUILD.bazel", BUILD)
     built = os.path.dirname(bazel.build("all"))
     expect_failover_test(f"{built}/failover_test")
-    return shutil.copy(f"{built}/watcher", f"{bazel.folder}/built")
+    shutil.copy(f"{built}/watcher", f"{bazel.folder}/built")
+    return f"{bazel.folder}/built"
 
 
 def build_with_bazel(folder: str, url: str, commit: str) -> str:

@@ -1,4 +1,4 @@
-"""Asks pkg-config how to link the system's Abseil, whose set of libraries changes with each release.
+"""Asks pkg-config how to link the system's Abseil, whose libraries change with each release.
 
 The result is a Starlark constant and not a cc_library, because a dependency on another repository
 would add include paths to every compile command.
