@@ -118,10 +118,11 @@ def build_with_cmake(folder: str, url: str, commit: str) -> str:
               f"{work}:{work}", "trixie"]
     install = from_the_page("sh", "apt-get install").strip()
     run(*debian, "--online", f"apt-get update && {install} -y libgtest-dev", limit=1800)
+    jobs = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or os.cpu_count() or 1)
     # This step has no network.
     run(*debian, f"! command -v bazel && ! command -v java && cd {folder} &&"
         " cmake -B build -DSOTTO_CONFIG=fastbuild &&"
-        " cmake --build build --parallel $(nproc)", limit=3600)
+        f" cmake --build build --parallel {jobs}", limit=3600)
     expect_failover_test(*debian, f"{folder}/build/failover_test")
     write(f"{folder}/built",
           f'#!/bin/sh\nexec {shlex.join(debian)} --online "{folder}/build/app $*"\n')
