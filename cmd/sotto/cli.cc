@@ -9,6 +9,7 @@
 
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/check.h"
+#include "cmd/sotto/container/commands.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/output/text.h"
@@ -44,6 +45,8 @@ void AddVerbs(Verb& root, Context& context) {
   AddInit(root);
   AddInvite(root);
   AddJoin(root);
+  AddRun(root);
+  AddBootstrap(root);
   AddLeave(root);
   AddForget(root);
   AddEvict(root);

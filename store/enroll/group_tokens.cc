@@ -30,6 +30,9 @@ namespace {
 // drops the token that expires first, and a revocation wins over every other change.
 constexpr int64_t kRevisions = 1'024;
 constexpr int64_t kRevokedRevision = kRevisions - 1;
+// 2200-01-01. Every issuer must choose the same expiry for a pre-shared token, because an entry
+// with a later expiry would override a revocation.
+constexpr int64_t kPresharedEndsUnixS = 7'258'118'400;
 
 RecordEntry EntryOf(const invite::GroupToken& token) {
   const int64_t revision = token.revoked()
@@ -149,6 +152,33 @@ absl::StatusOr<std::string> CreateGroupToken(const Node& node, const Issuer& iss
                                              : token->dns_names.front());
   SOTTO_RETURN_IF_ERROR(SetHostKey(issuer, host_key, &entry));
   return issuer.SignEntry(trust->cluster(), EntryOf(entry));
+}
+
+absl::StatusOr<std::string> PresharedTokenLine(const Issuer& issuer,
+                                               const CertificateIdentity& self,
+                                               const PresharedToken& token) {
+  const InviteToken& join = token.token();
+  const Hash256 hash = Sha256(std::string(join.secret.begin(), join.secret.end()));
+  invite::GroupToken entry;
+  entry.set_secret_hash(std::string(hash.bytes.begin(), hash.bytes.end()));
+  entry.set_group(token.mark().group);
+  entry.set_created_unix_ms(UnixMillis());
+  entry.set_ends_unix_s(kPresharedEndsUnixS);
+  entry.set_ephemeral_s(token.mark().ephemeral_s);
+  entry.set_created_by(self.name);
+  entry.set_preshared(true);
+  entry.set_for_issuers(token.role() == JoinRole::kIssuer);
+  SOTTO_RETURN_IF_ERROR(SetHostKey(issuer, token.host_key().key_pem, &entry));
+  return issuer.SignEntry(self.cluster, EntryOf(entry));
+}
+
+std::optional<JoinRole> PresharedRoleOf(const ClusterRecord& record, const std::string& id) {
+  const RecordEntry* entry = record.Find(kGroupTokenKind, id);
+  invite::GroupToken token;
+  if (entry == nullptr || !token.ParseFromString(entry->value) || !token.preshared()) {
+    return std::nullopt;
+  }
+  return token.for_issuers() ? JoinRole::kIssuer : JoinRole::kMember;
 }
 
 absl::Status CopyGroupTokens(const Node& node, const Issuer& issuer, const std::string& state_dir,

@@ -6,6 +6,7 @@
 #ifndef SOTTO_STORE_ENROLL_GROUP_TOKENS_H_
 #define SOTTO_STORE_ENROLL_GROUP_TOKENS_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "gossip/node.h"
 #include "store/certificates/issuer.h"
 #include "store/enroll/invitations.h"
+#include "store/enroll/preshared_token.h"
 #include "store/enroll/token.h"
 
 namespace sotto {
@@ -24,6 +26,13 @@ inline constexpr int64_t kEphemeralMaxS = 86'400;
 // INVITATION_INVALID, INVITATIONS_FULL, ISSUER_UNSUPPORTED.
 absl::StatusOr<std::string> CreateGroupToken(const Node& node, const Issuer& issuer,
                                              const InviteParams& params, InviteToken* token);
+
+// The signed line that adds a pre-shared token to the record. ISSUER_UNSUPPORTED.
+absl::StatusOr<std::string> PresharedTokenLine(const Issuer& issuer,
+                                               const CertificateIdentity& self,
+                                               const PresharedToken& token);
+// Nothing unless `id` is that of a pre-shared token in the record.
+std::optional<JoinRole> PresharedRoleOf(const ClusterRecord& record, const std::string& id);
 
 // Brings the issuer's copies up to date with the record and the members. Deletes the issued
 // certificates of the hosts that the copies no longer have room for.

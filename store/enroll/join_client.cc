@@ -1,9 +1,6 @@
 #include "store/enroll/join_client.h"
 
 #include <algorithm>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <optional>
 #include <random>
 #include <thread>
@@ -12,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate.h"
-#include "crypto/pki/certificate_request.h"
 #include "crypto/pki/guest_channel.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
@@ -20,19 +16,13 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/network/udp_transport.h"
 #include "store/enroll/invite.pb.h"
+#include "store/enroll/join_exchange_internal.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
 
-using boost::asio::ip::tcp;
-using boost::system::error_code;
-
-// As long as files of authorities and of revoked certificates may be.
-constexpr size_t kAnswerBytesMax = size_t{20} << 20;
-constexpr size_t kAddressesPerNameMax = 16;
 // The pause between two rounds doubles between these bounds, and is drawn from its upper half.
 constexpr std::chrono::milliseconds kPauseMin{200}, kPauseMax{3'000};
 // Rounds in which a host accepted the connection and gave no answer. Release de741cc does that when
@@ -41,56 +31,13 @@ constexpr int kUnansweredRoundsMax = 6;
 // How many times the caller's time limit a host waits for an issuer that says that it is busy.
 constexpr int kBusyFactor = 30;
 
-// A connected socket, by a deadline; -1 and the reason where there is none.
-int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endpoint* own,
-         std::string* why) {
-  boost::asio::io_context io;
-  tcp::socket socket(io);
-  boost::asio::steady_timer timer(io, deadline);
-  error_code result = boost::asio::error::timed_out;
-  timer.async_wait([&](const error_code& cancelled) {
-    if (!cancelled) socket.close();
-  });
-  socket.async_connect(ToTcp(address), [&](const error_code& ec) {
-    result = ec == boost::asio::error::operation_aborted ? boost::asio::error::timed_out : ec;
-    timer.cancel();
-  });
-  io.run();
-  if (result) {
-    *why = result.message();
-    return -1;
-  }
-  *own = FromAsio(socket.local_endpoint(result).address(), 0);
-  return socket.release(result);
-}
-
 absl::StatusOr<invite::JoinAnswer> Ask(int fd, const InviteToken& token, const std::string& name,
                                        const std::string& key_pem, const JoinOptions& options,
                                        GuestChannel::Clock::time_point deadline) {
-  const std::string selector = token.is_for_group ? kGroupSelector + TokenIdOf(token) : "";
-  SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<GuestChannel> channel,
-                         GuestChannel::Connect(fd, token.host_key, deadline, selector));
   invite::JoinRequest request;
-  request.set_version(kEnrollVersion);
-  request.set_secret(std::string(token.secret.begin(), token.secret.end()));
   request.set_name(name);
-  request.set_unix_s(UnixSeconds());
-  SOTTO_ASSIGN_OR_RETURN(*request.mutable_certificate_request(),
-                         CreateCertificateRequest(key_pem, channel->session()));
-  request.set_check_only(options.check_only);
-  if (!options.previous_key_pem.empty()) {
-    // A damaged key proves nothing, and the host can still rejoin without the proof.
-    request.set_previous_key_proof(
-        CreateCertificateRequest(options.previous_key_pem, channel->session()).value_or(""));
-  }
-  SOTTO_RETURN_IF_ERROR(channel->Write(request.SerializeAsString()));
-  SOTTO_ASSIGN_OR_RETURN(std::string bytes, channel->Read(kAnswerBytesMax));
-  invite::JoinAnswer answer;
-  const bool is_whole = answer.ParseFromString(bytes);
-  WipeText(&bytes);
-  if (!is_whole) {
-    return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the response is malformed");
-  }
+  SOTTO_ASSIGN_OR_RETURN(invite::JoinAnswer answer,
+                         internal::Exchange(fd, token, request, key_pem, options, deadline));
   if (answer.code().empty()) return answer;
   return CodedError(absl::StatusCode::kPermissionDenied, answer.code(), answer.message());
 }
@@ -127,30 +74,6 @@ absl::Status CheckClock(const invite::JoinAnswer& answer) {
                                  off > 0 ? "ahead of" : "behind", " the cluster's"));
 }
 
-// The token's addresses, then those of its DNS names in random order. `failures` gets the names
-// that do not resolve.
-std::vector<Endpoint> AddressesOf(const InviteToken& token, std::mt19937& random,
-                                  std::string* failures) {
-  std::vector<Endpoint> all = token.addresses;
-  for (const std::string& name : token.dns_names) {
-    const HostPort parts = SplitHostPort(name).value_or(HostPort());
-    boost::asio::io_context io;
-    error_code error;
-    std::vector<Endpoint> found;
-    for (const auto& entry : tcp::resolver(io).resolve(parts.host, absl::StrCat(parts.port),
-                                                       tcp::resolver::numeric_service, error)) {
-      const Endpoint address = FromAsio(entry.endpoint().address(), parts.port);
-      if (std::ranges::find(found, address) == found.end()) found.push_back(address);
-    }
-    if (error)
-      absl::StrAppend(failures, failures->empty() ? "" : "; ", name, ": ", error.message());
-    std::ranges::shuffle(found, random);
-    found.resize(std::min(found.size(), kAddressesPerNameMax));
-    all.insert(all.end(), found.begin(), found.end());
-  }
-  return all;
-}
-
 // Whether another address of the token would give the same refusal.
 bool IsFinal(const InviteToken& token, const absl::Status& status) {
   if (status.code() != absl::StatusCode::kPermissionDenied) return false;
@@ -184,7 +107,7 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
     joined.found_at = addresses[i];
     std::string why;
     const int fd =
-        Dial(addresses[i], now + (end - now) / static_cast<int>(left), &joined.own, &why);
+        internal::Dial(addresses[i], now + (end - now) / static_cast<int>(left), &joined.own, &why);
     if (fd >= 0) {
       const auto deadline =
           now + (end - now) / static_cast<int>(std::min(left, kTokenAddressesMax));
@@ -226,7 +149,7 @@ absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& na
   const NoSigpipe no_sigpipe;
   std::mt19937 random(std::random_device{}());
   std::string unresolved;
-  std::vector<Endpoint> addresses = AddressesOf(token, random, &unresolved);
+  std::vector<Endpoint> addresses = internal::AddressesOf(token, random, &unresolved);
   auto end = GuestChannel::Clock::now() + within;
   const auto latest_start = GuestChannel::Clock::now() + within * kBusyFactor;
   Round round;

@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -33,7 +32,10 @@
 #include "store/certificates/issuer.h"
 #include "store/certificates/issuer_list.h"
 #include "store/enroll/admission_entries.h"
+#include "store/enroll/group_tokens.h"
 #include "store/enroll/invite.pb.h"
+#include "store/enroll/issuer_admission.h"
+#include "store/enroll/join_exchange_internal.h"
 #include "store/enroll/name_reuse.h"
 #include "store/enroll/replacement.h"
 #include "store/enroll/token_desk.h"
@@ -46,10 +48,11 @@ constexpr size_t kThreads = 4;
 constexpr int kGuestsMax = 32;
 // Who only connects holds up those behind him for a second, and others not for long.
 constexpr int kGuestsPerAddressMax = 8;
-constexpr int kFirstByteWithinMs = 1'000;
 // Shorter than the end of a daemon may take, which waits for guests.
 constexpr std::chrono::seconds kGuestWithin{4};
 constexpr int kContactsMax = 5;
+// How long a restarted issuer waits for the others before it accepts a pre-shared token alone.
+constexpr Duration kOtherIssuersWait = Duration::Seconds(10);
 // Members take a few events a second from one of them.
 constexpr std::chrono::seconds kTellWithin{2};
 constexpr std::chrono::milliseconds kTellPause{100};
@@ -86,22 +89,6 @@ void AddContacts(const Node& node, invite::JoinAnswer* answer) {
   }
 }
 
-// Waits for the guest's first bytes. Returns the id of its group token; empty for another token.
-absl::StatusOr<std::string> ReadSelector(int fd) {
-  pollfd ready{fd, POLLIN, 0};
-  std::string first(1 + kTokenIdDigits, '\0');
-  // The guest sends the selector in one write.
-  const ssize_t size = poll(&ready, 1, kFirstByteWithinMs) <= 0
-                           ? 0
-                           : recv(fd, first.data(), first.size(), MSG_PEEK | MSG_DONTWAIT);
-  if (size > 0 && first.front() != kGroupSelector) return "";
-  if (size == std::ssize(first) && recv(fd, first.data(), first.size(), MSG_DONTWAIT) == size) {
-    return first.substr(1);
-  }
-  return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
-                    "the joining host sent nothing");
-}
-
 bool IsIssuerName(const ClusterRecord& record, const std::string& name) {
   const auto has_name = [&](const IssuerEntry& issuer) { return issuer.name == name; };
   return std::ranges::any_of(Issuers(record), has_name) ||
@@ -135,6 +122,7 @@ struct Applicant {
   Invitations::Guest guest;
   std::string key, previous_key;  // public keys; the second is empty unless it was proved
   Invitations::Grant grant;
+  std::optional<JoinRole> preshared;  // the role, if the token is pre-shared
   NameReuse reuse;
   int64_t superseded_ms = 0;   // of the name, before the request was checked
   CertificateRef last_issued;  // for the name, by this issuer; may be null
@@ -176,7 +164,7 @@ class JoinServer::Impl {
                                             const std::string& session);
   absl::StatusOr<Applicant> CheckRequest(const invite::JoinRequest& request,
                                          const std::string& session);
-  absl::Status CheckSynced(const Invitations::Grant& grant) const;
+  absl::Status CheckSynced(const Applicant& applicant) const;
   absl::StatusOr<NameReuse> CheckName(const Applicant& applicant, const Issuer& issuer) const;
   std::optional<MemberState> DownState(const std::string& name) const {
     return options_.down_state ? options_.down_state(name) : std::nullopt;
@@ -196,6 +184,7 @@ class JoinServer::Impl {
 
   const Options options_;
   const int64_t started_unix_ms_ = UnixMillis();
+  const int64_t started_ns_ = SteadyNanos();
   TokenDesk desk_;
   Invitations& invitations_ = desk_.invitations();
   std::mutex replace_mutex_;  // one admission that revokes a certificate at a time
@@ -299,7 +288,7 @@ void JoinServer::Impl::Leave(const std::string& address) {
 }
 
 absl::StatusOr<PemPair> JoinServer::Impl::HostKeyFor(int fd) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string id, ReadSelector(fd));
+  SOTTO_ASSIGN_OR_RETURN(const std::string id, internal::ReadSelector(fd));
   SOTTO_ASSIGN_OR_RETURN(PemPair key,
                          id.empty() ? invitations_.HostKey() : desk_.GroupHostKey(*node_, id));
   if (!key.key_pem.empty()) return key;
@@ -383,7 +372,12 @@ std::optional<int64_t> JoinServer::Impl::AdmittedAgoMs(const std::string& name) 
 }
 
 // Another issuer may have revoked the token while this one was down.
-absl::Status JoinServer::Impl::CheckSynced(const Invitations::Grant& grant) const {
+absl::Status JoinServer::Impl::CheckSynced(const Applicant& applicant) const {
+  // The other issuers may have lost their disks, and then they need this one to come back.
+  if (applicant.preshared && SteadyNanos() - started_ns_ >= kOtherIssuersWait.nanos()) {
+    return absl::OkStatus();
+  }
+  const Invitations::Grant& grant = applicant.grant;
   if (!grant.is_revocable_elsewhere || grant.created_unix_ms >= started_unix_ms_ ||
       node_->View()->members.size() > 1) {
     return absl::OkStatus();
@@ -422,6 +416,9 @@ absl::StatusOr<NameReuse> JoinServer::Impl::CheckName(const Applicant& applicant
   }
   if (applicant.grant.is_for_name) return NameReuse();
   const TrustStoreRef trust = node_->Trust();
+  if (applicant.preshared == JoinRole::kIssuer) {
+    return PlanIssuerName(applicant.guest, last, applicant.in_use, trust->record(), UnixMillis());
+  }
   const bool is_issuer = IsIssuerName(trust->record(), name);
   // A member that asks with its present key is no new host. It needs a token for its name.
   const bool is_rejoin =
@@ -490,7 +487,8 @@ absl::StatusOr<Applicant> JoinServer::Impl::CheckRequest(const invite::JoinReque
   applicant.superseded_ms = SupersededUntilMs(node_->Trust()->record(), request.name());
   SOTTO_ASSIGN_OR_RETURN(applicant.grant,
                          invitations_.Inspect(request.secret(), applicant.guest, UnixSeconds()));
-  SOTTO_RETURN_IF_ERROR(CheckSynced(applicant.grant));
+  applicant.preshared = PresharedRoleOf(node_->Trust()->record(), applicant.grant.mark.token);
+  SOTTO_RETURN_IF_ERROR(CheckSynced(applicant));
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
   if (!request.previous_key_proof().empty()) {
     applicant.previous_key = PublicKeyOf(request.previous_key_proof(), session).value_or("");
@@ -568,6 +566,9 @@ absl::StatusOr<std::string> JoinServer::Impl::Admit(const invite::JoinRequest& r
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
                          issuer.Sign(member, request.certificate_request(), session, admission));
   NoteAdmission(member.name);
+  if (applicant.preshared == JoinRole::kIssuer) {
+    SOTTO_RETURN_IF_ERROR(RecordNewIssuer(*node_, issuer, member, AdmittedMs(*certificate)));
+  }
   if (one_at_a_time.owns_lock()) one_at_a_time.unlock();
   SOTTO_RETURN_IF_ERROR(TellMembers(member.name, *certificate));
   return ChainOf(*certificate, issuer);

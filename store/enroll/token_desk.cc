@@ -17,6 +17,7 @@
 #include "store/certificates/issuer_list.h"
 #include "store/enroll/admission_entries.h"
 #include "store/enroll/group_tokens.h"
+#include "store/enroll/preshared_token.h"
 #include "store/enroll/replacement.h"
 #include "store/files/file_rules.h"
 
@@ -171,6 +172,9 @@ absl::StatusOr<PemPair> TokenDesk::GroupHostKey(Node& node, const std::string& i
   const size_t split = std::min(text.find("-----BEGIN CERTIFICATE"), text.size());
   PemPair pair{text.substr(split), text.substr(0, split)};
   for (auto& [other, copy] : copies) WipeText(&copy.host_key);
+  if (!pair.key_pem.empty() && pair.certificate_pem.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(pair.certificate_pem, CertificateForHostKey(pair.key_pem));
+  }
   return pair;
 }
 

@@ -1,4 +1,6 @@
 // sotto init: founds a cluster on this host, and says how others join.
+#include "cmd/sotto/commands/setup/init.h"
+
 #include <unistd.h>
 
 #include <algorithm>
@@ -44,6 +46,8 @@ namespace {
 struct InitFlags : HostOptions {
   std::string cluster, recovery, store_url, profile;
   int64_t hosts = 8;
+  GroupMark mark;  // for the node's certificate
+  bool writes_recovery = true;
 };
 
 struct Founded {
@@ -81,21 +85,23 @@ absl::Status MakeAuthority(const HostPlace& place, const std::string& cluster) {
 }
 
 absl::Status MakeCertificate(const HostPlace& place, const std::string& cluster,
-                             const std::string& name) {
+                             const std::string& name, const GroupMark& mark) {
   SOTTO_ASSIGN_OR_RETURN(std::string key, KeyOnDisk(place));
   const absl::StatusOr<std::string> request = CreateCertificateRequest(key);
   WipeText(&key);
   SOTTO_RETURN_IF_ERROR(request.status());
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer,
                          Issuer::Open(place.state_dir, FolderOwner(place.state_dir)));
-  SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
-                         issuer.Sign({cluster, CertificateRole::kNode, name}, *request));
+  SOTTO_ASSIGN_OR_RETURN(
+      const CertificateRef certificate,
+      issuer.Sign({cluster, CertificateRole::kNode, name}, *request, {}, {.mark = mark}));
   SOTTO_RETURN_IF_ERROR(AtomicWrite(place.Pki("node.crt"), ToPem(*certificate), 0644));
   return AtomicWrite(place.Pki("ca.crt"), issuer.authority().certificate_pem, 0644);
 }
 
 // The authority once more, for the day on which this host's disk is gone.
 absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const InitFlags& flags) {
+  if (!flags.writes_recovery) return "";
   std::string path = flags.recovery;
   if (path.empty()) path = RecoveryDirectory(place) + "/" + flags.cluster + ".recovery";
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer,
@@ -190,7 +196,7 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
     if (is_new) std::filesystem::remove_all(authority, ignored);
   };
   SOTTO_RETURN_IF_ERROR(MakeAuthority(place, flags.cluster));
-  SOTTO_RETURN_IF_ERROR(MakeCertificate(place, flags.cluster, name));
+  SOTTO_RETURN_IF_ERROR(MakeCertificate(place, flags.cluster, name, flags.mark));
   first.params.cluster = flags.cluster;
   first.params.name = name;
   first.params.password_file = password.path();
@@ -312,6 +318,16 @@ int RunInit(Context& context, const InitFlags& flags) {
 }
 
 }  // namespace
+
+absl::Status CreateCluster(Context& context, const HostOptions& options, const std::string& cluster,
+                           const GroupMark& mark) {
+  InitFlags flags;
+  static_cast<HostOptions&>(flags) = options;
+  flags.cluster = cluster;
+  flags.mark = mark;
+  flags.writes_recovery = false;
+  return Found(context, flags).status();
+}
 
 void AddInit(Verb& root) {
   Context& context = root.context();

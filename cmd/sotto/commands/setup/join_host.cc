@@ -208,6 +208,10 @@ std::string DoneLine(const JoinedHost& host) {
 
 }  // namespace
 
+absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostOptions& options) {
+  return Join(context, token, JoinHostFlags{options}).status();
+}
+
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags) {
   std::signal(SIGPIPE, SIG_IGN);  // the other end may go while we speak
   const std::string config = ExistingConfig(context, flags);

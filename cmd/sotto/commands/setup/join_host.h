@@ -14,6 +14,9 @@ struct JoinHostFlags : HostOptions {
 
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags);
 
+// The same for a host without a configuration. It prints no result and waits for no member.
+absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostOptions& options);
+
 }  // namespace sotto::cli
 
 #endif  // SOTTO_CMD_SOTTO_COMMANDS_SETUP_JOIN_HOST_H_

@@ -1,0 +1,27 @@
+// Pages about `sotto run` and `sotto bootstrap`. Sorted by code.
+#include "cmd/codes/code_pages_internal.h"
+
+namespace sotto::internal {
+namespace {
+
+constexpr CodeInfo kContainerPages[] = {
+    {"BOOTSTRAP_UNCONFIRMED", "No cluster was created, because an issuer has not answered.",
+     "A cluster is created only when every issuer confirms that it has no state. An issuer that "
+     "is down may have the state of an existing cluster.",
+     "Start `sotto run` on every issuer, with the same issuer secret. List each issuer once in "
+     "--issuers, by an address of its own."},
+    {"CLUSTER_NOT_CREATED", "The issuer has no state and is waiting for a cluster.",
+     "The cluster is new, or this issuer lost its volume and the other issuers are down.",
+     "If an issuer still has its volume, start it. Otherwise run `sotto bootstrap` to create a "
+     "new cluster."},
+    {"JOIN_SECRET_INVALID", "The join secret cannot be used.",
+     "A join secret has at least 32 random characters. The issuer secret and the member secret "
+     "must differ.",
+     "Generate each secret with `openssl rand -hex 32`."},
+};
+
+}  // namespace
+
+std::span<const CodeInfo> ContainerPages() { return kContainerPages; }
+
+}  // namespace sotto::internal

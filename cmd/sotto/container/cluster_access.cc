@@ -1,0 +1,99 @@
+#include "cmd/sotto/container/cluster_access.h"
+
+#include <cmath>
+#include <cstdlib>
+#include <optional>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
+#include "cmd/config/address.h"
+#include "cmd/config/config.h"
+#include "cmd/sotto/commands/setup/token_text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/error_lines.h"
+#include "gossip/base/status_macros.h"
+#include "store/enroll/group_tokens.h"
+#include "store/files/file_rules.h"
+
+namespace sotto::cli {
+namespace {
+
+// Nothing if the secret is not given. An empty variable counts as not given.
+absl::StatusOr<std::optional<std::string>> ReadJoinSecret(const char* variable,
+                                                          const std::string& file,
+                                                          const std::string& flag) {
+  std::optional<std::string> secret;
+  if (const char* value = std::getenv(variable); value != nullptr && *value != '\0') secret = value;
+  unsetenv(variable);
+  if (file.empty()) return secret;
+  const absl::StatusOr<std::string> text = ReadInputFile(file);
+  if (text.ok()) return *text;
+  // The message would quote the file name, which may be the secret itself by mistake.
+  if (file.find('/') != std::string::npos) return WithContext(text.status(), flag);
+  return CodedError(text.status().code(), ErrorCode(text.status()),
+                    flag + ": cannot read the file. The option takes a file name, not a secret");
+}
+
+absl::Status AddPresharedToken(const std::optional<std::string>& secret, JoinRole role,
+                               int64_t ephemeral_s, std::vector<PresharedToken>* tokens) {
+  if (!secret) return absl::OkStatus();
+  const absl::StatusOr<PresharedToken> token = PresharedToken::Derive(*secret, role, ephemeral_s);
+  if (!token.ok()) {
+    return WithContext(token.status(),
+                       role == JoinRole::kIssuer ? "issuer secret" : "member secret");
+  }
+  tokens->push_back(*token);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status UsageError(const std::string& message, const std::string& fix) {
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message), "do", fix);
+}
+
+void AddAccessOptions(Verb& verb, AccessFlags* flags, const std::string& issuers_help) {
+  verb.List("--issuers", &flags->issuers, "ADDR,...", issuers_help)
+      .Text("--issuer-secret-file", &flags->issuer_secret_file, "FILE",
+            "File with the join secret of the issuers (default: the value of SOTTO_ISSUER_SECRET)");
+}
+
+absl::StatusOr<ClusterAccess> ReadAccess(const AccessFlags& flags) {
+  ClusterAccess out;
+  for (const std::string& list : flags.issuers) {
+    for (const absl::string_view text : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
+      const absl::StatusOr<ConfigAddress> address =
+          ParseConfigAddress(std::string(absl::StripAsciiWhitespace(text)), kDefaultPort);
+      if (!address.ok()) return WithContext(address.status(), "--issuers");
+      out.issuers.push_back(ToString(*address));
+    }
+  }
+  const auto ephemeral_s = static_cast<int64_t>(std::ceil(flags.ephemeral_s));
+  if (ephemeral_s > kEphemeralMaxS) {
+    return UsageError("--ephemeral is longer than 1d", "Use a shorter time, such as 5m.");
+  }
+  std::optional<std::string> issuer, member;
+  const absl::Cleanup wipe = [&] {
+    if (issuer) WipeText(&*issuer);
+    if (member) WipeText(&*member);
+  };
+  SOTTO_ASSIGN_OR_RETURN(issuer, ReadJoinSecret("SOTTO_ISSUER_SECRET", flags.issuer_secret_file,
+                                                "--issuer-secret-file"));
+  SOTTO_ASSIGN_OR_RETURN(member, ReadJoinSecret("SOTTO_MEMBER_SECRET", flags.member_secret_file,
+                                                "--member-secret-file"));
+  SOTTO_RETURN_IF_ERROR(AddPresharedToken(issuer, JoinRole::kIssuer, 0, &out.tokens));
+  SOTTO_RETURN_IF_ERROR(AddPresharedToken(member, JoinRole::kMember, ephemeral_s, &out.tokens));
+  if (issuer && member &&
+      absl::StripAsciiWhitespace(*issuer) == absl::StripAsciiWhitespace(*member)) {
+    return CodedError(absl::StatusCode::kInvalidArgument, "JOIN_SECRET_INVALID",
+                      "the two secrets are equal, so every member could get the CA key");
+  }
+  if (!out.tokens.empty() && out.issuers.empty()) {
+    return UsageError("a join secret needs the addresses of the issuers",
+                      "Set --issuers or SOTTO_ISSUERS, for example to gw-1,gw-2,gw-3.");
+  }
+  return out;
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,139 @@
+#include "cmd/sotto/container/first_start.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "cmd/config/automatic_bind.h"
+#include "cmd/config/own_address.h"
+#include "cmd/sotto/commands/keys/store_target.h"
+#include "cmd/sotto/commands/setup/host_setup.h"
+#include "cmd/sotto/commands/setup/init.h"
+#include "cmd/sotto/commands/setup/join_host.h"
+#include "cmd/sotto/commands/setup/token_text.h"
+#include "cmd/sotto/container/retry_log.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "store/enroll/bootstrap.h"
+#include "store/files/file_info.h"
+#include "store/files/file_rules.h"
+
+namespace sotto::cli {
+namespace {
+
+// Whether the same request can succeed later without an operator.
+bool IsWorthRetrying(const absl::Status& status, const InviteToken& token) {
+  const std::string code = ErrorCode(status);
+  if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) return true;
+  for (const std::string_view passing : {"CLUSTER_NOT_CREATED", "ISSUER_NOT_SYNCED", "JOIN_BUSY",
+                                         "NODE_NOT_READY", "GUEST_WRONG_HOST"}) {
+    if (code == passing) return true;
+  }
+  // The name is free again when the node's predecessor is dead or forgotten.
+  return token.is_for_group && code == "NAME_TAKEN";
+}
+
+// A failed attempt to join leaves only a private key. Anything else may belong to a cluster.
+bool HasNoState(const HostPlace& place) {
+  std::error_code error;
+  const bool is_empty = !std::filesystem::exists(place.state_dir, error) ||
+                        std::filesystem::is_empty(place.state_dir, error);
+  return is_empty && !error && !FileExists(place.Pki("ca.crt")) && !FileExists(place.config);
+}
+
+absl::StatusOr<std::unique_ptr<WaitingIssuer>> StartWaiting(const HostOptions& host,
+                                                            const HostPlace& place,
+                                                            const ClusterAccess& access) {
+  WaitingIssuer::Options options{
+      host.name, {}, access.tokens, [place] { return HasNoState(place); }};
+  if (options.name.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(options.name, OwnName());
+  }
+  SOTTO_ASSIGN_OR_RETURN(const FirstConfig first, SettingsOf(host, place));
+  const HostView view = LookAtThisHost();
+  ConfigResult loaded;
+  loaded.config.gossip.bind = first.bind.empty() ? AutomaticBind(view, std::nullopt) : first.bind;
+  ChooseAddresses(&loaded, view);
+  if (!loaded.ok()) return loaded.status();
+  for (const std::string& address : loaded.config.gossip.bind) {
+    SOTTO_ASSIGN_OR_RETURN(options.addresses.emplace_back(), ParseEndpoint(address));
+  }
+  return WaitingIssuer::Start(std::move(options));
+}
+
+absl::StatusOr<InviteToken> TokenToJoinWith(Context& context, const RunFlags& flags,
+                                            const ClusterAccess& access) {
+  if (!access.tokens.empty()) return WithAddresses(access.tokens.front().token(), access.issuers);
+  const char* const variable = std::getenv("SOTTO_TOKEN");
+  if (flags.token_file.empty() && (variable == nullptr || *variable == '\0')) {
+    return UsageError(flags.host.dir + " holds no node, and no join secret or token is given",
+                      "Mount the node's volume, or set SOTTO_ISSUER_SECRET, SOTTO_MEMBER_SECRET "
+                      "or SOTTO_TOKEN. See `sotto run --help`.");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::optional<InviteToken> token,
+                         ReadToken(context, {}, flags.token_file));
+  if (!token) return absl::InternalError("no token was read");
+  return access.issuers.empty() ? *token : WithAddresses(*token, access.issuers);
+}
+
+// Returns false if the node was told to create the cluster instead.
+absl::StatusOr<bool> JoinOrAwaitOrder(Context& context, const RunFlags& flags,
+                                      const HostPlace& place, const ClusterAccess& access) {
+  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, TokenToJoinWith(context, flags, access));
+  std::unique_ptr<WaitingIssuer> waiting;
+  if (access.is_issuer()) {
+    SOTTO_ASSIGN_OR_RETURN(waiting, StartWaiting(flags.host, place, access));
+  }
+  RetryLog retries(context);
+  while (true) {
+    absl::Status status = JoinNewHost(context, token, flags.host);
+    if (status.ok()) return true;
+    if (!IsWorthRetrying(status, token)) return status;
+    if (flags.bootstrap && ErrorCode(status) == "CLUSTER_NOT_CREATED") {
+      const absl::Status asked = TryBootstrap(access.tokens.front(), access.issuers).status();
+      if (!asked.ok()) status = asked;
+    }
+    SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds pause, retries.Failed(status));
+    if (waiting == nullptr) {
+      std::this_thread::sleep_for(pause);
+    } else if (waiting->AwaitOrder(pause) && HasNoState(place)) {
+      return false;
+    }
+  }
+}
+
+}  // namespace
+
+absl::Status SetUpNode(Context& context, const RunFlags& flags, const ClusterAccess& access) {
+  SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.host.dir));
+  if (access.is_issuer()) {
+    if (flags.cluster.empty()) {
+      return UsageError("an issuer needs the cluster's name", "Set --cluster or SOTTO_CLUSTER.");
+    }
+    SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
+  }
+  const std::string marker = place.folder + kCreatingMarker;
+  if (!access.is_issuer() || !FileExists(marker)) {
+    SOTTO_ASSIGN_OR_RETURN(const bool has_joined, JoinOrAwaitOrder(context, flags, place, access));
+    if (has_joined) {
+      context.Note("Joined the cluster.");
+      return absl::OkStatus();
+    }
+    SOTTO_RETURN_IF_ERROR(AtomicWrite(marker, "", 0600));
+  }
+  // With the token's mark, evicting this node revokes the issuer secret, as for the other issuers.
+  SOTTO_RETURN_IF_ERROR(
+      CreateCluster(context, flags.host, flags.cluster, access.tokens.front().mark()));
+  context.Note("Created the new cluster " + flags.cluster + ", because no issuer had any state.");
+  return absl::OkStatus();
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,207 @@
+// sotto run: sets up a node if needed, and runs sottod in the foreground.
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_join.h"
+#include "cmd/config/config.h"
+#include "cmd/demo/demo.h"
+#include "cmd/sotto/commands/setup/host_repeat.h"
+#include "cmd/sotto/container/commands.h"
+#include "cmd/sotto/container/first_start.h"
+#include "cmd/sotto/container/supervisor.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
+#include "gossip/base/error_lines.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_info.h"
+#include "store/files/file_rules.h"
+#include "store/files/node_state.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace fs = std::filesystem;
+
+// Below the volume, because the volume's top directory is often writable by a group or by all.
+constexpr char kDefaultNodeDirectory[] = "/var/lib/sotto/node";
+
+absl::StatusOr<std::string> NodeDirectory(const Context& context, const std::string& given) {
+  const std::string& config = context.flags().config;
+  std::string directory = given;
+  if (directory.empty() && !config.empty() && fs::path(config).filename() != "sottod.toml") {
+    return UsageError("`sotto run` needs a configuration file named sottod.toml, not " + config,
+                      "Use --dir DIR, or run `sottod --config FILE` instead.");
+  }
+  if (directory.empty()) directory = config.empty() ? kDefaultNodeDirectory : FolderOf(config);
+  std::error_code ignored;
+  return fs::absolute(directory, ignored).lexically_normal().string();
+}
+
+// Kubernetes opens every file of a volume to the pod's fsGroup at each mount. The top directory is
+// closed last, so that an interrupted call is repeated.
+void CloseNodeDirectory(const std::string& directory) {
+  struct stat top {};
+  if (stat(directory.c_str(), &top) != 0 || top.st_uid != geteuid() ||
+      (top.st_mode & (S_IWGRP | S_IWOTH)) != S_IWGRP) {
+    return;
+  }
+  // sottod names any file that stays open.
+  std::error_code error, ignored;
+  for (fs::recursive_directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error)) {
+    if (at->is_symlink(ignored)) continue;
+    fs::permissions(at->path(), fs::perms::group_all, fs::perm_options::remove, ignored);
+  }
+  fs::permissions(directory, fs::perms::group_all, fs::perm_options::remove, ignored);
+}
+
+absl::Status DirectoryInUse(const std::string& directory) {
+  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+                             "another process is running the node in " + directory),
+                  "do", "Stop that process, or give each node its own volume.");
+}
+
+absl::StatusOr<Descriptor> LockNodeDirectory(const std::string& directory) {
+  absl::Status made = MakeFolders(directory, 0700);
+  Descriptor lock(
+      open((directory + "/run.lock").c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (made.ok() && !lock.ok()) {
+    made = CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
+                      "cannot write to " + directory + ": " + std::strerror(errno));
+  }
+  if (!made.ok()) {
+    return WithLine(made, "do",
+                    "Mount a volume at " + FolderOf(directory) + " that user " +
+                        std::to_string(geteuid()) + " can write to, or use --dir DIR.");
+  }
+  if (flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    return DirectoryInUse(directory);
+  }
+  CloseNodeDirectory(directory);
+  return lock;
+}
+
+// A volume that is attached to the wrong container must not change the node's identity unnoticed.
+absl::Status CheckSameNode(const ConfiguredHost& host, const RunFlags& flags) {
+  const Config::Node& node = host.config.node;
+  std::vector<std::string> differences;
+  if (!flags.cluster.empty() && flags.cluster != node.cluster) {
+    differences.push_back("--cluster is " + flags.cluster + ".");
+  }
+  if (!flags.host.name.empty() && flags.host.name != node.name) {
+    differences.push_back("--name is " + flags.host.name + ".");
+  }
+  return differences.empty() ? absl::OkStatus() : SetUpDifferently(host, differences);
+}
+
+// Addresses can change between two starts, so the options override the stored configuration.
+absl::StatusOr<std::vector<std::string>> DaemonCommand(const ConfiguredHost& host,
+                                                       const RunFlags& flags,
+                                                       const ClusterAccess& access) {
+  std::string program;
+  if (!FindSottod(&program).ok()) {
+    return WithLine(CodedError(absl::StatusCode::kNotFound, "START_FAILED", "cannot find sottod"),
+                    "do", "Install sottod in the same directory as sotto.");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const FirstConfig given, SettingsOf(flags.host, host.place));
+  std::vector<std::string> words{program, "--config", host.place.config};
+  const auto set = [&words](const std::string& key, const std::vector<std::string>& values) {
+    if (!values.empty())
+      words.insert(words.end(), {"--set", key + "=" + absl::StrJoin(values, ",")});
+  };
+  set("gossip.bind", given.bind);
+  set("gossip.advertise", given.advertise);
+  if (std::getenv("SOTTO_GOSSIP__JOIN") == nullptr) set("gossip.join", access.issuers);
+  return words;
+}
+
+// Returns only on failure.
+absl::Status SetUpAndExecute(Context& context, const RunFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const ClusterAccess access, ReadAccess(flags.access));
+  if (flags.bootstrap && (!access.is_issuer() || access.issuers.size() < 2)) {
+    return UsageError("--bootstrap needs the issuer secret and at least two addresses in --issuers",
+                      "A single issuer cannot tell a first start from a lost volume. Omit "
+                      "--bootstrap, and run `sotto bootstrap` once.");
+  }
+  const std::string config_path = flags.host.dir + "/sottod.toml";
+  if (!FileExists(config_path)) SOTTO_RETURN_IF_ERROR(SetUpNode(context, flags, access));
+  unlink((flags.host.dir + kCreatingMarker).c_str());
+  unsetenv("SOTTO_TOKEN");
+  SOTTO_ASSIGN_OR_RETURN(const ConfiguredHost host, FindConfiguredHost(config_path));
+  SOTTO_RETURN_IF_ERROR(CheckSameNode(host, flags));
+  const Config::Node& node = host.config.node;
+  if (NodeState::IsInUse(node.state_dir)) return DirectoryInUse(flags.host.dir);
+  if (access.is_issuer()) {
+    SOTTO_RETURN_IF_ERROR(
+        RegisterPresharedTokens(node.state_dir, {node.cluster, CertificateRole::kNode, node.name},
+                                ReadPlainFile(host.config.tls.ca).value_or(""), access.tokens));
+  }
+  SOTTO_ASSIGN_OR_RETURN(std::vector<std::string> words, DaemonCommand(host, flags, access));
+  std::vector<char*> argv;
+  argv.reserve(words.size() + 1);
+  for (std::string& word : words) argv.push_back(word.data());
+  argv.push_back(nullptr);
+  execv(argv.front(), argv.data());
+  return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+                    "cannot execute " + words.front() + ": " + std::strerror(errno));
+}
+
+absl::StatusOr<int> RunNode(Context& context, RunFlags flags) {
+  SOTTO_ASSIGN_OR_RETURN(flags.host.dir, NodeDirectory(context, flags.host.dir));
+  flags.host.no_start = true;
+  const char* const bind = std::getenv("SOTTO_GOSSIP__BIND");
+  if (flags.host.bind.empty() && bind != nullptr) flags.host.bind = {bind};
+  SOTTO_ASSIGN_OR_RETURN(const Descriptor lock, LockNodeDirectory(flags.host.dir));
+  return Supervise([&] { return context.Fail(SetUpAndExecute(context, flags)); });
+}
+
+}  // namespace
+
+void AddRun(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<RunFlags>();
+  Verb verb = root.Sub("run", "Run a node in the foreground, as the entry point of a container");
+  verb.Details(
+          "A node with state resumes. A node without state joins with a join secret or a token, "
+          "and waits until an issuer answers. A node with the issuer secret becomes an issuer.")
+      .Text("--cluster", &flags->cluster, "NAME", "Name of the cluster; an issuer needs it");
+  AddAccessOptions(verb, &flags->access, "DNS names or addresses of the issuers");
+  verb.Text("--member-secret-file", &flags->access.member_secret_file, "FILE",
+            "File with the join secret of other members (default: the value of "
+            "SOTTO_MEMBER_SECRET)")
+      .Text("--token-file", &flags->token_file, "FILE",
+            "File with a token from `sotto invite` (default: the value of SOTTO_TOKEN)")
+      .Switch("--bootstrap", &flags->bootstrap,
+              "Create the cluster if every issuer confirms that it has no state")
+      .Seconds("--ephemeral", &flags->access.ephemeral_s,
+               "On an issuer: forget nodes of the member secret this long after they stop "
+               "(default: never)")
+      .Text("--name", &flags->host.name, "NAME", "Name of this node (default: the hostname)")
+      .List("--bind", &flags->host.bind, "ADDR",
+            "IP address or interface to listen on (default: auto, port 7950)")
+      .List("--advertise", &flags->host.advertise, "ADDR",
+            "Address that other nodes use (default: the --bind address)")
+      .Text("--password-file", &flags->host.password_file, "FILE",
+            "File with the password of the cluster's database server")
+      .Text("--dir", &flags->host.dir, "DIR",
+            "Directory for all files (default: that of --config, or /var/lib/sotto/node)")
+      .Example("sotto run --cluster edge --issuers a,b,c --issuer-secret-file s --bootstrap",
+               "Run this on the hosts a, b and c to get a cluster of three issuers")
+      .Example("sotto run --token-file token", "Join an existing cluster, or resume")
+      .Run([&context, flags] {
+        const absl::StatusOr<int> code = RunNode(context, *flags);
+        return code.ok() ? *code : context.Fail(code.status());
+      });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,51 @@
+// Decides whether a new cluster may be created, and by which issuer (decision 0037).
+//
+// An issuer without state waits on its gossip port and says so. The first issuer of a list is told
+// to create the cluster only if all of them say so. Silence never counts as "no state".
+// Threads: WaitingIssuer has one thread of its own. TryBootstrap blocks on DNS and the network.
+#ifndef SOTTO_STORE_ENROLL_BOOTSTRAP_H_
+#define SOTTO_STORE_ENROLL_BOOTSTRAP_H_
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "gossip/base/member.h"
+#include "store/enroll/preshared_token.h"
+
+namespace sotto {
+
+// Answers join requests with CLUSTER_NOT_CREATED until it is destroyed.
+class WaitingIssuer {
+ public:
+  struct Options {
+    std::string name;
+    std::vector<Endpoint> addresses;  // to listen on
+    std::vector<PresharedToken> tokens;
+    std::function<bool()> is_empty;  // false: requests get no answer. Called on the own thread.
+  };
+  // ADDRESS_IN_USE, ADDRESS_NOT_PERMITTED, ADDRESS_NOT_LOCAL.
+  static absl::StatusOr<std::unique_ptr<WaitingIssuer>> Start(Options options);
+  virtual ~WaitingIssuer() = default;
+
+  // Whether a holder of the issuer secret has told this process to create the cluster.
+  virtual bool AwaitOrder(std::chrono::milliseconds timeout) = 0;
+};
+
+enum class BootstrapResult : uint8_t { kClusterExists, kOrdered };
+
+// Asks each of `issuers` ("host:port", one for each issuer) once. UNAVAILABLE
+// BOOTSTRAP_UNCONFIRMED: none has a cluster, but one gave no answer or two are the same node.
+absl::StatusOr<BootstrapResult> TryBootstrap(const PresharedToken& issuer_token,
+                                             const std::vector<std::string>& issuers);
+
+// `token` with `issuers` in place of its addresses.
+InviteToken WithAddresses(InviteToken token, const std::vector<std::string>& issuers);
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_ENROLL_BOOTSTRAP_H_
