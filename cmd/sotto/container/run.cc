@@ -104,6 +104,14 @@ absl::Status CheckSameNode(const ConfiguredHost& host, const RunFlags& flags) {
   return differences.empty() ? absl::OkStatus() : SetUpDifferently(host, differences);
 }
 
+// sottod creates the first cluster key only if it has no seed addresses. It counts a boot only
+// after it has stored that key.
+bool IsNewFounder(const ConfiguredHost& host, const RunFlags& flags) {
+  const Config::Node& node = host.config.node;
+  const auto state = NodeState::Read(node.state_dir, node.cluster, node.name);
+  return state.ok() && state->boot_number == 0 && WasSetUpBy(host.config, {"init", flags.host});
+}
+
 // Addresses can change between two starts, so the options override the stored configuration.
 absl::StatusOr<std::vector<std::string>> DaemonCommand(const ConfiguredHost& host,
                                                        const RunFlags& flags,
@@ -121,7 +129,11 @@ absl::StatusOr<std::vector<std::string>> DaemonCommand(const ConfiguredHost& hos
   };
   set("gossip.bind", given.bind);
   set("gossip.advertise", given.advertise);
-  if (std::getenv("SOTTO_GOSSIP__JOIN") == nullptr) set("gossip.join", access.issuers);
+  if (IsNewFounder(host, flags)) {
+    unsetenv("SOTTO_GOSSIP__JOIN");
+  } else if (std::getenv("SOTTO_GOSSIP__JOIN") == nullptr) {
+    set("gossip.join", access.issuers);
+  }
   return words;
 }
 
