@@ -1,0 +1,58 @@
+# The values of the sotto chart. docs/kubernetes.md describes how to operate it.
+
+image:
+  repository: sotto
+  tag: ""  # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The sotto cluster's name. It cannot change later. Default: the name of the StatefulSet.
+cluster: ""
+# The DNS domain of the Kubernetes cluster.
+clusterDomain: cluster.local
+
+# Whether `helm install` runs the Job that creates the cluster.
+bootstrap: true
+
+# Settings of sottod for all pods, as in docs/configuration.md. Example: rotation.interval: 7d
+settings: {}
+
+# Issuers hold the CA key on their volumes.
+issuers:
+  replicas: 3
+  # A Secret of your own with the key `secret`. Default: the chart generates one.
+  existingSecret: ""
+  storage:
+    size: 1Gi
+    storageClassName: ""  # default: the Kubernetes cluster's default class
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}  # default: prefer one issuer on each node
+
+# Members have no volume. Each new pod joins as a new host.
+members:
+  kind: Deployment  # or DaemonSet, whose members are named after their nodes
+  replicas: 0  # of the Deployment
+  existingSecret: ""
+  # How long a stopped member stays listed. A change applies only to a new member secret.
+  forgetAfter: 1m
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
