@@ -1,0 +1,306 @@
+#!/usr/bin/python3
+"""Tests `sotto run` and `sotto bootstrap` with real daemons on loopback addresses.
+
+  tests/container/run_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+"""
+
+import itertools
+import json
+import os
+import re
+import secrets
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, Callable
+
+ROOT = Path(__file__).resolve().parents[2]
+SOTTO = Path(os.environ.get("SOTTO_BIN", ROOT / "bazel-bin/cmd")) / "sotto/sotto"
+LIMIT_S = 90
+NETWORKS = itertools.count(1)
+NODES = ("a", "b", "c", "m", "n")
+
+
+class RunTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.network = f"127.{20 + os.getpid() % 70}.{next(NETWORKS)}"
+        self.port = 10_000 + os.getpid() % 20_000
+        self.issuer_secret, self.member_secret = secrets.token_hex(32), secrets.token_hex(32)
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+
+    def tearDown(self) -> None:
+        for name in list(self.processes):
+            self.stop(name, signal.SIGKILL)
+        for name in NODES:
+            self.assert_no_secret(self.log(name))
+
+    def assert_no_secret(self, text: str) -> None:
+        for secret in (self.issuer_secret, self.member_secret, "PRIVATE KEY", "sotto1-"):
+            self.assertNotIn(secret, text)
+
+    def address(self, name: str) -> str:
+        return f"{self.network}.{NODES.index(name) + 1}:{self.port}"
+
+    def member(self, issuers: str) -> dict[str, str]:
+        return {"SOTTO_ISSUERS": ",".join(map(self.address, issuers)),
+                "SOTTO_MEMBER_SECRET": self.member_secret}
+
+    def issuer(self, issuers: str, **more: str) -> dict[str, str]:
+        return self.member(issuers) | {"SOTTO_CLUSTER": "edge",
+                                       "SOTTO_ISSUER_SECRET": self.issuer_secret} | more
+
+    def node(self, name: str) -> dict[str, str]:
+        return {"SOTTO_CONFIG": f"{self.directory}/{name}/sottod.toml", "SOTTO_NAME": name,
+                "SOTTO_BIND": self.address(name), "SOTTO_GOSSIP__PROFILE": "local"}
+
+    def start(self, name: str, variables: dict[str, str]) -> None:
+        with open(self.directory / f"{name}.log", "ab") as log:
+            self.processes[name] = subprocess.Popen([SOTTO, "run"], stdout=log, stderr=log,
+                                                    env=self.node(name) | variables)
+
+    def stop(self, name: str, how: signal.Signals = signal.SIGTERM) -> int:
+        process = self.processes.pop(name)
+        children = self.children(process.pid)
+        process.send_signal(how)
+        code = process.wait(LIMIT_S)
+        self.wait_for("the child has ended", lambda: not any(map(self.is_running, children)))
+        return code
+
+    @staticmethod
+    def status_of(pid: int | str) -> list[str]:
+        """The fields of /proc/PID/stat from the state on. Empty if there is no such process."""
+        try:
+            return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        except OSError:
+            return []
+
+    def children(self, pid: int) -> list[int]:
+        return [int(entry) for entry in os.listdir("/proc")
+                if entry.isdigit() and self.status_of(entry)[1:2] == [str(pid)]]
+
+    def is_running(self, pid: int) -> bool:
+        return self.status_of(pid)[:1] not in ([], ["Z"])
+
+    def log(self, name: str) -> str:
+        path = self.directory / f"{name}.log"
+        return path.read_text() if path.exists() else ""
+
+    def sotto(self, variables: dict[str, str], *words: str) -> tuple[int, str]:
+        done = subprocess.run([SOTTO, *words], env=variables, text=True, timeout=LIMIT_S,
+                              stdin=subprocess.DEVNULL, capture_output=True, check=False)
+        return done.returncode, done.stdout + done.stderr
+
+    def ask(self, name: str, *words: str) -> Any:
+        """The `data` of a command's JSON output, or an empty dict."""
+        done = subprocess.run([SOTTO, *words, "-o", "json"], timeout=LIMIT_S, capture_output=True,
+                              env={"SOTTO_CONFIG": self.node(name)["SOTTO_CONFIG"]}, check=False)
+        return json.loads(done.stdout).get("data", {})
+
+    def wait_for(self, what: str, holds: Callable[[], object]) -> None:
+        end = time.monotonic() + LIMIT_S
+        while not holds():
+            if time.monotonic() > end:
+                logs = "".join(f"\n-- {name}\n{self.log(name)[-2500:]}" for name in NODES)
+                self.fail(f"timed out waiting until {what}{logs}")
+            time.sleep(0.2)
+
+    def wait_for_cluster(self, observer: str, issuers: str, members: str = "") -> None:
+        wanted = {name: "yes" for name in issuers} | {name: "no" for name in members}
+        self.wait_for(f"{observer} sees {wanted}", lambda: wanted == {
+            row["member"]: row["ca_key"] for row in self.ask(observer, "certs")
+            if row["state"] == "alive"})
+
+    def start_single_issuer(self) -> None:
+        self.start("a", self.issuer("a"))
+        self.assertEqual(self.sotto(self.issuer("a"), "bootstrap", "--quiet")[0], 0)
+
+    def ca_of(self, name: str) -> str:
+        return (self.directory / name / "pki/ca.crt").read_text()
+
+    def test_founder_without_its_disk_waits_for_the_last_volume(self) -> None:
+        variables = self.issuer("abc", SOTTO_BOOTSTRAP="true")
+        for name in "abc":
+            self.start(name, variables)
+        self.wait_for_cluster("c", "abc")
+        ca = self.ca_of("c")
+        self.assertEqual([self.stop(name, signal.SIGKILL) for name in "cba"], [-9] * 3)
+        for name in "ab":
+            shutil.rmtree(self.directory / name)
+            (self.directory / f"{name}.log").unlink()
+            self.start(name, variables)
+        self.wait_for("a has asked the others", lambda: "BOOTSTRAP_UNCONFIRMED" in self.log("a"))
+        code, text = self.sotto(variables, "bootstrap", "--timeout", "100ms")
+        self.assertEqual(code, 6, text)
+        self.assertIn(self.address("c"), text)
+        self.assertFalse((self.directory / "a/pki/ca.crt").exists())
+
+        self.start("c", variables)
+        self.start("m", self.member("abc"))
+        self.wait_for_cluster("a", "abc", "m")
+        self.assertEqual({self.ca_of(name) for name in "abcm"}, {ca})
+        self.wait_for("a is healthy", lambda: self.ask("a", "status")["health"] == "healthy")
+        self.assertIn("already exists", self.sotto(variables, "bootstrap")[1])
+
+    def test_single_issuer_needs_an_order_for_each_empty_disk(self) -> None:
+        self.start_single_issuer()
+        self.assertEqual(self.stop("a"), 0)
+        shutil.rmtree(self.directory / "a")
+        code, text = self.sotto(self.node("a") | self.issuer("a"), "run", "--timeout", "500ms")
+        self.assertEqual(code, 6, text)
+        self.assertIn("error CLUSTER_NOT_CREATED", text)
+
+    def test_bootstrap_needs_the_issuer_secret_and_distinct_issuers(self) -> None:
+        self.start("a", self.issuer("ab"))
+        self.wait_for("a waits", lambda: "CLUSTER_NOT_CREATED" in self.log("a"))
+        for variables, reason in (
+                (self.issuer("aa"), "answered twice"),
+                (self.issuer("a", SOTTO_ISSUER_SECRET=self.member_secret, SOTTO_MEMBER_SECRET=""),
+                 "another issuer secret")):
+            code, text = self.sotto(variables, "bootstrap", "--timeout", "100ms")
+            self.assertEqual(code, 6, text)
+            self.assertIn(reason, text)
+        self.assertEqual(self.stop("a"), 0)
+        self.assertFalse((self.directory / "a/state").exists())
+
+    def test_a_kill_at_any_step_of_the_setup_is_harmless(self) -> None:
+        def kill_at(name: str, variables: dict[str, str], files: list[str]) -> None:
+            for file in files:
+                self.start(name, variables)
+                end = time.monotonic() + LIMIT_S
+                while not any((self.directory / name / one).exists()
+                              for one in (file, "sottod.toml")):
+                    self.assertLess(time.monotonic(), end, self.log(name))
+                    time.sleep(0.001)
+                self.processes[name].kill()
+                self.stop(name, signal.SIGKILL)
+            self.start(name, variables)
+
+        variables = self.issuer("ab", SOTTO_BOOTSTRAP="true")
+        self.start("b", variables)
+        kill_at("a", variables, ["run.lock", "creating-cluster", "state/authority/ca.key",
+                                 "pki/node.crt", "state/sotto.db", "sottod.toml"])
+        kill_at("m", self.member("a"), ["pki/node.key.join", "state/rejoin-unfinished",
+                                        "state/sotto.db", "pki/node.crt", "sottod.toml"])
+        self.wait_for_cluster("m", "ab", "m")
+        self.assertFalse((self.directory / "a/creating-cluster").exists())
+
+    def test_resumes_at_a_new_address_after_kubernetes_opened_the_volume(self) -> None:
+        self.start_single_issuer()
+        self.start("m", {"SOTTO_TOKEN": self.ask("a", "invite")["token"]})
+        self.wait_for_cluster("a", "a", "m")
+        code, text = self.sotto(self.node("m"), "run")
+        self.assertEqual(code, 5, text)
+        self.assertIn("STATE_IN_USE", text)
+        self.assertEqual(self.stop("m"), 0)
+        self.assertIn("HOST_SET_UP", self.sotto(self.node("m"), "run", "--cluster", "other")[1])
+        subprocess.run(["chmod", "-R", "g+rwX", self.directory / "m"], check=True)
+        self.start("m", {"SOTTO_BIND": self.address("n")})
+        self.wait_for("m has moved", lambda: ("alive", [self.address("n")]) in [
+            (row["state"], row["addresses"]) for row in self.ask("a", "members")])
+
+    def test_a_revoked_secret_stays_revoked_and_a_new_one_works(self) -> None:
+        self.start_single_issuer()
+        ids = {row["group"]: row["id"] for row in self.ask("a", "invite", "--list")}
+        self.ask("a", "invite", "--revoke", ids["preshared-members"], "--yes")
+        old = self.member("a")
+        for secret in (self.member_secret, secrets.token_hex(32)):
+            self.stop("a")
+            self.member_secret = secret
+            self.start("a", self.issuer("a"))
+            code, text = self.sotto(self.node("m") | old, "run")
+            self.assertEqual(code, 7, text)
+            self.assertIn("TOKEN_ENDED", text)
+        self.start("m", self.member("a"))
+        self.wait_for_cluster("a", "a", "m")
+
+    def test_secrets_outlast_a_ca_rotation_but_not_a_ca_theft(self) -> None:
+        self.start_single_issuer()
+        self.assertEqual(self.sotto(self.node("a"), "ca", "rotate", "--yes")[0], 0)
+        self.start("b", self.issuer("a"))
+        self.wait_for_cluster("a", "ab")
+        self.stop("b")
+        code, text = self.sotto(self.node("a"), "ca", "rotate", "--compromised", "--yes")
+        self.assertIn(code, (0, 3), text)
+        self.stop("a")
+        self.start("a", self.issuer("a"))
+        self.wait_for("a is running", lambda: self.ask("a", "status"))
+        self.assertNotIn("valid", [row["state"] for row in self.ask("a", "invite", "--list")])
+
+    def test_evicting_the_founder_revokes_the_issuer_secret(self) -> None:
+        self.start_single_issuer()
+        self.start("b", self.issuer("a"))
+        self.wait_for_cluster("b", "ab")
+        self.stop("a")
+        self.assertEqual(self.sotto(self.node("b"), "evict", "a", "--yes")[0], 0)
+        code, text = self.sotto(self.node("c") | self.issuer("b"), "run")
+        self.assertEqual(code, 7, text)
+        self.assertIn("TOKEN_ENDED", text)
+
+    def test_forwards_signals_reaps_orphans_and_hides_secrets(self) -> None:
+        self.start_single_issuer()
+        supervisor = self.processes["a"].pid
+        daemon, = self.children(supervisor)
+        if os.geteuid() == 0:  # sottod hides its environment from its own user
+            self.assert_no_secret(Path(f"/proc/{daemon}/environ").read_text())
+        (self.directory / "a/conf.d").mkdir()
+        (self.directory / "a/conf.d/orphan.toml").write_text(
+            '[[handler]]\non = ["user_event:go"]\n'
+            'run = ["/usr/bin/setsid", "--fork", "sleep", "100"]\n')
+        self.processes["a"].send_signal(signal.SIGHUP)
+        self.wait_for("sottod has reloaded", lambda: self.ask("a", "status")["handlers"])
+        self.ask("a", "event", "go")
+        self.wait_for("the orphan is adopted", lambda: len(self.children(supervisor)) == 2)
+        orphan, = set(self.children(supervisor)) - {daemon}
+        os.kill(orphan, signal.SIGKILL)
+        self.wait_for("the orphan is reaped", lambda: not self.status_of(orphan))
+        os.kill(daemon, signal.SIGKILL)
+        self.assertEqual(self.processes.pop("a").wait(LIMIT_S), 128 + signal.SIGKILL)
+
+    def test_bad_settings_are_refused_without_quoting_a_secret(self) -> None:
+        for change, expected in (
+                ({"SOTTO_ISSUER_SECRET": "", "SOTTO_MEMBER_SECRET": ""}, "holds no node"),
+                ({"SOTTO_ISSUER_SECRET": "short"}, "JOIN_SECRET_INVALID"),
+                ({"SOTTO_ISSUER_SECRET": "x" * 64}, "JOIN_SECRET_INVALID"),
+                ({"SOTTO_MEMBER_SECRET": self.issuer_secret + "\r\n"}, "are equal"),
+                ({"SOTTO_ISSUER_SECRET_FILE": self.issuer_secret}, "takes a file name"),
+                ({"SOTTO_ISSUERS": " "}, "needs the addresses"),
+                ({"SOTTO_ISSUERS": "a:b:c"}, "ADDRESS_INVALID"),
+                ({"SOTTO_CLUSTER": ""}, "needs the cluster's name"),
+                ({"SOTTO_CLUSTER": "a b"}, "CLUSTER_NAME_INVALID"),
+                ({"SOTTO_BOOTSTRAP": "true"}, "at least two addresses"),
+                ({"SOTTO_DIR": "/dev/null/node"}, "Mount a volume")):
+            with self.subTest(expected):
+                code, text = self.sotto(self.node("a") | self.issuer("a", **change), "run")
+                self.assertNotEqual(code, 0)
+                self.assertIn(expected, text)
+                self.assert_no_secret(text)
+
+    def test_the_chart_and_the_examples_name_this_version(self) -> None:
+        version = re.findall(r"\d+\.\d+\.\d+", self.sotto({}, "--version")[1])[0]
+        for file in ("tools/package/helm/sotto/Chart.yaml", "docs/examples/compose/compose.yaml",
+                     "docs/examples/kubernetes/sidecar.yaml"):
+            named = re.findall(r"(?:[vV]ersion: |sotto:)(\d[\d.]+)", (ROOT / file).read_text())
+            self.assertEqual(set(named), {version}, file)
+
+
+class SideBySide(unittest.TestSuite):
+    """The cases mostly wait, so they run at the same time."""
+
+    def run(self, result: unittest.TestResult, debug: bool = False) -> unittest.TestResult:
+        with ThreadPoolExecutor(self.countTestCases()) as pool:
+            list(pool.map(lambda case: case.run(result), self))
+        return result
+
+
+def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
+    return SideBySide(loader.loadTestsFromTestCase(RunTest))
+
+
+if __name__ == "__main__":
+    unittest.main()
