@@ -120,17 +120,98 @@ constinit const decltype(kPostTokenRevoke) kPostTokenRevoke({"POST", "/v1/invite
 constinit const decltype(kPostInviteEnd) kPostInviteEnd(
     {"POST", "/v1/invite/end", Permission::kOwner, Pool::kCommands, "sotto.invitations_ended/1",
      "Revoke all join tokens of this issuer", Style::kIgnoresBody});
+constinit const decltype(kGetState) kGetState({"GET", "/v1/state", Permission::kRead, Pool::kStatus,
+                                               "sotto.state/1",
+                                               "Get the state of the live members"});
+constinit const decltype(kGetStateStream) kGetStateStream(
+    {"GET", "/v1/state/stream", Permission::kRead, Pool::kInline, "sotto.state/1",
+     "Follow changes of the members' state", Style::kStateStream});
+constinit const decltype(kPostState) kPostState({"POST", "/v1/state", Permission::kAdmin,
+                                                 Pool::kCommands, "sotto.state_updated/1",
+                                                 "Change this node's state"});
+constinit const decltype(kGetServices) kGetServices({"GET", "/v1/services", Permission::kRead,
+                                                     Pool::kStatus, "sotto.services/1",
+                                                     "List the service instances of all members"});
+constinit const decltype(kGetServicesStream) kGetServicesStream(
+    {"GET", "/v1/services/stream", Permission::kRead, Pool::kInline, "sotto.services/1",
+     "Follow the list of service instances", Style::kListStream});
+constinit const decltype(kGetLocalServices) kGetLocalServices(
+    {"GET", "/v1/services/local", Permission::kAdmin, Pool::kStatus, "sotto.local_services/1",
+     "List this node's instances with their check results"});
+constinit const decltype(kPostService) kPostService({"POST", "/v1/services", Permission::kAdmin,
+                                                     Pool::kCommands, "sotto.local_service/1",
+                                                     "Add or replace an instance on this node"});
+constinit const decltype(kPostServiceRemove) kPostServiceRemove(
+    {"POST", "/v1/services/remove", Permission::kAdmin, Pool::kCommands, "sotto.local_service/1",
+     "Remove an instance from this node"});
+constinit const decltype(kPostServiceDrain) kPostServiceDrain({"POST", "/v1/services/drain",
+                                                               Permission::kAdmin, Pool::kCommands,
+                                                               "sotto.local_service/1",
+                                                               "Stop serving an instance"});
+constinit const decltype(kPostServiceUndrain) kPostServiceUndrain(
+    {"POST", "/v1/services/undrain", Permission::kAdmin, Pool::kCommands, "sotto.local_service/1",
+     "Serve a drained instance again"});
+constinit const decltype(kPostServicePass) kPostServicePass(
+    {"POST", "/v1/services/pass", Permission::kAdmin, Pool::kStatus, "sotto.local_service/1",
+     "Report that an instance with a TTL check is healthy"});
+constinit const decltype(kPostServiceFail) kPostServiceFail(
+    {"POST", "/v1/services/fail", Permission::kAdmin, Pool::kStatus, "sotto.local_service/1",
+     "Report that an instance with a TTL check is unhealthy"});
+constinit const decltype(kGetOwner) kGetOwner({"GET", "/v1/owner", Permission::kRead, Pool::kStatus,
+                                               "sotto.owner/1",
+                                               "Find the instances that own a key"});
 
 std::span<const Route* const> AllRoutes() {
-  static constexpr const Route* kAll[] = {
-      &kGetVersion,      &kGetStatus,      &kGetMembers,     &kGetMember,       &kGetTags,
-      &kPostTags,        &kPostJoin,       &kPostLeave,      &kPostForget,      &kPostEvict,
-      &kPostReload,      &kGetEvents,      &kGetStream,      &kPostEvent,       &kPostQuery,
-      &kGetPing,         &kGetRtt,         &kGetReach,       &kGetKeys,         &kGetKeyStatus,
-      &kGetKeyHistory,   &kPostKeyPrepare, &kPostKeyReplace, &kPostKeyActivate, &kPostKeyRemove,
-      &kPostKeyVerify,   &kGetCerts,       &kGetMemberCerts, &kPostIssuer,      &kGetCa,
-      &kPostCaPrepare,   &kPostCaRotate,   &kPostCaRecovery, &kPostInvite,      &kGetTokens,
-      &kPostTokenRevoke, &kPostInviteEnd};
+  static constexpr const Route* kAll[] = {&kGetVersion,
+                                          &kGetStatus,
+                                          &kGetMembers,
+                                          &kGetMember,
+                                          &kGetTags,
+                                          &kPostTags,
+                                          &kPostJoin,
+                                          &kPostLeave,
+                                          &kPostForget,
+                                          &kPostEvict,
+                                          &kPostReload,
+                                          &kGetEvents,
+                                          &kGetStream,
+                                          &kPostEvent,
+                                          &kPostQuery,
+                                          &kGetPing,
+                                          &kGetRtt,
+                                          &kGetReach,
+                                          &kGetKeys,
+                                          &kGetKeyStatus,
+                                          &kGetKeyHistory,
+                                          &kPostKeyPrepare,
+                                          &kPostKeyReplace,
+                                          &kPostKeyActivate,
+                                          &kPostKeyRemove,
+                                          &kPostKeyVerify,
+                                          &kGetCerts,
+                                          &kGetMemberCerts,
+                                          &kPostIssuer,
+                                          &kGetCa,
+                                          &kPostCaPrepare,
+                                          &kPostCaRotate,
+                                          &kPostCaRecovery,
+                                          &kPostInvite,
+                                          &kGetTokens,
+                                          &kPostTokenRevoke,
+                                          &kPostInviteEnd,
+                                          &kGetState,
+                                          &kGetStateStream,
+                                          &kPostState,
+                                          &kGetServices,
+                                          &kGetServicesStream,
+                                          &kGetLocalServices,
+                                          &kPostService,
+                                          &kPostServiceRemove,
+                                          &kPostServiceDrain,
+                                          &kPostServiceUndrain,
+                                          &kPostServicePass,
+                                          &kPostServiceFail,
+                                          &kGetOwner};
   return kAll;
 }
 

@@ -14,6 +14,7 @@
 
 #include "cmd/api/requests.h"
 #include "cmd/api/responses.h"
+#include "cmd/api/services/messages.h"
 #include "cmd/api/type.h"
 
 namespace sotto::api {
@@ -38,6 +39,8 @@ enum class Style : uint8_t {
   kIgnoresBody,  // the daemon does not read the request's body
   kEventStream,  // server-sent events: the response as `snapshot`, then each `event` or `resync`
   kQueryStream,  // server-sent events: each `reply`, then the response as `summary`
+  kStateStream,  // server-sent events: the response as `snapshot`, then each `change`
+  kListStream,   // server-sent events: the response as `snapshot`, again after each change
 };
 
 struct Route {
@@ -52,7 +55,10 @@ struct Route {
   TypeRef data = nullptr;
 
   bool HasBody() const { return method == "POST"; }
-  bool IsStream() const { return style == Style::kEventStream || style == Style::kQueryStream; }
+  bool IsStream() const {
+    return style == Style::kEventStream || style == Style::kQueryStream ||
+           style == Style::kStateStream || style == Style::kListStream;
+  }
   // The path without "{name}".
   std::string_view Prefix() const { return path.substr(0, path.find('{')); }
 };
@@ -104,6 +110,19 @@ extern const TypedRoute<InviteRequest, Invitation> kPostInvite;
 extern const TypedRoute<EmptyRequest, std::vector<Token>> kGetTokens;
 extern const TypedRoute<RevokeTokenRequest, TokenRevoked> kPostTokenRevoke;
 extern const TypedRoute<EmptyRequest, InvitationsEnded> kPostInviteEnd;
+extern const TypedRoute<StateRequest, std::vector<MemberDocument>> kGetState;
+extern const TypedRoute<StateRequest, std::vector<MemberDocument>> kGetStateStream;
+extern const TypedRoute<StateUpdateRequest, StateUpdated> kPostState;
+extern const TypedRoute<ServicesRequest, std::vector<Instance>> kGetServices;
+extern const TypedRoute<ServicesRequest, std::vector<Instance>> kGetServicesStream;
+extern const TypedRoute<EmptyRequest, std::vector<LocalInstance>> kGetLocalServices;
+extern const TypedRoute<AddServiceRequest, LocalInstance> kPostService;
+extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceRemove;
+extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceDrain;
+extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceUndrain;
+extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServicePass;
+extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceFail;
+extern const TypedRoute<OwnerRequest, KeyOwners> kGetOwner;
 
 std::span<const Route* const> AllRoutes();
 

@@ -18,6 +18,7 @@
 #include "cmd/config/http_bind.h"
 #include "cmd/config/own_address.h"
 #include "cmd/config/schema.h"
+#include "cmd/config/services/dns_domain.h"
 #include "cmd/config/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -161,6 +162,7 @@ class Loader {
     CheckKek();
     CheckSocket();
     CheckHttp();
+    CheckDns();
     CheckHandlers();
   }
 
@@ -444,6 +446,24 @@ class Loader {
     }
   }
 
+  void CheckDns() {
+    Config::Dns& dns = config().dns;
+    const absl::StatusOr<Endpoint> bind = ParseHttpBind(dns.bind);
+    if (bind.ok()) dns.bind = ToString(*bind);
+    if (!bind.ok() && !dns.bind.empty()) {
+      Error("dns.bind", ErrorCode(bind.status()), std::string(bind.status().message()),
+            "bind = \"7953\"");
+    }
+    if (const std::optional<std::string> domain = NormalizeDnsDomain(dns.domain)) {
+      dns.domain = *domain;
+    } else {
+      Error("dns.domain", "CONFIG_OUT_OF_RANGE",
+            absl::StrCat(QuoteToml(dns.domain), " is not a domain name of at most ",
+                         kDnsDomainBytesMax, " letters, digits, \"-\" and \".\""),
+            "domain = \"sotto.internal\"");
+    }
+  }
+
   void CheckHandlers() {
     const std::vector<HandlerConfig>& handlers = config().handlers;
     if (handlers.size() <= kHandlersMax) return;
@@ -558,7 +578,7 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   if (has_file) loader.ApplyFile(path);
   DropIns drop_ins = is_denied ? DropIns() : FindDropIns(path);
   for (const std::string& file : drop_ins.files) loader.ApplyFile(file);
-  loader.Apply({{}, {}, std::move(drop_ins.findings)});
+  loader.Apply({.findings = std::move(drop_ins.findings)});
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));
   ConfigResult result = loader.Finish();

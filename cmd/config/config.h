@@ -17,6 +17,7 @@
 
 #include "absl/status/status.h"
 #include "cmd/config/handlers.h"
+#include "cmd/config/services/service_config.h"
 #include "gossip/base/log.h"
 #include "gossip/base/time.h"
 #include "gossip/protocol/options.h"
@@ -44,6 +45,11 @@ struct Config : AgentConfig {
   struct Http {
     std::string bind;                // "127.0.0.1:7951"; empty: off
     std::vector<std::string> hosts;  // names beside this machine's own; see http_bind.h
+    bool service_discovery = false;  // serve /sd for Prometheus
+  };
+  struct Dns {
+    std::string bind;    // "127.0.0.1:7953"; empty: off
+    std::string domain;  // lower case, without a final dot
   };
   struct Log {
     LogLevel level = LogLevel::kInfo;
@@ -53,8 +59,10 @@ struct Config : AgentConfig {
 
   Admin admin;
   Http http;
+  Dns dns;
   Log log;
   std::vector<HandlerConfig> handlers;  // [[handler]], in the order of the files
+  std::vector<ServiceConfig> services;  // [[service]], in the order of the files
 };
 
 enum class FindingLevel : uint8_t { kNote, kWarning, kError };
@@ -90,7 +98,7 @@ struct ConfigValue {
 
 struct ConfigResult {
   Config config;                        // meaningful only if ok()
-  std::vector<ConfigValue> values;      // every key of the schema, in its order; then "handler"
+  std::vector<ConfigValue> values;      // every key of the schema, then "service" and "handler"
   std::vector<ConfigFinding> findings;  // in the order of the files and lines; kFindingsMax + 1
   std::vector<std::string> files;       // that were read
   bool ok() const;                      // no finding of level kError

@@ -31,6 +31,7 @@ using Store = Config::Store;
 using Tls = Config::Tls;
 using Admin = Config::Admin;
 using Http = Config::Http;
+using Dns = Config::Dns;
 using Log = Config::Log;
 
 constexpr size_t kTextBytesMax = 4096;  // a path's limit
@@ -374,6 +375,16 @@ constexpr KeySpec kSchema[] = {
         "http.hosts", kTextList, "",
         "additional names accepted in the HTTP Host header, such as *.example.com; IP addresses "
         "and this host's own name are always accepted"),
+    Key<&Config::http, &Http::service_discovery>(
+        "http.service_discovery", kBool, "false",
+        "list the services at /sd for Prometheus; anyone who can reach http.bind can read them"),
+
+    Key<&Config::dns, &Dns::bind>(
+        "dns.bind", kText, "",
+        "address of the DNS server for services (UDP and TCP): IP:PORT, or a port alone for "
+        "loopback; default: disabled"),
+    Key<&Config::dns, &Dns::domain>("dns.domain", kText, "sotto.internal",
+                                    "DNS domain of the services, as in web.sotto.internal"),
 
     {"log.level", kText, "info", "minimum severity of logged messages", "debug|info|warn|error", 0,
      0, true, false, &SetLevel, &GetLevel},

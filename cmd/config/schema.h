@@ -38,8 +38,9 @@ struct KeySpec {
 
 std::span<const KeySpec> ConfigSchema();
 
-// The one name beside the table: a list of tables, [[handler]].
+// The names beside the table: the lists of tables [[handler]] and [[service]].
 inline constexpr std::string_view kHandlerKey = "handler";
+inline constexpr std::string_view kServiceKey = "service";
 
 // Settings that no default can stand in for.
 inline constexpr std::string_view kRequiredKeys[] = {"node.cluster", "gossip.bind", "sync.tls.ca",

@@ -22,6 +22,7 @@ struct Setting {
 struct Settings {
   std::vector<Setting> settings;
   std::vector<HandlerConfig> handlers;  // programs with a relative path made absolute
+  std::vector<ServiceConfig> services;  // likewise
   std::vector<ConfigFinding> findings;
 };
 

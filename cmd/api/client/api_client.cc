@@ -357,7 +357,10 @@ absl::StatusOr<json::value> ApiClient::AskOnce(
 }
 
 absl::Status ApiClient::Stream(const StreamRequest& request, const StreamHandler& handler) const {
-  const std::string target = TargetOf(kGetStream, request);
+  return Watch(kGetStream, request, handler);
+}
+
+absl::Status ApiClient::GetStream(const std::string& target, const StreamHandler& handler) const {
   return UntilTaken(After(timeout_s_), [&] { return ReadStream("GET", target, "", handler); });
 }
 

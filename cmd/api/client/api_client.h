@@ -93,8 +93,15 @@ class ApiClient {
   absl::Status Stream(const StreamRequest& request, const StreamHandler& handler) const;
   // The same for the replies to a query.
   absl::Status Query(const QueryRequest& request, const StreamHandler& handler) const;
+  // The same for kGetStateStream and kGetServicesStream.
+  template <typename R>
+  absl::Status Watch(const R& route, const typename R::Request& request,
+                     const StreamHandler& handler) const {
+    return GetStream(TargetOf(route, request), handler);
+  }
 
  private:
+  absl::Status GetStream(const std::string& target, const StreamHandler& handler) const;
   absl::StatusOr<boost::json::value> Send(const Route& route, const void* request) const;
   absl::Status ReadStream(const char* method, const std::string& path, const std::string& body,
                           const StreamHandler& handler) const;

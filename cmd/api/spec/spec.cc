@@ -49,9 +49,14 @@ json::object StreamEvents(const Route& route, SchemaBuilder& schemas) {
   if (route.style == Style::kQueryStream) {
     return {{"reply", schemas.Of(QueryReply::Describe())}, {"summary", schemas.ResponseOf(route)}};
   }
-  return {{"snapshot", schemas.ResponseOf(route)},
-          {"event", schemas.Of(Event::Describe())},
-          {"resync", schemas.Of(Resync::Describe())}};
+  json::object events;
+  events["snapshot"] = schemas.ResponseOf(route);
+  if (route.style == Style::kStateStream) events["change"] = schemas.Of(DocumentChange::Describe());
+  if (route.style == Style::kEventStream) {
+    events["event"] = schemas.Of(Event::Describe());
+    events["resync"] = schemas.Of(Resync::Describe());
+  }
+  return events;
 }
 
 json::array Parameters(const Route& route, SchemaBuilder& schemas) {

@@ -1,0 +1,151 @@
+// The requests and responses of the admin API for member state, services and placement.
+// docs/state.md and docs/services.md explain the fields. messages.cc has the limits.
+//
+// Threads: plain values. Errors: none.
+#ifndef SOTTO_CMD_API_SERVICES_MESSAGES_H_
+#define SOTTO_CMD_API_SERVICES_MESSAGES_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cmd/api/type.h"
+
+namespace sotto::api {
+
+struct StateRequest {
+  std::string prefix;
+  std::string member;  // empty: all members
+  static const Type& Describe();
+};
+
+// One atomic change of this node's document.
+struct StateUpdateRequest {
+  Map<std::string> set;
+  Map<std::string> set_base64;
+  Strings unset;
+  std::optional<uint64_t> if_version;
+  static const Type& Describe();
+};
+
+// The keys of one member that match the prefix. Each key is in one of the two maps.
+struct MemberDocument {
+  std::string member;
+  bool self = false;
+  uint64_t version = 0;
+  Map<std::string> values;
+  Map<std::string> values_base64;  // the values that are not UTF-8
+  static const Type& Describe();
+};
+
+// The `change` event of the state stream. The keys of a member that dies or leaves are in `unset`.
+struct DocumentChange {
+  std::string member;
+  Map<std::string> set;
+  Map<std::string> set_base64;
+  Strings unset;
+  static const Type& Describe();
+};
+
+struct StateUpdated {
+  uint64_t version = 0;
+  static const Type& Describe();
+};
+
+struct ServicesRequest {
+  std::string name;  // empty: all services
+  bool all = false;  // also the instances that are not served
+  static const Type& Describe();
+};
+
+// An instance of a service on any member. Lists are sorted by service, member and id.
+struct Instance {
+  std::string service;
+  std::string id;
+  std::string member;
+  std::string member_state;
+  std::string address;  // an IP address without brackets
+  uint64_t port = 0;
+  uint64_t weight = 0;
+  Map<std::string> labels;
+  std::string status;   // "passing", "failing" or "draining"
+  std::string reason;   // why it is failing; otherwise empty
+  bool served = false;  // it passes, and its member is alive or suspect
+  static const Type& Describe();
+};
+
+// Exactly one of `http`, `tcp` and `ttl_s` is set. The API has no command checks.
+struct CheckRequest {
+  std::string http;  // the path
+  bool tcp = false;
+  std::optional<double> ttl_s;
+  std::string address;
+  std::optional<uint64_t> port;
+  std::optional<double> interval_s;
+  std::optional<double> timeout_s;
+  std::optional<uint64_t> rise;
+  std::optional<uint64_t> fall;
+  static const Type& Describe();
+};
+
+// Adds an instance to this node, or replaces the one with the same id.
+struct AddServiceRequest {
+  std::string name;
+  std::string id;       // empty: the name
+  std::string address;  // empty: this node's address
+  uint64_t port = 0;
+  std::optional<uint64_t> weight;
+  Map<std::string> labels;
+  std::optional<CheckRequest> check;
+  static const Type& Describe();
+};
+
+struct ServiceIdRequest {
+  std::string id;
+  static const Type& Describe();
+};
+
+// An instance on this node, with the details that other members never receive.
+struct LocalInstance {
+  std::string service;
+  std::string id;
+  std::string source;   // "config" or "api"
+  std::string address;  // empty: this node's address
+  uint64_t port = 0;
+  uint64_t weight = 0;
+  Map<std::string> labels;
+  std::string status;
+  std::string reason;  // why its check fails, also while it is draining
+  std::string check;   // "none", "http", "tcp", "run" or "ttl"
+  std::string detail;  // the result of the last check
+  static const Type& Describe();
+};
+
+struct OwnerRequest {
+  std::string service;
+  std::string key;
+  std::optional<uint64_t> n;    // the number of owners; default: 1
+  std::optional<uint64_t> min;  // refuse if fewer instances are served; default: 1
+  static const Type& Describe();
+};
+
+struct KeyOwners {
+  std::string service;
+  std::string key;
+  std::vector<Instance> owners;  // the best first
+  uint64_t candidates = 0;
+  std::string candidates_hash;  // equal on all nodes that see the same candidates
+  static const Type& Describe();
+};
+
+// Adds `bytes` to `text` if they are UTF-8, and otherwise to `base64`.
+void AddStateValue(const std::string& key, const std::string& bytes, Map<std::string>* text,
+                   Map<std::string>* base64);
+// The decoded values of both maps, sorted by key. Returns nothing if a value is not base64.
+std::optional<Map<std::string>> DecodeStateValues(const Map<std::string>& text,
+                                                  const Map<std::string>& base64);
+
+}  // namespace sotto::api
+
+#endif  // SOTTO_CMD_API_SERVICES_MESSAGES_H_
