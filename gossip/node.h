@@ -48,6 +48,9 @@
 #include "gossip/protocol/options.h"
 #include "gossip/protocol/set_hash.h"
 #include "gossip/protocol/standing.h"
+#include "gossip/state/cluster_state.h"
+#include "gossip/state/state_update.h"
+#include "gossip/state/state_watch.h"
 
 namespace boost::asio {
 class io_context;
@@ -128,6 +131,15 @@ struct NodeOptions {
   // Answers the `_sotto/agent` queries that daemons send to each other. Runs as a callback. Null:
   // the answer is empty.
   std::function<std::string(const ReceivedQuery&)> on_agent_query;
+
+  // This member's first keys and service instances. Pass them here and not after Start, so that
+  // the other members never see a restarted node without them.
+  StateEntries state;
+  std::vector<Service> services;
+  // Stores this member's keys (not its services) before UpdateState publishes a change of them. It
+  // runs on the caller's thread, one call at a time, and must not change the keys itself. If it
+  // fails, the update fails with its status. Null: the keys are kept in memory only.
+  std::function<absl::Status(const StateEntries&)> persist_state;
 };
 
 // What the node has counted since it started.
@@ -184,6 +196,7 @@ struct NodeView {
   size_t views_agree = 0, views_known = 0;
   std::vector<ContactInfo> contacts;  // in the order in which they were given
   absl::Status record_status;         // of the last attempt to store the cluster record
+  ClusterStateRef state = std::make_shared<const ClusterState>();  // never null; see Node::State
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.
@@ -267,6 +280,20 @@ class Node {
   // way, and none follows. It may outlive the node.
   class Subscription;
   std::unique_ptr<Subscription> Watch(WatchCallback callback, WatchOptions options = {});
+
+  // The state and the services of all members. Never null. It does not wait for the node, and it
+  // includes every update that has returned.
+  ClusterStateRef State() const;
+  // Runs `watcher` as a callback until the handle is destroyed; see Watch for the handle.
+  // WatchPrefix and WatchService (state_watch.h) make watchers.
+  std::unique_ptr<Subscription> WatchState(StateWatcher watcher);
+  // Changes this member's document atomically, and returns its version. The other members get at
+  // most five versions a second, the newest always among them. After an error nothing has changed.
+  // Errors: those of ApplyStateUpdate, CheckStateVersion and NodeOptions::persist_state.
+  absl::StatusOr<uint64_t> UpdateState(const StateUpdate& update);
+  // Adds an instance or replaces the one with the same id, for example to report its health.
+  absl::Status Offer(Service service);
+  absl::Status Withdraw(std::string_view id);
 
   // Adds contacts and waits until each has answered or failed once, or `timeout` has passed; gives
   // how many answered. UNAVAILABLE JOIN_FAILED: none did, with the reason of each; they are tried

@@ -47,6 +47,10 @@ struct ProtocolCounters {
   uint64_t answers_sent = 0, answers_resent = 0, answers_relayed = 0;
   // Datagrams of applications: sent; heard; beyond their sender's rate.
   uint64_t datagrams_sent = 0, datagrams_heard = 0, datagrams_rate_limited = 0;
+  // Member state: versions that this node signed; versions received by datagram and over TLS;
+  // deltas and documents that did not match their signed hash; syncs that this node started.
+  uint64_t state_signed = 0, state_deltas = 0, state_fetched = 0, state_rejected = 0;
+  uint64_t state_syncs = 0;
 };
 
 // Whether what others send by themselves comes in, at the addresses of this node's own Alive.

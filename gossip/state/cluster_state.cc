@@ -1,0 +1,127 @@
+#include "gossip/state/cluster_state.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/state/placement.h"
+
+namespace sotto {
+namespace {
+
+ServiceInstance MakeInstance(Service service, const StateDocument& owner) {
+  Endpoint endpoint = ParseIp(service.address).value_or(owner.address);
+  endpoint.port = service.port;
+  service.address = SplitHostPort(ToString(endpoint)).value_or(HostPort()).host;
+  const bool served = owner.visible && service.status == ServiceStatus::kPassing;
+  return {std::move(service), owner.member, owner.member_state, endpoint, served};
+}
+
+// Skips invalid records, and records beyond the limit.
+std::vector<ServiceInstance> InstancesIn(const StateDocument& document) {
+  std::vector<ServiceInstance> instances;
+  const StateEntries& entries = *document.entries;
+  for (auto it = entries.lower_bound(kServiceKeyPrefix);
+       it != entries.end() && it->first.starts_with(kServiceKeyPrefix); ++it) {
+    const std::string_view id = std::string_view(it->first).substr(kServiceKeyPrefix.size());
+    std::optional<Service> service = DecodeServiceRecord(id, it->second);
+    if (service) instances.push_back(MakeInstance(*std::move(service), document));
+    if (instances.size() == kServicesMax) break;
+  }
+  return instances;
+}
+
+}  // namespace
+
+absl::Status ClusterState::CheckReady() const {
+  if (ready_) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kUnavailable, "STATE_NOT_READY",
+                    "this node has not yet received the other members' state and services; retry "
+                    "in a few seconds");
+}
+
+const StateDocument* ClusterState::StateOf(std::string_view member) const {
+  const auto found = std::ranges::partition_point(
+      members_, [member](const auto& held) { return held->document.member < member; });
+  if (found == members_.end()) return nullptr;
+  const StateDocument& document = (*found)->document;
+  return document.member == member && document.visible ? &document : nullptr;
+}
+
+std::vector<const StateDocument*> ClusterState::Documents() const {
+  std::vector<const StateDocument*> documents;
+  documents.reserve(members_.size());
+  for (const auto& member : members_) documents.push_back(&member->document);
+  return documents;
+}
+
+std::vector<const ServiceInstance*> ClusterState::Select(std::string_view service,
+                                                         InstanceFilter filter) const {
+  std::vector<const ServiceInstance*> selected;
+  for (const auto& member : members_) {
+    if (!member->document.visible && filter != InstanceFilter::kAll) continue;
+    for (const ServiceInstance& instance : member->instances) {
+      if (!instance.served && filter == InstanceFilter::kServed) continue;
+      if (service.empty() || instance.service.name == service) selected.push_back(&instance);
+    }
+  }
+  return selected;
+}
+
+absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string_view service,
+                                                                     InstanceFilter filter) const {
+  SOTTO_RETURN_IF_ERROR(CheckReady());
+  std::vector<const ServiceInstance*> selected = Select(service, filter);
+  std::ranges::stable_sort(selected, [](const ServiceInstance* a, const ServiceInstance* b) {
+    return a->service.name < b->service.name;
+  });
+  std::vector<ServiceInstance> instances;
+  instances.reserve(selected.size());
+  for (const ServiceInstance* instance : selected) instances.push_back(*instance);
+  return instances;
+}
+
+absl::StatusOr<Placement> ClusterState::Owners(std::string_view service, std::string_view key,
+                                               size_t count, size_t min_instances) const {
+  SOTTO_RETURN_IF_ERROR(ValidateServiceName(service));
+  SOTTO_RETURN_IF_ERROR(CheckReady());
+  const std::vector<const ServiceInstance*> candidates = Select(service, InstanceFilter::kServed);
+  const size_t needed = std::max<size_t>(min_instances, 1);
+  if (candidates.size() < needed) {
+    return CodedError(absl::StatusCode::kUnavailable, "TOO_FEW_INSTANCES",
+                      absl::StrCat("the number of healthy instances of ", std::string(service),
+                                   " is ", candidates.size(), ", but the minimum is ", needed));
+  }
+  return PlaceKey(candidates, key, count);
+}
+
+ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
+  auto next = std::make_shared<ClusterState>();
+  bool services_changed = ready != ready_;
+  next->members_.reserve(members_.size() + changes.size());
+  auto held = members_.begin();
+  for (const auto& [name, document] : changes) {
+    for (; held != members_.end() && (*held)->document.member < name; ++held) {
+      next->members_.push_back(*held);
+    }
+    const Member none{};
+    const bool existed = held != members_.end() && (*held)->document.member == name;
+    const Member& before = existed ? **held++ : none;
+    Member after{document, {}};
+    if (document.entries) after.instances = InstancesIn(document);
+    services_changed |= after.instances != before.instances ||
+                        (!after.instances.empty() && document.visible != before.document.visible);
+    if (document.entries) next->members_.push_back(std::make_shared<Member>(std::move(after)));
+  }
+  next->members_.insert(next->members_.end(), held, members_.end());
+  next->ready_ = ready;
+  next->revision_ = revision_ + 1;
+  next->services_revision_ = services_revision_ + (services_changed ? 1 : 0);
+  return next;
+}
+
+}  // namespace sotto

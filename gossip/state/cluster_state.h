@@ -1,0 +1,97 @@
+// An immutable snapshot of the state and the services of all members, as one node sees them.
+//
+// Ownership: shared. It may outlive the node. Snapshots share the documents that did not change.
+// Threads: any. Errors: UNAVAILABLE STATE_NOT_READY until the node has fetched the cluster's state,
+// so that a caller cannot mistake "not known yet" for "none".
+#ifndef SOTTO_GOSSIP_STATE_CLUSTER_STATE_H_
+#define SOTTO_GOSSIP_STATE_CLUSTER_STATE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "gossip/base/member.h"
+#include "gossip/protocol/state/document.h"
+#include "gossip/state/service.h"
+
+namespace sotto {
+
+struct ServiceInstance {
+  Service service;  // `id` and `address` are never empty here; the address has no brackets
+  std::string member;
+  MemberState member_state = MemberState::kAlive;
+  Endpoint endpoint;    // the address and port of `service`
+  bool served = false;  // it is passing, and its member is alive or suspect
+
+  friend bool operator==(const ServiceInstance&, const ServiceInstance&) = default;
+};
+
+enum class InstanceFilter : uint8_t {
+  kServed,
+  kLiving,  // also the failing and draining instances of alive and suspect members
+  kAll,     // also the instances of members that are dead or have left
+};
+
+struct Placement {
+  std::vector<ServiceInstance> owners;  // the best first
+  size_t candidates = 0;                // the served instances
+  uint64_t candidates_hash = 0;         // equal on nodes that see the same candidates
+};
+
+class ClusterState;
+using ClusterStateRef = std::shared_ptr<const ClusterState>;
+
+class ClusterState {
+ public:
+  // Once true, it stays true for the life of the node.
+  bool ready() const { return ready_; }
+  absl::Status CheckReady() const;
+  // Rises with every change of the snapshot.
+  uint64_t revision() const { return revision_; }
+  // Rises when an instance or the readiness changes. Use it as a cache key.
+  uint64_t services_revision() const { return services_revision_; }
+
+  // Null if the member has no visible document. It does not check readiness.
+  const StateDocument* StateOf(std::string_view member) const;
+  // Sorted by member, hidden documents included. It does not check readiness.
+  std::vector<const StateDocument*> Documents() const;
+
+  // Sorted by service, member and id. An empty `service` selects all services.
+  absl::StatusOr<std::vector<ServiceInstance>> Instances(
+      std::string_view service, InstanceFilter filter = InstanceFilter::kServed) const;
+  // Up to `count` owners of `key` among the served instances, by rendezvous hashing. Ownership is
+  // not exclusive: each side of a partition has its own owner.
+  // UNAVAILABLE TOO_FEW_INSTANCES: none, or fewer than `min_instances`, are served.
+  // INVALID_ARGUMENT SERVICE_INVALID.
+  absl::StatusOr<Placement> Owners(std::string_view service, std::string_view key, size_t count = 1,
+                                   size_t min_instances = 1) const;
+
+  // Returns the next snapshot. A document with null entries removes that member's document.
+  using Changes = std::map<std::string, StateDocument, std::less<>>;
+  ClusterStateRef With(const Changes& changes, bool ready) const;
+
+ private:
+  struct Member {
+    StateDocument document;
+    std::vector<ServiceInstance> instances;
+  };
+
+  // Sorted by member and id.
+  std::vector<const ServiceInstance*> Select(std::string_view service, InstanceFilter filter) const;
+
+  std::vector<std::shared_ptr<const Member>> members_;  // sorted by name
+  bool ready_ = false;
+  uint64_t revision_ = 0;
+  uint64_t services_revision_ = 0;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_STATE_CLUSTER_STATE_H_

@@ -1,0 +1,190 @@
+#include "gossip/state/service.h"
+
+#include <algorithm>
+#include <charconv>
+#include <span>
+#include <system_error>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/state/error_text_internal.h"
+
+namespace sotto {
+namespace {
+
+constexpr size_t kServiceNameBytesMax = 62;  // an SRV name adds an underscore
+constexpr size_t kServiceIdBytesMax = 64;
+constexpr size_t kLabelKeyBytesMax = 63;
+constexpr size_t kLabelValueBytesMax = 128;
+constexpr size_t kHealthBytes = 20;  // the longest status and the longest reason fit
+constexpr std::string_view kLabelField = "label.";
+
+constexpr std::string_view kStatusWords[] = {"passing", "failing", "draining"};
+constexpr std::string_view kReasonWords[] = {
+    "",         "starting", "refused", "timeout", "http_status", "exit_status", "ttl_expired",
+    "reported", "error"};
+
+template <typename Enum>
+std::optional<Enum> FindWord(std::span<const std::string_view> words, std::string_view text) {
+  const auto found = std::ranges::find(words, text);
+  if (found == words.end()) return std::nullopt;
+  return static_cast<Enum>(found - words.begin());
+}
+
+template <typename... Parts>
+absl::Status InvalidService(const Parts&... parts) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "SERVICE_INVALID", absl::StrCat(parts...));
+}
+
+bool IsAlphanumericOr(std::string_view text, std::string_view others) {
+  return std::ranges::all_of(text, [others](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
+           others.find(c) != std::string_view::npos;
+  });
+}
+
+bool IsServiceAddress(const std::string& address, uint16_t port) {
+  // ParseIp would ignore a scope, and anything after a zero byte.
+  if (!IsAlphanumericOr(address, ".:")) return false;
+  std::optional<Endpoint> endpoint = ParseIp(address);
+  if (!endpoint) return false;
+  endpoint->port = port;
+  return !IsUnroutable(*endpoint);
+}
+
+template <typename Number>
+bool ParseRecordNumber(std::string_view text, Number* number) {
+  const char* end = text.data() + text.size();
+  const auto [stop, error] = std::from_chars(text.data(), end, *number);
+  return error == std::errc() && stop == end;
+}
+
+bool DecodeRecordField(std::string_view field, std::string_view value, Service* service) {
+  if (field == "port") return ParseRecordNumber(value, &service->port);
+  if (field == "weight") return ParseRecordNumber(value, &service->weight);
+  if (field.starts_with(kLabelField)) {
+    return service->labels.size() < kServiceLabelsMax &&
+           service->labels.emplace(field.substr(kLabelField.size()), value).second;
+  }
+  if (field == "name") service->name = value;
+  if (field == "address") service->address = value;
+  if (field == "status") {
+    service->status = ParseServiceStatus(value).value_or(ServiceStatus::kFailing);
+  }
+  if (field == "reason") {
+    service->reason = ParseServiceReason(value).value_or(ServiceReason::kError);
+  }
+  return true;
+}
+
+}  // namespace
+
+std::string_view ToString(ServiceStatus status) {
+  return kStatusWords[static_cast<size_t>(status)];
+}
+
+std::string_view ToString(ServiceReason reason) {
+  return kReasonWords[static_cast<size_t>(reason)];
+}
+
+std::optional<ServiceStatus> ParseServiceStatus(std::string_view text) {
+  return FindWord<ServiceStatus>(kStatusWords, text);
+}
+
+std::optional<ServiceReason> ParseServiceReason(std::string_view text) {
+  return FindWord<ServiceReason>(kReasonWords, text);
+}
+
+absl::Status ValidateServiceName(std::string_view name) {
+  const auto is_upper = [](char c) { return c >= 'A' && c <= 'Z'; };
+  if (!name.empty() && name.size() <= kServiceNameBytesMax && IsAlphanumericOr(name, "-") &&
+      std::ranges::none_of(name, is_upper) && name.front() != '-' && name.back() != '-') {
+    return absl::OkStatus();
+  }
+  return InvalidService("the service name ", internal::QuotedExcerpt(name), " must have 1 to ",
+                        kServiceNameBytesMax,
+                        " characters from [a-z0-9-] and must not start or end with a hyphen");
+}
+
+absl::Status ValidateServiceId(std::string_view id) {
+  if (id.size() <= kServiceIdBytesMax && IsValidMemberName(id)) return absl::OkStatus();
+  return InvalidService("the instance id ", internal::QuotedExcerpt(id), " must have 1 to ",
+                        kServiceIdBytesMax,
+                        " characters from [A-Za-z0-9._-] and must start with a letter or a digit");
+}
+
+absl::Status ValidateServiceLabel(std::string_view key, std::string_view value) {
+  if (key.empty() || key.size() > kLabelKeyBytesMax || !IsAlphanumericOr(key, "_") ||
+      !absl::ascii_isalpha(static_cast<unsigned char>(key.front()))) {
+    return InvalidService("the label name ", internal::QuotedExcerpt(key), " must have 1 to ",
+                          kLabelKeyBytesMax,
+                          " characters from [A-Za-z0-9_] and must start with a letter");
+  }
+  if (value.size() > kLabelValueBytesMax || !IsAlphanumericOr(value, "._:/@+=,-")) {
+    return InvalidService("the value of the label ", internal::QuotedExcerpt(key),
+                          " must have at most ", kLabelValueBytesMax,
+                          " characters from [A-Za-z0-9._:/@+=,-]");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ValidateService(const Service& service) {
+  SOTTO_RETURN_IF_ERROR(ValidateServiceName(service.name));
+  if (!service.id.empty()) SOTTO_RETURN_IF_ERROR(ValidateServiceId(service.id));
+  if (service.port == 0) return InvalidService("the port must be from 1 to 65535");
+  if (!service.address.empty() && !IsServiceAddress(service.address, service.port)) {
+    return InvalidService("the address ", internal::QuotedExcerpt(service.address),
+                          " must be a unicast IP address without a port or a scope");
+  }
+  if (service.weight == 0 || service.weight > kServiceWeightMax) {
+    return InvalidService("the weight must be from 1 to ", kServiceWeightMax);
+  }
+  if (service.status > ServiceStatus::kDraining || service.reason > ServiceReason::kError) {
+    return InvalidService("the status or the reason is not a value of its enum");
+  }
+  if (service.labels.size() > kServiceLabelsMax) {
+    return InvalidService("an instance can have at most ", kServiceLabelsMax, " labels");
+  }
+  for (const auto& [key, value] : service.labels) {
+    SOTTO_RETURN_IF_ERROR(ValidateServiceLabel(key, value));
+  }
+  return absl::OkStatus();
+}
+
+std::string ServiceKey(std::string_view id) { return std::string(kServiceKeyPrefix).append(id); }
+
+std::string EncodeServiceRecord(const Service& service) {
+  const std::string status(ToString(service.status));
+  const std::string reason(ToString(service.reason));
+  std::string record =
+      absl::StrCat("name=", service.name, "\nport=", service.port, "\nweight=", service.weight,
+                   "\nstatus=", status, "\nreason=", reason, "\n");
+  if (!service.address.empty()) absl::StrAppend(&record, "address=", service.address, "\n");
+  for (const auto& [key, value] : service.labels) {
+    absl::StrAppend(&record, std::string(kLabelField), key, "=", value, "\n");
+  }
+  record.append(kHealthBytes - status.size() - reason.size(), '\n');
+  return record;
+}
+
+std::optional<Service> DecodeServiceRecord(std::string_view id, std::string_view record) {
+  Service service{.id = std::string(id), .status = ServiceStatus::kFailing};
+  while (!record.empty()) {
+    const std::string_view line = record.substr(0, record.find('\n'));
+    record.remove_prefix(std::min(line.size() + 1, record.size()));
+    if (line.empty()) continue;
+    const size_t equals = line.find('=');
+    if (equals == std::string_view::npos ||
+        !DecodeRecordField(line.substr(0, equals), line.substr(equals + 1), &service)) {
+      return std::nullopt;
+    }
+  }
+  if (id.empty() || !ValidateService(service).ok()) return std::nullopt;
+  return service;
+}
+
+}  // namespace sotto

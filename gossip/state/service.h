@@ -1,0 +1,77 @@
+// A service instance that a member offers, and its record: a reserved key of the member's document.
+//
+// Every receiver validates a record, so names and labels are safe in DNS and in configuration files.
+// Ownership: values. Threads: pure functions. Errors: INVALID_ARGUMENT SERVICE_INVALID.
+#ifndef SOTTO_GOSSIP_STATE_SERVICE_H_
+#define SOTTO_GOSSIP_STATE_SERVICE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+
+namespace sotto {
+
+inline constexpr size_t kServicesMax = 64;  // instances per member
+inline constexpr size_t kServiceLabelsMax = 16;
+inline constexpr uint32_t kServiceWeightMax = 256;
+inline constexpr std::string_view kServiceKeyPrefix = "_sotto/service/";  // followed by the id
+
+enum class ServiceStatus : uint8_t { kPassing, kFailing, kDraining };
+
+// Why an instance is failing. The output of a check is never gossiped.
+enum class ServiceReason : uint8_t {
+  kNone,
+  kStarting,
+  kRefused,
+  kTimeout,
+  kHttpStatus,
+  kExitStatus,
+  kTtlExpired,
+  kReported,
+  kError,  // also any reason of a later release
+};
+
+// "passing", "failing", "draining".
+std::string_view ToString(ServiceStatus status);
+// "" for kNone, then "starting", "refused", "timeout", "http_status", and so on.
+std::string_view ToString(ServiceReason reason);
+std::optional<ServiceStatus> ParseServiceStatus(std::string_view text);
+std::optional<ServiceReason> ParseServiceReason(std::string_view text);
+
+struct Service {
+  std::string name{};
+  std::string id{};       // unique on its member; empty: the name
+  std::string address{};  // an IP address; empty: the member's first advertised address
+  uint16_t port = 0;
+  uint32_t weight = 1;  // 1 to kServiceWeightMax
+  std::map<std::string, std::string> labels{};
+  ServiceStatus status = ServiceStatus::kPassing;
+  ServiceReason reason = ServiceReason::kNone;
+
+  friend bool operator==(const Service&, const Service&) = default;
+};
+
+// A DNS label of 1 to 62 bytes of [a-z0-9-], with no hyphen at either end.
+absl::Status ValidateServiceName(std::string_view name);
+// 1 to 64 bytes of [A-Za-z0-9._-], the first a letter or a digit.
+absl::Status ValidateServiceId(std::string_view id);
+// The key has 1 to 63 bytes of [A-Za-z0-9_], the first a letter. The value has at most 128 bytes of
+// [A-Za-z0-9._:/@+=,-].
+absl::Status ValidateServiceLabel(std::string_view key, std::string_view value);
+absl::Status ValidateService(const Service& service);
+
+std::string ServiceKey(std::string_view id);
+// `service` must be valid. The length depends on neither the status nor the reason, so a change of
+// health always fits in the document.
+std::string EncodeServiceRecord(const Service& service);
+// Returns nothing for an invalid record. Unknown fields are skipped.
+std::optional<Service> DecodeServiceRecord(std::string_view id, std::string_view record);
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_STATE_SERVICE_H_

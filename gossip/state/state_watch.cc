@@ -1,0 +1,75 @@
+#include "gossip/state/state_watch.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "gossip/state/state_update.h"
+
+namespace sotto {
+namespace {
+
+// One of the two documents may be null.
+void AddStateChange(const StateDocument* before, const StateDocument* after,
+                    const std::string& prefix, std::vector<StateChange>* changes) {
+  if (before && after && before->entries == after->entries) return;
+  const StateEntries none;
+  StateChange change{(after ? after : before)->member, after ? after->version : 0, {}, {}};
+  ForEachStateDifference(before ? *before->entries : none, after ? *after->entries : none,
+                         [&](const std::string& key, const std::string* value) {
+                           if (!MatchesStatePrefix(key, prefix)) return;
+                           if (value) {
+                             change.set.emplace(key, *value);
+                           } else {
+                             change.unset.push_back(key);
+                           }
+                         });
+  if (!change.set.empty() || !change.unset.empty()) changes->push_back(std::move(change));
+}
+
+}  // namespace
+
+std::vector<StateChange> StateChangesBetween(const ClusterState& before, const ClusterState& after,
+                                             const std::string& prefix) {
+  std::vector<StateChange> changes;
+  for (const StateDocument* document : after.Documents()) {
+    if (!document->visible) continue;
+    AddStateChange(before.StateOf(document->member), document, prefix, &changes);
+  }
+  for (const StateDocument* document : before.Documents()) {
+    if (!document->visible || after.StateOf(document->member)) continue;
+    AddStateChange(document, nullptr, prefix, &changes);
+  }
+  std::ranges::sort(changes, {}, &StateChange::member);
+  return changes;
+}
+
+StateWatcher WatchPrefix(std::string prefix,
+                         std::function<void(const std::vector<StateChange>&)> callback) {
+  return [prefix = std::move(prefix), callback = std::move(callback),
+          seen = ClusterStateRef()](const ClusterStateRef& state) mutable {
+    if (!state->ready()) return;
+    const ClusterStateRef before = std::exchange(seen, state);
+    const ClusterState empty;
+    const std::vector<StateChange> changes =
+        StateChangesBetween(before ? *before : empty, *state, prefix);
+    if (!before || !changes.empty()) callback(changes);
+  };
+}
+
+StateWatcher WatchService(std::string service,
+                          std::function<void(const std::vector<ServiceInstance>&)> callback,
+                          InstanceFilter filter) {
+  return
+      [service = std::move(service), callback = std::move(callback), filter, revision = uint64_t{0},
+       seen = std::optional<std::vector<ServiceInstance>>()](const ClusterStateRef& state) mutable {
+        if (std::exchange(revision, state->services_revision()) == state->services_revision())
+          return;
+        absl::StatusOr<std::vector<ServiceInstance>> instances = state->Instances(service, filter);
+        if (!instances.ok() || seen == *instances) return;
+        seen = *std::move(instances);
+        callback(*seen);
+      };
+}
+
+}  // namespace sotto
