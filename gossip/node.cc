@@ -121,6 +121,8 @@ class Node::Impl {
   // For the few calls that need no node lock.
   const NodeContext& context() const { return core_->parts().context; }
   ViewPublisher& views() const { return core_->parts().views; }
+  const StatePublisher& state() const { return core_->parts().state; }
+  StateWriter& state_writer() const { return core_->parts().state_writer; }
   uint64_t log_exceptions() const { return log_ ? log_->exceptions() : 0; }
 
  private:
@@ -173,11 +175,12 @@ std::vector<Refusal> Node::Refusals() const {
 
 class Node::Subscription::Impl {
  public:
-  explicit Impl(std::shared_ptr<WatchQueue> queue) : queue_(std::move(queue)) {}
-  ~Impl() { queue_->Close(); }
+  template <typename Source>
+  explicit Impl(std::shared_ptr<Source> source) : close_([source] { source->Close(); }) {}
+  ~Impl() { close_(); }
 
  private:
-  std::shared_ptr<WatchQueue> queue_;
+  std::function<void()> close_;
 };
 
 Node::Subscription::Subscription() = default;
@@ -188,6 +191,27 @@ std::unique_ptr<Node::Subscription> Node::Watch(WatchCallback callback, WatchOpt
   subscription->impl_ = std::make_unique<Subscription::Impl>(impl_->Run(
       [&](NodeParts& parts) { return parts.views.Watch(std::move(callback), options); }));
   return subscription;
+}
+
+ClusterStateRef Node::State() const { return impl_->state().Snapshot(); }
+
+std::unique_ptr<Node::Subscription> Node::WatchState(StateWatcher watcher) {
+  auto subscription = std::unique_ptr<Subscription>(new Subscription());
+  subscription->impl_ = std::make_unique<Subscription::Impl>(
+      impl_->Run([&](NodeParts& parts) { return parts.state.Watch(std::move(watcher)); }));
+  return subscription;
+}
+
+absl::StatusOr<uint64_t> Node::UpdateState(const StateUpdate& update) {
+  return impl_->state_writer().Update(update);
+}
+
+absl::Status Node::Offer(Service service) {
+  return UpdateState({.offer = {std::move(service)}}).status();
+}
+
+absl::Status Node::Withdraw(std::string_view id) {
+  return UpdateState({.withdraw = {std::string(id)}}).status();
 }
 
 absl::StatusOr<int> Node::Join(const std::vector<std::string>& contacts,

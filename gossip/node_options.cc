@@ -56,6 +56,13 @@ absl::Status ValidateAddresses(const NodeOptions& options) {
   return absl::OkStatus();
 }
 
+absl::Status ValidateState(const NodeOptions& options) {
+  const absl::StatusOr<StateEntries> keys = ApplyStateUpdate({}, {.set = options.state});
+  if (!keys.ok()) return WithContext(keys.status(), "state");
+  const absl::Status all = ApplyStateUpdate(*keys, {.offer = options.services}).status();
+  return all.ok() ? all : WithContext(all, "services");
+}
+
 absl::Status ValidateSecrets(const NodeOptions& options) {
   const std::pair<const char*, const std::string*> texts[] = {
       {"tls.ca_pem", &options.tls.ca_pem},
@@ -103,6 +110,7 @@ absl::Status NodeOptions::Validate() const {
     return Invalid("TAGS_INVALID", "tags",
                    "must have distinct keys and at most 512 bytes in total");
   }
+  SOTTO_RETURN_IF_ERROR(ValidateState(*this));
   SOTTO_RETURN_IF_ERROR(ValidateSecrets(*this));
   if (boot_number == 0) return Invalid("OPTIONS_INVALID", "boot_number", "must be at least 1");
   return absl::OkStatus();

@@ -4,6 +4,7 @@
 #include <boost/asio/post.hpp>
 
 #include "crypto/pki/authority.h"
+#include "crypto/sha256.h"
 
 namespace sotto {
 
@@ -25,6 +26,10 @@ NodeContext::NodeContext(const NodeOptions& options, const boost::asio::any_io_e
     const CertificateRef certificate = cache_.FindCertificate(alive.certificate);
     return certificate != nullptr && GroupMarkOf(*certificate).ephemeral_s > 0;
   });
+  // NodeOptions::Validate has checked the first document.
+  protocol_.EnableState(Sha256,
+                        ApplyStateUpdate({}, {.set = options.state, .offer = options.services})
+                            .value_or(StateEntries()));
 }
 
 NodeContext::~NodeContext() = default;

@@ -39,6 +39,8 @@ struct ActionRouter {
   void operator()(const QueryReplied& action) const { parts.events.Perform(action); }
   void operator()(const QueryEnded& action) const { parts.events.Perform(action); }
   void operator()(const LeaveFinished& action) const { parts.commands.Perform(action); }
+  void operator()(const StateChanged& action) const { parts.state.Perform(action); }
+  void operator()(const StateReady& action) const { parts.state.Perform(action); }
 
   NodeParts& parts;
 };

@@ -25,6 +25,8 @@
 #include "gossip/node/node_context.h"
 #include "gossip/node/query_responder.h"
 #include "gossip/node/rtt_estimator.h"
+#include "gossip/node/state/state_publisher.h"
+#include "gossip/node/state/state_writer.h"
 #include "gossip/node/statement_signer.h"
 #include "gossip/node/stream/dialer.h"
 #include "gossip/node/stream/session_parts.h"
@@ -51,6 +53,8 @@ class NodeParts {
   NodeCipher cipher;
   StatementSigner signer;
   ViewPublisher views;
+  StatePublisher state;
+  StateWriter state_writer;
   AppEvents events;
   KeyExchange keys;
   TrustManager trust;

@@ -18,6 +18,8 @@ std::string_view ToString(SyncReason reason) {
       return "twin";
     case SyncReason::kEvents:
       return "events";
+    case SyncReason::kState:
+      return "state";
   }
   return "unknown";
 }

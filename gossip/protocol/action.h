@@ -11,6 +11,7 @@
 #include "gossip/base/time.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/messages.h"
+#include "gossip/protocol/state/document.h"
 #include "gossip/protocol/statement.h"
 
 namespace sotto {
@@ -49,6 +50,7 @@ enum class SyncReason : uint8_t {
   kRetry,      // a dead or lost member, or a contact that is not among the living
   kTwin,       // who answers under our own name at another address?
   kEvents,     // acks show other user events than ours: only these are exchanged
+  kState,      // only state documents are exchanged; no SyncRequest carries this reason
 };
 std::string_view ToString(SyncReason reason);
 
@@ -123,9 +125,18 @@ struct QueryEnded {
 // Leaving is over: the Leave has been sent as often as it needs.
 struct LeaveFinished {};
 
-using Action = std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing,
-                            EmitEvent, MeasuredRtt, PingAnswered, DeliverDatagram, DeliverUserEvent,
-                            DeliverQuery, QueryReplied, QueryEnded, LeaveFinished>;
+// A document or its visibility has changed. Null entries mean that the document is gone.
+struct StateChanged {
+  StateDocument document;
+};
+
+// This node has the cluster's state, or has nobody to ask. It is output once.
+struct StateReady {};
+
+using Action =
+    std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing, EmitEvent,
+                 MeasuredRtt, PingAnswered, DeliverDatagram, DeliverUserEvent, DeliverQuery,
+                 QueryReplied, QueryEnded, LeaveFinished, StateChanged, StateReady>;
 
 }  // namespace sotto
 

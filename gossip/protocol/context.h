@@ -57,7 +57,8 @@ struct ProtocolContext {
         probe_rng(seed),
         gossip_rng(probe_rng.Fork()),
         sync_rng(probe_rng.Fork()),
-        nonce_rng(probe_rng.Fork()) {}
+        nonce_rng(probe_rng.Fork()),
+        extension_rng(~seed) {}
   ProtocolContext(const ProtocolContext&) = delete;
   ProtocolContext& operator=(const ProtocolContext&) = delete;
 
@@ -86,6 +87,7 @@ struct ProtocolContext {
   Rng gossip_rng;
   Rng sync_rng;
   Rng nonce_rng;
+  Rng extension_rng;
   Timers timers;
   std::vector<Action> actions;
   ProtocolCounters counters;

@@ -24,6 +24,8 @@ void ExtensionHost::Send(MemberEntry& to, Message message) {
   gossip_.Send(to, {{std::move(message)}, {}});
 }
 
+void ExtensionHost::Send(MemberEntry& to, Packet packet) { gossip_.Send(to, std::move(packet)); }
+
 void ExtensionHost::SendToSome(size_t count, const MemberEntry* except,
                                const StatementRef& statement) {
   for (MemberEntry* member : members_.PickLiving(count, except)) Send(*member, statement);

@@ -37,6 +37,10 @@ class Extension {
   // A message that the core does not handle.
   virtual bool OnMessage(const MemberEntry& /*from*/, const Message& /*message*/) { return false; }
 
+  // A member's state, Alive or row has changed. It may be this node. `member` is null if the row is
+  // gone. The call comes before any other call that follows the change, and may repeat.
+  virtual void OnMemberChanged(std::string_view /*name*/, const MemberEntry* /*member*/) {}
+
   // A timer that this extension armed.
   virtual void OnTimer(uint32_t /*timer*/) {}
 
@@ -74,6 +78,8 @@ class ExtensionHost {
   const LocalState& self() const { return ctx_.self; }
   const Membership& members() const { return members_; }
   ProtocolCounters& counters() { return ctx_.counters; }
+  // Draws from this stream do not affect membership.
+  Rng& rng() { return ctx_.extension_rng; }
 
   // Each extension numbers its own timers. Instant::Never() cancels the timer.
   void Arm(uint32_t timer, Instant at);
@@ -86,6 +92,7 @@ class ExtensionHost {
   void Send(MemberEntry& to, const StatementRef& statement);
   // The packet carries no broadcasts, so a member cannot use them up by provoking replies.
   void Send(MemberEntry& to, Message message);
+  void Send(MemberEntry& to, Packet packet);
   // Sends the statement to `count` random living members.
   void SendToSome(size_t count, const MemberEntry* except, const StatementRef& statement);
   // Probes a living member, so that OnAck gets its current digest.

@@ -10,7 +10,8 @@ constexpr size_t kFrameBytes = 6;
 struct SizeOf {
   size_t operator()(const Ping&) const { return kFrameBytes + kFixed64Bytes; }
   size_t operator()(const Ack& ack) const {
-    return kFrameBytes + (ack.events == 0 ? 2 : 3) * kFixed64Bytes;
+    return kFrameBytes + (ack.events == 0 ? 2 : 3) * kFixed64Bytes +
+           (ack.state == 0 ? 0 : kFixed64Bytes) + (ack.state_starting ? 2 : 0);
   }
   size_t operator()(const Nack&) const { return kFrameBytes + kFixed64Bytes; }
   size_t operator()(const IndirectPing& ping) const {
@@ -20,6 +21,9 @@ struct SizeOf {
   size_t operator()(const WantOwner& want) const { return kFrameBytes + 3 + want.name.size(); }
   size_t operator()(const AppDatagram& datagram) const {
     return kFrameBytes + 3 + datagram.payload.size();
+  }
+  size_t operator()(const StateDelta& delta) const {
+    return kFrameBytes + 2 * kFixed64Bytes + 10 + delta.set.size() + delta.unset.size();
   }
 };
 

@@ -25,6 +25,8 @@ struct Ack {
   uint64_t nonce = 0;
   uint64_t set_hash = 0;
   uint64_t events = 0;
+  uint64_t state = 0;           // the digest of the state documents; 0 if there are none
+  bool state_starting = false;  // the sender may still lack some documents
   friend bool operator==(const Ack&, const Ack&) = default;
 };
 
@@ -60,7 +62,18 @@ struct AppDatagram {
   friend bool operator==(const AppDatagram&, const AppDatagram&) = default;
 };
 
-using Message = std::variant<Ping, Ack, IndirectPing, Nack, WantOwner, AnswerReceipt, AppDatagram>;
+// The changes that lead to a state head in the same packet. It is not signed: the receiver checks
+// the result against the head's hash.
+struct StateDelta {
+  uint64_t head = 0;  // PrefixOf the head statement's hash
+  uint64_t base = 0;  // it applies to this version and later ones; 0: `set` is the whole document
+  std::string set;    // encoded entries
+  std::string unset;  // encoded entries with empty values
+  friend bool operator==(const StateDelta&, const StateDelta&) = default;
+};
+
+using Message =
+    std::variant<Ping, Ack, IndirectPing, Nack, WantOwner, AnswerReceipt, AppDatagram, StateDelta>;
 
 // One datagram's content. Statements ride behind the messages.
 struct Packet {

@@ -84,6 +84,7 @@ void Protocol::HandleWallClock(Instant now, int64_t unix_s) {
 
 void Protocol::HandleUntrusted(Instant now, std::span<const Hash256> certificates) {
   router_->At(now).peers.OnUntrusted(certificates);
+  router_->NotifyExtensions();
   for (const auto& extension : router_->extensions) extension->OnUntrusted(certificates);
 }
 
@@ -146,6 +147,29 @@ Say Protocol::PrepareAnswer(Instant now, const Hash256& query, std::string_view 
   return router_->At(now).queries.PrepareAnswer(query, payload);
 }
 
+// ---- member state -------------------------------------------------------------------------------
+
+void Protocol::EnableState(StateHasher hasher, StateEntries initial) {
+  router_->local.AddCapability(kCapabilityState);
+  router_->state.Enable(std::move(hasher), std::move(initial));
+}
+
+void Protocol::SetState(Instant now, StateEntriesRef entries) {
+  router_->At(now).state.own().Set(std::move(entries));
+}
+
+const StateDocument& Protocol::own_state() const { return router_->state.own().document(); }
+
+StateExchange Protocol::AnswerStateExchange(Instant now, const Source& from,
+                                            const StateExchange& request) {
+  return router_->At(now).state.Answer(from, request);
+}
+
+std::optional<StateExchange> Protocol::ContinueStateExchange(Instant now, const Source& from,
+                                                             const StateExchange& answer) {
+  return router_->At(now).state.Continue(from, answer);
+}
+
 // ---- commands -----------------------------------------------------------------------------------
 
 void Protocol::AddContact(Instant now, ContactId contact) {
@@ -184,7 +208,10 @@ void Protocol::SeekSync(Instant now, std::string_view from) {
 
 // ---- outputs and views --------------------------------------------------------------------------
 
-std::vector<Action> Protocol::TakeActions() { return std::exchange(router_->ctx.actions, {}); }
+std::vector<Action> Protocol::TakeActions() {
+  router_->NotifyExtensions();
+  return std::exchange(router_->ctx.actions, {});
+}
 
 Instant Protocol::NextDeadline() const { return router_->ctx.timers.Next(); }
 

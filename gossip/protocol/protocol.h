@@ -20,6 +20,7 @@
 //   sync/            AntiEntropy with SyncTracker, JoinRepair, ContactDialer and Reconnector
 //   lifecycle/       LocalMember for this node, PeerLifecycle for the others
 //   events/          UserEvents and Queries, behind extension.h
+//   state/           StateReplicator, behind extension.h
 #ifndef SOTTO_GOSSIP_PROTOCOL_PROTOCOL_H_
 #define SOTTO_GOSSIP_PROTOCOL_PROTOCOL_H_
 
@@ -42,6 +43,7 @@
 #include "gossip/protocol/protocol_values.h"
 #include "gossip/protocol/set_hash.h"
 #include "gossip/protocol/standing.h"
+#include "gossip/protocol/state/state_values.h"
 #include "gossip/protocol/statement.h"
 #include "gossip/protocol/statement_ids.h"
 
@@ -132,6 +134,19 @@ class Protocol {
   // settled, what it fetches tells what was said before; who dials it says nothing about that.
   void HandleSyncEvents(Instant now, const Source& from, SyncSide side,
                         std::span<const StatementRef> events, uint64_t clock);
+
+  // ---- member state -----------------------------------------------------------------------------
+  // Call it before Start. Without it, the node behaves like a release that has no member state.
+  void EnableState(StateHasher hasher, StateEntries initial);
+  // Replaces this member's document. The driver has checked the keys and the limits.
+  void SetState(Instant now, StateEntriesRef entries);
+  // Its entries are null until the first write.
+  const StateDocument& own_state() const;
+  // A sync with SyncReason::kState. The client first sends a message with only `wants_summary`. The
+  // server answers each message. The client passes in each answer, until it has nothing to send.
+  StateExchange AnswerStateExchange(Instant now, const Source& from, const StateExchange& request);
+  std::optional<StateExchange> ContinueStateExchange(Instant now, const Source& from,
+                                                     const StateExchange& answer);
 
   // ---- what this member says --------------------------------------------------------------------
   // To all. Its own application hears it as well.

@@ -21,6 +21,7 @@ struct SelfIdentity {
   uint32_t boot_number = 1;  // persisted by the driver before it hands it in; at least 1
   std::vector<Tag> tags;
   std::vector<Endpoint> addresses;  // what our Alive will say; tells a twin from a former life
+  uint64_t capabilities = 0;
 };
 
 // Where an input came from: the authenticated name and boot id of the frame's or stream's other

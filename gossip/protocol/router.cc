@@ -45,10 +45,19 @@ ProtocolRouter::ProtocolRouter(const ProtocolOptions& options, SelfIdentity iden
       peers(ctx, members, gossip, health, detector, sync),
       user_messages(ctx, members),
       events(AddExtension<UserEvents>(user_messages)),
-      queries(AddExtension<Queries>(user_messages)) {}
+      queries(AddExtension<Queries>(user_messages)),
+      state(AddExtension<StateReplicator>()) {}
+
+void ProtocolRouter::NotifyExtensions() {
+  for (const std::string& name : members.TakeChanged()) {
+    const MemberEntry* member = members.Find(name);
+    for (const auto& extension : extensions) extension->OnMemberChanged(name, member);
+  }
+}
 
 template <typename Offer>
 void ProtocolRouter::OfferToExtensions(Offer offer) {
+  NotifyExtensions();
   for (const auto& extension : extensions) {
     if (offer(*extension)) return;
   }
@@ -70,6 +79,7 @@ ProtocolRouter& ProtocolRouter::At(Instant now) {
   ctx.now = now;
   const Instant due = ctx.timers.Next();
   if (due < now && now - due > ctx.options.late_max()) OnPause(now - due, Duration());
+  NotifyExtensions();
   return *this;
 }
 
@@ -132,6 +142,7 @@ void ProtocolRouter::Fire(TimerId timer) {
     case TimerKind::kLeaveEnd:
       return local.FinishLeave();
     case TimerKind::kExtension:
+      NotifyExtensions();
       return extensions.at(ExtensionHost::ExtensionOf(timer.id))
           ->OnTimer(ExtensionHost::TimerOf(timer.id));
   }
@@ -196,6 +207,7 @@ void ProtocolRouter::OnPacket(const Source& from, const Packet& packet) {
   }
   member->heard = ctx.now;
   detector.suspicions().NotePacketFrom(*member);
+  NotifyExtensions();
   OnMessages(*member, packet.messages);
   detector.suspicions().NotifyIfAccused(*member);
 }
@@ -300,6 +312,7 @@ void ProtocolRouter::OnSyncFinished(SyncId id, SyncOutcome outcome, const Source
   sync.OnSyncFinished(finished, outcome, peer, reached);
   if (finished.contact) local.TryAnnounce();
   if (finished.reason == SyncReason::kTwin) local.OnConflictCheckFinished(reached ? peer : nullptr);
+  NotifyExtensions();
   for (const auto& extension : extensions) extension->OnSyncFinished(finished.reason, outcome);
 }
 

@@ -21,6 +21,7 @@
 #include "gossip/protocol/lifecycle/local_member.h"
 #include "gossip/protocol/lifecycle/peer_lifecycle.h"
 #include "gossip/protocol/membership/membership.h"
+#include "gossip/protocol/state/state_replicator.h"
 #include "gossip/protocol/sync/anti_entropy.h"
 
 namespace sotto {
@@ -44,6 +45,8 @@ struct ProtocolRouter {
   // A valid frame or stream arrived.
   void OnTraffic();
   MemberInfo Describe(const MemberEntry& member);
+  // Reports the pending member changes to the extensions.
+  void NotifyExtensions();
 
   LocalState self;
   ProtocolContext ctx;
@@ -58,6 +61,7 @@ struct ProtocolRouter {
   std::vector<std::unique_ptr<Extension>> extensions;
   UserEvents& events;
   Queries& queries;
+  StateReplicator& state;
 
  private:
   // Creates an extension with its host, and routes to it from now on.

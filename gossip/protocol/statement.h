@@ -22,8 +22,8 @@
 namespace sotto {
 
 // Alive and Leave are said by the member itself, Suspect and Dead by an accuser, Forget by the node
-// whose operator asked for it. The last three are no membership: what a member says to all, asks of
-// all, and answers to one (said.h).
+// whose operator asked for it. The next three are no membership: what a member says to all, asks of
+// all, and answers to one (said.h). kState is the head of a member's state document (state/).
 enum class StatementKind : uint8_t {
   kAlive = 1,
   kLeave = 2,
@@ -33,6 +33,7 @@ enum class StatementKind : uint8_t {
   kUserEvent = 6,
   kQuery = 7,
   kAnswer = 8,
+  kState = 9,
 };
 
 constexpr bool IsOwnersKind(StatementKind kind) {
@@ -44,11 +45,16 @@ constexpr bool IsSaidKind(StatementKind kind) {
          kind == StatementKind::kAnswer;
 }
 // Kinds whose signer is their subject.
-constexpr bool IsOfItself(StatementKind kind) { return IsOwnersKind(kind) || IsSaidKind(kind); }
+constexpr bool IsOfItself(StatementKind kind) {
+  return IsOwnersKind(kind) || IsSaidKind(kind) || kind == StatementKind::kState;
+}
 
 inline constexpr size_t kTagsBytesMax = 512;  // keys and values together, as memberlist's metadata
 inline constexpr size_t kAddressesMax = 4;
 inline constexpr size_t kSoftwareBytesMax = 32;
+
+// Bits of AliveClaims::capabilities. A node sends a feature's messages only to members with its bit.
+inline constexpr uint64_t kCapabilityState = 1;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {
@@ -61,6 +67,7 @@ struct AliveClaims {
   uint8_t version_max = 1;
   int64_t not_after_unix_s = 0;  // end of the signing certificate's validity
   std::string software{};        // the member's version; empty for releases before 0.2.0
+  uint64_t capabilities = 0;
 
   friend bool operator==(const AliveClaims&, const AliveClaims&) = default;
 };
@@ -83,6 +90,13 @@ inline constexpr uint8_t kEvidenceRelaysMax = 16;
 inline constexpr uint8_t kEvidenceScoreMax = 64;
 inline constexpr Duration kEvidenceSilenceMax = Duration::Millis(UINT32_MAX);
 
+// Identifies one version of a member's state document.
+struct StateHead {
+  BootId boot_id;  // the process that wrote it
+  uint64_t version = 0;
+  Hash256 hash;  // of the document's canonical encoding
+};
+
 struct Statement {
   StatementKind kind = StatementKind::kAlive;
   std::string subject;      // the member spoken of
@@ -94,6 +108,7 @@ struct Statement {
   std::optional<Evidence> evidence;            // of Suspect and Dead, where the accuser has any
   std::shared_ptr<const Said> said = nullptr;  // present exactly for the said kinds
   std::string bytes;  // exactly what was signed, with its signature; opaque to the core
+  std::shared_ptr<const StateHead> state = nullptr;  // present exactly for kState
 };
 using StatementRef = std::shared_ptr<const Statement>;
 
@@ -109,9 +124,11 @@ struct StatementDraft {
   StatementKind kind = StatementKind::kAlive;
   std::string subject;
   Incarnation incarnation;
-  std::vector<Tag> tags;                       // for kAlive
-  std::optional<Evidence> evidence;            // for kSuspect and kDead
-  std::shared_ptr<const Said> said = nullptr;  // for the said kinds
+  std::vector<Tag> tags;                             // for kAlive
+  std::optional<Evidence> evidence;                  // for kSuspect and kDead
+  std::shared_ptr<const Said> said = nullptr;        // for the said kinds
+  uint64_t capabilities = 0;                         // for kAlive
+  std::shared_ptr<const StateHead> state = nullptr;  // for kState
 };
 
 }  // namespace sotto

@@ -26,8 +26,10 @@ uint64_t HashText(std::string_view text, uint64_t seed) {
 
 template <size_t N>
 void Fill(std::array<uint8_t, N>& out, std::string_view text, uint64_t seed) {
+  uint64_t word = 0;
   for (size_t i = 0; i < N; ++i) {
-    out[i] = static_cast<uint8_t>(HashText(text, seed + i / 8) >> (8 * (i % 8)));
+    if (i % 8 == 0) word = HashText(text, seed + i / 8);
+    out[i] = static_cast<uint8_t>(word >> (8 * (i % 8)));
   }
 }
 
@@ -100,6 +102,11 @@ std::string Serialize(const Statement& s) {
     }
   }
   if (s.said) std::visit(SaidSerializer{out}, *s.said);
+  if (s.state) {
+    out.append(s.state->boot_id.bytes.begin(), s.state->boot_id.bytes.end());
+    Append(out, std::to_string(s.state->version));
+    out.append(s.state->hash.bytes.begin(), s.state->hash.bytes.end());
+  }
   out.append(s.certificate.bytes.begin(), s.certificate.bytes.end());
   out.append(IsSaidKind(s.kind) ? kSaidSignatureBytes : kSignatureBytes, 's');
   return out;
@@ -111,6 +118,18 @@ BootId FakeBootId(std::string_view name, uint32_t life) {
   BootId id;
   Fill(id.bytes, name, 1000 + life);
   return id;
+}
+
+Hash256 FakeCertificate(std::string_view name, uint32_t number) {
+  Hash256 hash;
+  Fill(hash.bytes, name, 2000 + uint64_t{number} * 10'000);
+  return hash;
+}
+
+Hash256 FakeHash(std::string_view bytes) {
+  Hash256 hash;
+  Fill(hash.bytes, std::to_string(HashText(bytes, 6000)), 6000);
+  return hash;
 }
 
 Endpoint FakeEndpoint(uint32_t index) {
@@ -135,15 +154,17 @@ StatementRef FakeSign(const StatementDraft& draft, const FakeProcess& by) {
   s->subject = draft.subject;
   s->signer = by.name;
   s->incarnation = draft.incarnation;
-  Fill(s->certificate.bytes, by.name, 2000);
+  s->certificate = FakeCertificate(by.name, by.certificate);
   s->evidence = draft.evidence;
   if (IsOfItself(draft.kind)) SOTTO_CHECK(draft.subject == by.name);
   SOTTO_CHECK(IsSaidKind(draft.kind) == (draft.said != nullptr));
   s->said = draft.said;
+  s->state = draft.state;
   if (draft.kind == StatementKind::kAlive) {
     AliveClaims claims;
     claims.addresses = by.addresses;
     claims.tags = draft.tags;
+    claims.capabilities = draft.capabilities;
     claims.boot_id = by.boot_id;
     const std::string_view boot(reinterpret_cast<const char*>(by.boot_id.bytes.data()),
                                 by.boot_id.bytes.size());

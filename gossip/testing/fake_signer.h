@@ -23,10 +23,17 @@ struct FakeProcess {
   BootId boot_id;
   std::vector<Endpoint> addresses;
   int64_t not_after_unix_s = 0;  // 0: the certificate never ends
+  uint32_t certificate = 0;      // which of this name's certificates it uses
 };
 
 // A boot id that differs for each (name, life).
 BootId FakeBootId(std::string_view name, uint32_t life = 1);
+
+// The hash of the name's certificate with this number.
+Hash256 FakeCertificate(std::string_view name, uint32_t number);
+
+// Stands in for SHA-256.
+Hash256 FakeHash(std::string_view bytes);
 
 // 10.x.y.z, made from `index`, port 7950.
 Endpoint FakeEndpoint(uint32_t index);

@@ -62,6 +62,11 @@ bool Invariants::IsSigned(const Statement& statement) const {
   return !IsOwnersKind(statement.kind) || statement.signer == statement.subject;
 }
 
+void Invariants::OnRejected(uint32_t node, const std::string& name) {
+  At(node).stored.erase(name);
+  At(node).seen[name] = Seen{.dropped = true, .rejected = true};
+}
+
 void Invariants::OnEvent(uint32_t node, const Event& event) {
   Process& process = At(node);
   if (event.kind >= EventKind::kAnnounced) return;  // about the node itself
@@ -73,6 +78,7 @@ void Invariants::OnEvent(uint32_t node, const Event& event) {
     return;
   }
   Seen& seen = process.seen[event.member];
+  if (seen.rejected && event.kind == EventKind::kDied) return;
   switch (event.kind) {
     case EventKind::kJoined:
     case EventKind::kReturned:
@@ -128,7 +134,7 @@ void Invariants::OnAliveEvent(uint32_t node, const Event& event, Seen& seen) {
          said + " from " + (seen.known ? std::string(ToString(seen.state)) : "nothing"));
   }
   seen.known = true;
-  seen.gone = false;
+  seen.gone = seen.rejected = false;
   // An update of a suspect (its tags, its process) does not by itself end the suspicion.
   if (event.kind != EventKind::kUpdated || event.incarnation > seen.incarnation) {
     seen.state = MemberState::kAlive;
@@ -159,6 +165,7 @@ void Invariants::OnGoneEvent(uint32_t node, const Event& event, Seen& seen) {
   }
   seen.known = true;
   seen.gone = true;
+  seen.rejected = false;
   seen.state = next;
   seen.incarnation = std::max(seen.incarnation, event.incarnation);
   seen.gone_at = std::max(seen.gone_at, event.incarnation);
@@ -262,7 +269,7 @@ void Invariants::OnTable(uint32_t node, const std::vector<MemberInfo>& members) 
     }
     if (member.name == process.name) continue;
     auto seen = process.seen.find(member.name);
-    if (seen == process.seen.end()) continue;
+    if (seen == process.seen.end() || seen->second.rejected) continue;
     if (seen->second.gone != IsGone(member.state)) {
       Fail("untold change", node, member.name,
            "is shown as " + std::string(ToString(member.state)) + ", but the events said " +

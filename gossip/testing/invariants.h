@@ -38,6 +38,8 @@ class Invariants {
   // A statement was signed with the key of `signer`'s certificate.
   void OnSigned(std::string_view signer, const Statement& statement);
   void OnEvent(uint32_t node, const Event& event);
+  // The process has rejected this member's certificate. The name may return at any incarnation.
+  void OnRejected(uint32_t node, const std::string& name);
   // `counts`: to a member that the sender holds alive. Those it holds dead are told on top, so that
   // they can answer; that ends with options.gossip_to_dead.
   void OnSend(uint32_t node, const SendPacket& send, size_t members, bool counts);
@@ -57,8 +59,9 @@ class Invariants {
   // What the events of one process have said of one member.
   struct Seen {
     bool known = false;
-    bool gone = false;     // dead, left or forgotten
-    bool dropped = false;  // its row, tombstone and all, is gone: it may come back as new
+    bool gone = false;      // dead, left or forgotten
+    bool dropped = false;   // its row, tombstone and all, is gone: it may come back as new
+    bool rejected = false;  // its certificate, and it has not returned since
     MemberState state = MemberState::kAlive;
     Incarnation incarnation;
     Incarnation gone_at;  // of the last death, leave or forgetting

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "gossip/base/check.h"
+#include "gossip/base/status_macros.h"
 #include "gossip/testing/world.h"
 
 namespace sotto::testing {
@@ -58,6 +59,12 @@ class SimCluster::Impl {
       Say(world_.name(node) + " hears event " + said->event.name + " of " + said->event.from);
       Put(node, said->event);
     });
+    world_.WatchState([this](uint32_t node, const Action& action) {
+      ClusterState::Changes changes;
+      const auto* changed = std::get_if<StateChanged>(&action);
+      if (changed) changes[changed->document.member] = changed->document;
+      ChangeState(node, changes);
+    });
   }
 
   sim::World& world() { return world_; }
@@ -79,6 +86,10 @@ class SimCluster::Impl {
     ear.sequence = 0;
     ear.queue.clear();
     ear.snapshots.assign(ear.callbacks.size(), true);
+    // The revisions keep rising, because the watchers stay subscribed.
+    ClusterState::Changes gone;
+    for (const StateDocument* document : ear.state->Documents()) gone.try_emplace(document->member);
+    ear.state = ear.state->With(gone, false);
     start();
     Schedule(node);
   }
@@ -90,6 +101,15 @@ class SimCluster::Impl {
     Schedule(node);
   }
 
+  void AddStateWatcher(uint32_t node, StateWatcher watcher) {
+    ears_[node].state_watchers.push_back({std::move(watcher), nullptr});
+    Schedule(node);
+  }
+
+  ClusterStateRef State(uint32_t node) const {
+    return world_.running(node) ? ears_[node].state : std::make_shared<const ClusterState>();
+  }
+
   void SetDatagramCallback(uint32_t node, std::function<void(const ReceivedMessage&)> callback) {
     ears_[node].on_datagram = std::move(callback);
   }
@@ -98,7 +118,7 @@ class SimCluster::Impl {
   // waits.
   void Schedule(uint32_t node) {
     Ear& ear = ears_[node];
-    if (ear.callbacks.empty() || ear.scheduled) return;
+    if ((ear.callbacks.empty() && ear.state_watchers.empty()) || ear.scheduled) return;
     ear.scheduled = true;
     world_.After(Duration(), [this, node] {
       ears_[node].scheduled = false;
@@ -123,6 +143,7 @@ class SimCluster::Impl {
     const ViewAgreement agreement = core.view_agreement();
     view->views_agree = agreement.agree;
     view->views_known = agreement.known;
+    view->state = State(node);
     return view;
   }
 
@@ -144,16 +165,36 @@ class SimCluster::Impl {
   }
 
  private:
+  struct StateSubscriber {
+    StateWatcher watcher;
+    ClusterStateRef delivered;
+  };
   // What listens at one node.
   struct Ear {
     std::vector<WatchCallback> callbacks;
     std::function<void(const ReceivedMessage&)> on_datagram;
     std::vector<bool> snapshots;  // whether each still has to begin with one
     std::deque<WatchItem> queue;
+    ClusterStateRef state = std::make_shared<const ClusterState>();
+    std::deque<StateSubscriber> state_watchers;  // a watcher may add another
     uint64_t epoch = 0;
     uint64_t sequence = 0;
     bool scheduled = false;
   };
+
+  void ChangeState(uint32_t node, const ClusterState::Changes& changes) {
+    ears_[node].state = ears_[node].state->With(changes, world_.is_state_ready(node));
+    Schedule(node);
+  }
+
+  void DeliverState(uint32_t node) {
+    Ear& ear = ears_[node];
+    for (size_t i = 0; i < ear.state_watchers.size() && world_.running(node); ++i) {
+      StateSubscriber& subscriber = ear.state_watchers[i];
+      const ClusterStateRef state = ear.state;
+      if (std::exchange(subscriber.delivered, state) != state) subscriber.watcher(state);
+    }
+  }
 
   void Take(uint32_t node, const DeliverDatagram& datagram) {
     Say(world_.name(node) + " gets a datagram of " + datagram.from);
@@ -206,6 +247,7 @@ class SimCluster::Impl {
         callback(item);
       }
     }
+    DeliverState(node);
   }
 
   sim::World world_;
@@ -294,6 +336,38 @@ bool SimCluster::SendDatagram(uint32_t node, std::string_view member, std::strin
 bool SimCluster::running(uint32_t node) const {
   impl_->CheckNode(node);
   return impl_->world().running(node);
+}
+
+// ---- member state and services ------------------------------------------------------------------
+
+absl::StatusOr<uint64_t> SimCluster::UpdateState(uint32_t node, const StateUpdate& update) {
+  sim::World& world = impl_->world();
+  const auto version = [&] { return running(node) ? world.core(node).own_state().version : 0; };
+  SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, version()));
+  SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(world.stored_state(node), update));
+  if (entries == world.stored_state(node)) return version();
+  impl_->Say(Name(node) + " updates its state");
+  world.SetState(node, std::move(entries));
+  return version();
+}
+
+absl::Status SimCluster::Offer(uint32_t node, Service service) {
+  return UpdateState(node, {.offer = {std::move(service)}}).status();
+}
+
+absl::Status SimCluster::Withdraw(uint32_t node, std::string_view id) {
+  return UpdateState(node, {.withdraw = {std::string(id)}}).status();
+}
+
+ClusterStateRef SimCluster::State(uint32_t node) const {
+  impl_->CheckNode(node);
+  return impl_->State(node);
+}
+
+void SimCluster::WatchState(uint32_t node, StateWatcher watcher) {
+  impl_->CheckNode(node);
+  SOTTO_CHECK(watcher != nullptr);
+  impl_->AddStateWatcher(node, std::move(watcher));
 }
 
 // ---- the network --------------------------------------------------------------------------------

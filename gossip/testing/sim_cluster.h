@@ -72,6 +72,17 @@ class SimCluster {
   bool SendDatagram(uint32_t node, std::string_view member, std::string_view payload);
   bool running(uint32_t node) const;
 
+  // ---- member state and services ----------------------------------------------------------------
+  // As the methods of Node. A node that is not running starts with the result. A restart keeps the
+  // keys and the instances, as in sottod.
+  absl::StatusOr<uint64_t> UpdateState(uint32_t node, const StateUpdate& update);
+  absl::Status Offer(uint32_t node, Service service);
+  absl::Status Withdraw(uint32_t node, std::string_view id);
+  // As Node::State. A node that is not running has an empty snapshot that is not ready.
+  ClusterStateRef State(uint32_t node) const;
+  // As Node::WatchState. The watcher stays subscribed across restarts. It is called during Run….
+  void WatchState(uint32_t node, StateWatcher watcher);
+
   // ---- the network ------------------------------------------------------------------------------
   // Nothing passes between the groups. What was cut before passes again; a node in no group is cut
   // off from nobody.

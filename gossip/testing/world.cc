@@ -112,6 +112,10 @@ void World::Boot(Node& node) {
   node.core = std::make_unique<Protocol>(node.protocol.value_or(options_.protocol), self,
                                          static_cast<uint32_t>(node.contacts.size()), ids_.Next(),
                                          Local(node));
+  node.documents.clear();
+  node.is_state_ready = false;
+  node.runs_old_release = node.is_old_release;
+  if (!node.is_old_release) node.core->EnableState(testing::FakeHash, node.disk_state);
   Input(node, "start", [](Protocol& core, Instant now) { core.Start(now); });
 }
 
@@ -270,13 +274,16 @@ void World::CarryOut(Node& node, Action& action) {
   } else if (std::holds_alternative<LeaveFinished>(action)) {
     node.left = true;
     Note(node, "leave finished", kNobody);
+  } else if (std::holds_alternative<StateChanged>(action) ||
+             std::holds_alternative<StateReady>(action)) {
+    ReportState(node, action);
   } else {
     TellSaid(node, action);
   }
 }
 
 void World::Sign(Node& node, const StatementDraft& draft) {
-  StatementRef statement = testing::FakeSign(node.identity, draft);
+  StatementRef statement = node.Sign(draft);
   invariants_.OnSigned(node.name, *statement);
   Mix(Key(statement->hash));
   Note(node, "sign", kNobody, nullptr, Describe(*statement));

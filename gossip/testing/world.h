@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <queue>
@@ -44,8 +45,10 @@ struct WorldCounters {
   uint64_t suspected = 0, refuted = 0, left = 0, returned = 0, forgotten = 0, accused = 0;
   uint64_t conflicts = 0, pauses_noticed = 0, boots_persisted = 0;
   uint64_t events_told = 0, events_replayed = 0, event_syncs = 0, events_synced = 0;
-  uint64_t true_deaths = 0;   // of a member that was not running
-  uint64_t false_deaths = 0;  // of one that was, whatever the network did to it
+  uint64_t acks = 0, message_bytes = 0;
+  uint64_t state_bytes = 0, state_syncs = 0;  // heads and deltas in datagrams; streams opened
+  uint64_t true_deaths = 0;                   // of a member that was not running
+  uint64_t false_deaths = 0;                  // of one that was, whatever the network did to it
 };
 
 // What a restarted process finds of its boot number.
@@ -112,6 +115,27 @@ class World {
   // On this address's own clock, which MemberInfo uses.
   Instant LocalNow(uint32_t node) const { return Local(At(node)); }
   std::optional<MemberState> StateAt(uint32_t observer, const std::string& member) const;
+
+  // ---- member state -----------------------------------------------------------------------------
+  using Documents = std::map<std::string, StateDocument>;
+  // Stores the document, and publishes it if a process runs. The next process starts with it.
+  void SetState(uint32_t node, StateEntries entries);
+  const StateEntries& stored_state(uint32_t node) const;
+  // What the running process has reported.
+  const Documents& documents(uint32_t node) const;
+  bool is_state_ready(uint32_t node) const;
+  // Its next processes have no member state. Sending them any fails the run.
+  void UseOldRelease(uint32_t node, bool is_old);
+  // Gets StateChanged and StateReady during the input that causes them. It must not cause input.
+  void WatchState(std::function<void(uint32_t node, const Action&)> watcher) {
+    state_watcher_ = std::move(watcher);
+  }
+
+  // ---- certificates -----------------------------------------------------------------------------
+  void RenewCertificate(uint32_t node);
+  // Stops the node and wipes its disk. Each other node rejects its certificates within `spread`.
+  // The next start is a new host with the same name.
+  void Evict(uint32_t node, Duration spread);
 
   // ---- hostile inputs ---------------------------------------------------------------------------
   // Signs whatever it is told to under this node's certificate, as only that member can.
@@ -219,6 +243,12 @@ class World {
                      uint64_t their_events, uint64_t their_clock);
   void ServerGetsEventIds(const std::shared_ptr<Exchange>& exchange, SyncOutcome outcome);
   void ClientGetsEvents(const std::shared_ptr<Exchange>& exchange, SyncOutcome outcome);
+  void ServerGetsState(const std::shared_ptr<Exchange>& exchange, StateExchange request);
+  void ClientGetsState(const std::shared_ptr<Exchange>& exchange, StateExchange answer);
+  void ReportState(Node& node, const Action& action);
+  void CountMessages(const Packet& packet);
+  void CheckUnderstood(const Node& to, const Packet& packet);
+  void Revoke(Node& at, const std::string& member, const std::vector<Hash256>& certificates);
   // Tells and goes: what the server makes of it, the client does not wait for.
   void Tell(const Node& client, const Node& server, const char* what,
             std::function<void(Protocol&, Instant, const Source&)> input);
@@ -249,6 +279,7 @@ class World {
   std::set<uint32_t> excused_observers_;
   std::function<void(uint32_t, const Event&)> watcher_;
   std::function<void(uint32_t, const Action&)> said_watcher_;
+  std::function<void(uint32_t, const Action&)> state_watcher_;
   struct Failure {
     std::string text;
     std::vector<uint32_t> nodes;

@@ -5,6 +5,7 @@
 #include <bitset>
 #include <map>
 
+#include "gossip/testing/fake_signer.h"
 #include "gossip/testing/world.h"
 
 namespace sotto::sim {
@@ -38,6 +39,20 @@ struct World::Datagram {
 };
 
 struct World::Node {
+  StatementRef Sign(const StatementDraft& draft) const {
+    return testing::FakeSign(draft, testing::FakeProcess{identity.name, identity.boot_id,
+                                                         identity.addresses, 0, certificate});
+  }
+  bool Rejects(const StatementRef& statement) const {
+    return revoked.contains(statement->certificate);
+  }
+  // The packet or table without the statements that a node would fail to verify.
+  template <typename Statements>
+  Statements Verified(Statements input) const {
+    std::erase_if(input.statements, [this](const StatementRef& one) { return Rejects(one); });
+    return input;
+  }
+
   uint32_t index = 0;
   std::string name;
   std::vector<uint32_t> contacts;
@@ -63,6 +78,14 @@ struct World::Node {
   Instant last_timer = Instant::Never();
   int spins = 0;
   uint64_t steps = 0;
+
+  uint32_t certificate = 0;
+  std::set<Hash256> revoked;  // on disk
+  bool is_old_release = false;
+  bool runs_old_release = false;
+  StateEntries disk_state;
+  Documents documents;
+  bool is_state_ready = false;
 
   std::deque<std::shared_ptr<const Datagram>> held;  // while paused or held: the socket's queue
   std::deque<std::shared_ptr<const Datagram>> held_sends;  // while its traffic is held
@@ -95,6 +118,7 @@ struct World::Exchange {
   uint64_t server_events = 0;
   uint64_t event_clock = 0;
   bool events_only = false;
+  bool state_only = false;
   bool counted = false;  // among the server's sessions
   bool ping = false;     // a direct probe: silence needs no report
 };

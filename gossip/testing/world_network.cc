@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "gossip/testing/fake_signer.h"
 #include "gossip/testing/world.h"
 #include "gossip/testing/world_internal.h"
 
@@ -24,6 +23,9 @@ struct MessageText {
     return "receipt " + std::to_string(m.answer % 9973);
   }
   std::string operator()(const AppDatagram& m) const { return "say " + m.payload; }
+  std::string operator()(const StateDelta& m) const {
+    return "delta of " + std::to_string(m.set.size() + m.unset.size()) + " B";
+  }
 };
 
 std::string Describe(const Message& message) { return std::visit(MessageText(), message); }
@@ -47,9 +49,10 @@ std::optional<uint32_t> NodeAtAddress(const Endpoint& address) {
 
 std::string Describe(const Statement& statement) {
   static constexpr const char* kWords[] = {"?",      "alive", "leave", "suspect", "dead",
-                                           "forget", "event", "query", "answer"};
+                                           "forget", "event", "query", "answer",  "state"};
   std::string text = kWords[static_cast<size_t>(statement.kind)];
   text += " " + statement.subject + " " + Show(statement.incarnation);
+  if (statement.state) text += " version " + Show(Incarnation(statement.state->version));
   if (statement.signer != statement.subject) text += " by " + statement.signer;
   return text;
 }
@@ -92,6 +95,7 @@ void World::Transmit(Node& from, const SendPacket& send) {
   for (const StatementRef& statement : send.packet.statements) {
     counters_.bytes += WireSizeMax(*statement);
   }
+  CountMessages(send.packet);
   if (send.hello && from.own_alive) {
     ++counters_.hellos;
     Datagram hello = frame;
@@ -120,7 +124,7 @@ void World::SendRaw(uint32_t from, uint32_t to, Packet packet) {
 }
 
 StatementRef World::SignAs(uint32_t node, const StatementDraft& draft) {
-  StatementRef statement = testing::FakeSign(At(node).identity, draft);
+  StatementRef statement = At(node).Sign(draft);
   invariants_.OnSigned(At(node).name, *statement);
   return statement;
 }
@@ -200,6 +204,7 @@ void World::Open(Node& to, const Datagram& datagram) {
     return;
   }
   if (datagram.hello) {
+    if (to.Rejects(datagram.hello)) return;
     if (!to.windows[datagram.from_boot].Accept(datagram.counter)) {
       ++counters_.replays_dropped;
       return;
@@ -222,9 +227,11 @@ void World::Open(Node& to, const Datagram& datagram) {
   ++counters_.delivered;
   Note(to, "got", datagram.from, datagram.packet);
   NoteQuestions(to, *datagram.packet);
+  CheckUnderstood(to, *datagram.packet);
   Source source{sender->subject, datagram.from_boot};
-  Input(to, "packet",
-        [&](Protocol& core, Instant now) { core.HandlePacket(now, source, *datagram.packet); });
+  Input(to, "packet", [&](Protocol& core, Instant now) {
+    core.HandlePacket(now, source, to.Verified(*datagram.packet));
+  });
 }
 
 }  // namespace sotto::sim

@@ -1,7 +1,6 @@
 // What members of the world say: user events, queries, answers.
 #include <utility>
 
-#include "gossip/testing/fake_signer.h"
 #include "gossip/testing/world.h"
 #include "gossip/testing/world_internal.h"
 
@@ -10,7 +9,7 @@ namespace sotto::sim {
 bool World::FinishSay(Node& node, const Say& say) {
   if (say.result.verdict != SayVerdict::kOk) return false;
   if (!say.draft) return true;
-  StatementRef statement = testing::FakeSign(node.identity, *say.draft);
+  StatementRef statement = node.Sign(*say.draft);
   invariants_.OnSigned(node.name, *statement);
   Mix(Key(statement->hash));
   Note(node, "say", kNobody, nullptr, Describe(*statement));

@@ -25,6 +25,8 @@ void World::Dial(Node& client, const StartSync& start) {
   exchange->client = client.index;
   exchange->client_process = client.process;
   exchange->events_only = start.reason == SyncReason::kEvents;
+  exchange->state_only = start.reason == SyncReason::kState;
+  counters_.state_syncs += exchange->state_only;
   exchange->by_ids = start.by_ids;
   std::optional<uint32_t> address;
   std::string expected;
@@ -150,6 +152,13 @@ void World::ServerGetsHash(const std::shared_ptr<Exchange>& exchange) {
   }
   ++server.serving;
   exchange->counted = true;
+  if (exchange->state_only) {
+    // A node sends nothing if the handshake shows a process that it does not know to support state.
+    if (server.runs_old_release || !client.core->FindBoot(server.identity.boot_id)) {
+      return Finish(exchange, SyncOutcome::kEqual, true);
+    }
+    return ServerGetsState(exchange, {.control = {.wants_summary = true}});
+  }
   if (exchange->events_only) {
     exchange->event_ids = client.core->EventIds();
     return ServerGetsEventIds(exchange, SyncOutcome::kEqual);
@@ -177,7 +186,7 @@ void World::ClientGetsTable(const std::shared_ptr<Exchange>& exchange) {
   Source source{server.name, server.identity.boot_id};
   Note(client, "table from", server.index);
   Input(client, "table", [&](Protocol& core, Instant now) {
-    core.HandleSyncTable(now, source, exchange->server_table);
+    core.HandleSyncTable(now, source, client.Verified(exchange->server_table));
   });
   if (!client.core) return;
   SyncReply reply = client.core->ReplyTo(exchange->server_table, exchange->ids);
@@ -196,8 +205,9 @@ void World::ServerGetsTable(const std::shared_ptr<Exchange>& exchange) {
                           exchange->tombstones.end());
   exchange->server_table = {Pick(server.core->MakeSyncTable().statements, exchange->ids), {}};
   Note(server, "table from", client.index);
-  Input(server, "table",
-        [&](Protocol& core, Instant now) { core.HandleSyncTable(now, source, table); });
+  Input(server, "table", [&](Protocol& core, Instant now) {
+    core.HandleSyncTable(now, source, server.Verified(table));
+  });
   if (!server.core) return;
   exchange->tombstones = server.core->TombstonesFor(exchange->client_table);
   Continue(exchange, 1, [this, exchange] { ClientGetsTombstones(exchange); });
@@ -211,15 +221,16 @@ void World::ClientGetsTombstones(const std::shared_ptr<Exchange>& exchange) {
                           exchange->tombstones.end());
   if (!table.statements.empty()) {
     Source source{server.name, server.identity.boot_id};
-    Input(client, "tombstones",
-          [&](Protocol& core, Instant now) { core.HandleSyncTable(now, source, table); });
+    Input(client, "tombstones", [&](Protocol& core, Instant now) {
+      core.HandleSyncTable(now, source, client.Verified(table));
+    });
   }
   if (!client.core) return;
   SyncTable told{client.core->TombstonesFor(exchange->server_table), {}};
   if (!told.statements.empty()) {
     Tell(client, server, "tombstones",
-         [told = std::move(told)](Protocol& core, Instant now, const Source& from) {
-           core.HandleSyncTable(now, from, told);
+         [&server, told = std::move(told)](Protocol& core, Instant now, const Source& from) {
+           core.HandleSyncTable(now, from, server.Verified(told));
          });
   }
   CompareEvents(exchange, SyncOutcome::kMerged, exchange->server_events, exchange->event_clock);

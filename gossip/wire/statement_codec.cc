@@ -131,6 +131,8 @@ bool IsSound(const UnverifiedStatement& parsed) {
   if (IsOfItself(statement.kind) != (statement.subject == statement.signer)) return false;
   if (IsSaidKind(statement.kind) != (statement.said != nullptr)) return false;
   if (statement.said && !IsSoundSaid(*statement.said)) return false;
+  if ((statement.kind == StatementKind::kState) != (statement.state != nullptr)) return false;
+  if (statement.state && statement.state->version == 0) return false;
   if (statement.alive.has_value() != (statement.kind == StatementKind::kAlive)) return false;
   if (statement.evidence &&
       (!MayCarryEvidence(statement.kind) || !IsPossible(*statement.evidence))) {
@@ -166,6 +168,7 @@ DropReason DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
   claims->not_after_unix_s = body.not_after();
   // Earlier releases accept the statement whatever this field holds, so this one does too.
   if (IsValidSoftware(body.software())) claims->software = body.software();
+  claims->capabilities = body.capabilities();
   return DropReason::kNone;
 }
 
@@ -248,6 +251,23 @@ DropReason DecodeSaid(const wire::StatementBody& body, StatementKind kind,
   return DropReason::kNone;
 }
 
+// Null if the head is malformed.
+std::shared_ptr<const StateHead> DecodeStateHead(const wire::StateHead& in) {
+  StateHead head;
+  if (in.boot_id().size() != head.boot_id.bytes.size()) return nullptr;
+  if (in.hash().size() != head.hash.bytes.size()) return nullptr;
+  std::memcpy(head.boot_id.bytes.data(), in.boot_id().data(), head.boot_id.bytes.size());
+  std::memcpy(head.hash.bytes.data(), in.hash().data(), head.hash.bytes.size());
+  head.version = in.version();
+  return std::make_shared<const StateHead>(head);
+}
+
+void EncodeStateHead(const StateHead& head, wire::StateHead* out) {
+  out->set_boot_id(head.boot_id.bytes.data(), head.boot_id.bytes.size());
+  out->set_version(head.version);
+  out->set_hash(head.hash.bytes.data(), head.hash.bytes.size());
+}
+
 wire::StatementBody EncodeBody(const UnverifiedStatement& parsed) {
   const Statement& statement = parsed.statement;
   wire::StatementBody body;
@@ -259,6 +279,7 @@ wire::StatementBody EncodeBody(const UnverifiedStatement& parsed) {
   body.set_certificate(statement.certificate.bytes.data(), statement.certificate.bytes.size());
   if (statement.evidence) body.set_evidence(PackEvidence(*statement.evidence));
   if (statement.said) std::visit(SaidEncoder{&body}, *statement.said);
+  if (statement.state) EncodeStateHead(*statement.state, body.mutable_state());
   if (!statement.alive) return body;
   const AliveClaims& claims = *statement.alive;
   for (const Endpoint& endpoint : claims.addresses) body.add_addresses(EncodeEndpoint(endpoint));
@@ -272,6 +293,7 @@ wire::StatementBody EncodeBody(const UnverifiedStatement& parsed) {
   body.set_version_max(claims.version_max);
   body.set_not_after(claims.not_after_unix_s);
   body.set_software(claims.software);
+  body.set_capabilities(claims.capabilities);
   return body;
 }
 
@@ -302,6 +324,8 @@ std::string_view ToString(StatementKind kind) {
       return "query";
     case StatementKind::kAnswer:
       return "answer";
+    case StatementKind::kState:
+      return "state";
   }
   return "unknown";
 }
@@ -331,10 +355,12 @@ absl::StatusOr<StatementRef> SignDraft(const StatementDraft& draft,
   statement.evidence = draft.evidence;
   statement.certificate = context.credentials->certificate()->sha256();
   statement.said = draft.said;
+  statement.state = draft.state;
   if (draft.kind == StatementKind::kAlive) {
     AliveClaims& claims = statement.alive.emplace();
     claims.addresses = context.addresses;
     claims.tags = draft.tags;
+    claims.capabilities = draft.capabilities;
     claims.boot_nonce = context.identity->nonce();
     claims.boot_id = MakeBootId(context.cluster, context.name, claims.boot_nonce);
     claims.x25519_public = context.identity->x25519_public();
@@ -368,7 +394,7 @@ DropReason ParseStatement(std::string_view bytes, UnverifiedStatement* parsed) {
   if (!body.ParseFromArray(bytes.data(), static_cast<int>(body_size))) return DropReason::kDecode;
   Statement& statement = parsed->statement;
   if (body.kind() < static_cast<uint32_t>(StatementKind::kAlive) ||
-      body.kind() > static_cast<uint32_t>(StatementKind::kAnswer) ||
+      body.kind() > static_cast<uint32_t>(StatementKind::kState) ||
       body.certificate().size() != statement.certificate.bytes.size()) {
     return DropReason::kSemantic;
   }
@@ -393,6 +419,7 @@ DropReason ParseStatement(std::string_view bytes, UnverifiedStatement* parsed) {
   }
   const DropReason said = DecodeSaid(body, statement.kind, &statement.said);
   if (said != DropReason::kNone) return said;
+  if (statement.kind == StatementKind::kState) statement.state = DecodeStateHead(body.state());
   if (!IsSound(*parsed)) return DropReason::kSemantic;
   statement.bytes.assign(bytes);
   statement.hash = Sha256(statement.bytes);

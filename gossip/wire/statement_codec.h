@@ -39,7 +39,7 @@ struct StatementContext {
 // Whether `text` is at most kSoftwareBytesMax bytes of letters, digits, and ".+-~".
 bool IsValidSoftware(std::string_view text);
 
-// "alive", "leave", "suspect", "dead", "forget"; "event", "query", "answer".
+// "alive", "leave", "suspect", "dead", "forget"; "event", "query", "answer", "state".
 std::string_view ToString(StatementKind kind);
 
 // Signs. INVALID_ARGUMENT STATEMENT_INVALID: a draft that no receiver would take (names, addresses,

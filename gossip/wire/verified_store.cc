@@ -149,7 +149,7 @@ StatementRef VerifiedStore::Remember(StatementRef statement) {
   std::list<Hash256>& order = OrderOf(statement->kind);
   order.push_back(statement->hash);
   statements_[statement->hash] = {statement, std::prev(order.end())};
-  const size_t most = IsSaidKind(statement->kind) ? options_.said_max : options_.statements_max;
+  const size_t most = IsShortLived(statement->kind) ? options_.said_max : options_.statements_max;
   while (order.size() > most) {
     statements_.erase(order.front());
     order.pop_front();

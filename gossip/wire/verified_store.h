@@ -84,8 +84,12 @@ class VerifiedStore {
     std::list<Hash256>::iterator order;
   };
 
+  // These must not push membership statements out of the cache.
+  static bool IsShortLived(StatementKind kind) {
+    return IsSaidKind(kind) || kind == StatementKind::kState;
+  }
   std::list<Hash256>& OrderOf(StatementKind kind) {
-    return IsSaidKind(kind) ? said_order_ : statement_order_;
+    return IsShortLived(kind) ? said_order_ : statement_order_;
   }
   absl::Status Judge(const CertificateRef& certificate, int64_t now_unix_s,
                      TrustedCertificateRef* verdict) const;

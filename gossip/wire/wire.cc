@@ -19,6 +19,7 @@ using google::protobuf::io::CodedInputStream;
 constexpr uint32_t kPreambleMagic = 0x534f5431;  // "SOT1"
 constexpr uint32_t kStreamKindLast = wire::StreamMessage::kEventRowsFieldNumber;
 constexpr int kRecursionMax = 4;
+constexpr uint32_t kStreamKindState = wire::StreamMessage::kStateRowsFieldNumber;
 // The envelope of a statement: a signature and some body.
 constexpr size_t kStatementBytesMin = 65;
 
@@ -70,7 +71,7 @@ bool HasFieldsAtMost(CodedInputStream* in, size_t max, int levels, size_t* count
       case kBytes: {
         if (!in->ReadVarint32(&size) || size > kStreamMessageBytesMax) return false;
         // A field that only a newer node knows is passed over by the parser too.
-        if (levels == 0 || (tag >> 3) > kStreamKindLast) {
+        if (levels == 0 || ((tag >> 3) > kStreamKindLast && (tag >> 3) != kStreamKindState)) {
           if (!in->Skip(static_cast<int>(size))) return false;
           break;
         }
@@ -106,6 +107,8 @@ struct MessageEncoder {
     out->mutable_ack()->set_nonce(m.nonce);
     out->mutable_ack()->set_set_hash(m.set_hash);
     out->mutable_ack()->set_events(m.events);
+    out->mutable_ack()->set_state(m.state);
+    out->mutable_ack()->set_state_starting(m.state_starting);
   }
   void operator()(const IndirectPing& m) const {
     out->mutable_indirect_ping()->set_nonce(m.nonce);
@@ -119,6 +122,13 @@ struct MessageEncoder {
   void operator()(const AppDatagram& m) const {
     out->mutable_app_datagram()->set_payload(m.payload);
   }
+  void operator()(const StateDelta& m) const {
+    wire::StateDelta* delta = out->mutable_state_delta();
+    delta->set_head(m.head);
+    delta->set_base(m.base);
+    delta->set_set(m.set);
+    delta->set_unset(m.unset);
+  }
 };
 
 // False for a value that cannot be. A kind that we do not know gives no message.
@@ -128,7 +138,8 @@ bool DecodeMessage(const wire::Message& in, std::vector<Message>* out) {
       out->push_back(Ping{in.ping().nonce()});
       return true;
     case wire::Message::kAck:
-      out->push_back(Ack{in.ack().nonce(), in.ack().set_hash(), in.ack().events()});
+      out->push_back(Ack{in.ack().nonce(), in.ack().set_hash(), in.ack().events(), in.ack().state(),
+                         in.ack().state_starting()});
       return true;
     case wire::Message::kIndirectPing:
       out->push_back(IndirectPing{in.indirect_ping().nonce(), in.indirect_ping().target()});
@@ -145,6 +156,11 @@ bool DecodeMessage(const wire::Message& in, std::vector<Message>* out) {
     case wire::Message::kAppDatagram:
       out->push_back(AppDatagram{in.app_datagram().payload()});
       return in.app_datagram().payload().size() <= kAppDatagramBytesMax;
+    case wire::Message::kStateDelta: {
+      const wire::StateDelta& delta = in.state_delta();
+      out->push_back(StateDelta{delta.head(), delta.base(), delta.set(), delta.unset()});
+      return true;
+    }
     case wire::Message::KIND_NOT_SET:
       return true;
   }
@@ -437,6 +453,15 @@ struct StreamChecker {
     return m.history.size() <= kKeyHistoryBytesMax ? absl::OkStatus()
                                                    : TooLong("the key history is too long");
   }
+  absl::Status operator()(const StateRows& m) const {
+    const auto is_too_long = [](const std::string& d) { return d.size() > kStateEncodedBytesMax; };
+    if (m.control.summary.size() > kStateSummaryMax || m.control.wanted.size() > kStateBatchMax ||
+        m.heads.size() > kStateBatchMax || std::ranges::any_of(m.documents, is_too_long)) {
+      return TooLong("a message contains too much member state");
+    }
+    if (m.heads.size() != m.documents.size()) return Malformed("a state document has no signature");
+    return CheckStatements(m.heads);
+  }
   template <typename T>
   absl::Status operator()(const T&) const {
     return absl::OkStatus();
@@ -502,6 +527,21 @@ struct StreamEncoder {
     rows->set_clock(m.clock);
   }
   void operator()(const KeyHistoryMessage& m) const { out->set_key_history(m.history); }
+  void operator()(const StateRows& m) const {
+    wire::StateRows* rows = out->mutable_state_rows();
+    rows->set_wants_summary(m.control.wants_summary);
+    for (const BootId& id : m.control.wanted) {
+      rows->mutable_wanted()->append(id.bytes.begin(), id.bytes.end());
+    }
+    rows->set_starting(m.control.starting);
+    for (const auto& [id, version] : m.control.summary) {
+      rows->mutable_summary_ids()->append(id.bytes.begin(), id.bytes.end());
+      rows->add_summary_versions(version);
+    }
+    rows->set_answered(m.control.answered);
+    for (const std::string& head : m.heads) rows->add_heads(head);
+    for (const std::string& document : m.documents) rows->add_documents(document);
+  }
 
   static void Fill(const std::vector<std::string>& from, wire::ByteList* to) {
     for (const std::string& item : from) to->add_items(item);
@@ -514,6 +554,27 @@ std::vector<std::string> Take(Repeated* from) {
   out.reserve(static_cast<size_t>(from->size()));
   for (std::string& item : *from) out.push_back(std::move(item));
   return out;
+}
+
+absl::StatusOr<StreamMessage> TakeStateRows(wire::StateRows& in) {
+  constexpr size_t kIdBytes = sizeof(BootId::bytes);
+  const auto id_at = [](const std::string& ids, size_t index) {
+    BootId id;
+    std::memcpy(id.bytes.data(), ids.data() + index * kIdBytes, kIdBytes);
+    return id;
+  };
+  if (in.wanted().size() % kIdBytes != 0 ||
+      in.summary_ids().size() != static_cast<size_t>(in.summary_versions_size()) * kIdBytes) {
+    return Malformed("a message contains an invalid list of state versions");
+  }
+  StateControl control{in.wants_summary(), {}, in.starting(), {}, in.answered()};
+  for (size_t i = 0; i < in.wanted().size() / kIdBytes; ++i) {
+    control.wanted.push_back(id_at(in.wanted(), i));
+  }
+  for (const uint64_t version : in.summary_versions()) {
+    control.summary.push_back({id_at(in.summary_ids(), control.summary.size()), version});
+  }
+  return StateRows{std::move(control), Take(in.mutable_heads()), Take(in.mutable_documents())};
 }
 
 absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
@@ -579,6 +640,8 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
     }
     case wire::StreamMessage::kKeyHistory:
       return KeyHistoryMessage{std::move(*in.mutable_key_history())};
+    case wire::StreamMessage::kStateRows:
+      return TakeStateRows(*in.mutable_state_rows());
     case wire::StreamMessage::KIND_NOT_SET:
       break;
   }

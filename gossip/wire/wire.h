@@ -31,6 +31,7 @@
 #include "gossip/protocol/events/event_store.h"
 #include "gossip/protocol/messages.h"
 #include "gossip/protocol/set_hash.h"
+#include "gossip/protocol/state/state_values.h"
 
 namespace sotto {
 
@@ -245,10 +246,18 @@ struct KeyHistoryMessage {
   std::string history;
   friend bool operator==(const KeyHistoryMessage&, const KeyHistoryMessage&) = default;
 };
-using StreamMessage =
-    std::variant<SyncRequest, SyncEqual, SyncRows, SyncTombstones, SyncDone, WantCertificates,
-                 CertificateBundle, StreamPing, StreamAck, StreamBusy, WantStatement,
-                 StreamStatements, AppMessage, AppReceipt, EventIds, EventRows, KeyHistoryMessage>;
+// A StateExchange whose heads are not verified yet. `documents` has one entry for each head.
+struct StateRows {
+  StateControl control;
+  std::vector<std::string> heads;
+  std::vector<std::string> documents;
+  friend bool operator==(const StateRows&, const StateRows&) = default;
+};
+
+using StreamMessage = std::variant<SyncRequest, SyncEqual, SyncRows, SyncTombstones, SyncDone,
+                                   WantCertificates, CertificateBundle, StreamPing, StreamAck,
+                                   StreamBusy, WantStatement, StreamStatements, AppMessage,
+                                   AppReceipt, EventIds, EventRows, KeyHistoryMessage, StateRows>;
 
 // RESOURCE_EXHAUSTED MESSAGE_TOO_LONG: beyond a limit above.
 absl::StatusOr<std::string> EncodeStreamMessage(const StreamMessage& message);

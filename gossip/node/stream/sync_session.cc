@@ -12,6 +12,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/node/stream/message_session.h"
 #include "gossip/node/stream/sync_events.h"
+#include "gossip/node/stream/sync_state.h"
 #include "gossip/node/stream/sync_tables.h"
 #include "gossip/wire/wire.h"
 
@@ -60,6 +61,11 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
   result.outcome = SyncOutcome::kUnreachable;
   if (reason == SyncReason::kEvents) {
     result.status = co_await ExchangeEvents(talk);
+    if (result.status.ok()) result.outcome = SyncOutcome::kEqual;
+    co_return result;
+  }
+  if (reason == SyncReason::kState) {
+    result.status = co_await ExchangeState(talk);
     if (result.status.ok()) result.outcome = SyncOutcome::kEqual;
     co_return result;
   }
@@ -129,7 +135,8 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
     fields.emplace_back("result", merged ? "merged" : "equal");
     fields.emplace_back(
         "ms", absl::StrCat(std::chrono::duration_cast<std::chrono::milliseconds>(took).count()));
-    parts->context.reporter().Log(LogLevel::kInfo, "sync", std::move(fields));
+    const LogLevel level = reason == SyncReason::kState ? LogLevel::kDebug : LogLevel::kInfo;
+    parts->context.reporter().Log(level, "sync", std::move(fields));
   } else if (result.outcome != SyncOutcome::kSelf) {
     fields.emplace_back("code", ErrorCode(result.status));
     fields.emplace_back("error", std::string(result.status.message()));
@@ -211,13 +218,16 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     if (!*sync_place) co_return absl::CancelledError();
     co_return co_await AnswerTable(talk, std::move(*rows));
   }
-  if (const auto* ids = std::get_if<EventIds>(&message)) {
+  if (std::holds_alternative<EventIds>(message) || std::holds_alternative<StateRows>(message)) {
     if (!*sync_place) *sync_place = co_await AwaitSync(talk, admission);
     if (!*sync_place) {
       StreamMessage busy = StreamBusy{kBusyRetryMs};
       co_return co_await talk->Send(std::move(busy));
     }
-    co_return co_await AnswerEventIds(talk, *ids);
+    if (const auto* ids = std::get_if<EventIds>(&message)) {
+      co_return co_await AnswerEventIds(talk, *ids);
+    }
+    co_return co_await AnswerStateRows(talk, std::get<StateRows>(std::move(message)));
   }
   if (auto* events = std::get_if<EventRows>(&message)) {
     if (!*sync_place) co_return absl::CancelledError();

@@ -96,8 +96,9 @@ void LocalMember::FallSilent(std::string detail) {
 void LocalMember::SignAlive(BroadcastClass broadcast_class) {
   sign_class_ = sign_pending_ ? std::min(sign_class_, broadcast_class) : broadcast_class;
   sign_pending_ = true;
-  ctx_.actions.push_back(
-      SignStatement{{StatementKind::kAlive, self_.name(), self_.incarnation, self_.identity.tags}});
+  StatementDraft draft{StatementKind::kAlive, self_.name(), self_.incarnation, self_.identity.tags};
+  draft.capabilities = self_.identity.capabilities;
+  ctx_.actions.push_back(SignStatement{std::move(draft)});
 }
 
 void LocalMember::RaiseIncarnation(BroadcastClass broadcast_class) {
@@ -394,6 +395,7 @@ void LocalMember::OnLeaveSigned(const StatementRef& statement) {
   MemberEntry& own = members_.own();
   own.row.Merge(statement);
   own.since = ctx_.now;
+  members_.NoteChanged(own);
   members_.UpdateHash(own);
   if (members_.living().empty()) return FinishLeave();
   gossip_.Broadcast(BroadcastClass::kDeath, statement);

@@ -38,6 +38,8 @@ class LocalMember {
         history_(history) {}
 
   // ---- announcing
+  // Call it before Start.
+  void AddCapability(uint64_t bit) { self_.identity.capabilities |= bit; }
   void Start();
   // Signs the first Alive once the contacts have answered and no other process uses this name.
   void TryAnnounce();

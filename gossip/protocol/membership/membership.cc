@@ -131,6 +131,7 @@ void Membership::Remove(MemberEntry& member) {
   SOTTO_CHECK(!member.IsLiving() && &member != &own_);
   unlisted_.erase(member.number);
   ctx_.Cancel(TimerKind::kMember, member.number);
+  NoteChanged(member);
   table_.Remove(member);
 }
 
@@ -156,6 +157,7 @@ void Membership::AdoptAlive(MemberEntry& member, const StatementRef& alive) {
     member.probes_since_datagram = member.probes_since_stream = UINT8_MAX;
   }
   member.alive = alive;
+  NoteChanged(member);
   member.ephemeral = is_ephemeral_ && is_ephemeral_(*alive);
   has_met_ephemeral_ = has_met_ephemeral_ || member.ephemeral;
 }
@@ -174,6 +176,7 @@ void Membership::Reject(MemberEntry& member) {
   table_.ForgetBoot(member);
   member.alive.reset();
   member.refused = incarnation;
+  NoteChanged(member);
   member.knows_us = false;
   member.expired = true;
 }
@@ -193,6 +196,7 @@ Membership::Change Membership::SetState(MemberEntry& member, MemberState state) 
   const Change change = SetLiving(member, IsLiving(state));
   UpdateHash(member);
   ArmStateTimer(member);
+  NoteChanged(member);
   return change;
 }
 
@@ -215,6 +219,11 @@ void Membership::Hide(MemberEntry& member) {
   if (IsShownAsDead(member)) --dead_shown_;
   member.hidden = true;
   ArmStateTimer(member);
+  NoteChanged(member);
+}
+
+void Membership::NoteChanged(const MemberEntry& member) {
+  if (changed_.empty() || changed_.back() != member.name) changed_.push_back(member.name);
 }
 
 void Membership::ArmStateTimer(const MemberEntry& member) {

@@ -119,6 +119,11 @@ class Membership {
   void Emit(EventKind kind, const MemberEntry& about, std::vector<std::string> by = {},
             std::string detail = {});
 
+  // ---- changes
+  void NoteChanged(const MemberEntry& member);
+  // The members whose state, Alive or row has changed since the last call. Names can repeat.
+  std::vector<std::string> TakeChanged() { return std::exchange(changed_, {}); }
+
   // ---- the set hash
   SetHash hash() const { return hasher_.value(); }
   Instant hash_changed_at() const { return hash_changed_at_; }
@@ -145,6 +150,7 @@ class Membership {
   SetHasher hasher_;
   Instant hash_changed_at_;
   std::vector<View> views_;
+  std::vector<std::string> changed_;
 };
 
 }  // namespace sotto

@@ -1,0 +1,57 @@
+#include "gossip/node/state/state_writer.h"
+
+#include <memory>
+#include <utility>
+
+#include "gossip/base/status_macros.h"
+#include "gossip/node/node_context.h"
+
+namespace sotto {
+
+StateWriter::StateWriter(NodeContext& context,
+                         std::function<absl::Status(const StateEntries&)> persist)
+    : context_(context), persist_(std::move(persist)) {}
+
+absl::StatusOr<uint64_t> StateWriter::Update(const StateUpdate& update) {
+  const bool changes_keys = !update.set.empty() || !update.unset.empty();
+  return persist_ && changes_keys ? PersistAndCommit(update) : Commit(update);
+}
+
+StateDocument StateWriter::Current() const {
+  const std::lock_guard turn(context_.lock());
+  StateDocument document = context_.protocol().own_state();
+  if (!document.entries) document.entries = std::make_shared<const StateEntries>();
+  return document;
+}
+
+absl::StatusOr<uint64_t> StateWriter::Commit(const StateUpdate& update) {
+  const std::lock_guard lock(commit_mutex_);
+  const StateDocument current = Current();
+  SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, current.version));
+  SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(*current.entries, update));
+  if (entries == *current.entries) return current.version;
+  auto shared = std::make_shared<const StateEntries>(std::move(entries));
+  const std::lock_guard turn(context_.lock());
+  if (context_.stopped()) return absl::CancelledError("the node has stopped");
+  context_.protocol().SetState(SteadyNow(), std::move(shared));
+  context_.RunActions();
+  return context_.protocol().own_state().version;
+}
+
+absl::StatusOr<uint64_t> StateWriter::PersistAndCommit(StateUpdate update) {
+  const std::lock_guard lock(persist_mutex_);
+  const StateDocument current = Current();
+  SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, current.version));
+  SOTTO_ASSIGN_OR_RETURN(const StateEntries entries, ApplyStateUpdate(*current.entries, update));
+  const StateEntries keys = SelectStateKeys(entries);
+  const StateEntries previous_keys = SelectStateKeys(*current.entries);
+  const bool is_changed = keys != previous_keys;
+  if (is_changed) SOTTO_RETURN_IF_ERROR(persist_(keys));
+  update.if_version.reset();  // only services can have changed since the check
+  absl::StatusOr<uint64_t> version = Commit(update);
+  // A new instance has taken the remaining space in the meantime.
+  if (!version.ok() && is_changed) SOTTO_RETURN_IF_ERROR(persist_(previous_keys));
+  return version;
+}
+
+}  // namespace sotto

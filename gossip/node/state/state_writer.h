@@ -1,0 +1,44 @@
+// Applies the application's updates to this member's document.
+//
+// Copying, validating and persisting happen on the caller's thread, without the node lock. A fast
+// writer or a slow disk therefore cannot delay the protocol.
+// Ownership: refers to the context. Threads: any, without the node lock.
+// Errors: see Node::UpdateState.
+#ifndef SOTTO_GOSSIP_NODE_STATE_STATE_WRITER_H_
+#define SOTTO_GOSSIP_NODE_STATE_STATE_WRITER_H_
+
+#include <cstdint>
+#include <functional>
+#include <mutex>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "gossip/state/state_update.h"
+
+namespace sotto {
+
+class NodeContext;
+
+class StateWriter {
+ public:
+  // `persist` may be null.
+  StateWriter(NodeContext& context, std::function<absl::Status(const StateEntries&)> persist);
+
+  absl::StatusOr<uint64_t> Update(const StateUpdate& update);
+
+ private:
+  StateDocument Current() const;
+  absl::StatusOr<uint64_t> Commit(const StateUpdate& update);
+  absl::StatusOr<uint64_t> PersistAndCommit(StateUpdate update);
+
+  NodeContext& context_;
+  const std::function<absl::Status(const StateEntries&)> persist_;
+  // Held while keys are persisted. Changes of services do not take it, so a hung disk does not
+  // keep a failed instance in service.
+  std::mutex persist_mutex_;
+  std::mutex commit_mutex_;  // taken after persist_mutex_, and before the node lock
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_STATE_STATE_WRITER_H_

@@ -1,0 +1,41 @@
+#include "gossip/protocol/state/state_readiness.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "gossip/protocol/state/state_common.h"
+
+namespace sotto {
+
+void StateReadiness::NoteCompared(const MemberEntry& member, bool is_complete) {
+  if (is_ready_) return;
+  compared_.insert(member.number);
+  has_complete_copy_ |= is_complete;
+}
+
+void StateReadiness::Update() {
+  if (is_ready_ || !host_.self().announced) return;
+  if (!MayBeReady()) {
+    if (!std::exchange(is_timer_armed_, true)) host_.Arm(kStateReadyTimer, host_.now() + kTimeout);
+    return;
+  }
+  is_ready_ = true;
+  compared_.clear();
+  host_.Arm(kStateReadyTimer, Instant::Never());
+  host_.Output(StateReady{});
+}
+
+bool StateReadiness::MayBeReady() const {
+  if (has_complete_copy_ || (has_timed_out_ && !compared_.empty())) return true;
+  const std::vector<MemberEntry*>& living = host_.members().living();
+  // A node that has run before may have peers that are about to reconnect.
+  const bool may_be_alone = host_.self().incarnation.boot_number() == 1;
+  const bool knows_members = host_.IsCaughtUp() && (may_be_alone || !living.empty());
+  if (!knows_members && !has_timed_out_) return false;
+  return std::ranges::all_of(living, [this](const MemberEntry* member) {
+    return !SupportsState(*member) || HasCompared(*member);
+  });
+}
+
+}  // namespace sotto

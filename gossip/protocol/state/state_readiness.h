@@ -1,0 +1,46 @@
+// Decides when a starting node knows the cluster's state well enough to answer from it.
+//
+// The node is ready once it has all documents of a ready member, or of every living member that
+// supports state. After kTimeout, those of any one member are enough, and so is being alone.
+// Ownership: it refers to the host. Threads: none. Errors: none.
+#ifndef SOTTO_GOSSIP_PROTOCOL_STATE_STATE_READINESS_H_
+#define SOTTO_GOSSIP_PROTOCOL_STATE_STATE_READINESS_H_
+
+#include <cstdint>
+#include <set>
+
+#include "gossip/protocol/extension.h"
+
+namespace sotto {
+
+class StateReadiness {
+ public:
+  static constexpr Duration kTimeout = Duration::Seconds(10);
+
+  explicit StateReadiness(ExtensionHost& host) : host_(host) {}
+
+  bool is_ready() const { return is_ready_; }
+  bool has_timed_out() const { return has_timed_out_; }
+  bool HasCompared(const MemberEntry& member) const { return compared_.contains(member.number); }
+
+  // This node has the documents of `member`. `is_complete`: that member is ready, and this node
+  // knows all of their owners.
+  void NoteCompared(const MemberEntry& member, bool is_complete);
+  void OnTimer() { has_timed_out_ = true; }
+  // Call it after any input. It outputs StateReady once.
+  void Update();
+
+ private:
+  bool MayBeReady() const;
+
+  ExtensionHost& host_;
+  std::set<uint32_t> compared_;
+  bool has_complete_copy_ = false;
+  bool is_timer_armed_ = false;
+  bool has_timed_out_ = false;
+  bool is_ready_ = false;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_STATE_STATE_READINESS_H_

@@ -1,0 +1,193 @@
+#include "gossip/protocol/state/state_replicator.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <memory>
+#include <utility>
+#include <variant>
+
+namespace sotto {
+namespace {
+
+// Each sync costs both ends a TLS handshake.
+constexpr RateLimit kStateSyncs = RateLimit::PerSecond(4, 2);
+constexpr int kBusyPeriodProbes = 15;
+// A larger batch comes from a join or a healed partition, and most members have its documents.
+constexpr size_t kRelayedBatchMax = 8;
+
+bool IsStateHead(const StatementRef& statement) {
+  return statement && statement->kind == StatementKind::kState && statement->state &&
+         statement->signer == statement->subject;
+}
+
+}  // namespace
+
+StateReplicator::StateReplicator(const ExtensionHost& host)
+    : host_(host),
+      own_(host_, hasher_),
+      store_(host_),
+      gossip_(host_),
+      receiver_(host_, hasher_, store_, gossip_),
+      repair_({host.options().probe_interval, host.options().probe_interval * kBusyPeriodProbes,
+               host.options().retry_max},
+              host.now()),
+      readiness_(host_) {}
+
+void StateReplicator::Enable(StateHasher hasher, StateEntries initial) {
+  hasher_ = std::move(hasher);
+  if (!initial.empty()) own_.Set(std::make_shared<const StateEntries>(std::move(initial)));
+}
+
+// ---- gossip -------------------------------------------------------------------------------------
+
+bool StateReplicator::OnStatement(const StatementRef& statement, const MemberEntry* source) {
+  if (!IsEnabled() || !IsStateHead(statement)) return false;
+  if (statement->subject == host_.self().name()) {
+    own_.OnOwnHead(*statement->state);
+  } else {
+    receiver_.OnHead(statement, source);
+  }
+  Settle();
+  return true;
+}
+
+bool StateReplicator::OnSigned(const StatementRef& statement) {
+  if (!IsEnabled() || !IsStateHead(statement)) return false;
+  if (const std::optional<StateRevision> revision = own_.OnSigned(statement)) {
+    store_.Put(revision->head, revision->entries);
+    gossip_.Push(*revision);
+  }
+  Settle();
+  return true;
+}
+
+bool StateReplicator::OnMessage(const MemberEntry& from, const Message& message) {
+  const auto* delta = std::get_if<StateDelta>(&message);
+  if (!IsEnabled() || !delta) return false;
+  receiver_.OnDelta(from, *delta);
+  Settle();
+  return true;
+}
+
+// ---- members and timers -------------------------------------------------------------------------
+
+void StateReplicator::OnMemberChanged(std::string_view name, const MemberEntry* member) {
+  if (!IsEnabled()) return;
+  gossip_.OnMembersChanged();
+  store_.OnMemberChanged(name, member);
+  receiver_.OnMemberChanged(name, member);
+  if (member == &host_.members().own()) own_.OnSelfChanged();
+  Settle();
+}
+
+void StateReplicator::OnUntrusted(std::span<const Hash256> certificates) {
+  if (!IsEnabled()) return;
+  store_.DropSignedBy(certificates);
+  gossip_.DropSignedBy(certificates);
+  receiver_.DropSignedBy(certificates);
+  Settle();
+}
+
+void StateReplicator::OnTimer(uint32_t timer) {
+  if (timer == kStateSignTimer) own_.Sign();
+  if (timer == kStateGossipTimer) gossip_.OnTimer();
+  if (timer == kStateExpiryTimer) store_.OnTimer();
+  if (timer == kStateSyncTimer) StartSync();
+  if (timer == kStateReadyTimer) readiness_.OnTimer();
+  Settle();
+}
+
+// ---- repair -------------------------------------------------------------------------------------
+
+void StateReplicator::AddDigest(Ack& ack) const {
+  ack.state = store_.digest();
+  ack.state_starting = IsEnabled() && !readiness_.is_ready();
+}
+
+void StateReplicator::OnAck(const MemberEntry& from, const Ack& ack) {
+  if (!IsEnabled()) return;
+  if (SupportsState(from)) {
+    const bool differs = ack.state != store_.digest();
+    if (!differs) readiness_.NoteCompared(from, !ack.state_starting);
+    if (differs && !readiness_.is_ready()) {
+      // A ready member is the better source.
+      const bool is_first = !readiness_.HasCompared(from) && repair_.NextDue() == Instant::Never();
+      if (!ack.state_starting || is_first) repair_.Demand(host_.now(), from.number);
+    } else if (!ack.state_starting) {
+      repair_.NoteTheirs(host_.now(), from.number, ack.state, store_.AwaitsRestartedMember());
+    }
+  }
+  Settle();
+}
+
+void StateReplicator::Settle() {
+  const Instant now = host_.now();
+  repair_.NoteOwn(now, store_.digest());
+  const bool was_ready = readiness_.is_ready();
+  readiness_.Update();
+  if (readiness_.is_ready() && !was_ready) repair_.CancelDemand();
+  if (sync_ || !host_.self().IsParticipating()) return;
+  // No ack has arrived, so only TLS is left to try.
+  if (!readiness_.is_ready() && readiness_.has_timed_out() &&
+      repair_.NextDue() == Instant::Never()) {
+    for (const MemberEntry* peer : gossip_.NextPeers(1)) repair_.Demand(now, peer->number);
+  }
+  const Instant due = receiver_.NeedsFetch() ? now : repair_.NextDue();
+  const Instant allowed = now + sync_starts_.Wait(now, kStateSyncs);
+  host_.Arm(kStateSyncTimer, std::max(due, allowed));
+}
+
+void StateReplicator::StartSync() {
+  if (sync_ || !host_.self().IsParticipating()) return;
+  const std::optional<uint32_t> differing = repair_.TakeDue(host_.now());
+  const MemberEntry* peer =
+      differing ? host_.members().FindLiving(*differing) : receiver_.TakeFetch();
+  if (!peer || !SupportsState(*peer)) return;
+  sync_starts_.Spend(host_.now(), kStateSyncs);
+  ++host_.counters().state_syncs;
+  sync_.emplace(RunningSync{{host_.members(), store_}, peer->number, differing.has_value()});
+  host_.RequestSync(SyncReason::kState, *peer);
+}
+
+void StateReplicator::OnSyncFinished(SyncReason reason, SyncOutcome outcome) {
+  if (!IsEnabled()) return;
+  if (reason == SyncReason::kState && sync_) {
+    const MemberEntry* peer = host_.members().Find(sync_->member);
+    if (peer && Succeeded(outcome) && sync_->client.is_finished()) {
+      readiness_.NoteCompared(*peer, sync_->client.is_complete());
+    }
+    if (!readiness_.is_ready() && !readiness_.has_timed_out()) repair_.ResetBackoff();
+    if (sync_->is_repair) repair_.Finished(host_.now(), sync_->learned);
+    sync_.reset();
+  }
+  Settle();
+}
+
+StateExchange StateReplicator::Answer(const Source& from, const StateExchange& request) {
+  if (!IsEnabled()) return {};
+  TakeDocuments(from, request);
+  return AnswerStateRequest(host_.members(), store_, request.control, !readiness_.is_ready());
+}
+
+std::optional<StateExchange> StateReplicator::Continue(const Source& from,
+                                                       const StateExchange& answer) {
+  if (!sync_) return std::nullopt;
+  sync_->learned |= TakeDocuments(from, answer);
+  return sync_->client.Next(answer.control);
+}
+
+bool StateReplicator::TakeDocuments(const Source& from, const StateExchange& message) {
+  const bool relay = readiness_.is_ready() && message.documents.size() <= kRelayedBatchMax;
+  bool learned = false;
+  for (const EncodedDocument& document : message.documents) {
+    if (IsStateHead(document.head)) {
+      learned |= receiver_.OnDocument(from, document, relay);
+    } else {
+      ++host_.counters().ignored;
+    }
+  }
+  Settle();
+  return learned;
+}
+
+}  // namespace sotto
