@@ -26,6 +26,8 @@
 #include "cmd/http/http_listener.h"
 #include "cmd/sottod/admin/admin_server.h"
 #include "cmd/sottod/admin/health.h"
+#include "cmd/sottod/dns/server.h"
+#include "cmd/sottod/dns/zone_source.h"
 #include "cmd/sottod/end_guard.h"
 #include "cmd/sottod/event_output.h"
 #include "cmd/sottod/node_backend.h"
@@ -75,9 +77,19 @@ absl::StatusOr<AdminServer::Options> ServingOptions(const Config& config) {
   const absl::StatusOr<int> listener = OpenHttpListener(endpoint);
   if (!listener.ok()) return WithContext(listener.status(), "http.bind");
   options.monitor_listener = *listener;
+  options.service_discovery = config.http.service_discovery;
   options.monitor_hosts = NamesOfThisHost({config.node.name}, DomainsOf(config.gossip.join));
   for (const std::string& name : config.http.hosts) options.monitor_hosts.push_back(name);
   return options;
+}
+
+// Returns null if dns.bind is not set.
+absl::StatusOr<std::unique_ptr<dns::Server>> OpenDns(const Config::Dns& config) {
+  if (config.bind.empty()) return std::unique_ptr<dns::Server>();
+  SOTTO_ASSIGN_OR_RETURN(const Endpoint endpoint, ParseHttpBind(config.bind));
+  absl::StatusOr<std::unique_ptr<dns::Server>> server = dns::Server::Open(endpoint);
+  if (!server.ok()) return WithContext(server.status(), "dns.bind");
+  return server;
 }
 
 // The folder of both can be opened to one group alone.
@@ -132,6 +144,7 @@ class Daemon {
   // Destroyed from the last to the first.
   EventOutput output_{loaded_.config, log_};
   std::unique_ptr<Agent> agent_;
+  std::unique_ptr<dns::Server> dns_;  // null if dns.bind is not set
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<AdminServer> server_;
   std::thread leaver_;
@@ -150,12 +163,17 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
       AdminSocket::Open(config.admin.socket, config.admin.group);
   if (!socket.ok()) return socket.status();
   SOTTO_ASSIGN_OR_RETURN(AdminServer::Options serving, ServingOptions(config));
+  SOTTO_ASSIGN_OR_RETURN(dns_, OpenDns(config.dns));
   serving.view_socket = OpenViewSocket(config.admin);
   KeepSocketsReachable(**socket, serving.view_socket.get());
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
     SOTTO_ASSIGN_OR_RETURN(agent_,
                            Agent::Start(OptionsOfAgent(), AgentHost{&io_, accept_rollback}));
+  }
+  if (dns_ != nullptr) {
+    const auto state = [node = &agent_->node()] { return node->State(); };
+    dns_->Start(dns::Responder(config.dns.domain, dns::FollowState(state, config.node.name)));
   }
   NodeBackend::Hooks hooks;
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
@@ -258,6 +276,7 @@ void Daemon::LogReady() {
                     {"boot", absl::StrCat(agent_->parts().boot_number)},
                     {"admin", config.admin.socket}}};
   if (!config.http.bind.empty()) record.fields.emplace_back("http", config.http.bind);
+  if (dns_ != nullptr) record.fields.emplace_back("dns", config.dns.bind);
   record.fields.emplace_back("version", BuildVersion());
   log_->Write(record);
   NotifyReady();

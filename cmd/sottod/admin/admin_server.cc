@@ -197,7 +197,8 @@ class AdminServer::Impl final : public HttpHandler {
   WorkerPool pool_{"sotto-commands", kCommandThreads};
   // Of its own: commands that wait must not hide the status.
   WorkerPool looks_{"sotto-looks", 1};
-  MonitorHandler monitor_{backend_, options_.monitor_hosts, &watch_clients_, &looks_, http_.loop()};
+  MonitorHandler monitor_{backend_, options_.monitor_hosts, &watch_clients_,
+                          &looks_,  http_.loop(),           options_.service_discovery};
 };
 
 void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {

@@ -10,6 +10,7 @@
 #include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/admin/metrics.h"
+#include "cmd/sottod/admin/prometheus_targets.h"
 #include "gossip/base/escape.h"
 
 namespace sotto {
@@ -18,6 +19,7 @@ namespace {
 namespace json = boost::json;
 
 constexpr std::string_view kMetrics = "/metrics", kLive = "/livez", kReady = "/readyz";
+constexpr std::string_view kTargets = "/sd";
 
 HttpResponse AnswerChecks(const DaemonSnapshot& snapshot, const std::vector<HealthCheck>& checks) {
   const bool ok =
@@ -43,12 +45,13 @@ HttpResponse AnswerMonitor(std::string_view path, const DaemonSnapshot& snapshot
 
 MonitorHandler::MonitorHandler(const AdminBackend* backend, std::vector<std::string> hosts,
                                const std::atomic<size_t>* watch_clients, WorkerPool* looks,
-                               std::shared_ptr<HttpLoop> loop)
+                               std::shared_ptr<HttpLoop> loop, bool service_discovery)
     : backend_(backend),
       hosts_(std::move(hosts)),
       watch_clients_(watch_clients),
       looks_(looks),
-      loop_(std::move(loop)) {}
+      loop_(std::move(loop)),
+      service_discovery_(service_discovery) {}
 
 void MonitorHandler::Handle(HttpRequest request, std::shared_ptr<HttpCall> call) {
   if (!hosts_.Allows(request.host)) {
@@ -57,7 +60,12 @@ void MonitorHandler::Handle(HttpRequest request, std::shared_ptr<HttpCall> call)
                 absl::StrCat("this node does not accept the HTTP Host header ", request.host)));
   }
   std::string path = request.target.substr(0, request.target.find('?'));
-  if (path != kMetrics && path != kLive && path != kReady) {
+  if (path == kTargets && !service_discovery_) {
+    return call->Answer(
+        Refusal(404, "API_UNKNOWN_CALL",
+                "/sd is off; set http.service_discovery = true and restart sottod"));
+  }
+  if (path != kMetrics && path != kLive && path != kReady && path != kTargets) {
     return call->Answer(Refusal(
         404, "API_UNKNOWN_CALL",
         "this listener serves only /metrics, /livez and /readyz; the API is on the admin socket"));
@@ -68,7 +76,7 @@ void MonitorHandler::Handle(HttpRequest request, std::shared_ptr<HttpCall> call)
     refusal.allow = "GET, HEAD";
     return call->Answer(refusal);
   }
-  waiting_.push_back({std::move(path), std::move(call)});
+  waiting_.push_back({std::move(path), std::move(request.target), std::move(call)});
   if (!looking_) Look();
 }
 
@@ -100,8 +108,10 @@ void MonitorHandler::Look() {
     KeepCounts(&snapshot.handlers);
     std::vector<HttpResponse> replies;
     std::transform(
-        waiting.begin(), waiting.end(), std::back_inserter(replies),
-        [&](const Waiting& one) { return AnswerMonitor(one.path, snapshot, *watch_clients_); });
+        waiting.begin(), waiting.end(), std::back_inserter(replies), [&](const Waiting& one) {
+          return one.path == kTargets ? AnswerPrometheusTargets(one.target, *snapshot.view->state)
+                                      : AnswerMonitor(one.path, snapshot, *watch_clients_);
+        });
     // The calls go back to the server's thread, so that their connections end there.
     loop_->Post([this, waiting = std::move(waiting), replies = std::move(replies)] {
       for (size_t i = 0; i < waiting.size(); ++i) waiting[i].call->Answer(replies[i]);

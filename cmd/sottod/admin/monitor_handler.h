@@ -1,4 +1,5 @@
 // The read-only door for monitoring, on the address of http.bind: GET /metrics, /livez, /readyz.
+// With http.service_discovery, it also serves /sd.
 //
 // However many ask at once, one look at the node answers them all: nobody who reaches this door
 // can keep `sotto status` waiting.
@@ -30,7 +31,7 @@ class MonitorHandler final : public HttpHandler {
  public:
   MonitorHandler(const AdminBackend* backend, std::vector<std::string> hosts,
                  const std::atomic<size_t>* watch_clients, WorkerPool* looks,
-                 std::shared_ptr<HttpLoop> loop);
+                 std::shared_ptr<HttpLoop> loop, bool service_discovery = false);
 
   void Handle(HttpRequest request, std::shared_ptr<HttpCall> call) override;
   HttpResponse Refusal(int http_status, std::string_view code, std::string_view message) override;
@@ -38,6 +39,7 @@ class MonitorHandler final : public HttpHandler {
  private:
   struct Waiting {
     std::string path;
+    std::string target;  // with the query
     std::shared_ptr<HttpCall> call;
   };
   void Look();
@@ -48,6 +50,7 @@ class MonitorHandler final : public HttpHandler {
   const std::atomic<size_t>* const watch_clients_;
   WorkerPool* const looks_;
   const std::shared_ptr<HttpLoop> loop_;
+  const bool service_discovery_;
   std::vector<Waiting> waiting_;
   bool looking_ = false;
 

@@ -1,0 +1,64 @@
+#include "cmd/sottod/dns/responder.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_split.h"
+
+namespace sotto::dns {
+namespace {
+
+constexpr size_t kTypeAndClassBytes = 4;
+constexpr size_t kCacheEntryOverhead = 256;
+
+Labels SplitDomain(std::string_view domain) { return absl::StrSplit(std::string(domain), '.'); }
+
+}  // namespace
+
+Responder::Responder(std::string_view domain, ZoneSource source)
+    : domain_(SplitDomain(domain)), source_(std::move(source)) {}
+
+std::vector<uint8_t> Responder::Answer(std::span<const uint8_t> query_bytes, Transport transport) {
+  const std::optional<Query> query = DecodeQuery(query_bytes, transport);
+  CachedReply* cached = query ? Lookup(*query) : nullptr;
+  if (cached == nullptr) return {};
+  const EncodedReply& reply = cached->reply;
+  std::vector<uint8_t> bytes = reply.bytes;
+  bytes[0] = static_cast<uint8_t>(query->id >> 8);
+  bytes[1] = static_cast<uint8_t>(query->id);
+  // Some resolvers randomize the letter case of the name, and expect it back unchanged.
+  uint8_t* const name_end =
+      std::copy(query->wire_name.begin(), query->wire_name.end(), bytes.data() + kHeaderBytes);
+  if (reply.addresses > 1) {
+    // Most clients use the first address, so each reply starts with the next one.
+    uint8_t* const first = name_end + kTypeAndClassBytes;
+    std::rotate(first, first + cached->uses++ % reply.addresses * reply.address_bytes,
+                first + reply.addresses * reply.address_bytes);
+  }
+  return bytes;
+}
+
+Responder::CachedReply* Responder::Lookup(const Query& query) {
+  if (std::shared_ptr<const Zone> zone = source_(); zone != zone_) {
+    zone_ = std::move(zone);
+    ClearCache();
+  }
+  const Question& question = query.question;
+  if (const auto found = cache_.find(question); found != cache_.end()) return &found->second;
+  EncodedReply reply = EncodeReply(question, domain_, zone_.get());
+  if (reply.bytes.empty()) return nullptr;
+  const size_t cost = kCacheEntryOverhead + reply.bytes.size() + query.wire_name.size() +
+                      question.name.size() * sizeof(std::string);
+  if (cache_bytes_ + cost > kCacheBytesMax) ClearCache();
+  cache_bytes_ += cost;
+  return &cache_.emplace(question, CachedReply{std::move(reply)}).first->second;
+}
+
+void Responder::ClearCache() {
+  cache_.clear();
+  cache_bytes_ = 0;
+}
+
+}  // namespace sotto::dns

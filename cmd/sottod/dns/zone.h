@@ -1,0 +1,69 @@
+// The names below the service domain and their records, without the DNS wire format.
+//
+//   web             A, AAAA   the served instances of the service web
+//   _web._tcp       SRV       the same, with ports and weights
+//   web.all         A, AAAA   also the failing and draining instances of live members
+//   _web._tcp.all   SRV       the same
+//   0a00030b.addr   A, AAAA   an SRV target; member names are not valid DNS labels
+//
+// Threads: immutable after construction. Errors: none.
+#ifndef SOTTO_CMD_SOTTOD_DNS_ZONE_H_
+#define SOTTO_CMD_SOTTOD_DNS_ZONE_H_
+
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gossip/base/member.h"
+
+namespace sotto::dns {
+
+// Labels in lower case, the leftmost first.
+using Labels = std::vector<std::string>;
+
+struct ZoneInstance {
+  std::string service;
+  Endpoint endpoint;
+  uint16_t weight = 1;
+  bool live = true;  // its member is alive or suspect
+  bool passing = true;
+};
+
+struct Target {
+  Endpoint endpoint;
+  uint16_t weight = 0;
+};
+
+// A name that exists. Its lists can be empty, and they have no duplicates.
+struct ZoneName {
+  std::vector<Target> v4, v6, srv;
+};
+
+class Zone {
+ public:
+  // A truncated answer has the first records of a list. `salt` decides their order, so each node
+  // serves its own subset, and that subset is stable while other instances come and go.
+  Zone(std::span<const ZoneInstance> instances, std::string_view salt);
+
+  // `name` is relative to the domain. Returns null if the name does not exist.
+  const ZoneName* Find(const Labels& name) const;
+
+ private:
+  void Add(const ZoneInstance& instance);
+  // Also creates the names above it. Some resolvers stop at the first name that does not exist.
+  ZoneName& Create(const Labels& name);
+
+  std::map<Labels, ZoneName> names_;
+};
+
+// The SRV target of an address, relative to the domain.
+Labels TargetName(const Endpoint& endpoint);
+// The 4 or 16 bytes of an address.
+std::string_view AddressBytes(const Endpoint& endpoint);
+
+}  // namespace sotto::dns
+
+#endif  // SOTTO_CMD_SOTTOD_DNS_ZONE_H_

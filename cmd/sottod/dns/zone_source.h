@@ -1,0 +1,20 @@
+// Makes the DNS zone from a node's snapshots of the cluster state.
+//
+// Threads: the returned source has state, so one thread at a time calls it. Errors: none.
+#ifndef SOTTO_CMD_SOTTOD_DNS_ZONE_SOURCE_H_
+#define SOTTO_CMD_SOTTOD_DNS_ZONE_SOURCE_H_
+
+#include <functional>
+#include <string>
+
+#include "cmd/sottod/dns/responder.h"
+#include "gossip/state/cluster_state.h"
+
+namespace sotto::dns {
+
+// The zone is rebuilt at the first query after a service has changed. `salt`: see Zone.
+ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string salt);
+
+}  // namespace sotto::dns
+
+#endif  // SOTTO_CMD_SOTTOD_DNS_ZONE_SOURCE_H_
