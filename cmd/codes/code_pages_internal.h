@@ -20,6 +20,7 @@ std::span<const CodeInfo> HandlerPages();
 std::span<const CodeInfo> MessagePages();
 std::span<const CodeInfo> ReachPages();
 std::span<const CodeInfo> RejoinPages();
+std::span<const CodeInfo> RenderPages();
 std::span<const CodeInfo> SaidPages();
 std::span<const CodeInfo> WebPages();
 std::span<const CodeInfo> WordsPages();

@@ -12,6 +12,7 @@
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/output/text.h"
+#include "cmd/sotto/render/command.h"
 #include "cmd/sotto/verb.h"
 
 namespace sotto::cli {
@@ -61,6 +62,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddEvent(root);
   AddQuery(root);
   AddTags(root);
+  AddRender(root);
   group("Manage keys and certificates");
   AddKeys(root);
   AddKek(root);

@@ -1,0 +1,223 @@
+#include "cmd/sotto/render/command.h"
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <ostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/api/client/api_client.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/interrupt.h"
+#include "cmd/sotto/render/output_file.h"
+#include "cmd/sotto/render/schedule.h"
+#include "cmd/sotto/render/template.h"
+#include "cmd/sotto/render/timed_command.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/escape.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr double kRenderTickSeconds = 0.1;
+
+struct RenderFlags {
+  std::string template_path;
+  std::string to;
+  int64_t min = 1;
+  std::string check;
+  double command_timeout_s = 60;
+  bool once = false;
+  std::vector<std::string> reload;
+};
+
+OutputFile::Commands CommandsOf(const RenderFlags& flags) {
+  OutputFile::Commands commands;
+  if (!flags.check.empty()) {
+    commands.check = [flags](const std::string& candidate) {
+      const std::string fault = RunTimedCommand(
+          {"/bin/sh", "-c", flags.check + " \"$1\"", "sh", candidate}, flags.command_timeout_s);
+      if (fault.empty()) return absl::OkStatus();
+      return CodedError(absl::StatusCode::kInternal, "RENDER_CHECK_FAILED",
+                        absl::StrCat("the check command ", fault, "; ", flags.to, " is unchanged"));
+    };
+  }
+  if (!flags.reload.empty()) {
+    commands.reload = [flags] {
+      const std::string fault = RunTimedCommand(flags.reload, flags.command_timeout_s);
+      if (fault.empty()) return absl::OkStatus();
+      return CodedError(absl::StatusCode::kInternal, "RENDER_RELOAD_FAILED",
+                        absl::StrCat("`", absl::StrJoin(flags.reload, " "), "` ", fault));
+    };
+  }
+  return commands;
+}
+
+absl::StatusOr<ServiceTemplate> LoadTemplate(const std::string& path) {
+  SOTTO_ASSIGN_OR_RETURN(std::string text, ReadPlainFile(path, ServiceTemplate::kBytesMax));
+  absl::StatusOr<ServiceTemplate> parsed = ServiceTemplate::Parse(std::move(text));
+  if (!parsed.ok()) return WithContext(parsed.status(), path);
+  return parsed;
+}
+
+// With one service, changes of other services do not wake this process.
+api::ServicesRequest RequestFor(const ServiceTemplate& source) {
+  return {.name = source.services().size() == 1 ? *source.services().begin() : ""};
+}
+
+absl::StatusOr<std::string> RenderNow(const ApiClient& client, const ServiceTemplate& source,
+                                      const RenderFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto answer, client.Call(api::kGetServices, RequestFor(source)));
+  return source.Render(answer.data, static_cast<size_t>(flags.min));
+}
+
+// Brings the file and the program that reads it up to date. Without a text, a pending reload still
+// runs, because the file on disk has passed its check.
+absl::Status UpdateOutput(Context& context, const RenderFlags& flags, OutputFile& file,
+                          const absl::StatusOr<std::string>& text) {
+  const absl::StatusOr<bool> changed = text.ok() ? file.Replace(*text) : text.status();
+  if (changed.value_or(false)) context.Note("Wrote " + Escape(flags.to) + ".");
+  if (file.reload_pending()) {
+    SOTTO_RETURN_IF_ERROR(file.Reload());
+    context.Note("The reload command succeeded.");
+  }
+  return changed.status();
+}
+
+int FailRender(Context& context, const absl::Status& status) {
+  Complaint complaint = ComplaintOf(status);
+  if (complaint.code == "RENDER_RELOAD_FAILED") complaint.exit = kExitPartial;
+  if (complaint.code == "TEMPLATE_INVALID") complaint.exit = kExitBadConfig;
+  return context.Fail(complaint);
+}
+
+// Follows the services until a signal arrives, through any number of restarts of sottod.
+class RenderLoop {
+ public:
+  RenderLoop(Context& context, const RenderFlags& flags, const ServiceTemplate& source,
+             OutputFile& file)
+      : context_(context), flags_(flags), source_(source), file_(file) {}
+
+  int Run(const ApiClient& client) {
+    ApiClient::StreamHandler handler;
+    handler.on_event = [this](const api::StreamEvent& event) { return OnEvent(event); };
+    handler.on_tick = [this] { return Step(); };
+    handler.tick_s = kRenderTickSeconds;
+    do {
+      const absl::Status status =
+          client.Watch(api::kGetServicesStream, RequestFor(source_), handler);
+      if (status.ok()) break;
+      // A wrong socket or a missing permission shows at the start, not in a log nobody reads.
+      if (!instances_ && !MayPass(status)) return FailRender(context_, status);
+      Warn(status, "The file stays as it is until sottod is ready.", &stream_trouble_);
+    } while (interrupt_.Sleep(2 * kRenderTickSeconds) && Step());
+    return file_.reload_pending() ? kExitPartial : kExitOk;
+  }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  bool OnEvent(const api::StreamEvent& event) {
+    const std::optional<boost::json::value> json = api::ParseJson(event.data);
+    if (event.event != "snapshot" || !json) return Step();
+    instances_ = api::ReadResponse(api::kGetServicesStream, *json).data;
+    if (!std::exchange(stream_trouble_, "").empty()) context_.Note("sottod is ready.");
+    schedule_.OnChange(Clock::now());
+    return Step();
+  }
+
+  // Returns false when the process should exit.
+  bool Step() {
+    if (interrupt_.raised()) return false;
+    if (!schedule_.IsDue(Clock::now())) return true;
+    const auto text = source_.Render(*instances_, static_cast<size_t>(flags_.min));
+    const absl::Status status = UpdateOutput(context_, flags_, file_, text);
+    if (status.ok()) {
+      schedule_.OnSuccess();
+      if (!std::exchange(file_trouble_, "").empty()) context_.Note("The file is up to date.");
+    } else {
+      schedule_.OnFailure(Clock::now());
+      Warn(status, "sotto keeps trying.", &file_trouble_);
+    }
+    return true;
+  }
+
+  // Prints a problem once, even with --quiet.
+  void Warn(const absl::Status& status, const char* outlook, std::string* last) {
+    const std::string text = Describe(status);
+    if (std::exchange(*last, text) == text) return;
+    context_.err() << "warning " << Escape(text) << ". " << outlook << '\n' << std::flush;
+  }
+
+  Context& context_;
+  const RenderFlags& flags_;
+  const ServiceTemplate& source_;
+  OutputFile& file_;
+  Interrupt interrupt_;
+  RenderSchedule schedule_;
+  std::optional<std::vector<api::Instance>> instances_;  // unset until sottod is first ready
+  std::string stream_trouble_;
+  std::string file_trouble_;
+};
+
+int RunRender(Context& context, const RenderFlags& flags) {
+  const bool prints = flags.to.empty();
+  if (flags.template_path.empty() || (prints && !(flags.check.empty() && flags.reload.empty()))) {
+    Complaint complaint{kExitUsage, "USAGE",
+                        flags.template_path.empty() ? "--template is required"
+                                                    : "a check or a reload command needs --to"};
+    return context.Fail(complaint.Add("do", "sotto render --help"));
+  }
+  const absl::StatusOr<ServiceTemplate> source = LoadTemplate(flags.template_path);
+  if (!source.ok()) return FailRender(context, source.status());
+  const absl::StatusOr<ApiClient> client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  if (prints) {
+    const absl::StatusOr<std::string> text = RenderNow(*client, *source, flags);
+    if (!text.ok()) return FailRender(context, text.status());
+    context.out() << *text;
+    return kExitOk;
+  }
+  absl::StatusOr<OutputFile> file = OutputFile::Open(flags.to, CommandsOf(flags));
+  if (!file.ok()) return FailRender(context, file.status());
+  if (!flags.once) return RenderLoop(context, flags, *source, *file).Run(*client);
+  const absl::Status status =
+      UpdateOutput(context, flags, *file, RenderNow(*client, *source, flags));
+  return status.ok() ? kExitOk : FailRender(context, status);
+}
+
+}  // namespace
+
+void AddRender(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<RenderFlags>();
+  root.Sub("render", "Keep a configuration file in step with the healthy service instances")
+      .Details(
+          "The template is in Mustache syntax. After each change, sotto checks the new text, "
+          "replaces the file atomically and runs the reload command. The file stays as it is while "
+          "sottod is stopped or not ready.")
+      .Text("--template", &flags->template_path, "FILE", "The template")
+      .Text("--to", &flags->to, "FILE", "The file to maintain (default: print the text once)")
+      .Number("--min", &flags->min, 0, 1'000'000, "N",
+              "Keep the old file while a service has fewer than N passing instances (default: 1)")
+      .Text("--check", &flags->check, "COMMAND",
+            "Shell command that validates the new file; its path is added as the last argument")
+      .Seconds("--command-timeout", &flags->command_timeout_s,
+               "Time limit of the check and of the reload (default: 60s)")
+      .Switch("--once", &flags->once, "Update the file once, then exit")
+      .Words("RELOAD", &flags->reload, 0, 0, "The reload command and its arguments, after --")
+      .Example("sotto render --template web.mustache", "Print what the template produces now")
+      .Example(
+          "sotto render --template web.mustache --to /etc/nginx/conf.d/web.conf -- nginx -s reload",
+          "Keep nginx up to date")
+      .Run([&context, flags] { return RunRender(context, *flags); });
+}
+
+}  // namespace sotto::cli
