@@ -93,6 +93,8 @@ class Lab {
   const std::string& advertised(int node) const {
     return nodes_[static_cast<size_t>(node)].advertised;
   }
+  // The IPv4 address of a node, also of one that is not added yet.
+  std::string IpOf(int index) const;
   // Files of a node: "sottod.toml", "admin.sock", "log", "node.key", "node.crt", "ca.crt", "state".
   std::string File(int node, std::string_view file) const;
   int size() const { return static_cast<int>(nodes_.size()); }
@@ -145,7 +147,6 @@ class Lab {
   absl::Status ChooseAddresses();
   absl::Status MakeKeyRow();
   absl::Status ChooseEndpoints(Node& node, int index);
-  std::string IpOf(int index) const;
   absl::StatusOr<Node> PlaceNode(const LabNodeSpec& spec);
   absl::Status RunTool(const Node& node, std::vector<std::string> words) const;
   absl::StatusOr<std::string> Invite() const;

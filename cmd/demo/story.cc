@@ -101,6 +101,9 @@ absl::Status Story::Begin() {
   for (int node = 0; node < kNodes && can_join; node++) {
     LabNodeSpec spec;
     spec.tags = {{"role", "gateway"}, {"zone", node < 2 ? "a" : "b"}};
+    if (node == 0) {
+      spec.more_config = absl::StrCat("\n[dns]\nbind = \"", lab_.IpOf(0), ":", kDnsPort, "\"\n");
+    }
     SOTTO_RETURN_IF_ERROR(lab_.AddMember(spec).status());
     SOTTO_RETURN_IF_ERROR(lab_.Start(node));
     if (node > 0) continue;
@@ -382,6 +385,7 @@ absl::Status Story::Tell() {
   SOTTO_RETURN_IF_ERROR(KillOne(2));
   SOTTO_RETURN_IF_ERROR(Restart(2));
   SOTTO_RETURN_IF_ERROR(CutAndHeal());
+  SOTTO_RETURN_IF_ERROR(BalanceLoad());
   SOTTO_RETURN_IF_ERROR(RotateWithoutOne(4));
   SOTTO_RETURN_IF_ERROR(RawUpdate());
   SOTTO_RETURN_IF_ERROR(LeaveOne(4));

@@ -39,6 +39,7 @@ class Narrator {
 class Story {
  public:
   static constexpr int kNodes = 5;
+  static constexpr int kDnsPort = 7953;  // on n1
 
   Story(Lab& lab, Narrator& say) : lab_(lab), say_(say) {}
 
@@ -48,6 +49,7 @@ class Story {
   absl::Status KillOne(int victim);
   absl::Status Restart(int node);
   absl::Status CutAndHeal();
+  absl::Status BalanceLoad();
   absl::Status RotateWithoutOne(int absent);
   absl::Status RawUpdate();
   absl::Status LeaveOne(int node);
