@@ -1,0 +1,309 @@
+// The DNS server: names, error codes, truncation, the cache and the limits of TCP.
+#include <stdbool.h>
+// Keep this after <stdbool.h>.
+#include <ldns/ldns.h>
+//
+#include <arpa/inet.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+
+#include <cstdlib>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "cmd/sottod/dns/server.h"
+#include "cmd/sottod/dns/zone_source.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
+#include "gossip/base/endpoint_text.h"
+
+namespace sotto::dns {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+using ::testing::IsSubsetOf;
+using ::testing::StartsWith;
+using ::testing::UnorderedElementsAre;
+using Wire = std::vector<uint8_t>;
+using Texts = std::vector<std::string>;
+
+Wire QueryFor(const std::string& name, uint8_t type, uint16_t edns_bytes = 0) {
+  Wire wire = {0x12, 0x34, 1, 0, 0, 1, 0, 0, 0, 0, 0, edns_bytes != 0};
+  for (const std::string& label : Texts(absl::StrSplit(name, '.'))) {
+    wire.push_back(static_cast<uint8_t>(label.size()));
+    wire.insert(wire.end(), label.begin(), label.end());
+  }
+  wire.insert(wire.end(), {0, 0, type, 0, 1});
+  if (edns_bytes != 0) {
+    wire.insert(wire.end(), {0, 0, 41, static_cast<uint8_t>(edns_bytes >> 8),
+                             static_cast<uint8_t>(edns_bytes), 0, 0, 0, 0, 0, 0});
+  }
+  return wire;
+}
+
+Texts RecordsOf(const ldns_rr_list* list) {
+  Texts records;
+  for (size_t i = 0; i < ldns_rr_list_rr_count(list); ++i) {
+    const std::unique_ptr<char, decltype(&std::free)> text(ldns_rr2str(ldns_rr_list_rr(list, i)),
+                                                           &std::free);
+    records.push_back(
+        absl::StrReplaceAll(text.get(), {{"\t0\tIN\t", " "}, {"\t", " "}, {"\n", ""}}));
+  }
+  return records;
+}
+
+struct Reply {
+  explicit Reply(const Wire& wire) : size(wire.size()) {
+    ldns_pkt* packet = nullptr;
+    if (ldns_wire2pkt(&packet, wire.data(), wire.size()) != LDNS_STATUS_OK) {
+      ADD_FAILURE() << "the reply is malformed";
+      return;
+    }
+    EXPECT_EQ(ldns_pkt_id(packet), 0x1234);
+    EXPECT_FALSE(ldns_pkt_ra(packet));
+    rcode = static_cast<Rcode>(ldns_pkt_edns_extended_rcode(packet) << 4 | (wire[3] & 15));
+    truncated = ldns_pkt_tc(packet);
+    answer = RecordsOf(ldns_pkt_answer(packet));
+    authority = RecordsOf(ldns_pkt_authority(packet));
+    additional = RecordsOf(ldns_pkt_additional(packet));
+    ldns_pkt_free(packet);
+  }
+
+  size_t size;
+  Rcode rcode = Rcode::kNoError;
+  bool truncated = false;
+  Texts answer, authority, additional;
+};
+
+ZoneInstance Instance(const std::string& service, const std::string& address, bool passing = true,
+                      bool live = true) {
+  return {service, *ParseEndpoint(address), 256, live, passing};
+}
+
+std::vector<ZoneInstance> ManyInstances(int count) {
+  std::vector<ZoneInstance> instances;
+  for (int i = 0; i < count; ++i) {
+    instances.push_back(Instance("web", absl::StrCat("10.0.", i / 250, ".", i % 250 + 1, ":80")));
+  }
+  return instances;
+}
+
+class DnsAnswers : public ::testing::Test {
+ protected:
+  DnsAnswers() {
+    Serve({Instance("web", "10.0.0.1:80"), Instance("web", "10.0.0.1:81"),
+           Instance("web", "10.0.0.2:80"), Instance("web", "[fd00::1]:80"),
+           Instance("web", "10.0.0.3:80", false), Instance("web", "10.0.0.4:80", true, false),
+           Instance("db", "10.0.0.3:5432", false)});
+  }
+  void Serve(const std::vector<ZoneInstance>& instances, const std::string& salt = "n1") {
+    zone_ = std::make_shared<const Zone>(instances, salt);
+  }
+  Reply Ask(const std::string& name, uint8_t type, uint16_t edns_bytes = 0,
+            Transport transport = Transport::kUdp) {
+    return Reply(responder_.Answer(QueryFor(name, type, edns_bytes), transport));
+  }
+  Rcode RcodeOf(const Wire& query) {
+    return Reply(responder_.Answer(query, Transport::kUdp)).rcode;
+  }
+
+  std::shared_ptr<const Zone> zone_;
+  Responder responder_{"s.test", [this] { return zone_; }};
+};
+
+TEST_F(DnsAnswers, ListsEachServedAddressOnce) {
+  EXPECT_THAT(Ask("web.s.test", LDNS_RR_TYPE_A).answer,
+              UnorderedElementsAre("web.s.test. A 10.0.0.1", "web.s.test. A 10.0.0.2"));
+  EXPECT_THAT(Ask("web.s.test", LDNS_RR_TYPE_AAAA).answer, ElementsAre("web.s.test. AAAA fd00::1"));
+}
+
+TEST_F(DnsAnswers, AllAddsFailingInstancesButNotThoseOfDeadMembers) {
+  EXPECT_THAT(Ask("web.all.s.test", LDNS_RR_TYPE_A).answer,
+              UnorderedElementsAre("web.all.s.test. A 10.0.0.1", "web.all.s.test. A 10.0.0.2",
+                                   "web.all.s.test. A 10.0.0.3"));
+  EXPECT_THAT(Ask("_db._tcp.all.s.test", LDNS_RR_TYPE_SRV).answer,
+              ElementsAre("_db._tcp.all.s.test. SRV 1 256 5432 0a000003.addr.s.test."));
+}
+
+TEST_F(DnsAnswers, SrvTargetsComeWithTheirAddressesAndResolve) {
+  const Reply reply = Ask("_web._tcp.s.test", LDNS_RR_TYPE_SRV);
+  EXPECT_EQ(reply.answer.size(), 4u);
+  EXPECT_THAT(reply.additional,
+              ElementsAre("0a000001.addr.s.test. A 10.0.0.1", "0a000002.addr.s.test. A 10.0.0.2",
+                          "fd000000000000000000000000000001.addr.s.test. AAAA fd00::1"));
+  EXPECT_THAT(Ask("0a000002.addr.s.test", LDNS_RR_TYPE_A).answer, ElementsAre(reply.additional[1]));
+}
+
+TEST_F(DnsAnswers, AnExistingNameWithoutRecordsIsNoErrorWithSoa) {
+  for (const char* name : {"db.s.test", "_web._tcp.s.test", "_tcp.s.test", "all.s.test",
+                           "_tcp.all.s.test", "addr.s.test", "s.test"}) {
+    const Reply reply = Ask(name, LDNS_RR_TYPE_A);
+    EXPECT_EQ(reply.rcode, Rcode::kNoError) << name;
+    EXPECT_THAT(reply.answer, IsEmpty()) << name;
+    EXPECT_THAT(reply.authority, ElementsAre(StartsWith("s.test. SOA "))) << name;
+  }
+  EXPECT_THAT(Ask("s.test", LDNS_RR_TYPE_SOA).answer, ElementsAre(StartsWith("s.test. SOA ")));
+}
+
+TEST_F(DnsAnswers, UnknownAndForeignNamesDiffer) {
+  for (const char* name : {"nope.s.test", "x.web.s.test", "08080808.addr.s.test"}) {
+    EXPECT_EQ(Ask(name, LDNS_RR_TYPE_A).rcode, Rcode::kNameError) << name;
+  }
+  for (const char* name : {"example.com", "test", "web.xs.test"}) {
+    EXPECT_EQ(Ask(name, LDNS_RR_TYPE_A).rcode, Rcode::kRefused) << name;
+  }
+  EXPECT_EQ(Ask("s.test", LDNS_RR_TYPE_AXFR, 0, Transport::kTcp).rcode, Rcode::kRefused);
+}
+
+TEST_F(DnsAnswers, NotReadyIsAServerFailure) {
+  Responder starting("s.test", FollowState([] { return std::make_shared<ClusterState>(); }, ""));
+  EXPECT_EQ(Reply(starting.Answer(QueryFor("web.s.test", LDNS_RR_TYPE_A), Transport::kUdp)).rcode,
+            Rcode::kServerFailure);
+}
+
+TEST_F(DnsAnswers, ACachedReplyKeepsTheLetterCaseOfEachQuery) {
+  for (const std::string name : {"wEb.S.tEsT", "WEB.s.TEST"}) {
+    EXPECT_THAT(Ask(name, LDNS_RR_TYPE_AAAA).answer, ElementsAre(name + ". AAAA fd00::1"));
+  }
+}
+
+TEST_F(DnsAnswers, EachAddressComesFirstInTurn) {
+  Serve(ManyInstances(5));
+  std::set<std::string> first;
+  for (int i = 0; i < 5; ++i) first.insert(Ask("web.s.test", LDNS_RR_TYPE_A, 1232).answer.at(0));
+  EXPECT_EQ(first.size(), 5u);
+}
+
+TEST_F(DnsAnswers, TruncatesToTheSizeThatTheClientAccepts) {
+  Serve(ManyInstances(2000));
+  for (const auto& [edns_bytes, transport, limit] :
+       std::vector<std::tuple<uint16_t, Transport, size_t>>{{0, Transport::kUdp, 512},
+                                                            {100, Transport::kUdp, 512},
+                                                            {1232, Transport::kUdp, 1232},
+                                                            {65535, Transport::kUdp, 8192},
+                                                            {512, Transport::kTcp, 65535}}) {
+    const Reply reply = Ask("_web._tcp.s.test", LDNS_RR_TYPE_SRV, edns_bytes, transport);
+    EXPECT_TRUE(reply.truncated);
+    EXPECT_LE(reply.size, limit);
+    EXPECT_GT(reply.size, limit - 80);
+    EXPECT_EQ(reply.additional.size(), reply.answer.size());
+  }
+}
+
+TEST_F(DnsAnswers, ATruncatedReplyIsStableAndDiffersBetweenNodes) {
+  Serve(ManyInstances(100));
+  const Texts subset = Ask("_web._tcp.s.test", LDNS_RR_TYPE_SRV).answer;
+  EXPECT_FALSE(Ask("_web._tcp.s.test", LDNS_RR_TYPE_SRV, 8192).truncated);
+  Serve(ManyInstances(100), "n2");
+  EXPECT_NE(Ask("_web._tcp.s.test", LDNS_RR_TYPE_SRV).answer, subset);
+  // One more instance replaces at most one record.
+  Serve(ManyInstances(101));
+  EXPECT_THAT(Texts(subset.begin(), subset.end() - 1),
+              IsSubsetOf(Ask("_web._tcp.s.test", LDNS_RR_TYPE_SRV).answer));
+}
+
+TEST_F(DnsAnswers, BadQueriesGetAnErrorOrNothing) {
+  const Wire good = QueryFor("web.s.test", LDNS_RR_TYPE_A, 1232);
+  const auto with = [&good](size_t at, uint8_t value) {
+    Wire changed = good;
+    changed[at] = value;
+    return changed;
+  };
+  EXPECT_EQ(RcodeOf(with(2, 5 << 3)), Rcode::kNotImplemented);
+  EXPECT_EQ(RcodeOf(with(5, 2)), Rcode::kFormatError);
+  EXPECT_EQ(RcodeOf(with(good.size() - 5, 1)), Rcode::kBadVersion);
+  EXPECT_EQ(RcodeOf(with(good.size() - 12, LDNS_RR_CLASS_CH)), Rcode::kRefused);
+  EXPECT_EQ(RcodeOf(Wire(good.begin(), good.begin() + 15)), Rcode::kFormatError);
+  EXPECT_THAT(responder_.Answer(with(2, 0x80), Transport::kUdp), IsEmpty());
+  EXPECT_THAT(responder_.Answer(Wire(11), Transport::kUdp), IsEmpty());
+}
+
+TEST_F(DnsAnswers, TheCacheIsBounded) {
+  for (int i = 0; i < 10'000; ++i) {
+    responder_.Answer(QueryFor(absl::StrCat(i, ".s.test"), LDNS_RR_TYPE_A), Transport::kUdp);
+    ASSERT_LE(responder_.cache_bytes(), Responder::kCacheBytesMax);
+  }
+}
+
+class DnsOverTcp : public ::testing::Test {
+ protected:
+  void Start(const ServerLimits& limits) {
+    server_ = *Server::Open(*ParseIp("127.0.0.1"), limits);
+    const auto zone = std::make_shared<const Zone>(ManyInstances(1), "");
+    server_->Start(Responder("s.test", [zone] { return zone; }));
+  }
+
+  Descriptor Connect() const {
+    Descriptor fd(socket(AF_INET, SOCK_STREAM, 0));
+    const timeval limit{.tv_sec = 30};
+    setsockopt(fd.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+    const sockaddr_in address{AF_INET, htons(server_->bound().port), {htonl(INADDR_LOOPBACK)}};
+    EXPECT_EQ(connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
+    return fd;
+  }
+
+  static void Send(const Descriptor& fd, const Wire& bytes) {
+    EXPECT_GT(send(fd.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL), 0);
+  }
+
+  // Sends all queries before it reads the first reply.
+  static void ExpectAnswers(const Descriptor& fd, int count) {
+    const Wire query = QueryFor("web.s.test", LDNS_RR_TYPE_A);
+    for (int i = 0; i < count; ++i) {
+      Send(fd, {0, static_cast<uint8_t>(query.size())});
+      Send(fd, query);
+    }
+    for (int i = 0; i < count; ++i) {
+      Wire wire(2);
+      ASSERT_EQ(recv(fd.get(), wire.data(), 2, MSG_WAITALL), 2);
+      wire.resize(wire[1]);
+      ASSERT_GT(recv(fd.get(), wire.data(), wire.size(), MSG_WAITALL), 0);
+      EXPECT_THAT(Reply(wire).answer, ElementsAre("web.s.test. A 10.0.0.1"));
+    }
+  }
+
+  static bool IsClosed(const Descriptor& fd) {
+    char byte = 0;
+    return recv(fd.get(), &byte, 1, 0) == 0;
+  }
+
+  std::unique_ptr<Server> server_;
+};
+
+TEST_F(DnsOverTcp, ANewClientReplacesTheOneThatWaitedLongest) {
+  Start({.connections_max = 2, .deadline = std::chrono::hours(1)});
+  const Descriptor first = Connect(), second = Connect();
+  ExpectAnswers(second, 1);
+  ExpectAnswers(first, 3);
+  const Descriptor third = Connect();
+  ExpectAnswers(third, 1);
+  EXPECT_TRUE(IsClosed(second));
+  ExpectAnswers(first, 1);
+}
+
+TEST_F(DnsOverTcp, ASlowClientIsDisconnected) {
+  Start({.deadline = std::chrono::milliseconds(20)});
+  EXPECT_TRUE(IsClosed(Connect()));
+}
+
+TEST_F(DnsOverTcp, AnOversizedQueryEndsTheConnection) {
+  Start({.deadline = std::chrono::hours(1)});
+  const Descriptor client = Connect();
+  Send(client, {0xff, 0xff});
+  EXPECT_TRUE(IsClosed(client));
+}
+
+TEST_F(DnsOverTcp, ABusyAddressIsAnError) {
+  Start({});
+  EXPECT_EQ(ErrorCode(Server::Open(server_->bound()).status()), "ADDRESS_IN_USE");
+}
+
+}  // namespace
+}  // namespace sotto::dns

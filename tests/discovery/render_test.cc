@@ -1,0 +1,193 @@
+// The parts of `sotto render`: the template, the output file, the schedule and the commands.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cmd/sotto/render/output_file.h"
+#include "cmd/sotto/render/schedule.h"
+#include "cmd/sotto/render/template.h"
+#include "cmd/sotto/render/timed_command.h"
+#include "gossip/base/coded_error.h"
+#include "store/files/file_rules.h"
+#include "tests/support/temp_dir.h"
+
+namespace sotto::cli {
+namespace {
+
+namespace fs = std::filesystem;
+using std::chrono::milliseconds;
+using ::testing::HasSubstr;
+
+api::Instance Web(const std::string& member, const std::string& address = "10.0.0.1",
+                  api::Map<std::string> labels = {}) {
+  return {.service = "web",
+          .id = "web",
+          .member = member,
+          .address = address,
+          .port = 80,
+          .weight = 2,
+          .labels = std::move(labels),
+          .served = true};
+}
+
+// The text, or the error.
+std::string Rendered(const std::string& text, const std::vector<api::Instance>& instances,
+                     size_t min = 0) {
+  const auto source = ServiceTemplate::Parse(text);
+  const auto result = source.ok() ? source->Render(instances, min) : source.status();
+  return result.ok() ? *result : Describe(result.status());
+}
+
+TEST(ServiceTemplate, ListsServedInstancesInOrder) {
+  api::Instance failing = Web("c");
+  failing.served = false;
+  EXPECT_EQ(
+      Rendered("top\n{{#services.web}}\n  {{name}} {{endpoint}} {{weight}}{{^last}},{{/last}}\n"
+               "{{/services.web}}\nend\n",
+               {Web("b", "fd00::1"), failing, Web("a")}),
+      "top\n  a:web 10.0.0.1:80 2,\n  b:web [fd00::1]:80 2\nend\n");
+}
+
+TEST(ServiceTemplate, LabelsAreOptionalAndNotEscaped) {
+  EXPECT_EQ(Rendered("{{#services.web}}{{member}}{{#labels.u}} {{labels.u}}{{/labels.u}};"
+                     "{{/services.web}}",
+                     {Web("a", "10.0.0.1", {{"u", "/x=1"}}), Web("b", "10.0.0.1", {{"u", ""}})}),
+            "a /x=1;b;");
+}
+
+TEST(ServiceTemplate, TextThatCouldBeSyntaxNeverReachesTheFile) {
+  const std::string text = "{{#services.web}}{{member}} {{address}} {{labels.z}};{{/services.web}}";
+  for (const char* bad : {"a\nb", "a;b", "a b", "{{id}}", "$x", "a#", "\"", "\\"}) {
+    EXPECT_EQ(Rendered(text, {Web("a", "10.0.0.1", {{"z", bad}}), Web(bad), Web("b", bad),
+                              Web("c", std::string("fe80::1%") + bad)}),
+              "");
+  }
+}
+
+TEST(ServiceTemplate, EachNamedServiceNeedsTheMinimum) {
+  const std::string text =
+      "{{#services.web}}w{{/services.web}}{{^services.db}}none{{/services.db}}";
+  EXPECT_THAT(Rendered(text, {Web("a")}, 1), HasSubstr("RENDER_BELOW_MIN: the service db has 0"));
+  EXPECT_EQ(Rendered(text, {Web("a")}, 0), "wnone");
+}
+
+TEST(ServiceTemplate, RejectsMistakes) {
+  std::string deep;
+  for (int i = 0; i < 20'000; ++i) deep += "{{#a}}";
+  for (const auto& [text, why] : std::vector<std::pair<std::string, std::string>>{
+           {"\n{{#services.web}}{{adress}}{{/services.web}}", "line 2: unknown variable"},
+           {"{{port}}", "only valid inside"},
+           {"{{^services.web}}{{port}}{{/services.web}}", "only valid inside"},
+           {"{{services.web}}", "is a list"},
+           {"{{#services.Web}}{{/services.Web}}", "valid service"},
+           {"{{#services.a}}{{#services.b}}{{/services.b}}{{/services.a}}", "another service"},
+           {"{{#services.web}}", "Unclosed section"},
+           {"{{>other}}", "include"},
+           {"{{ =< >=}}", "delimiters"},
+           {"plain text", "names no service"},
+           {deep, "at most 256 sections"},
+           {std::string(ServiceTemplate::kBytesMax + 1, 'x'), "larger than"}}) {
+    EXPECT_THAT(Rendered(text, {}), AllOf(HasSubstr("TEMPLATE_INVALID"), HasSubstr(why)));
+  }
+}
+
+class RenderedFile : public ::testing::Test {
+ protected:
+  absl::StatusOr<OutputFile> Open(const std::string& path) {
+    const auto check = [this](const std::string& candidate) {
+      during_check_ = Content();
+      return *ReadPlainFile(candidate) == "bad" ? absl::InternalError("bad") : absl::OkStatus();
+    };
+    return OutputFile::Open(path, {check, [this] { return reload_; }});
+  }
+  std::string Content() const { return ReadPlainFile(path_).value_or("missing"); }
+
+  TempDir directory_;
+  const std::string path_ = directory_.path() + "/web.conf";
+  std::string during_check_;
+  absl::Status reload_;
+};
+
+TEST_F(RenderedFile, ChangesOnlyAfterTheCheckAndOnlyIfTheTextDiffers) {
+  OutputFile file = *Open(path_);
+  EXPECT_TRUE(*file.Replace("one"));
+  EXPECT_EQ(during_check_, "missing");
+  EXPECT_TRUE(file.Reload().ok());
+  EXPECT_FALSE(*file.Replace("one"));
+  EXPECT_FALSE(file.Replace("bad").ok());
+  EXPECT_EQ(Content(), "one");
+  EXPECT_FALSE(file.reload_pending());
+  EXPECT_FALSE(fs::exists(directory_.path() + "/.web.conf.new"));
+}
+
+TEST_F(RenderedFile, AMissedReloadSurvivesARestart) {
+  reload_ = absl::InternalError("not running");
+  {
+    OutputFile file = *Open(path_);
+    EXPECT_TRUE(*file.Replace("one"));
+    EXPECT_FALSE(file.Reload().ok());
+  }
+  reload_ = absl::OkStatus();
+  EXPECT_TRUE(Open(path_)->reload_pending());
+  EXPECT_TRUE(Open(path_)->Reload().ok());
+  EXPECT_FALSE(Open(path_)->reload_pending());
+}
+
+TEST_F(RenderedFile, KeepsTheModeAndASymbolicLink) {
+  ASSERT_TRUE(AtomicWrite(path_, "old", 0640).ok());
+  const std::string link = directory_.path() + "/link";
+  fs::create_symlink("web.conf", link);
+  OutputFile file = *Open(link);
+  EXPECT_TRUE(*file.Replace("new"));
+  EXPECT_EQ(Content(), "new");
+  EXPECT_TRUE(fs::is_symlink(link));
+  EXPECT_EQ(fs::status(path_).permissions(), fs::perms(0640));
+  EXPECT_EQ(ErrorCode(Open(path_).status()), "RENDER_LOCKED");
+}
+
+TEST_F(RenderedFile, RefusesADirectoryAndAMissingParent) {
+  EXPECT_EQ(ErrorCode(Open(directory_.path()).status()), "FILE_NOT_REGULAR");
+  EXPECT_EQ(ErrorCode(Open(path_ + "/below").status()), "FILE_MISSING");
+}
+
+RenderSchedule::Time At(int ms) { return RenderSchedule::Time(milliseconds(ms)); }
+
+TEST(RenderSchedule, WaitsForAQuietMomentButAtMostTwoSeconds) {
+  RenderSchedule schedule;
+  EXPECT_FALSE(schedule.IsDue(At(0)));
+  for (int now = 0; now < 2000; now += 100) {
+    schedule.OnChange(At(now));
+    EXPECT_FALSE(schedule.IsDue(At(now + 99)));
+  }
+  EXPECT_TRUE(schedule.IsDue(At(2000)));
+  schedule.OnSuccess();
+  EXPECT_FALSE(schedule.IsDue(At(9000)));
+  schedule.OnChange(At(9000));
+  EXPECT_TRUE(schedule.IsDue(At(9200)));
+}
+
+TEST(RenderSchedule, RetriesWithBackoffAndAtOnceAfterAChange) {
+  RenderSchedule schedule;
+  for (const int wait : {1000, 2000, 4000, 8000, 16'000, 30'000, 30'000}) {
+    schedule.OnFailure(At(0));
+    EXPECT_FALSE(schedule.IsDue(At(wait - 1)));
+    EXPECT_TRUE(schedule.IsDue(At(wait)));
+  }
+  schedule.OnChange(At(0));
+  EXPECT_TRUE(schedule.IsDue(At(200)));
+}
+
+TEST(TimedCommand, ReportsHowTheCommandEnded) {
+  EXPECT_EQ(RunTimedCommand({"true"}, 60), "");
+  EXPECT_EQ(RunTimedCommand({"sh", "-c", "exit 3"}, 60), "exited with status 3");
+  EXPECT_EQ(RunTimedCommand({"sh", "-c", "kill -9 $$"}, 60), "was killed by signal 9");
+  EXPECT_THAT(RunTimedCommand({"/no/such/program"}, 60), HasSubstr("could not be started"));
+  EXPECT_EQ(RunTimedCommand({"sleep", "600"}, 0.05), "did not finish within 0.05 s");
+}
+
+}  // namespace
+}  // namespace sotto::cli
