@@ -124,10 +124,10 @@ absl::Status ValidateServiceLabel(std::string_view key, std::string_view value) 
                           kLabelKeyBytesMax,
                           " characters from [A-Za-z0-9_] and must start with a letter");
   }
-  if (value.size() > kLabelValueBytesMax || !IsAlphanumericOr(value, "._:/@+=,-")) {
+  if (value.size() > kLabelValueBytesMax || !IsAlphanumericOr(value, "._:/@+=-")) {
     return InvalidService("the value of the label ", internal::QuotedExcerpt(key),
                           " must have at most ", kLabelValueBytesMax,
-                          " characters from [A-Za-z0-9._:/@+=,-]");
+                          " characters from [A-Za-z0-9._:/@+=-]");
   }
   return absl::OkStatus();
 }

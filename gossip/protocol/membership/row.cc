@@ -21,6 +21,7 @@ int Rank(StatementKind kind) {
     case StatementKind::kUserEvent:
     case StatementKind::kQuery:
     case StatementKind::kAnswer:
+    case StatementKind::kState:
       break;  // in no row
   }
   return 0;
