@@ -26,6 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (statement.said) SOTTO_CHECK(sotto::IsSoundSaid(*statement.said));
   SOTTO_CHECK(statement.incarnation.boot_number() >= 1);
   SOTTO_CHECK(statement.alive.has_value() == (statement.kind == sotto::StatementKind::kAlive));
+  SOTTO_CHECK((statement.state != nullptr) == (statement.kind == sotto::StatementKind::kState));
   if (!statement.alive) return 0;
   SOTTO_CHECK(sotto::AreValidTags(statement.alive->tags));
   SOTTO_CHECK(!statement.alive->addresses.empty() &&

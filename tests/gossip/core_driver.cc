@@ -96,6 +96,8 @@ void CoreDriver::Do(const Action& action) {
     replies.push_back(*reply);
   } else if (const auto* ended = std::get_if<QueryEnded>(&action)) {
     ended_queries.push_back(*ended);
+  } else if (const auto* changed = std::get_if<StateChanged>(&action)) {
+    documents[changed->document.member] = changed->document;
   } else if (std::holds_alternative<LeaveFinished>(action)) {
     left = true;
   }

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -144,6 +145,7 @@ class CoreDriver {
   std::vector<PingAnswered> pongs;
   std::vector<StatementRef> signed_statements;
   std::vector<uint32_t> persisted;
+  std::map<std::string, StateDocument> documents;  // the last report about each member
 
  private:
   void Do(const Action& action);

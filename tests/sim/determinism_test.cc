@@ -6,7 +6,7 @@ namespace sotto::sim {
 namespace {
 
 TEST(Determinism, SameSeedSameDigest) {
-  for (const char* name : {"chaos", "split_2_3", "loss", "mass_restart", "replay"}) {
+  for (const char* name : {"chaos", "split_2_3", "loss", "mass_restart", "replay", "state_chaos"}) {
     const Scenario* scenario = FindScenario(name);
     ASSERT_NE(scenario, nullptr) << name;
     ScenarioResult first = RunScenario(*scenario, 11);

@@ -119,6 +119,8 @@ void PrintCounters(const WorldCounters& c) {
   line("conflicts", c.conflicts);
   line("pauses_noticed", c.pauses_noticed);
   line("boots_persisted", c.boots_persisted);
+  line("state_bytes", c.state_bytes);
+  line("state_syncs", c.state_syncs);
 }
 
 bool RunOne(const Scenario& scenario, uint64_t seed, const Arguments& arguments) {

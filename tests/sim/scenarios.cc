@@ -7,7 +7,7 @@ namespace sotto::sim {
 std::vector<Scenario> AllScenarios() {
   std::vector<Scenario> all;
   for (const auto* family : {&MembershipScenarios(), &PartitionScenarios(), &FailureScenarios(),
-                             &HostileScenarios(), &SaidScenarios()}) {
+                             &HostileScenarios(), &SaidScenarios(), &StateScenarios()}) {
     all.insert(all.end(), family->begin(), family->end());
   }
   return all;
@@ -15,7 +15,7 @@ std::vector<Scenario> AllScenarios() {
 
 const Scenario* FindScenario(std::string_view name) {
   for (const auto* family : {&MembershipScenarios(), &PartitionScenarios(), &FailureScenarios(),
-                             &HostileScenarios(), &SaidScenarios()}) {
+                             &HostileScenarios(), &SaidScenarios(), &StateScenarios()}) {
     for (const Scenario& scenario : *family) {
       if (scenario.name == name) return &scenario;
     }

@@ -49,6 +49,7 @@ const std::vector<Scenario>& PartitionScenarios();
 const std::vector<Scenario>& FailureScenarios();
 const std::vector<Scenario>& HostileScenarios();
 const std::vector<Scenario>& SaidScenarios();
+const std::vector<Scenario>& StateScenarios();
 
 }  // namespace sotto::sim
 

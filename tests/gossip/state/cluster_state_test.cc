@@ -1,0 +1,179 @@
+// Updates, service records, snapshots, watchers and placement, without a node.
+#include "gossip/state/cluster_state.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gossip/base/endpoint_text.h"
+#include "gossip/state/placement.h"
+#include "gossip/state/state_update.h"
+#include "gossip/state/state_watch.h"
+#include "tests/support/status_matchers.h"
+
+namespace sotto {
+namespace {
+
+Service Web() { return {.name = "web", .port = 80}; }
+
+ClusterStateRef With(const ClusterState& state, const std::string& member,
+                     const StateUpdate& update, bool visible = true) {
+  const StateDocument document{
+      .member = member,
+      .version = 1,
+      .entries = std::make_shared<const StateEntries>(ApplyStateUpdate({}, update).value()),
+      .visible = visible,
+      .address = *ParseEndpoint("10.0.0.1:7950")};
+  return state.With({{member, document}}, true);
+}
+
+ClusterStateRef WebOn(int members) {
+  ClusterStateRef state = std::make_shared<const ClusterState>();
+  for (int i = 0; i < members; ++i) {
+    state = With(*state, "m" + std::to_string(i), {.offer = {Web()}});
+  }
+  return state;
+}
+
+std::string MembersOf(const std::vector<ServiceInstance>& instances) {
+  std::string text;
+  for (const ServiceInstance& instance : instances) text += instance.member + " ";
+  return text;
+}
+
+TEST(StateUpdateTest, EachLimitAllowsItsValueAndRefusesOneMore) {
+  const auto set = [](StateEntries keys) { return ApplyStateUpdate({}, {.set = std::move(keys)}); };
+  SOTTO_EXPECT_OK(set({{std::string(128, 'k'), std::string(16'384, '\0')}}));
+  EXPECT_THAT(set({{"k", std::string(16'385, 'v')}}), HasCode("STATE_TOO_LARGE"));
+  for (const std::string& key : {std::string(129, 'k'), std::string(), std::string("a b")}) {
+    EXPECT_THAT(set({{key, "v"}}), HasCode("STATE_KEY_INVALID"));
+  }
+  EXPECT_THAT(set({{"_sotto/x", "v"}}), HasCode("STATE_KEY_RESERVED"));
+  EXPECT_THAT(ApplyStateUpdate({}, {.unset = {"_sotto/service/web"}}),
+              HasCode("STATE_KEY_RESERVED"));
+  StateEntries many, large;
+  for (int i = 0; i < 512; ++i) many[std::to_string(i)];
+  for (const char* key : {"a", "b", "c", "d"}) large[key].assign(16'383, 'v');
+  for (const StateEntries& full : {many, large}) {
+    SOTTO_EXPECT_OK(set(full));
+    EXPECT_EQ(DecodeStateEntries(EncodeStateEntries(full)), full);
+    EXPECT_THAT(ApplyStateUpdate(full, {.set = {{"e", ""}}}), HasCode("STATE_TOO_LARGE"));
+    StateEntries over = full;
+    over["e"];
+    EXPECT_EQ(DecodeStateEntries(EncodeStateEntries(over)), std::nullopt);
+  }
+  StateUpdate services;
+  for (int i = 0; i < 64; ++i) services.offer.push_back({"web", std::to_string(i), "", 80});
+  SOTTO_EXPECT_OK(ApplyStateUpdate({}, services));
+  services.offer.push_back(Web());
+  EXPECT_THAT(ApplyStateUpdate({}, services), HasCode("STATE_TOO_LARGE"));
+  EXPECT_THAT(ApplyStateUpdate({}, {.offer = {Web(), Web()}}), HasCode("SERVICE_INVALID"));
+}
+
+TEST(ServiceRecordTest, EveryHealthRoundTripsAtTheSameLength) {
+  Service service{"web", "web-1", "2001:db8::1", 8080, 256, {{"zone", "a=b/c"}, {"empty", ""}}};
+  const size_t length = EncodeServiceRecord(service).size();
+  for (int status = 0; status <= static_cast<int>(ServiceStatus::kDraining); ++status) {
+    for (int reason = 0; reason <= static_cast<int>(ServiceReason::kError); ++reason) {
+      service.status = static_cast<ServiceStatus>(status);
+      service.reason = static_cast<ServiceReason>(reason);
+      EXPECT_EQ(EncodeServiceRecord(service).size(), length);
+      EXPECT_EQ(DecodeServiceRecord("web-1", EncodeServiceRecord(service)), service);
+    }
+  }
+}
+
+TEST(ServiceRecordTest, AReceiverRejectsTextThatCouldActInAConfigurationFile) {
+  const std::string good = "name=web\nport=80\nstatus=passing\n";
+  EXPECT_TRUE(DecodeServiceRecord("web", good + "later=field\n"));
+  EXPECT_EQ(DecodeServiceRecord("web", good + "status=later\n")->status, ServiceStatus::kFailing);
+  EXPECT_FALSE(DecodeServiceRecord("a;b", good));
+  EXPECT_FALSE(DecodeServiceRecord("", good));
+  EXPECT_FALSE(DecodeServiceRecord("web", good + std::string("address=::1\0;", 13)));
+  for (const char* line :
+       {"name=Web", "name=a.b", "name=-a", "port=0", "port=65536", "port=80;", "weight=0",
+        "weight=257", "address=example.com", "address=fe80::1%;x", "address=0.0.0.0", "label.a=b;",
+        "label.a=b c", "label.a=$x", "label.a=b,c", "label.a=\r", "label.__a=b", "label.=b", "x"}) {
+    EXPECT_FALSE(DecodeServiceRecord("web", good + line)) << line;
+  }
+}
+
+TEST(ClusterStateTest, NotReadyIsAnErrorAndNotAnEmptyList) {
+  const ClusterStateRef state = WebOn(1)->With({}, false);
+  EXPECT_THAT(state->Instances("web"), HasCode("STATE_NOT_READY"));
+  EXPECT_THAT(state->Owners("web", "key"), HasCode("STATE_NOT_READY"));
+  EXPECT_TRUE(WebOn(1)->Instances("db")->empty());
+}
+
+TEST(ClusterStateTest, FiltersSelectByStatusAndVisibility) {
+  Service draining = Web();
+  draining.status = ServiceStatus::kDraining;
+  draining.address = "2001:DB8:0::1";
+  ClusterStateRef state = With(*WebOn(1), "m1", {.offer = {draining}});
+  state = With(*state, "m2", {.offer = {Web()}}, false);
+  EXPECT_EQ(MembersOf(*state->Instances("web")), "m0 ");
+  EXPECT_EQ(MembersOf(*state->Instances("web", InstanceFilter::kLiving)), "m0 m1 ");
+  const std::vector<ServiceInstance> all = *state->Instances("", InstanceFilter::kAll);
+  ASSERT_EQ(MembersOf(all), "m0 m1 m2 ");
+  EXPECT_EQ(ToString(all[0].endpoint), "10.0.0.1:80");
+  EXPECT_EQ(all[1].service.address, "2001:db8::1");
+  EXPECT_EQ(state->StateOf("m2"), nullptr);
+  EXPECT_EQ(With(*state, "m0", {.set = {{"k", "v"}}, .offer = {Web()}})->services_revision(),
+            state->services_revision());
+}
+
+TEST(StateWatchTest, APrefixWatcherGetsOnlyItsKeys) {
+  std::vector<std::string> calls;
+  const StateWatcher watcher = WatchPrefix("a/", [&](const std::vector<StateChange>& changes) {
+    std::string& text = calls.emplace_back();
+    for (const StateChange& change : changes) {
+      for (const auto& [key, value] : change.set) text += "+" + key + "=" + value;
+      for (const std::string& key : change.unset) text += "-" + key;
+    }
+  });
+  const ClusterStateRef start = WebOn(1);
+  watcher(start->With({}, false));
+  watcher(start);
+  watcher(With(*start, "m", {.set = {{"a/1", "x"}, {"a/2", "x"}, {"b", "x"}}}));
+  watcher(With(*start, "m", {.set = {{"a/1", "x"}, {"a/2", "x"}, {"b", "y"}}}));
+  watcher(With(*start, "m", {.set = {{"a/2", "y"}}}));
+  watcher(With(*start, "m", {.set = {{"a/2", "y"}}}, false));
+  EXPECT_EQ(calls, (std::vector<std::string>{"", "+a/1=x+a/2=x", "+a/2=y-a/1", "-a/2"}));
+  EXPECT_TRUE(SelectStateKeys(*start->StateOf("m0")->entries, "_").empty());
+  EXPECT_EQ(SelectStateKeys(*start->StateOf("m0")->entries, "_sotto/").size(), 1u);
+}
+
+// A separate implementation of docs/protocol.md produced these values. They must never change.
+TEST(PlacementTest, FrozenVectors) {
+  const ClusterStateRef state = WebOn(5);
+  EXPECT_EQ(PlacementScore("web", "gw-1", "web", "user:42"), 0x14ab602ece569012u);
+  EXPECT_EQ(PlacementScore("web", "gw-2", "web", "user:42"), 0xeb59c5e9542cf7feu);
+  EXPECT_EQ(PlacementScore("cache", "gw-1", "a", ""), 0xcfe871500db64e34u);
+  EXPECT_EQ(MembersOf(state->Owners("web", "a", 9)->owners), "m4 m3 m1 m0 m2 ");
+  EXPECT_EQ(MembersOf(state->Owners("web", "user:42", 9)->owners), "m1 m4 m2 m3 m0 ");
+  EXPECT_EQ(state->Owners("web", "a")->candidates_hash, 0xe05afdc443482c0du);
+}
+
+TEST(PlacementTest, KeysSpreadEvenlyAndOnlyTheLeaversKeysMove) {
+  constexpr int kKeys = 30'000;
+  const ClusterStateRef ten = WebOn(10), nine = WebOn(9);
+  std::map<std::string, int> load;
+  for (int i = 0; i < kKeys; ++i) {
+    const std::string key = std::to_string(i);
+    const Placement before = *ten->Owners("web", key, 2);
+    ++load[before.owners[0].member];
+    if (i % 10 != 0) continue;
+    const size_t heir = before.owners[0].member == "m9" ? 1 : 0;
+    ASSERT_EQ(nine->Owners("web", key)->owners[0].member, before.owners[heir].member);
+  }
+  for (const auto& [member, keys] : load) EXPECT_LE(keys, kKeys / 10 * 105 / 100) << member;
+  EXPECT_THAT(nine->Owners("web", "key", 1, 10), HasCode("TOO_FEW_INSTANCES"));
+  EXPECT_THAT(nine->Owners("db", "key", 1, 0), HasCode("TOO_FEW_INSTANCES"));
+  EXPECT_THAT(nine->Owners("", "key"), HasCode("SERVICE_INVALID"));
+}
+
+}  // namespace
+}  // namespace sotto

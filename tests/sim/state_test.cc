@@ -1,0 +1,253 @@
+// What member state costs and how fast it spreads, counted in the simulator.
+#include <cstdint>
+#include <iterator>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gossip/testing/world.h"
+#include "gtest/gtest.h"
+
+namespace sotto::sim {
+namespace {
+
+constexpr Duration kSecond = Duration::Seconds(1);
+
+void StartCluster(World& world) {
+  world.StartAll();
+  ASSERT_TRUE(world.ExpectAgreement(kSecond * 30, "start")) << world.Report();
+  world.RunFor(kSecond * 15);
+}
+
+std::string ValueAt(const World& world, uint32_t node, uint32_t owner, const std::string& key) {
+  const auto found = world.documents(node).find(world.name(owner));
+  if (found == world.documents(node).end() || !found->second.visible) return "hidden";
+  return found->second.entries->contains(key) ? found->second.entries->at(key) : "unset";
+}
+
+bool AllSee(const World& world, uint32_t owner, const std::string& key, const std::string& value) {
+  for (uint32_t node = 0; node < world.size(); ++node) {
+    if (world.running(node) && ValueAt(world, node, owner, key) != value) return false;
+  }
+  return true;
+}
+
+// 512 keys and almost 64 KiB.
+StateEntries FullDocument() {
+  StateEntries entries{{"k", "0"}};
+  for (int i = 1; i < 512; ++i) entries["key" + std::to_string(i)].assign(120, 'v');
+  return entries;
+}
+
+// Writes 500 times a second until the world ends.
+void WriteFlatOut(World& world, uint32_t node, size_t value_bytes, int count = 0) {
+  world.SetState(node, {{"k", std::to_string(count) + std::string(value_bytes, 'v')}});
+  world.After(Duration::Millis(2), [&world, node, value_bytes, count] {
+    WriteFlatOut(world, node, value_bytes, count + 1);
+  });
+}
+
+Duration TimeUntilDead(World& world, uint32_t victim) {
+  const Instant start = world.now();
+  const auto is_dead_everywhere = [&] {
+    for (uint32_t node = 0; node < world.size(); ++node) {
+      if (node != victim && world.StateAt(node, world.name(victim)) != MemberState::kDead) {
+        return false;
+      }
+    }
+    return true;
+  };
+  EXPECT_TRUE(world.RunUntil(is_dead_everywhere, world.DeathBound())) << world.Report();
+  return world.now() - start;
+}
+
+// Fixed delays make runs comparable although they send different numbers of datagrams.
+void UseFixedDelays(World& world) {
+  world.network().SetAll({.delay_min = Duration::Millis(1), .delay_max = Duration::Millis(1)});
+}
+
+TEST(StateCost, AnIdleClusterSendsOnlyADigest) {
+  enum Kind { kOldRelease, kUnused, kUsed };
+  const auto idle_minute = [](Kind kind) {
+    World world({.nodes = 8});
+    UseFixedDelays(world);
+    for (uint32_t node = 0; node < world.size(); ++node) {
+      world.UseOldRelease(node, kind == kOldRelease);
+      if (kind == kUsed) world.SetState(node, FullDocument());
+    }
+    StartCluster(world);
+    EXPECT_TRUE(kind == kUsed || world.counters().state_syncs + world.counters().state_bytes == 0);
+    world.counters() = {};
+    world.RunFor(kSecond * 60);
+    EXPECT_EQ(world.counters().state_syncs + world.counters().state_bytes, 0u);
+    return world.counters();
+  };
+  const WorldCounters old = idle_minute(kOldRelease);
+  const WorldCounters unused = idle_minute(kUnused);
+  const WorldCounters used = idle_minute(kUsed);
+  ASSERT_GT(old.acks, 400u);
+  EXPECT_EQ(unused.datagrams, old.datagrams);
+  EXPECT_EQ(unused.message_bytes + unused.bytes, old.message_bytes + old.bytes);
+  EXPECT_EQ(used.datagrams, old.datagrams);
+  EXPECT_EQ(used.message_bytes + used.bytes, old.message_bytes + old.bytes + 9 * used.acks);
+}
+
+TEST(StateCost, AFlatOutWriterDoesNotDelayFailureDetection) {
+  for (uint64_t seed = 1; seed <= 3; ++seed) {
+    std::vector<Duration> times;
+    // No writer, deltas that fill a datagram, and values that need TLS.
+    for (const size_t value_bytes : {0u, 800u, 2'000u}) {
+      World world({.seed = seed, .nodes = 8});
+      UseFixedDelays(world);
+      StartCluster(world);
+      world.ForbidFalseDeaths(true);
+      const Instant start = world.now();
+      if (value_bytes > 0) WriteFlatOut(world, 1, value_bytes);
+      world.RunFor(kSecond * 3);
+      world.Crash(5);
+      times.push_back(TimeUntilDead(world, 5));
+      const auto seconds = static_cast<uint64_t>((world.now() - start).seconds()) + 1;
+      EXPECT_LE(world.core(1).counters().state_signed, 5 + 5 * seconds);
+      EXPECT_LE(world.core(2).counters().state_syncs, 4 + 2 * seconds);
+      EXPECT_EQ(world.core(1).incarnation().counter(), 0u);
+      EXPECT_EQ(ValueAt(world, 2, 1, "k") == "hidden", value_bytes == 0);
+    }
+    EXPECT_EQ(times[1].millis(), times[0].millis()) << seed;
+    EXPECT_EQ(times[2].millis(), times[0].millis()) << seed;
+  }
+}
+
+TEST(StateCost, AWriterThatCannotReceiveIsStillDeclaredDead) {
+  std::vector<Duration> times;
+  for (const bool writes : {false, true}) {
+    World world({.nodes = 5});
+    UseFixedDelays(world);
+    StartCluster(world);
+    if (writes) WriteFlatOut(world, 1, 10);
+    for (const uint32_t other : {0u, 2u, 3u, 4u}) world.network().CutOneWay(other, 1);
+    times.push_back(TimeUntilDead(world, 1));
+    EXPECT_EQ(ValueAt(world, 0, 1, "k"), "hidden");
+  }
+  EXPECT_LE(times[1].millis(), times[0].millis() + 100);
+}
+
+TEST(StateSpread, OneKeyOfAFullDocumentTravelsWithoutTls) {
+  for (const auto& [nodes, limit_ms] : {std::pair{3u, 100}, std::pair{100u, 1'000}}) {
+    World world({.nodes = nodes});
+    StateEntries entries = FullDocument();
+    world.SetState(0, entries);
+    StartCluster(world);
+    ASSERT_TRUE(AllSee(world, 0, "k", "0"));
+    world.counters() = {};
+    for (const char* value : {"1", "2", "3"}) {
+      entries["k"] = value;
+      entries.erase(std::prev(entries.end()));
+      world.SetState(0, entries);
+      EXPECT_TRUE(
+          world.RunUntil([&] { return AllSee(world, 0, "k", value); }, Duration::Millis(limit_ms)));
+      world.RunFor(kSecond * 2);
+    }
+    EXPECT_EQ(*world.documents(nodes - 1).at("n0").entries, entries);
+    EXPECT_EQ(world.counters().state_syncs, 0u);
+    EXPECT_FALSE(world.failed()) << world.Report();
+  }
+}
+
+TEST(StateSpread, AMissedChangeIsRepairedEvenWhileAnotherMemberKeepsWriting) {
+  for (const bool is_busy : {false, true}) {
+    World world({.nodes = 5});
+    StartCluster(world);
+    if (is_busy) WriteFlatOut(world, 1, 10);
+    world.network().SetAll({.loss_percent = 100});
+    world.SetState(0, {{"k", "lost"}});
+    world.RunFor(Duration::Millis(200));
+    world.network().SetAll({});
+    ASSERT_EQ(ValueAt(world, 2, 0, "k"), "hidden");
+    EXPECT_TRUE(world.RunUntil([&] { return AllSee(world, 0, "k", "lost"); },
+                               kSecond * (is_busy ? 20 : 4)));
+  }
+}
+
+TEST(StateSpread, TwoNewNodesAmongThirtyOldOnesExchangeState) {
+  World world({.nodes = 32});
+  for (uint32_t node = 0; node < 30; ++node) world.UseOldRelease(node, true);
+  world.SetState(30, {{"k", "first"}});
+  StartCluster(world);
+  EXPECT_EQ(ValueAt(world, 31, 30, "k"), "first");
+  EXPECT_TRUE(world.is_state_ready(31));
+  const std::string large(5'000, 'v');
+  world.SetState(31, {{"k", large}});
+  world.RunFor(Duration::Millis(100));
+  EXPECT_EQ(ValueAt(world, 30, 31, "k"), large);
+  world.UseOldRelease(31, true);
+  world.Restart(31);
+  world.RunFor(kSecond * 15);
+  EXPECT_FALSE(world.documents(30).contains("n31"));
+  EXPECT_FALSE(world.failed()) << world.Report();
+}
+
+TEST(StateRestart, ARollingRestartNeverHidesADocumentAtAReadyNode) {
+  for (uint64_t seed = 1; seed <= 5; ++seed) {
+    World world({.seed = seed, .nodes = 5});
+    for (uint32_t node = 0; node < world.size(); ++node) world.SetState(node, {{"k", "v"}});
+    StartCluster(world);
+    int gaps = 0;
+    world.WatchState([&](uint32_t node, const Action&) {
+      for (uint32_t owner = 0; owner < world.size() && world.is_state_ready(node); ++owner) {
+        gaps += ValueAt(world, node, owner, "k") != "v";
+      }
+    });
+    for (uint32_t node = 0; node < world.size(); ++node) {
+      world.Crash(node);
+      world.RunFor(kSecond);
+      world.Restart(node);
+      EXPECT_FALSE(world.is_state_ready(node));
+      EXPECT_TRUE(world.RunUntil([&] { return world.is_state_ready(node); }, kSecond));
+    }
+    world.RunFor(kSecond * 30);
+    EXPECT_EQ(gaps, 0) << seed;
+  }
+}
+
+TEST(StateRestart, ALostDocumentDisappearsAfterTheGracePeriod) {
+  World world({.nodes = 3});
+  world.SetState(2, {{"k", "v"}});
+  StartCluster(world);
+  world.Crash(2);
+  world.SetState(2, {});
+  world.Restart(2);
+  world.RunFor(kSecond * 9);
+  EXPECT_EQ(ValueAt(world, 0, 2, "k"), "v");
+  EXPECT_EQ(ValueAt(world, 2, 2, "k"), "hidden");
+  world.RunFor(kSecond * 2);
+  EXPECT_TRUE(AllSee(world, 2, "k", "hidden"));
+}
+
+TEST(StateRestart, ANodeWithoutPeersIsReadyAtOnceOnlyOnItsFirstBoot) {
+  World world({.nodes = 1});
+  world.Start(0, {});
+  EXPECT_TRUE(world.is_state_ready(0));
+  world.Restart(0);
+  world.RunFor(kSecond * 9);
+  EXPECT_FALSE(world.is_state_ready(0));
+  world.RunFor(kSecond * 2);
+  EXPECT_TRUE(world.is_state_ready(0));
+}
+
+TEST(StateRestart, ANodeThatCannotFetchTheDocumentsIsNotReady) {
+  World world({.nodes = 2});
+  world.SetState(0, {{"k", "v"}});
+  world.Start(0, {});
+  world.RunFor(kSecond);
+  world.Start(1, {0});
+  ASSERT_TRUE(world.RunUntil([&] { return world.Agreed(); }, Duration::Millis(100)));
+  world.SetBusy(0, 100);
+  world.RunFor(kSecond * 60);
+  EXPECT_FALSE(world.is_state_ready(1));
+  world.SetBusy(0, 0);
+  EXPECT_TRUE(world.RunUntil([&] { return world.is_state_ready(1); }, kSecond * 40));
+  EXPECT_EQ(ValueAt(world, 1, 0, "k"), "v");
+}
+
+}  // namespace
+}  // namespace sotto::sim
