@@ -269,7 +269,8 @@ void Invariants::OnTable(uint32_t node, const std::vector<MemberInfo>& members) 
     }
     if (member.name == process.name) continue;
     auto seen = process.seen.find(member.name);
-    if (seen == process.seen.end() || seen->second.rejected) continue;
+    // A tombstone that recreates a dropped row causes no event, as for a name that is new.
+    if (seen == process.seen.end() || !seen->second.known) continue;
     if (seen->second.gone != IsGone(member.state)) {
       Fail("untold change", node, member.name,
            "is shown as " + std::string(ToString(member.state)) + ", but the events said " +

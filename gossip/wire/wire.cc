@@ -629,10 +629,8 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
         return Malformed("a message acknowledgement is invalid");
       }
       return AppReceipt{static_cast<AppReceipt::Verdict>(in.app_receipt().verdict())};
-    case wire::StreamMessage::kEventIds: {
-      const auto& ids = in.event_ids().ids();
-      return EventIds{{ids.begin(), ids.end()}};
-    }
+    case wire::StreamMessage::kEventIds:
+      return EventIds{{in.event_ids().ids().begin(), in.event_ids().ids().end()}};
     case wire::StreamMessage::kEventRows: {
       wire::EventRows* m = in.mutable_event_rows();
       return EventRows{

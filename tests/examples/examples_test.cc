@@ -194,6 +194,18 @@ TEST_F(ExamplesTest, TheWatcherSeesOthersComeGoAndDie) {
   EXPECT_EQ(a->Output().find("b died"), std::string::npos) << a->Output();
 }
 
+TEST_F(ExamplesTest, ShardsAgreeOnOwnersAndTakeOverTheKeysOfALeaver) {
+  for (const char* name : {"a", "b"}) MakeFolder(name);
+  auto a = Run("shard", "a", {});
+  auto b = Run("shard", "b", {a->After("listening on ")});
+  for (Program* program : {a.get(), b.get()}) {
+    EXPECT_TRUE(program->Prints("instances: 2")) << program->Output();
+    EXPECT_TRUE(program->Answers("user:2", "user:2 -> b")) << program->Output();
+  }
+  EXPECT_EQ(0, b->Finish()) << b->Output();
+  EXPECT_TRUE(a->Answers("user:2", "user:2 -> a")) << a->Output();
+}
+
 TEST_F(ExamplesTest, TheWatcherSaysWhatIsMissing) {
   Program watcher("docs/examples/watcher", {temp_.File("nowhere"), "127.0.0.1:0"},
                   temp_.File("log"));

@@ -14,7 +14,9 @@ constexpr std::chrono::seconds kSettle{5};
 
 std::string MembersOf(const std::vector<ServiceInstance>& instances) {
   std::string text;
-  for (const ServiceInstance& instance : instances) text += instance.member;
+  for (const ServiceInstance& instance : instances) {
+    text += instance.member + (instance.member_state == MemberState::kSuspect ? "?" : "");
+  }
   return text;
 }
 
@@ -41,7 +43,7 @@ TEST(SimClusterState, EachSideOfAPartitionServesWhatItCanReach) {
   EXPECT_EQ(MembersOf(*cluster.State(2)->Instances("web")), "n0n2");
   cluster.Leave(2);
   cluster.RunFor(kSettle);
-  EXPECT_EQ(seen, (std::vector<std::string>{"n0n1n2", "n0n1", "n0", "n0n2", "n0"}))
+  EXPECT_EQ(seen, (std::vector<std::string>{"n0n1n2", "n0n1n2?", "n0n1", "n0", "n0n2", "n0"}))
       << cluster.Report();
 }
 

@@ -239,10 +239,12 @@ TEST(StateRestart, ANodeThatCannotFetchTheDocumentsIsNotReady) {
   world.SetState(0, {{"k", "v"}});
   world.Start(0, {});
   world.RunFor(kSecond);
+  world.Watch([&](uint32_t node, const Event& event) {
+    if (node == 1 && event.kind == EventKind::kAnnounced) world.SetBusy(0, 100);
+  });
   world.Start(1, {0});
-  ASSERT_TRUE(world.RunUntil([&] { return world.Agreed(); }, Duration::Millis(100)));
-  world.SetBusy(0, 100);
   world.RunFor(kSecond * 60);
+  EXPECT_TRUE(world.Agreed());
   EXPECT_FALSE(world.is_state_ready(1));
   world.SetBusy(0, 0);
   EXPECT_TRUE(world.RunUntil([&] { return world.is_state_ready(1); }, kSecond * 40));

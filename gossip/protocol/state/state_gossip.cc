@@ -10,6 +10,8 @@ namespace sotto {
 namespace {
 
 constexpr size_t kHeadsPerPacket = 32;
+// Each new pair of nodes costs a key agreement, so a node gossips to only a few members.
+constexpr size_t kStatePeersMax = 16;
 
 }  // namespace
 
@@ -32,7 +34,7 @@ void StateGossip::OnTimer() {
   const std::vector<Entry*> batch = TakeBatch(interval);
   for (MemberEntry* peer : peers) SendBatch(*peer, batch);
   for (Entry* entry : batch) ++entry->rounds;
-  const int transmissions = options.retransmit_mult * DecimalDigits(peers_.size() + 1);
+  const int transmissions = options.retransmit_mult * DecimalDigits(host_.members().LivingCount());
   const int rounds = std::max(2, (transmissions - 1) / options.gossip_fanout + 1);
   std::erase_if(entries_, [rounds](const auto& entry) { return entry.second.rounds >= rounds; });
   next_round_ = host_.now() + interval;
@@ -52,6 +54,8 @@ std::vector<MemberEntry*> StateGossip::NextPeers(size_t count) {
       if (SupportsState(*member)) peers_.push_back(member);
     }
     host_.rng().Shuffle(std::span<MemberEntry*>(peers_));
+    const auto fanout = static_cast<size_t>(host_.options().gossip_fanout);
+    peers_.resize(std::min(peers_.size(), std::max(kStatePeersMax, fanout)));
   }
   std::vector<MemberEntry*> picked;
   while (picked.size() < std::min(count, peers_.size())) {
