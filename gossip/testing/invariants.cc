@@ -79,6 +79,11 @@ void Invariants::OnEvent(uint32_t node, const Event& event) {
   }
   Seen& seen = process.seen[event.member];
   if (seen.rejected && event.kind == EventKind::kDied) return;
+  // A row can expire and return between two looks at the table.
+  if (seen.gone && event.at >= seen.kept_until) {
+    seen = Seen{.dropped = true};
+    process.stored.erase(event.member);
+  }
   switch (event.kind) {
     case EventKind::kJoined:
     case EventKind::kReturned:
@@ -169,6 +174,8 @@ void Invariants::OnGoneEvent(uint32_t node, const Event& event, Seen& seen) {
   seen.state = next;
   seen.incarnation = std::max(seen.incarnation, event.incarnation);
   seen.gone_at = std::max(seen.gone_at, event.incarnation);
+  seen.kept_until =
+      event.at + (next == MemberState::kLeft ? options_.keep_left : options_.keep_dead);
 }
 
 void Invariants::OnAsked(uint32_t node, const std::string& name) {

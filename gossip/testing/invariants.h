@@ -65,6 +65,7 @@ class Invariants {
     MemberState state = MemberState::kAlive;
     Incarnation incarnation;
     Incarnation gone_at;  // of the last death, leave or forgetting
+    Instant kept_until;   // when the row of a member that is gone expires
   };
   struct Process {
     std::string name;

@@ -230,6 +230,11 @@ void World::Open(Node& to, const Datagram& datagram) {
   CheckUnderstood(to, *datagram.packet);
   Source source{sender->subject, datagram.from_boot};
   Input(to, "packet", [&](Protocol& core, Instant now) {
+    // As DatagramPath does with an accusation whose certificate it cannot get.
+    for (const StatementRef& one : datagram.packet->statements) {
+      if (!to.Rejects(one) || IsOfItself(one->kind) || one->subject != to.name) continue;
+      core.HandleUnprovenAccusation(now, source, one->kind, one->incarnation);
+    }
     core.HandlePacket(now, source, to.Verified(*datagram.packet));
   });
 }
