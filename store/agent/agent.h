@@ -60,7 +60,7 @@ struct AgentOptions : AgentConfig {
   LogSink log;
   // Sets further node options, such as `on_message` or `protocol`. It runs once, when the state
   // directory is locked. Afterwards the agent sets the names, threads, log, keys, certificates,
-  // boot number, `on_guest` and `on_agent_query`.
+  // boot number, `on_guest` and `on_agent_query`. `state` already holds the stored keys.
   std::function<void(NodeOptions&)> configure_node;
 };
 
@@ -74,7 +74,9 @@ class Agent {
   Agent(const Agent&) = delete;
   Agent& operator=(const Agent&) = delete;
 
-  // For views, messages, events, queries and tags. Do not change its keys or certificates.
+  // For views, messages, events, queries, tags, state and services. Do not change its keys or
+  // certificates. UpdateState returns once the state keys are on disk, or with STATE_UNWRITABLE.
+  // Service instances are not stored: pass them in NodeOptions::services at each start.
   Node& node();
 
   // Whether the members reject this node as evicted. It then needs a new token.

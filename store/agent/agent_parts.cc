@@ -97,6 +97,9 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.hints = std::move(contacts.hints);
   options.tags = config.node.tags;
   options.protocol = config.gossip.protocol;
+  parts.document = std::make_unique<DocumentFile>(config.node.state_dir);
+  options.state = parts.document->Load(parts.log);
+  options.persist_state = std::bind_front(&DocumentFile::Save, parts.document.get());
   if (configure) configure(options);
   options.cluster = config.node.cluster;
   options.name = config.node.name;

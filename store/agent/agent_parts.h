@@ -22,6 +22,7 @@
 #include "store/agent/discovery/discovery_keeper.h"
 #include "store/agent/discovery/ephemeral_reaper.h"
 #include "store/agent/discovery/peer_keeper.h"
+#include "store/agent/document/document_file.h"
 #include "store/agent/events/event_feed.h"
 #include "store/agent/eviction/eviction_guard.h"
 #include "store/agent/keys/key_operations.h"
@@ -64,6 +65,7 @@ struct AgentParts {
 
   // The node uses these.
   std::shared_ptr<NodeState> state;
+  std::unique_ptr<DocumentFile> document;
   std::unique_ptr<PeerKeeper> peers;
   std::unique_ptr<KeyService> keys;
   std::unique_ptr<TlsIdentity> tls;

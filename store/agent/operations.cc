@@ -166,6 +166,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
   }
   for (HealthNote& note : parts.eviction_guard->Notes()) notes.push_back(std::move(note));
   for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
+  parts.document->AddNotes(&notes);
   return notes;
 }
 
