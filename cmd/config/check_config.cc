@@ -16,6 +16,7 @@
 #include "cmd/config/check_certificates.h"
 #include "cmd/config/check_places.h"
 #include "cmd/config/service_user.h"
+#include "cmd/config/services/service_findings.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -101,6 +102,7 @@ class Checker {
     ReadState();
     AddAll(CheckPlaces(config_, options_.open_store ? ServiceOwner(config_) : std::nullopt));
     CheckHandlers();
+    AddAll(CheckServicesOnHost(config_.services, ServiceOwner(config_)));
     CheckKek();
   }
 

@@ -19,6 +19,7 @@
 #include "cmd/config/own_address.h"
 #include "cmd/config/schema.h"
 #include "cmd/config/services/dns_domain.h"
+#include "cmd/config/services/service_findings.h"
 #include "cmd/config/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -116,6 +117,9 @@ class Loader {
     for (HandlerConfig& handler : layer.handlers) {
       result_.config.handlers.push_back(std::move(handler));
     }
+    for (ServiceConfig& service : layer.services) {
+      result_.config.services.push_back(std::move(service));
+    }
   }
 
   void ApplyFile(const std::string& path) {
@@ -164,6 +168,9 @@ class Loader {
     CheckHttp();
     CheckDns();
     CheckHandlers();
+    for (ConfigFinding& finding : CheckServiceList(config().services)) {
+      result_.findings.push_back(std::move(finding));
+    }
   }
 
   Config& config() { return result_.config; }
@@ -497,6 +504,10 @@ class Loader {
       }
       result_.values.push_back(std::move(shown));
     }
+    const std::vector<ServiceConfig>& services = config().services;
+    result_.values.push_back({std::string(kServiceKey), ToToml(services),
+                              services.empty() ? "default" : services.front().origin,
+                              /*reloadable=*/true});
     const std::vector<HandlerConfig>& handlers = config().handlers;
     result_.values.push_back({std::string(kHandlerKey), ToToml(handlers),
                               handlers.empty() ? "default" : handlers.front().origin,

@@ -86,6 +86,9 @@ std::vector<SettingPage> SettingPages() {
     pages.push_back({std::string(spec.key), FallbackOf(spec), ValuesOf(spec), MeaningOf(spec),
                      spec.reloadable});
   }
+  pages.push_back(
+      {std::string(kServiceKey), "none", "tables: name, port, id, address, weight, labels, check",
+       "services that this node offers; add one [[service]] section for each instance", true});
   pages.push_back({std::string(kHandlerKey), "none", "tables: on, run, timeout, queue, batch",
                    "programs to run on events; add one [[handler]] section for each program",
                    true});
@@ -98,8 +101,9 @@ std::string ConfigReference() {
     const std::string of = SectionOf(page.key);
     if (of != section) {
       section = of;
-      absl::StrAppend(&out, out.empty() ? "" : "\n", "### [", section == kHandlerKey ? "[" : "",
-                      section, section == kHandlerKey ? "]" : "",
+      const bool is_list = section == kHandlerKey || section == kServiceKey;
+      absl::StrAppend(&out, out.empty() ? "" : "\n", "### [", is_list ? "[" : "", section,
+                      is_list ? "]" : "",
                       "]\n\n| Setting | Default | Values | Description |\n|---|---|---|---|\n");
     }
     const std::string leaf = page.key.substr(page.key.rfind('.') + 1);

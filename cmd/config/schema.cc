@@ -469,7 +469,7 @@ bool IsSection(std::string_view section) {
 }
 
 std::string NearestKey(std::string_view key) {
-  std::vector<std::string_view> candidates = {kHandlerKey};
+  std::vector<std::string_view> candidates = {kHandlerKey, kServiceKey};
   for (const KeySpec& spec : kSchema) {
     candidates.push_back(spec.key);
     for (std::string_view up = ParentOf(spec.key); !up.empty(); up = ParentOf(up)) {

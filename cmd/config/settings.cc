@@ -3,6 +3,7 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <sstream>
 #include <tuple>
@@ -11,6 +12,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/config/services/service_toml.h"
 #include "cmd/config/toml_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
@@ -96,6 +98,8 @@ class TomlWalk {
       const bool is_word = key.str().find('.') == std::string_view::npos;
       if (prefix.empty() && key.str() == kHandlerKey) {
         Handlers(node);
+      } else if (prefix.empty() && key.str() == kServiceKey) {
+        services_ = ReadServiceSections(node, name_, std::bind_front(&TomlWalk::Report, this));
       } else if (const KeySpec* spec = is_word ? FindKey(path) : nullptr) {
         Key(*spec, node);
       } else if (!is_word || !IsSection(path)) {
@@ -120,6 +124,7 @@ class TomlWalk {
     for (Found& found : findings_) result.findings.push_back(std::move(found.finding));
     result.settings = std::move(settings_);
     result.handlers = std::move(handlers_);
+    result.services = std::move(services_);
     return result;
   }
 
@@ -339,6 +344,7 @@ class TomlWalk {
   std::vector<Found> findings_;
   std::vector<Setting> settings_;
   std::vector<HandlerConfig> handlers_;
+  std::vector<ServiceConfig> services_;
 };
 
 void AddText(const KeySpec& spec, std::string_view text, const std::string& where,

@@ -58,7 +58,8 @@ void AddVerb(const CLI::App& verb, const cli::Context& context, ManPage* page) {
 
 std::string SectionOf(const std::string& key) {
   const std::string section = key.substr(0, key.rfind('.'));
-  return section == kHandlerKey ? "[[" + section + "]]" : "[" + section + "]";
+  return section == kHandlerKey || section == kServiceKey ? "[[" + section + "]]"
+                                                          : "[" + section + "]";
 }
 
 // What `--help` shows on several lines is one paragraph here.

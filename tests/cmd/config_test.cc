@@ -175,7 +175,7 @@ TEST(LoadConfig, FillsInDefaults) {
   EXPECT_EQ(result.OriginOf("log.level"), "default");
   EXPECT_EQ(result.OriginOf("gossip.probe_interval"), "profile lan");
   EXPECT_EQ(result.OriginOf("node.cluster"), "/etc/sotto/sottod.toml:2:11");
-  ASSERT_EQ(result.values.size(), ConfigSchema().size() + 1);
+  ASSERT_EQ(result.values.size(), ConfigSchema().size() + 2);
   EXPECT_EQ(result.values.back().key, "handler");
   EXPECT_EQ(result.values.back().value, "[]");
 }
@@ -653,7 +653,7 @@ TEST(Config, TheDoorForMonitoringIsShutOrOnLoopbackUnlessToldElse) {
 }
 
 TEST(ConfigReference, TellsDefaultValuesAndMeaningOfEveryKey) {
-  EXPECT_EQ(SettingPages().size(), ConfigSchema().size() + 1);
+  EXPECT_EQ(SettingPages().size(), ConfigSchema().size() + 2);
   for (const SettingPage& page : SettingPages()) {
     EXPECT_FALSE(page.values.empty() || page.meaning.empty()) << page.key;
   }

@@ -17,7 +17,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (const sotto::KeySpec& spec : sotto::ConfigSchema()) {
     SOTTO_CHECK(sotto::CheckValue(spec, spec.get(result.config)).ok() || !result.ok());
   }
-  // One for each key, and one for all handlers.
-  SOTTO_CHECK(result.values.size() == sotto::ConfigSchema().size() + 1);
+  // One for each key, one for all services, and one for all handlers.
+  SOTTO_CHECK(result.values.size() == sotto::ConfigSchema().size() + 2);
   return 0;
 }

@@ -18,6 +18,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/time.h"
+#include "gossip/state/service.h"
 
 namespace sotto {
 
@@ -40,6 +41,7 @@ struct ServiceCheck {
   std::optional<int64_t> fall;  // failures in a row that make a passing instance fail
 
   CheckKind Kind() const;
+  bool Connects() const { return http.has_value() || tcp; }
   Duration Interval() const { return interval.value_or(Duration::Seconds(2)); }
   Duration Timeout() const { return timeout.value_or(Interval()); }
   int64_t Rise() const { return rise.value_or(ttl ? 1 : 2); }
@@ -58,7 +60,11 @@ struct ServiceConfig {
   std::string origin;                 // as ConfigFinding::where; empty: added through the API
 
   CheckKind KindOfCheck() const { return check ? check->Kind() : CheckKind::kNone; }
+  bool RunsCommand() const { return KindOfCheck() == CheckKind::kRun; }
 };
+
+// The record for the other members, with the status "passing".
+Service RecordOf(const ServiceConfig& service);
 
 // Checks everything that does not depend on the host.
 absl::Status CheckServiceConfig(const ServiceConfig& service);

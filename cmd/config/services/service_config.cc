@@ -1,0 +1,164 @@
+#include "cmd/config/services/service_config.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/config/schema.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+constexpr size_t kHttpPathBytesMax = 1024;
+constexpr Duration kCheckTimeMin = Duration::Millis(100);
+constexpr Duration kCheckTimeMax = Duration::Hours(24);
+
+absl::Status InvalidService(const std::string& message) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "SERVICE_INVALID", message);
+}
+
+absl::Status CheckNumber(const char* field, std::optional<int64_t> number, int64_t max) {
+  if (!number || (*number >= 1 && *number <= max)) return absl::OkStatus();
+  return InvalidService(absl::StrCat(field, " is ", *number, "; expected 1 to ", max));
+}
+
+absl::Status CheckTime(const char* field, std::optional<Duration> time) {
+  if (!time || (*time >= kCheckTimeMin && *time <= kCheckTimeMax)) return absl::OkStatus();
+  return InvalidService(absl::StrCat(field, " is ", ToText(*time), "; expected ",
+                                     ToText(kCheckTimeMin), " to ", ToText(kCheckTimeMax)));
+}
+
+absl::Status CheckHttpPath(const std::string& path) {
+  if (!path.starts_with('/')) {
+    return InvalidService(
+        "check.http must be a path such as \"/healthz\", not a URL; the check connects to the "
+        "service's own address and port");
+  }
+  const auto is_visible = [](char c) { return c > ' ' && c <= '~'; };
+  if (path.size() <= kHttpPathBytesMax && std::ranges::all_of(path, is_visible)) {
+    return absl::OkStatus();
+  }
+  return InvalidService(absl::StrCat("check.http must have at most ", kHttpPathBytesMax,
+                                     " ASCII characters and no spaces; percent-encode the others"));
+}
+
+absl::Status CheckCommand(const std::vector<std::string>& run) {
+  for (const std::string& word : run) {
+    if (word.find('\0') != std::string::npos) return InvalidService("check.run has a NUL byte");
+  }
+  if (run.front().find('/') != std::string::npos) return absl::OkStatus();
+  return InvalidService("check.run must start with a path that contains a /; PATH is not searched");
+}
+
+absl::Status CheckHealthCheck(const ServiceCheck& check) {
+  const int kinds = int{check.http.has_value()} + int{check.tcp} + int{!check.run.empty()} +
+                    int{check.ttl.has_value()};
+  if (kinds != 1) return InvalidService("a check needs exactly one of http, tcp, run and ttl");
+  if (!check.Connects() && (check.port || !check.address.empty())) {
+    return InvalidService("check.address and check.port apply only to http and tcp checks");
+  }
+  if (check.ttl && (check.interval || check.timeout || check.rise || check.fall)) {
+    return InvalidService("a ttl check has no interval, timeout, rise or fall");
+  }
+  if (check.http) SOTTO_RETURN_IF_ERROR(CheckHttpPath(*check.http));
+  if (!check.run.empty()) SOTTO_RETURN_IF_ERROR(CheckCommand(check.run));
+  if (!check.address.empty() && !ParseIp(check.address)) {
+    return InvalidService("check.address must be an IP address of this host, such as 127.0.0.1");
+  }
+  SOTTO_RETURN_IF_ERROR(CheckNumber("check.port", check.port, 65'535));
+  SOTTO_RETURN_IF_ERROR(CheckNumber("check.rise", check.rise, 100));
+  SOTTO_RETURN_IF_ERROR(CheckNumber("check.fall", check.fall, 100));
+  SOTTO_RETURN_IF_ERROR(CheckTime("check.ttl", check.ttl));
+  SOTTO_RETURN_IF_ERROR(CheckTime("check.interval", check.interval));
+  return CheckTime("check.timeout", check.timeout);
+}
+
+// An inline TOML table.
+class InlineTable {
+ public:
+  void AddRaw(const std::string& key, const std::string& toml) {
+    fields_.push_back(absl::StrCat(key, " = ", toml));
+  }
+  template <typename T>
+  void Add(const std::string& key, const T& value) {
+    if (value != T()) AddRaw(key, ToToml(Value(value)));
+  }
+  template <typename T>
+  void Add(const std::string& key, const std::optional<T>& value) {
+    if (value) Add(key, *value);
+  }
+  std::string Text() const { return absl::StrCat("{ ", absl::StrJoin(fields_, ", "), " }"); }
+
+ private:
+  std::vector<std::string> fields_;
+};
+
+std::string CheckToml(const ServiceCheck& check) {
+  InlineTable table;
+  table.Add("http", check.http);
+  table.Add("tcp", check.tcp);
+  table.Add("run", check.run);
+  table.Add("ttl", check.ttl);
+  table.Add("address", check.address);
+  table.Add("port", check.port);
+  table.Add("interval", check.interval);
+  table.Add("timeout", check.timeout);
+  table.Add("rise", check.rise);
+  table.Add("fall", check.fall);
+  return table.Text();
+}
+
+}  // namespace
+
+std::string_view ToString(CheckKind kind) {
+  constexpr std::string_view kWords[] = {"none", "http", "tcp", "run", "ttl"};
+  return kWords[static_cast<size_t>(kind)];
+}
+
+CheckKind ServiceCheck::Kind() const {
+  if (http) return CheckKind::kHttp;
+  if (tcp) return CheckKind::kTcp;
+  if (!run.empty()) return CheckKind::kRun;
+  return ttl ? CheckKind::kTtl : CheckKind::kNone;
+}
+
+Service RecordOf(const ServiceConfig& service) {
+  return {.name = service.name,
+          .id = service.id,
+          .address = service.address,
+          .port = static_cast<uint16_t>(service.port),
+          .weight = static_cast<uint32_t>(service.weight),
+          .labels = service.labels};
+}
+
+absl::Status CheckServiceConfig(const ServiceConfig& service) {
+  SOTTO_RETURN_IF_ERROR(CheckNumber("port", service.port, 65'535));
+  SOTTO_RETURN_IF_ERROR(CheckNumber("weight", service.weight, kServiceWeightMax));
+  SOTTO_RETURN_IF_ERROR(ValidateService(RecordOf(service)));
+  return service.check ? CheckHealthCheck(*service.check) : absl::OkStatus();
+}
+
+std::string ToToml(const std::vector<ServiceConfig>& services) {
+  std::vector<std::string> tables;
+  for (const ServiceConfig& service : services) {
+    InlineTable table;
+    table.Add("name", service.name);
+    table.Add("id", service.id);
+    table.Add("address", service.address);
+    table.Add("port", service.port);
+    table.Add("weight", service.weight);
+    std::vector<Tag> labels;
+    labels.reserve(service.labels.size());
+    for (const auto& [key, value] : service.labels) labels.push_back({key, value});
+    table.Add("labels", labels);
+    if (service.check) table.AddRaw("check", CheckToml(*service.check));
+    tables.push_back(table.Text());
+  }
+  return absl::StrCat("[", absl::StrJoin(tables, ", "), "]");
+}
+
+}  // namespace sotto

@@ -1,0 +1,34 @@
+// The checks of the configured services as a whole, and against this host.
+//
+// Threads: any; the host checks read the disk and the network interfaces. Errors: findings.
+#ifndef SOTTO_CMD_CONFIG_SERVICES_SERVICE_FINDINGS_H_
+#define SOTTO_CMD_CONFIG_SERVICES_SERVICE_FINDINGS_H_
+
+#include <sys/types.h>
+
+#include <optional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "cmd/config/config.h"
+#include "cmd/config/services/service_config.h"
+#include "gossip/base/member.h"
+
+namespace sotto {
+
+// Finds duplicate ids, and more services than a member's document holds.
+std::vector<ConfigFinding> CheckServiceList(const std::vector<ServiceConfig>& services);
+
+// A program that sottod may not run is an error. A check address that this host does not have is a
+// warning, because a floating address can arrive later. `also_owner` is as for CheckProgram.
+std::vector<ConfigFinding> CheckServicesOnHost(const std::vector<ServiceConfig>& services,
+                                               std::optional<uid_t> also_owner = std::nullopt);
+
+// The address that the service's settings give to its HTTP or TCP check, without a port.
+std::optional<Endpoint> ConfiguredCheckAddress(const ServiceConfig& service);
+// INVALID_ARGUMENT CHECK_NOT_LOCAL unless `ip` is a loopback address or that of an interface.
+absl::Status CheckIsThisHost(const Endpoint& ip);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_CONFIG_SERVICES_SERVICE_FINDINGS_H_
