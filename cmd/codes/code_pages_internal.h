@@ -21,6 +21,7 @@ std::span<const CodeInfo> MessagePages();
 std::span<const CodeInfo> ReachPages();
 std::span<const CodeInfo> RejoinPages();
 std::span<const CodeInfo> SaidPages();
+std::span<const CodeInfo> ServicePages();
 std::span<const CodeInfo> WebPages();
 std::span<const CodeInfo> WordsPages();
 

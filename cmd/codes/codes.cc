@@ -19,7 +19,7 @@ std::vector<CodeInfo> Collect() {
         internal::TrustPages(), internal::JoiningPages(), internal::IssuerPages(),
         internal::DaemonPages(), internal::HandlerPages(), internal::MessagePages(),
         internal::ReachPages(), internal::SaidPages(), internal::WebPages(), internal::WordsPages(),
-        internal::RejoinPages(), internal::CaPages()}) {
+        internal::RejoinPages(), internal::CaPages(), internal::ServicePages()}) {
     all.insert(all.end(), pages.begin(), pages.end());
   }
   std::sort(all.begin(), all.end(),

@@ -30,6 +30,8 @@
 #include "cmd/sottod/event_output.h"
 #include "cmd/sottod/node_backend.h"
 #include "cmd/sottod/process.h"
+#include "cmd/sottod/services/check_address.h"
+#include "cmd/sottod/services/service_registry.h"
 #include "cmd/sottod/start_guard.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
@@ -107,6 +109,7 @@ class Daemon {
   void Tick();
   void FollowAddress();
   AgentOptions OptionsOfAgent();
+  void BeginServices();
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenViewSocket(const Config::Admin& admin);
   void LogReady();
@@ -132,6 +135,7 @@ class Daemon {
   // Destroyed from the last to the first.
   EventOutput output_{loaded_.config, log_};
   std::unique_ptr<Agent> agent_;
+  std::unique_ptr<ServiceRegistry> services_;
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<AdminServer> server_;
   std::thread leaver_;
@@ -157,11 +161,12 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
     SOTTO_ASSIGN_OR_RETURN(agent_,
                            Agent::Start(OptionsOfAgent(), AgentHost{&io_, accept_rollback}));
   }
+  BeginServices();
   NodeBackend::Hooks hooks;
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.before_reload = [this] { RestoreSocketGroups(); };
   backend_ = std::make_unique<NodeBackend>(
-      agent_.get(), &output_.handlers(), log_, sources_, loaded_,
+      agent_.get(), &output_.handlers(), services_.get(), log_, sources_, loaded_,
       StartNotes((*socket)->group_note(), secrets_locked), std::move(hooks));
   server_ = std::make_unique<AdminServer>(std::move(serving), *std::move(socket), backend_.get(),
                                           &output_.history());
@@ -210,9 +215,12 @@ AgentOptions Daemon::OptionsOfAgent() {
   AgentOptions options;
   static_cast<AgentConfig&>(options) = loaded_.config;
   options.log = [log = log_](const LogRecord& record) { log->Write(record); };
-  options.configure_node = [this](NodeOptions& node) {
+  options.configure_node = [this, log = options.log](NodeOptions& node) {
     node.software = BuildVersion();
     output_.LoadHandled(loaded_.config.node.state_dir);  // the directory is locked now
+    services_ = std::make_unique<ServiceRegistry>(loaded_.config.node.state_dir,
+                                                  loaded_.config.services, log);
+    node.services = services_->FirstOffers(node.state);
   };
   options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
     output_.OnEvent(agent, event, view);
@@ -221,6 +229,13 @@ AgentOptions Daemon::OptionsOfAgent() {
   options.on_user_event = [this](Agent&, const UserEvent& event) { output_.OnUserEvent(event); };
   options.on_query = std::bind_front(&EventOutput::OnQuery, &output_);
   return options;
+}
+
+void Daemon::BeginServices() {
+  Node* const node = &agent_->node();
+  const std::shared_ptr<const NodeView> view = node->View();
+  services_->Begin([node](const StateUpdate& update) { return node->UpdateState(update).status(); },
+                   DefaultCheckAddress(view->advertised, view->bound));
 }
 
 // What is odd about this start; told in the log, too.
@@ -284,6 +299,7 @@ DaemonExit Daemon::Run(SelfRestart* restart) {
   const bool all_done = server_->Stop(kAnswerGrace);
   if (leaver_.joinable()) leaver_.join();
   if (reloader_.joinable()) reloader_.join();
+  services_->Stop();
   // Who has said goodbye is not to be looked for here.
   if (const auto& discovery = agent_->parts().discovery) discovery->Stop(/*remove=*/!restarting_);
   // Before the node goes, whose queries they answer.
@@ -411,6 +427,7 @@ void Daemon::Tick() {
   log_->Tick();
   RestoreSocketGroups();
   output_.Flush();
+  services_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));

@@ -11,6 +11,7 @@
 #include "absl/strings/str_replace.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/process.h"
+#include "cmd/sottod/services/service_registry.h"
 #include "cmd/version.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -44,13 +45,24 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
   return out;
 }
 
+void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
+  constexpr double kReadyPatienceS = 60;
+  out->services = state.services->Summary();
+  for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
+  if (out->up_s < kReadyPatienceS || state.node->State()->ready()) return;
+  out->lasting_notes.push_back({"STATE_NOT_READY", NoteLevel::kYellow,
+                                "this node has not fetched the other members' state, so it cannot "
+                                "answer questions about state and services"});
+}
+
 }  // namespace
 
-NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, DaemonLog* log,
-                         ConfigSources sources, ConfigResult started,
+NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
+                         DaemonLog* log, ConfigSources sources, ConfigResult started,
                          std::vector<HealthNote> start_notes, Hooks hooks)
     : parts_(agent->parts()),
       handlers_(handlers),
+      state_{parts_.node.get(), services, parts_.config.node.name},
       log_(log),
       start_notes_(std::move(start_notes)),
       hooks_(std::move(hooks)),
@@ -96,6 +108,7 @@ DaemonSnapshot NodeBackend::Look() const {
              lost,
              " log lines were dropped because the log reader was too slow or the disk was full")});
   }
+  AddServiceFacts(state_, &out);
   out.flapping = parts_.events->Flapping();
   out.handlers = handlers_->Stats();
   out.show_dead = parts_.config.gossip.protocol.show_dead;
@@ -317,6 +330,10 @@ absl::StatusOr<KekRingRef> NodeBackend::ReadKeks(const Config& config) {
 
 void NodeBackend::ApplyKeks(const Config& config, const KekRingRef& keks) {
   parts_.keys->ApplyKeks(config, keks);
+}
+
+absl::Status NodeBackend::ApplyServices(const std::vector<ServiceConfig>& services) {
+  return state_.services->Configure(services);
 }
 
 void NodeBackend::ApplyHandlers(const std::vector<HandlerConfig>& handlers) {

@@ -1,7 +1,7 @@
 // The admin API's backend over the agent: views, commands, and what a reload changes.
 //
 // Threads: every method from any thread; reloads and changes of tags run one at a time.
-// Ownership: the agent, the handlers and the log are borrowed and outlive the backend.
+// Ownership: the agent, handlers, services and log are borrowed and outlive the backend.
 #ifndef SOTTO_CMD_SOTTOD_NODE_BACKEND_H_
 #define SOTTO_CMD_SOTTOD_NODE_BACKEND_H_
 
@@ -30,8 +30,9 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   };
 
   // `start_notes` are the problems that were found at the start.
-  NodeBackend(Agent* agent, HandlerRunner* handlers, DaemonLog* log, ConfigSources sources,
-              ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks);
+  NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services, DaemonLog* log,
+              ConfigSources sources, ConfigResult started, std::vector<HealthNote> start_notes,
+              Hooks hooks);
   ~NodeBackend() override;
 
   // AdminBackend
@@ -64,6 +65,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) override;
   KeyAdmin& keys() override { return *parts_.key_operations; }
   CaAdmin* ca() override { return parts_.ca.get(); }
+  const StateAdmin* state() override { return &state_; }
   void Audit(std::string_view call, int64_t uid, int64_t pid, const absl::Status& outcome) override;
 
  private:
@@ -71,12 +73,14 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   absl::Status ApplyTags(const std::vector<Tag>& tags) override;
   void ApplyLogLevel(LogLevel level) override;
   void ApplyHandlers(const std::vector<HandlerConfig>& handlers) override;
+  absl::Status ApplyServices(const std::vector<ServiceConfig>& services) override;
   absl::StatusOr<KekRingRef> ReadKeks(const Config& config) override;
   void ApplyKeks(const Config& config, const KekRingRef& keks) override;
   void LogReload(const absl::StatusOr<ReloadSummary>& result);
 
   AgentParts& parts_;
   HandlerRunner* const handlers_;
+  const StateAdmin state_;
   DaemonLog* const log_;
   const std::vector<HealthNote> start_notes_;
   const Hooks hooks_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cmd/config/own_address.h"
+#include "cmd/config/services/service_findings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -17,6 +18,7 @@ namespace {
 constexpr std::string_view kLevel = "log.level";
 constexpr std::string_view kTags = "node.tags";
 constexpr std::string_view kHandlers = "handler";
+constexpr std::string_view kServices = "service";
 constexpr std::string_view kKek = "encryption.kek";
 constexpr std::string_view kKekActive = "encryption.kek_active";
 constexpr std::string_view kAcceptPlain = "encryption.accept_plain_update";
@@ -38,7 +40,7 @@ std::set<std::string> ChangedKeys(const ConfigResult& before, const ConfigResult
 
 bool IsApplied(std::string_view key) {
   return key == kLevel || key == kTags || key == kHandlers || key == kKek || key == kKekActive ||
-         key == kAcceptPlain ||
+         key == kAcceptPlain || key == kServices ||
          std::any_of(std::begin(kTlsParts), std::end(kTlsParts),
                      [&](const TlsPart& part) { return part.key == key; });
 }
@@ -89,6 +91,19 @@ void Reloader::SetFilesInUse(const TlsFiles& files) {
   files_ = files;
 }
 
+absl::Status Reloader::ApplyOrUndo(const Changes& changes, const TlsFiles& files,
+                                   const Config& next) {
+  if (changes.tls) SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files));
+  absl::Status status;
+  if (changes.services) status = target_->ApplyServices(next.services);
+  if (status.ok() && changes.tags) {
+    status = target_->ApplyTags(next.node.tags);
+    if (!status.ok() && changes.services) status.Update(target_->ApplyServices(config().services));
+  }
+  if (!status.ok() && changes.tls) SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files_));
+  return status;
+}
+
 absl::StatusOr<ReloadSummary> Reloader::Run() {
   ConfigResult next = ReloadNodeConfig(sources_);
   if (!next.ok()) {
@@ -102,6 +117,10 @@ absl::StatusOr<ReloadSummary> Reloader::Run() {
     const absl::Status program = CheckProgram(handler.run.front());
     if (!program.ok()) return WithContext(program, handler.origin);
   }
+  for (const ConfigFinding& finding : CheckServicesOnHost(next.config.services)) {
+    if (finding.level != FindingLevel::kError) continue;
+    return CodedError(absl::StatusCode::kFailedPrecondition, finding.code, ToString(finding));
+  }
 
   ReloadSummary summary;
   const std::set<std::string> changed = ChangedKeys(current_, next);
@@ -112,6 +131,8 @@ absl::StatusOr<ReloadSummary> Reloader::Run() {
   const bool level = note(kLevel, changed.contains(std::string(kLevel)));
   const bool tags = note(kTags, changed.contains(std::string(kTags)));
   const bool handlers = note(kHandlers, changed.contains(std::string(kHandlers)));
+  const bool services = changed.contains(std::string(kServices));
+  if (services || !next.config.services.empty()) note(kServices, services);
   bool tls = false;
   for (const TlsPart& part : kTlsParts) {
     // A renewed certificate lies under the old name: the bytes count, not the path.
@@ -126,14 +147,7 @@ absl::StatusOr<ReloadSummary> Reloader::Run() {
     summary.needs_restart.push_back(key);
   }
 
-  // What can fail goes first, and is taken back if what follows fails.
-  if (tls) SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files));
-  if (tags) {
-    if (absl::Status status = target_->ApplyTags(next.config.node.tags); !status.ok()) {
-      if (tls) SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files_));
-      return status;
-    }
-  }
+  SOTTO_RETURN_IF_ERROR(ApplyOrUndo({tls, services, tags}, files, next.config));
   if (kek) target_->ApplyKeks(next.config, *keks);
   keks_ = *std::move(keks);
   if (handlers) target_->ApplyHandlers(next.config.handlers);

@@ -1,6 +1,6 @@
 // Taking over a changed configuration and changed certificates without a restart, all or nothing.
 //
-// Level, tags, handlers, the files of [sync.tls] and the key-encryption keys are applied; every
+// Level, tags, handlers, services, the files of [sync.tls] and the key-encryption keys are applied; every
 // other difference to what the daemon was started with is named as needing a restart. Tags set at
 // run time stay unless the file's tags changed. Threads: none; the caller serialises calls. Blocks
 // on disk and on the node.
@@ -25,6 +25,7 @@ class ReloadTarget {
   virtual absl::Status ApplyTags(const std::vector<Tag>& tags) = 0;
   virtual void ApplyLogLevel(LogLevel level) = 0;
   virtual void ApplyHandlers(const std::vector<HandlerConfig>& handlers) = 0;
+  virtual absl::Status ApplyServices(const std::vector<ServiceConfig>& services) = 0;
   // The key-encryption keys that `config` names; null for none. Changes nothing that runs.
   virtual absl::StatusOr<KekRingRef> ReadKeks(const Config& config) = 0;
   virtual void ApplyKeks(const Config& config, const KekRingRef& keks) = 0;
@@ -48,6 +49,12 @@ class Reloader {
   const Config& config() const { return current_.config; }
 
  private:
+  struct Changes {
+    bool tls = false, services = false, tags = false;
+  };
+  // The steps that can fail. A failure takes back the steps before it.
+  absl::Status ApplyOrUndo(const Changes& changes, const TlsFiles& files, const Config& next);
+
   ConfigSources sources_;
   const ConfigResult started_;
   ConfigResult current_;

@@ -41,6 +41,10 @@ class FakeTarget final : public ReloadTarget {
   void ApplyHandlers(const std::vector<HandlerConfig>& new_handlers) override {
     handlers = new_handlers;
   }
+  absl::Status ApplyServices(const std::vector<ServiceConfig>& new_services) override {
+    services = new_services;
+    return absl::OkStatus();
+  }
 
   absl::StatusOr<KekRingRef> ReadKeks(const Config& config) override {
     return LookAtKeks(KekSettingsOf(config));
@@ -51,6 +55,7 @@ class FakeTarget final : public ReloadTarget {
     ++kek_calls;
   }
 
+  std::vector<ServiceConfig> services;
   KekRingRef keks;
   bool accept_plain = false;
   int kek_calls = 0;

@@ -19,6 +19,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/sottod/handlers/handler_runner.h"
+#include "cmd/sottod/services/service_summary.h"
 #include "crypto/keyring.h"
 #include "gossip/base/time.h"
 #include "gossip/node.h"
@@ -73,6 +74,7 @@ struct DaemonSnapshot {
   std::optional<double> key_trouble_s_ago;
   std::vector<std::string> flapping;  // members that die and return again and again
   bool is_first_node = false;         // it has the CA key and knew no peer when it started
+  ServiceSummary services;            // its notes are also in lasting_notes
   // How long the gone are shown.
   Duration show_dead = Duration::Hours(72);
   Duration show_left = Duration::Hours(24);
@@ -93,6 +95,14 @@ struct EventParams {
 };
 
 class CaAdmin;
+class ServiceRegistry;
+
+// What the routes for state and services act on.
+struct StateAdmin {
+  Node* node = nullptr;
+  ServiceRegistry* services = nullptr;
+  std::string self;  // this node's name
+};
 
 class AdminBackend {
  public:
@@ -147,6 +157,8 @@ class AdminBackend {
   virtual KeyAdmin& keys() = 0;
   // Null: this backend does not manage a CA.
   virtual CaAdmin* ca() { return nullptr; }
+  // Null: this backend has no state.
+  virtual const StateAdmin* state() { return nullptr; }
   // A command that came in over the socket and how it ended, for the log.
   virtual void Audit(std::string_view call, int64_t uid, int64_t pid,
                      const absl::Status& outcome) = 0;

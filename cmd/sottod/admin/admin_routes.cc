@@ -18,6 +18,9 @@
 #include "cmd/sottod/admin/api_keys_json.h"
 #include "cmd/sottod/admin/api_talk_json.h"
 #include "cmd/sottod/admin/api_tokens.h"
+#include "cmd/sottod/services/service_json.h"
+#include "cmd/sottod/services/service_registry.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
@@ -306,6 +309,66 @@ Answer PostInviteEnd(const Call& call, const api::EmptyRequest&) {
   return Respond(api::kPostInviteEnd, CurrentObserver(call.backend), {ended});
 }
 
+Observer ObserverOf(const StateAdmin& state) { return {state.self, UnixMillis()}; }
+
+Answer GetState(const StateAdmin& state, const api::StateRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(const auto list, ListDocuments(*state.node->State(), request, state.self));
+  return Respond(api::kGetState, ObserverOf(state), list);
+}
+
+Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(const StateUpdate update, StateUpdateOf(request));
+  SOTTO_ASSIGN_OR_RETURN(const uint64_t version, state.node->UpdateState(update));
+  return Respond(api::kPostState, ObserverOf(state), {version});
+}
+
+Answer GetServices(const StateAdmin& state, const api::ServicesRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(const auto instances, ListInstances(*state.node->State(), request));
+  return Respond(api::kGetServices, ObserverOf(state), ToApi(instances));
+}
+
+Answer GetOwner(const StateAdmin& state, const api::OwnerRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(const api::KeyOwners owners, FindOwners(*state.node->State(), request));
+  return Respond(api::kGetOwner, ObserverOf(state), owners);
+}
+
+Answer GetLocalServices(const StateAdmin& state, const api::EmptyRequest&) {
+  std::vector<api::LocalInstance> list;
+  for (const auto& [id, service] : state.services->List()) list.push_back(ToApi(service));
+  return Respond(api::kGetLocalServices, ObserverOf(state), list);
+}
+
+// All changes of an instance have the same response.
+Answer ServiceAnswer(const StateAdmin& state, const absl::StatusOr<LocalService>& service) {
+  if (!service.ok()) return service.status();
+  return Respond(api::kPostService, ObserverOf(state), ToApi(*service));
+}
+
+Answer PostService(const StateAdmin& state, const api::AddServiceRequest& request) {
+  return ServiceAnswer(state, state.services->Add(ServiceConfigOf(request)));
+}
+
+Answer PostServiceRemove(const StateAdmin& state, const api::ServiceIdRequest& request) {
+  return ServiceAnswer(state, state.services->Remove(request.id));
+}
+
+template <bool kDraining>
+Answer PostServiceDrain(const StateAdmin& state, const api::ServiceIdRequest& request) {
+  return ServiceAnswer(state, state.services->SetDraining(request.id, kDraining));
+}
+
+template <bool kPassing>
+Answer PostServiceReport(const StateAdmin& state, const api::ServiceIdRequest& request) {
+  return ServiceAnswer(state, state.services->Report(request.id, kPassing));
+}
+
+// Turns one of the handlers above into a handler of a Call.
+template <auto kHandler>
+constexpr auto kOnState = [](const Call& call, const auto& request) -> Answer {
+  if (const StateAdmin* state = call.backend.state()) return kHandler(*state, request);
+  return CodedError(absl::StatusCode::kNotFound, "API_UNKNOWN_CALL", "this daemon has no state");
+};
+
 struct Binding {
   const api::Route* route;
   Answer (*run)(const Call&);
@@ -321,7 +384,7 @@ constexpr Binding kBind = {&kRoute, [](const Call& call) -> Answer {
                              return kHandler(call, request);
                            }};
 
-// The server handles the two streams itself.
+// The server handles the streams itself.
 constexpr Binding kBindings[] = {
     kBind<api::kGetVersion, GetVersion>,
     kBind<api::kGetStatus, GetStatus>,
@@ -358,6 +421,17 @@ constexpr Binding kBindings[] = {
     kBind<api::kGetTokens, GetTokens>,
     kBind<api::kPostTokenRevoke, PostTokenRevoke>,
     kBind<api::kPostInviteEnd, PostInviteEnd>,
+    kBind<api::kGetState, kOnState<GetState>>,
+    kBind<api::kPostState, kOnState<PostState>>,
+    kBind<api::kGetServices, kOnState<GetServices>>,
+    kBind<api::kGetOwner, kOnState<GetOwner>>,
+    kBind<api::kGetLocalServices, kOnState<GetLocalServices>>,
+    kBind<api::kPostService, kOnState<PostService>>,
+    kBind<api::kPostServiceRemove, kOnState<PostServiceRemove>>,
+    kBind<api::kPostServiceDrain, kOnState<PostServiceDrain<true>>>,
+    kBind<api::kPostServiceUndrain, kOnState<PostServiceDrain<false>>>,
+    kBind<api::kPostServicePass, kOnState<PostServiceReport<true>>>,
+    kBind<api::kPostServiceFail, kOnState<PostServiceReport<false>>>,
 };
 
 absl::Status CheckOwner(const ApiRequest& request) {
@@ -465,7 +539,10 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     if (binding.route != target.route) continue;
     RealValues advice = own;
     const Answer answer = RunHandler(binding, {request, backend, events, &advice});
-    if (binding.route->HasBody())
+    // Heartbeats would flood the log. The registry logs each change of health.
+    const bool is_heartbeat = answer.ok() && (binding.route == &api::kPostServicePass ||
+                                              binding.route == &api::kPostServiceFail);
+    if (binding.route->HasBody() && !is_heartbeat)
       backend.Audit(target.path, request.peer_uid, request.peer_pid, answer.status());
     if (!answer.ok()) return Problem(answer.status(), advice);
     return ApiReply{200, "application/json", *answer, ""};

@@ -14,6 +14,7 @@
 #include "cmd/sottod/admin/admin_socket.h"
 #include "cmd/sottod/admin/api_json.h"
 #include "cmd/sottod/admin/monitor_handler.h"
+#include "cmd/sottod/services/state_streams.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/worker_pool.h"
 
@@ -31,6 +32,10 @@ constexpr size_t kQueryBacklogBytesMax = size_t{4} << 20;
 
 HttpResponse NoThread() {
   return Problem(503, "API_BUSY", "sottod cannot start another thread: a system limit was reached");
+}
+
+HttpResponse TooManyStreams() {
+  return Problem(503, "API_BUSY", "too many event streams are open");
 }
 
 // The ring's events for one client: a snapshot, then each change.
@@ -155,6 +160,7 @@ class AdminServer::Impl final : public HttpHandler {
   bool Stop(std::chrono::milliseconds grace) {
     events_->SetListener(nullptr);
     http_.Stop(grace);
+    state_watch_.reset();
     socket_.reset();
     options_.view_socket.reset();
     return running_ == 0;
@@ -172,6 +178,7 @@ class AdminServer::Impl final : public HttpHandler {
   }
 
   void Serve(HttpRequest http, Call call, bool only_looks);
+  void StreamState(const StateAdmin& state, const api::Target& target, const Call& call);
   void Show(ApiRequest request, Call call);
   // `after` is called on the server's thread, ahead of the answer; may be null.
   using After = std::function<void(const HttpResponse& reply)>;
@@ -188,6 +195,8 @@ class AdminServer::Impl final : public HttpHandler {
   bool is_showing_ = false;  // a viewer's question runs on the commands' threads
   HttpResponse reach_;       // … the last one of who hears whom, and when it was answered
   std::chrono::steady_clock::time_point reached_;
+
+  std::unique_ptr<Node::Subscription> state_watch_;  // from the first stream of state on
 
   size_t commands_ = 0;             // the server's thread's: running or waiting
   std::atomic<size_t> running_{0};  // on the pools
@@ -222,16 +231,17 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
     reply.close = true;
     return call->Answer(reply);
   }
-  const auto refuse_stream = [&call] {
-    call->Answer(Problem(503, "API_BUSY", "too many event streams are open"));
-  };
   const api::Route* const route = request.target.status.ok() ? request.target.route : nullptr;
   if (route == &api::kGetStream && !http.is_head) {
     const auto since = StreamStartOf(request, http.last_event_id);
     if (!since.ok()) return call->Answer(Problem(since.status()));
-    if (!call->ReserveStream()) return refuse_stream();
+    if (!call->ReserveStream()) return call->Answer(TooManyStreams());
     return call->Stream(
         std::make_shared<EventStream>(*events_, *backend_, *since, &watch_clients_));
+  }
+  const bool is_state_stream = route == &api::kGetStateStream || route == &api::kGetServicesStream;
+  if (is_state_stream && !http.is_head && backend_->state() != nullptr) {
+    return StreamState(*backend_->state(), request.target, call);
   }
   if (route == &api::kPostQuery) {
     absl::StatusOr<QueryParams> query = QueryParamsOf(request);
@@ -239,7 +249,7 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
       backend_->Audit(api::kPostQuery.path, peer->uid, peer->pid, query.status());
       return call->Answer(Problem(query.status()));
     }
-    if (!call->ReserveStream()) return refuse_stream();
+    if (!call->ReserveStream()) return call->Answer(TooManyStreams());
     return RunQuery(*std::move(query), request, std::move(call));
   }
   switch (request.target.route == nullptr ? api::Pool::kInline : request.target.route->pool) {
@@ -256,6 +266,17 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
   }
   ++commands_;
   RunOn(pool_, std::move(request), std::move(call), [this](const HttpResponse&) { --commands_; });
+}
+
+void AdminServer::Impl::StreamState(const StateAdmin& state, const api::Target& target,
+                                    const Call& call) {
+  const auto stream = OpenStateStream(target, *state.node, state.self);
+  if (!stream.ok()) return call->Answer(Problem(stream.status()));
+  if (!call->ReserveStream()) return call->Answer(TooManyStreams());
+  if (state_watch_ == nullptr) {
+    state_watch_ = state.node->WatchState([this](const ClusterStateRef&) { http_.WakeStreams(); });
+  }
+  call->Stream(*stream);
 }
 
 // However many look, they take one of the commands' threads at most.

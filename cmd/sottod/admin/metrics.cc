@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <map>
 #include <optional>
 #include <set>
 #include <sstream>
@@ -325,6 +326,32 @@ void AddHost(const DaemonSnapshot& s, Families& out) {
       .Add({}, dropped);
 }
 
+void AddStateAndServices(const DaemonSnapshot& s, Families& out) {
+  constexpr size_t kServiceSeriesMax = 200;
+  const ClusterState& state = *s.view->state;
+  const StateDocument* own = state.StateOf(s.node);
+  out.Gauge("sotto_state_ready", "1 once this node has fetched the other members' state")
+      .Add({}, state.ready());
+  out.Gauge("sotto_state_bytes", "Size of this node's state keys and services; the limit is 65536")
+      .Add({}, own == nullptr ? 0 : StateBytes(*own->entries));
+  out.Gauge("sotto_local_services", "Service instances on this node, by status")
+      .Add({{"status", "passing"}}, s.services.passing)
+      .Add({{"status", "failing"}}, s.services.failing)
+      .Add({{"status", "draining"}}, s.services.draining);
+  out.Counter("sotto_service_checks_total", "Health checks on this node, by result")
+      .Add({{"result", "ok"}}, s.services.checks_passed)
+      .Add({{"result", "failed"}}, s.services.checks_failed);
+  out.Gauge("sotto_served_instances", "Served instances of each service, on all members");
+  const auto instances = state.Instances("", InstanceFilter::kAll);
+  if (!instances.ok()) return;
+  std::map<std::string, size_t> served;
+  for (const ServiceInstance& instance : *instances) {
+    if (served.size() == kServiceSeriesMax && !served.contains(instance.service.name)) break;
+    served[instance.service.name] += instance.served ? 1 : 0;
+  }
+  for (const auto& [name, count] : served) out.Add({{"service", name}}, count);
+}
+
 }  // namespace
 
 std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t watch_clients) {
@@ -337,6 +364,7 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
   AddSyncs(snapshot.stats, out);
   AddCertificateMetrics(snapshot.certificates, out);
   AddHost(snapshot, out);
+  AddStateAndServices(snapshot, out);
   out.Gauge("sotto_watch_clients", "Clients connected to this node's event stream")
       .Add({}, watch_clients);
   return out.Take();

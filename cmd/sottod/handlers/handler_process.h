@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstddef>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -18,6 +19,10 @@
 #include "gossip/base/descriptor.h"
 
 namespace sotto {
+
+// The PATH of the programs that sottod runs.
+inline constexpr std::string_view kProgramSearchPath =
+    "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 // Tells blocked runs to end. Threads: Stop from any.
 class StopSignal {

@@ -28,7 +28,6 @@ namespace json = boost::json;
 
 // A batch is given out at once; more waits for the next run.
 constexpr size_t kBatchMax = 256;
-constexpr std::string_view kPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 json::string Text(std::string_view text) { return json::string(ValidUtf8(text)); }
 
@@ -263,7 +262,7 @@ bool HandlerRunner::Offer(std::string_view what, const Job& job) {
 std::vector<std::pair<std::string, std::string>> HandlerRunner::BaseEnvironment(
     std::string_view event) const {
   std::vector<std::pair<std::string, std::string>> out = {
-      {"PATH", std::string(kPath)},
+      {"PATH", std::string(kProgramSearchPath)},
       {"LANG", "C.UTF-8"},
       {"SOTTO_EVENT", std::string(event)},
       {"SOTTO_CLUSTER", identity_.cluster},

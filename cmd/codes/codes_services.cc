@@ -1,0 +1,78 @@
+// Pages about member state, services and placement. Sorted by code.
+#include "cmd/codes/code_pages_internal.h"
+
+namespace sotto::internal {
+namespace {
+
+constexpr CodeInfo kServicePages[] = {
+    {"CHECK_NOT_LOCAL", "A health check targets an address that this host does not have.",
+     "HTTP and TCP checks connect only to this host. They use check.address, or else the service's "
+     "address.",
+     "Set check.address (or --check-address) to a local address such as 127.0.0.1. Add a service "
+     "that runs elsewhere on its own host."},
+    {"DAEMON_TOO_OLD", "The running sottod is too old for this command.",
+     "The daemon was not upgraded, or was not restarted after the upgrade.",
+     "Compare the versions with `sotto version`. Upgrade sottod, then restart it."},
+    {"SERVICE_DRAINING", "A service instance on this node is drained.",
+     "An operator ran `sotto services drain`. The flag survives restarts.",
+     "Run `sotto services undrain ID` to serve the instance again."},
+    {"SERVICE_FAILING", "A service instance on this node fails its health check.",
+     "The backend is down, slow or unhealthy, or it does not listen on the checked address.",
+     "Run `sotto services local` to see the result of the last check."},
+    {"SERVICE_INVALID", "The definition or the name of a service is invalid.",
+     "Names, labels and ports appear in DNS and in other hosts' configuration files, so they are "
+     "restricted.",
+     "Correct the field. docs/services.md lists the allowed values."},
+    {"SERVICE_IN_CONFIG", "The API cannot replace or remove an instance of the configuration.",
+     "A [[service]] section defines an instance with this id.",
+     "Edit that section and run `sotto reload`. To stop serving the instance for now, run `sotto "
+     "services drain ID`."},
+    {"SERVICE_NOT_PUBLISHED", "The other members do not see one of this node's service instances.",
+     "The node has more than 64 instances, or its keys and services exceed 64 KiB or 512 entries.",
+     "Remove keys with `sotto state unset` or instances with `sotto services rm`. sottod retries "
+     "every 5 seconds."},
+    {"SERVICE_NO_TTL", "The instance does not accept health reports.",
+     "`sotto services pass` and `fail` apply only to an instance with a TTL check.",
+     "Give the instance a TTL check, or stop serving it with `sotto services drain ID`."},
+    {"SERVICE_STARTING", "A new service instance has not passed its health check yet.",
+     "An instance is served after `rise` successful checks, or after the first report to a TTL "
+     "check.",
+     "Wait for a few check intervals. For a TTL check, run `sotto services pass ID`."},
+    {"SERVICE_UNKNOWN", "This node has no service instance with that id.",
+     "The id is misspelled, or the instance is on another member. Only its own node can change it.",
+     "List this node's instances with `sotto services local`."},
+    {"STATE_FILE_DAMAGED", "The file with this node's state keys or services could not be read.",
+     "The file `document` or `services` in the state directory was damaged or unreadable. The node "
+     "renamed it and started without its content.",
+     "Set the keys, services and drain flags again, or stop sottod and put back a good copy of the "
+     "file. Then delete the file that ends in .corrupt."},
+    {"STATE_KEY_INVALID", "The state key is invalid.",
+     "A key has 1 to 128 characters: letters, digits and any of . _ : / -",
+     "Choose another key, and put other text in the value."},
+    {"STATE_KEY_RESERVED", "The state key is reserved.",
+     "sotto uses the keys that start with _sotto/ for services.",
+     "Choose another prefix. Change services with `sotto services`."},
+    {"STATE_KEY_UNKNOWN", "The member's state has no such key.",
+     "The key was never set or was removed, or the member is unknown, dead or has left.",
+     "List the visible keys with `sotto state ls`."},
+    {"STATE_NOT_READY", "The node has not fetched the other members' state yet.",
+     "After a start, the node refuses to answer rather than return an incomplete list.",
+     "Try again in a few seconds. If the error persists, check the connections with `sotto "
+     "reach`."},
+    {"STATE_TOO_LARGE", "The change would exceed a limit of this member's state.",
+     "A value has at most 16 KiB. A member has at most 64 service instances, and at most 512 "
+     "entries and 64 KiB in total, its services included.",
+     "Remove keys or instances, or store large data elsewhere and publish a reference to it."},
+    {"STATE_VERSION_CONFLICT", "This node's state no longer has the expected version.",
+     "Another writer changed it, one of its services changed, or the node restarted.",
+     "Read the state and its version again (`sotto state ls -o wide`), then repeat the change."},
+    {"TOO_FEW_INSTANCES", "Too few instances of the service are served to choose an owner.",
+     "The instances are failing, drained or unreachable, or the name is misspelled.",
+     "Check the instances with `sotto services NAME`."},
+};
+
+}  // namespace
+
+std::span<const CodeInfo> ServicePages() { return kServicePages; }
+
+}  // namespace sotto::internal

@@ -1,0 +1,33 @@
+#include "cmd/sottod/services/check_thread.h"
+
+#include <system_error>
+#include <utility>
+
+#include "cmd/sottod/services/probe.h"
+#include "gossip/base/thread_name.h"
+
+namespace sotto {
+
+CheckThread::CheckThread(Step step) {
+  try {
+    thread_ = std::thread([this, run = std::move(step)] {
+      NameThread("sotto-check");
+      while (!is_stopped_) AwaitDescriptor(-1, 0, run(*this), stop_);
+      has_ended_ = true;
+    });
+  } catch (const std::system_error&) {
+    has_ended_ = true;
+  }
+}
+
+CheckThread::~CheckThread() {
+  Stop();
+  if (thread_.joinable()) thread_.join();
+}
+
+void CheckThread::Stop() {
+  is_stopped_ = true;
+  stop_.Stop();
+}
+
+}  // namespace sotto

@@ -1,0 +1,38 @@
+// What sottod knows about one of its own service instances: the definition, the health and the
+// drain flag. It has no clock and no I/O.
+//
+// Threads: plain values. Errors: none.
+#ifndef SOTTO_CMD_SOTTOD_SERVICES_LOCAL_SERVICE_H_
+#define SOTTO_CMD_SOTTOD_SERVICES_LOCAL_SERVICE_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "cmd/config/services/service_config.h"
+#include "gossip/state/service.h"
+
+namespace sotto {
+
+struct LocalService {
+  ServiceConfig config;
+  ServiceReason failure = ServiceReason::kStarting;  // kNone: the check passes
+  bool draining = false;
+  int64_t streak = 0;  // consecutive results that contradict the present health
+  std::string detail;  // of the last check
+
+  bool IsFromConfig() const { return !config.origin.empty(); }
+  // Replaces the definition. The health is kept if clients would reach the same backend.
+  void Define(ServiceConfig next);
+  // Counts a result against the check's `rise` or `fall`. kNone is a success.
+  void Count(ServiceReason result);
+  // What the other members receive.
+  Service Record() const;
+};
+
+// By id.
+using LocalServices = std::map<std::string, LocalService>;
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_SERVICES_LOCAL_SERVICE_H_

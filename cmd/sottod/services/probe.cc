@@ -1,0 +1,198 @@
+#include "cmd/sottod/services/probe.h"
+
+#include <netinet/in.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <optional>
+#include <system_error>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "cmd/config/handlers.h"
+#include "cmd/config/services/service_findings.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/endpoint_text.h"
+
+namespace sotto {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+constexpr size_t kResponseBytesMax = size_t{64} * 1024;
+constexpr size_t kDetailBytesMax = 200;
+constexpr milliseconds kBodyPatience{100};
+constexpr milliseconds kKillGrace{100};
+
+int StartConnecting(int fd, const Endpoint& target) {
+  if (IsV4(target)) {
+    sockaddr_in address{.sin_family = AF_INET, .sin_port = htons(target.port)};
+    std::memcpy(&address.sin_addr, target.ip.data() + 12, 4);
+    return connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+  }
+  sockaddr_in6 address{.sin6_family = AF_INET6, .sin6_port = htons(target.port)};
+  std::memcpy(&address.sin6_addr, target.ip.data(), 16);
+  return connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+}
+
+// The status of the final response: 0 while more input is needed, and -1 if it is not HTTP.
+int FinalStatusOf(std::string_view input) {
+  constexpr size_t kStatusEnd = sizeof("HTTP/1.1 200") - 1;
+  while (input.size() >= kStatusEnd) {
+    int status = 0;
+    if (!input.starts_with("HTTP/1.") || input[8] != ' ' ||
+        !absl::SimpleAtoi(std::string(input.substr(9, 3)), &status) || status < 100) {
+      return -1;
+    }
+    if (status >= 200) return status;
+    const size_t end = input.find("\r\n\r\n");
+    if (end == std::string_view::npos) return 0;
+    input.remove_prefix(end + 4);
+  }
+  return 0;
+}
+
+// One connection to a service, with one deadline for all steps.
+class SocketProbe {
+ public:
+  SocketProbe(const Endpoint& target, Duration timeout, const StopSignal& stop)
+      : target_(target),
+        timeout_(timeout),
+        deadline_(steady_clock::now() + milliseconds(timeout.millis())),
+        stop_(stop) {}
+
+  CheckResult Connect() {
+    socket_ = Descriptor(
+        socket(IsV4(target_) ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (!socket_.ok()) return Failure(errno);
+    if (StartConnecting(socket_.get(), target_) != 0 && errno != EINPROGRESS) return Failure(errno);
+    if (!AwaitDescriptor(socket_.get(), POLLOUT, deadline_, stop_)) return Timeout();
+    int error = 0;
+    socklen_t size = sizeof error;
+    if (getsockopt(socket_.get(), SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
+    return error == 0 ? Result(ServiceReason::kNone, "connected") : Failure(error);
+  }
+
+  CheckResult Get(const std::string& path) {
+    if (CheckResult connected = Connect(); connected.reason != ServiceReason::kNone) {
+      return connected;
+    }
+    // The request is smaller than any socket buffer, so one call sends all of it.
+    const std::string request =
+        absl::StrCat("GET ", path, " HTTP/1.1\r\nHost: ", ToString(target_),
+                     "\r\nUser-Agent: sottod-check\r\nAccept: */*\r\nConnection: close\r\n\r\n");
+    if (send(socket_.get(), request.data(), request.size(), MSG_NOSIGNAL) < 0) {
+      return Failure(errno);
+    }
+    int status = 0;
+    while (status == 0 && Receive(deadline_)) status = FinalStatusOf(input_);
+    if (status == 0 && steady_clock::now() >= deadline_) return Timeout();
+    if (status <= 0) {
+      return Result(ServiceReason::kError,
+                    input_.empty() ? "closed without a response" : "the response is not HTTP");
+    }
+    // Closing with unread input resets the connection, which servers log as an error.
+    const auto patience = std::min(deadline_, steady_clock::now() + kBodyPatience);
+    while (Receive(patience)) {
+    }
+    return Result(
+        status / 100 == 2 ? ServiceReason::kNone : ServiceReason::kHttpStatus,
+        absl::StrCat("HTTP ", status, status / 100 == 3 ? " (redirects are not followed)" : ""));
+  }
+
+ private:
+  // Returns false at the end of the input, the size limit or the deadline.
+  bool Receive(steady_clock::time_point deadline) {
+    if (input_.size() >= kResponseBytesMax) return false;
+    if (!AwaitDescriptor(socket_.get(), POLLIN, deadline, stop_)) return false;
+    std::array<char, 4096> buffer{};
+    const ssize_t size = recv(socket_.get(), buffer.data(), buffer.size(), 0);
+    if (size <= 0) return size < 0 && (errno == EAGAIN || errno == EINTR);
+    input_.append(buffer.data(), static_cast<size_t>(size));
+    return true;
+  }
+
+  CheckResult Result(ServiceReason reason, const std::string& text) const {
+    return {reason, absl::StrCat(ToString(target_), ": ", text)};
+  }
+  CheckResult Failure(int error) const {
+    return Result(error == ECONNREFUSED ? ServiceReason::kRefused : ServiceReason::kError,
+                  std::generic_category().message(error));
+  }
+  CheckResult Timeout() const {
+    return Result(ServiceReason::kTimeout, "no response within " + ToText(timeout_));
+  }
+
+  const Endpoint target_;
+  const Duration timeout_;
+  const steady_clock::time_point deadline_;
+  const StopSignal& stop_;
+  Descriptor socket_;
+  std::string input_;
+};
+
+CheckResult RunCommand(const ServiceConfig& service, const ServiceCheck& check,
+                       const StopSignal& stop) {
+  // The file is checked before each run, because it may have been replaced since the start.
+  const absl::StatusOr<std::string> program = ResolveProgram(check.run.front());
+  if (!program.ok()) return {ServiceReason::kError, std::string(program.status().message())};
+  const ProgramResult result =
+      RunProgram({.program = *program,
+                  .argv = check.run,
+                  .environment = {{"PATH", std::string(kProgramSearchPath)},
+                                  {"SOTTO_CHECK_SERVICE", service.name},
+                                  {"SOTTO_CHECK_ID", service.id},
+                                  {"SOTTO_CHECK_SERVICE_PORT", absl::StrCat(service.port)}},
+                  .timeout = milliseconds(check.Timeout().millis()),
+                  .grace = kKillGrace},
+                 stop);
+  if (result.status.ok()) return {ServiceReason::kNone, "exit code 0"};
+  const std::string code = ErrorCode(result.status);
+  if (code == "HANDLER_TIMEOUT") {
+    return {ServiceReason::kTimeout,
+            absl::StrCat(check.run.front(), ": killed after ", ToText(check.Timeout()))};
+  }
+  std::string errors(absl::StripAsciiWhitespace(result.error_text));
+  if (errors.size() > kDetailBytesMax) errors.erase(0, errors.size() - kDetailBytesMax);
+  return {code == "HANDLER_FAILED" ? ServiceReason::kExitStatus : ServiceReason::kError,
+          absl::StrCat(result.status.message(), errors.empty() ? "" : ": ", errors)};
+}
+
+}  // namespace
+
+CheckResult RunProbe(const ServiceConfig& service, const Endpoint& own_address,
+                     const StopSignal& stop) {
+  const ServiceCheck check = service.check.value_or(ServiceCheck());
+  if (service.RunsCommand()) return RunCommand(service, check, stop);
+  Endpoint target = ConfiguredCheckAddress(service).value_or(own_address);
+  target.port = static_cast<uint16_t>(check.port.value_or(service.port));
+  // An address can move to another host at any time.
+  if (const absl::Status local = CheckIsThisHost(target); !local.ok()) {
+    return {ServiceReason::kError, std::string(local.message())};
+  }
+  SocketProbe probe(target, check.Timeout(), stop);
+  return check.http ? probe.Get(*check.http) : probe.Connect();
+}
+
+bool AwaitDescriptor(int fd, short events, steady_clock::time_point deadline,
+                     const StopSignal& stop) {
+  while (true) {
+    const auto left = std::chrono::ceil<milliseconds>(deadline - steady_clock::now());
+    if (left.count() <= 0) return false;
+    std::array<pollfd, 2> fds{pollfd{stop.fd(), POLLIN, 0}, pollfd{fd, events, 0}};
+    if (poll(fds.data(), fds.size(), static_cast<int>(left.count())) > 0) {
+      return fds[0].revents == 0;
+    }
+  }
+}
+
+}  // namespace sotto

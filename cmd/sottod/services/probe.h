@@ -1,0 +1,34 @@
+// Runs one HTTP, TCP or command check. HTTP and TCP checks connect only to this host, and an HTTP
+// check follows no redirect.
+//
+// Threads: a call blocks for the check's timeout at most, or until `stop` is raised.
+// Errors: a failure is a result with a reason.
+#ifndef SOTTO_CMD_SOTTOD_SERVICES_PROBE_H_
+#define SOTTO_CMD_SOTTOD_SERVICES_PROBE_H_
+
+#include <chrono>
+#include <string>
+
+#include "cmd/config/services/service_config.h"
+#include "cmd/sottod/handlers/handler_process.h"
+#include "gossip/base/member.h"
+#include "gossip/state/service.h"
+
+namespace sotto {
+
+struct CheckResult {
+  ServiceReason reason = ServiceReason::kNone;  // kNone: the check has passed
+  std::string detail;                           // for the operator; it never leaves this host
+};
+
+// `own_address` is the target of a check whose service names no address. Its port is ignored.
+CheckResult RunProbe(const ServiceConfig& service, const Endpoint& own_address,
+                     const StopSignal& stop);
+
+// Waits for `events` on `fd`, which may be -1. Returns false at the deadline or after a stop.
+bool AwaitDescriptor(int fd, short events, std::chrono::steady_clock::time_point deadline,
+                     const StopSignal& stop);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_SERVICES_PROBE_H_

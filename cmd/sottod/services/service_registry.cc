@@ -1,0 +1,388 @@
+#include "cmd/sottod/services/service_registry.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/config/services/service_findings.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/escape.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+// An instance of the configuration replaces one from the API with the same id.
+void DefineConfigured(const std::vector<ServiceConfig>& configured, LocalServices& services) {
+  std::erase_if(services, [&configured](const auto& entry) {
+    return entry.second.IsFromConfig() &&
+           std::ranges::find(configured, entry.first, &ServiceConfig::id) == configured.end();
+  });
+  for (const ServiceConfig& service : configured) services[service.id].Define(service);
+}
+
+absl::Status CheckNotConfigured(const LocalService& service) {
+  if (!service.IsFromConfig()) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "SERVICE_IN_CONFIG",
+      absl::StrCat("the instance ", service.config.id, " is defined at ", service.config.origin));
+}
+
+std::chrono::nanoseconds ToChrono(Duration time) { return std::chrono::nanoseconds(time.nanos()); }
+
+Duration TtlOf(const ServiceConfig& service) {
+  return service.check ? service.check->ttl.value_or(Duration()) : Duration();
+}
+
+bool IsSameCheck(const ServiceConfig& a, const ServiceConfig& b) {
+  return a.check == b.check && a.name == b.name && a.address == b.address && a.port == b.port;
+}
+
+// Counts the instances, and makes one finding for each kind of trouble.
+ServiceSummary Summarize(const LocalServices& services) {
+  std::vector<std::string> failing, starting, draining;
+  for (const auto& [id, service] : services) {
+    if (service.draining) {
+      draining.push_back(id);
+    } else if (service.failure == ServiceReason::kStarting) {
+      starting.push_back(id);
+    } else if (service.failure != ServiceReason::kNone) {
+      failing.push_back(absl::StrCat(id, " (", std::string(ToString(service.failure)), ")"));
+    }
+  }
+  ServiceSummary summary{.failing = failing.size() + starting.size(), .draining = draining.size()};
+  summary.passing = services.size() - summary.failing - summary.draining;
+  const auto note = [&summary](const char* code, NoteLevel level, const char* text,
+                               const std::vector<std::string>& ids) {
+    if (!ids.empty()) summary.notes.push_back({code, level, text + absl::StrJoin(ids, ", ")});
+  };
+  note("SERVICE_FAILING", NoteLevel::kYellow, "services on this node fail their check: ", failing);
+  note("SERVICE_STARTING", NoteLevel::kNote,
+       "services on this node have not passed their check yet: ", starting);
+  note("SERVICE_DRAINING", NoteLevel::kNote, "services on this node are drained: ", draining);
+  return summary;
+}
+
+}  // namespace
+
+ServiceRegistry::ServiceRegistry(const std::string& state_dir,
+                                 const std::vector<ServiceConfig>& configured, LogSink log,
+                                 std::string host_boot_id)
+    : log_(std::move(log)), file_(state_dir, std::move(host_boot_id)), services_(file_.Load(log_)) {
+  DefineConfigured(configured, services_);
+  save_status_ = file_.Save(services_);
+}
+
+std::vector<Service> ServiceRegistry::FirstOffers(const StateEntries& keys) {
+  const std::lock_guard lock(mutex_);
+  std::vector<Service> offers;
+  StateEntries document = keys;
+  for (const bool from_config : {true, false}) {
+    for (const auto& [id, service] : services_) {
+      if (service.IsFromConfig() != from_config) continue;
+      absl::StatusOr<StateEntries> next = ApplyStateUpdate(document, {.offer = {service.Record()}});
+      if (!next.ok()) {
+        unpublished_[id] = next.status();
+        continue;
+      }
+      document = *std::move(next);
+      offers.push_back(service.Record());
+    }
+  }
+  return offers;
+}
+
+void ServiceRegistry::Begin(Publish publish, const Endpoint& own_address) {
+  const std::lock_guard lock(mutex_);
+  publish_ = std::move(publish);
+  own_address_ = own_address;
+  SyncChecks();
+  UpdateSummary();
+}
+
+// The caller's thread must not wait for the node or the disk, so the worker does the retries.
+void ServiceRegistry::Tick() {
+  const std::unique_lock lock(mutex_, std::try_to_lock);
+  if (!lock.owns_lock()) return;
+  std::erase_if(stopped_checks_, [](const auto& thread) { return thread->has_ended(); });
+  SyncChecks();
+  if (!save_status_.ok()) SaveInBackground();
+  if (unpublished_.empty() || is_retry_queued_.exchange(true)) return;
+  const bool is_posted = saver_.Post([this] {
+    is_retry_queued_ = false;
+    const std::lock_guard retry_lock(mutex_);
+    for (const auto& [id, service] : services_) {
+      if (unpublished_.contains(id)) Offer(service);
+    }
+    UpdateSummary();
+  });
+  if (!is_posted) is_retry_queued_ = false;
+}
+
+void ServiceRegistry::Stop() {
+  std::vector<std::unique_ptr<CheckThread>> threads;
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(is_stopped_, true)) return;
+    SyncChecks();
+    threads.swap(stopped_checks_);
+  }
+  saver_.Join();
+  const std::lock_guard change(change_mutex_);
+  SaveNow().IgnoreError();  // logged
+}
+
+absl::Status ServiceRegistry::Configure(const std::vector<ServiceConfig>& configured) {
+  const std::lock_guard change(change_mutex_);
+  {
+    const std::lock_guard lock(mutex_);
+    SOTTO_RETURN_IF_ERROR(
+        Commit([&configured](LocalServices& next) { DefineConfigured(configured, next); }));
+  }
+  SaveNow().IgnoreError();  // the definitions are in the configuration, and Tick retries
+  return absl::OkStatus();
+}
+
+absl::StatusOr<LocalService> ServiceRegistry::Add(const ServiceConfig& service) {
+  SOTTO_RETURN_IF_ERROR(CheckServiceConfig(service));
+  if (const std::optional<Endpoint> ip = ConfiguredCheckAddress(service)) {
+    SOTTO_RETURN_IF_ERROR(CheckIsThisHost(*ip));
+  }
+  const std::lock_guard change(change_mutex_);
+  if (const auto old = Find(service.id); old.ok()) SOTTO_RETURN_IF_ERROR(CheckNotConfigured(*old));
+  SOTTO_RETURN_IF_ERROR(
+      StoreAndCommit([&service](LocalServices& next) { next[service.id].Define(service); }));
+  return Find(service.id);
+}
+
+absl::StatusOr<LocalService> ServiceRegistry::Remove(const std::string& id) {
+  const std::lock_guard change(change_mutex_);
+  SOTTO_ASSIGN_OR_RETURN(LocalService old, Find(id));
+  SOTTO_RETURN_IF_ERROR(CheckNotConfigured(old));
+  SOTTO_RETURN_IF_ERROR(StoreAndCommit([&id](LocalServices& next) { next.erase(id); }));
+  return old;
+}
+
+absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id, bool draining) {
+  const std::lock_guard change(change_mutex_);
+  SOTTO_RETURN_IF_ERROR(Find(id).status());
+  const Edit edit = [&](LocalServices& next) { next[id].draining = draining; };
+  if (!draining) {
+    SOTTO_RETURN_IF_ERROR(StoreAndCommit(edit));
+    return Find(id);
+  }
+  // A host whose disk has failed is one that the operator needs to drain.
+  {
+    const std::lock_guard lock(mutex_);
+    SOTTO_RETURN_IF_ERROR(Commit(edit));
+  }
+  const absl::Status saved = SaveNow();
+  if (saved.ok()) return Find(id);
+  return WithContext(saved,
+                     id + " is drained, but a restart would undo that until the flag is stored");
+}
+
+absl::StatusOr<LocalService> ServiceRegistry::Report(const std::string& id, bool passing) {
+  std::unique_lock lock(mutex_);
+  const auto check = checks_.find(id);
+  if (check == checks_.end() || check->second.config.KindOfCheck() != CheckKind::kTtl) {
+    lock.unlock();
+    SOTTO_RETURN_IF_ERROR(Find(id).status());
+    return CodedError(absl::StatusCode::kFailedPrecondition, "SERVICE_NO_TTL",
+                      "the instance " + id + " has no TTL check");
+  }
+  check->second.expiry = Clock::now() + ToChrono(TtlOf(check->second.config));
+  LocalService& service = services_[id];
+  CountResult(service, passing ? CheckResult{ServiceReason::kNone, "success was reported"}
+                               : CheckResult{ServiceReason::kReported, "failure was reported"});
+  if (const auto error = unpublished_.find(id); error != unpublished_.end()) return error->second;
+  return service;
+}
+
+LocalServices ServiceRegistry::List() const {
+  const std::lock_guard lock(mutex_);
+  LocalServices list = services_;
+  for (const auto& [id, error] : unpublished_) {
+    list[id].detail = absl::StrCat("not published: ", error.message());
+  }
+  return list;
+}
+
+ServiceSummary ServiceRegistry::Summary() const {
+  std::unique_lock lock(summary_mutex_);
+  ServiceSummary summary = summary_;
+  lock.unlock();
+  file_.AddNotes(&summary.notes);
+  return summary;
+}
+
+absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
+  LocalServices next = List();
+  edit(next);
+  const absl::Status saved = file_.Save(next);
+  if (!saved.ok()) return WithContext(saved, "the service was not changed");
+  std::unique_lock lock(mutex_);
+  absl::Status committed = Commit(edit);
+  lock.unlock();
+  SaveNow().IgnoreError();  // takes a refused change back; otherwise it usually writes nothing
+  return committed;
+}
+
+absl::Status ServiceRegistry::SaveNow() {
+  absl::Status saved = file_.Save(List());
+  const std::lock_guard lock(mutex_);
+  if (!saved.ok() && save_status_.ok()) {
+    log_({LogLevel::kWarn,
+          "services_not_stored",
+          {{"code", ErrorCode(saved)}, {"message", std::string(saved.message())}}});
+  }
+  save_status_ = saved;
+  UpdateSummary();
+  return saved;
+}
+
+void ServiceRegistry::SaveInBackground() {
+  if (is_save_queued_.exchange(true)) return;
+  const bool is_posted = saver_.Post([this] {
+    const std::lock_guard change(change_mutex_);
+    is_save_queued_ = false;
+    SaveNow().IgnoreError();  // it becomes a finding, and Tick retries
+  });
+  if (!is_posted) is_save_queued_ = false;
+}
+
+absl::StatusOr<LocalService> ServiceRegistry::Find(const std::string& id) const {
+  const LocalServices services = List();
+  if (const auto found = services.find(id); found != services.end()) return found->second;
+  std::vector<std::string> ids;
+  for (const auto& entry : services) ids.push_back(entry.first);
+  return CodedError(
+      absl::StatusCode::kNotFound, "SERVICE_UNKNOWN",
+      absl::StrCat("this node has no instance with the id \"", Escape(id.substr(0, 64)),
+                   "\"; it has ", ids.empty() ? "none" : absl::StrJoin(ids, ", ")));
+}
+
+ServiceRegistry::Clock::time_point ServiceRegistry::Probe(const ServiceConfig& service,
+                                                          const CheckThread& thread) {
+  const Clock::time_point start = Clock::now();
+  CheckResult result = RunProbe(service, own_address_, thread.stop_signal());
+  const std::lock_guard lock(mutex_);
+  if (!thread.is_stopped()) CountResult(services_[service.id], std::move(result));
+  return start + ToChrono(service.check.value_or(ServiceCheck()).Interval());
+}
+
+ServiceRegistry::Clock::time_point ServiceRegistry::Expire(const std::string& id, Duration ttl,
+                                                           const CheckThread& thread) {
+  const std::lock_guard lock(mutex_);
+  const Clock::time_point now = Clock::now();
+  if (thread.is_stopped()) return now;
+  if (const Clock::time_point expiry = checks_[id].expiry; now < expiry) return expiry;
+  LocalService& service = services_[id];
+  if (service.failure == ServiceReason::kNone || service.failure == ServiceReason::kStarting) {
+    CountResult(service, {ServiceReason::kTtlExpired, "no report within " + ToText(ttl)});
+  }
+  return now + ToChrono(ttl);  // a report that comes meanwhile expires later than this
+}
+
+absl::Status ServiceRegistry::Commit(const Edit& edit) {
+  LocalServices next = services_;
+  edit(next);
+  StateUpdate update;
+  for (const auto& [id, service] : services_) {
+    if (!next.contains(id)) update.withdraw.push_back(id);
+  }
+  for (const auto& [id, service] : next) {
+    const auto old = services_.find(id);
+    const bool is_changed = old == services_.end() || old->second.Record() != service.Record();
+    // An instance that does not fit must not block the change of another.
+    if (is_changed && !unpublished_.contains(id)) update.offer.push_back(service.Record());
+  }
+  if (!update.offer.empty() || !update.withdraw.empty()) SOTTO_RETURN_IF_ERROR(publish_(update));
+  services_ = std::move(next);
+  for (const std::string& id : update.withdraw) unpublished_.erase(id);
+  for (const auto& [id, service] : services_) {
+    if (unpublished_.contains(id)) Offer(service);
+  }
+  SyncChecks();
+  UpdateSummary();
+  return absl::OkStatus();
+}
+
+void ServiceRegistry::CountResult(LocalService& service, CheckResult result) {
+  ++(result.reason == ServiceReason::kNone ? checks_passed_ : checks_failed_);
+  const ServiceReason before = service.failure;
+  service.detail = std::move(result.detail);
+  service.Count(result.reason);
+  if (service.failure != before) {
+    if (!service.draining) Offer(service);
+    SaveInBackground();
+    const bool passes = service.failure == ServiceReason::kNone;
+    log_({passes ? LogLevel::kInfo : LogLevel::kWarn,
+          passes ? "service_passing" : "service_failing",
+          {{"service", service.config.name},
+           {"id", service.config.id},
+           {"message", ValidUtf8(service.detail)}}});
+  }
+  UpdateSummary();
+}
+
+void ServiceRegistry::Offer(const LocalService& service) {
+  const absl::Status status = publish_({.offer = {service.Record()}});
+  if (status.ok()) {
+    unpublished_.erase(service.config.id);
+  } else {
+    unpublished_[service.config.id] = status;
+  }
+}
+
+// Stops the threads of checks that are gone or changed, and starts those that are missing.
+void ServiceRegistry::SyncChecks() {
+  for (auto check = checks_.begin(); check != checks_.end();) {
+    const auto service = services_.find(check->first);
+    if (!is_stopped_ && service != services_.end() && check->second.thread->started() &&
+        IsSameCheck(service->second.config, check->second.config)) {
+      ++check;
+      continue;
+    }
+    check->second.thread->Stop();
+    stopped_checks_.push_back(std::move(check->second.thread));
+    check = checks_.erase(check);
+  }
+  for (auto& [id, service] : services_) {
+    const ServiceConfig& config = service.config;
+    if (is_stopped_ || !config.check || checks_.contains(id)) continue;
+    RunningCheck& check = checks_[id];
+    check.config = config;
+    check.expiry = Clock::now() + ToChrono(TtlOf(config));
+    check.thread = std::make_unique<CheckThread>([this, config](const CheckThread& thread) {
+      return config.KindOfCheck() == CheckKind::kTtl ? Expire(config.id, TtlOf(config), thread)
+                                                     : Probe(config, thread);
+    });
+    if (!check.thread->started()) {
+      CountResult(service, {ServiceReason::kError, "sottod cannot start a thread for the check"});
+    }
+  }
+}
+
+void ServiceRegistry::UpdateSummary() {
+  ServiceSummary summary = Summarize(services_);
+  summary.checks_passed = checks_passed_;
+  summary.checks_failed = checks_failed_;
+  for (const auto& [id, error] : unpublished_) {
+    summary.notes.push_back(
+        {"SERVICE_NOT_PUBLISHED", NoteLevel::kYellow,
+         absl::StrCat("the other members do not see the instance ", id, ": ", error.message())});
+  }
+  if (!save_status_.ok()) {
+    summary.notes.push_back(
+        {"STATE_UNWRITABLE", NoteLevel::kYellow,
+         absl::StrCat("the health and drain flags of this node's services are not stored: ",
+                      save_status_.message())});
+  }
+  const std::lock_guard lock(summary_mutex_);
+  summary_ = std::move(summary);
+}
+
+}  // namespace sotto

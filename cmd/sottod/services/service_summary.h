@@ -1,0 +1,21 @@
+// The numbers and findings about this node's service instances. Plain data.
+#ifndef SOTTO_CMD_SOTTOD_SERVICES_SERVICE_SUMMARY_H_
+#define SOTTO_CMD_SOTTOD_SERVICES_SERVICE_SUMMARY_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "store/agent/health_note.h"
+
+namespace sotto {
+
+struct ServiceSummary {
+  size_t passing = 0, failing = 0, draining = 0;
+  uint64_t checks_passed = 0, checks_failed = 0;
+  std::vector<HealthNote> notes;  // without check output, because the read-only socket shows them
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_SERVICES_SERVICE_SUMMARY_H_
