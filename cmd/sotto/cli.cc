@@ -61,6 +61,9 @@ void AddVerbs(Verb& root, Context& context) {
   AddEvent(root);
   AddQuery(root);
   AddTags(root);
+  AddState(root);
+  AddServices(root);
+  AddOwner(root);
   group("Manage keys and certificates");
   AddKeys(root);
   AddKek(root);

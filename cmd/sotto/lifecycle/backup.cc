@@ -1,6 +1,7 @@
 // sotto backup: writes the configuration, certificates, state and database of a node to one file.
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <cerrno>
@@ -72,7 +73,7 @@ std::string ExtraSettings(const ConfigResult& loaded, const HostPlace& place) {
     const bool is_extra = value.origin.starts_with("SOTTO_") || value.origin.starts_with("--set") ||
                           value.origin.starts_with(restore_file);
     const bool is_identity = value.key == "node.cluster" || value.key == "node.name";
-    if (is_identity || (is_extra && value.key != "handler")) {
+    if (is_identity || (is_extra && value.key != "handler" && value.key != "service")) {
       absl::StrAppend(&text, value.key, " = ", value.value, "\n");
     }
   }
@@ -157,6 +158,9 @@ std::vector<std::string> NotIncluded(const Config& config) {
     items.push_back("the key-encryption key " + config.encryption.kek);
   }
   if (!config.handlers.empty()) items.emplace_back("the programs that handlers run");
+  if (std::ranges::any_of(config.services, &ServiceConfig::RunsCommand)) {
+    items.emplace_back("the programs that service checks run");
+  }
   return items;
 }
 

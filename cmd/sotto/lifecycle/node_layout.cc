@@ -30,11 +30,18 @@ constexpr std::string_view kDataFiles[] = {
     "apart",       "authority",       "ca-history",  "ca-rejoin",      "ca-renew",
     "evicted",     "handled-events",  "invitations", "issuer-contact", "issuer-withdrawal",
     "key-history", "key.cache",       "known-keys",  "node.state",     "peers",
-    "renewed.pem", "replaced-ca.pem", "revoked",     "roster",         "setup"};
+    "renewed.pem", "replaced-ca.pem", "revoked",     "roster",         "setup",
+    "document",    "services"};
 constexpr std::string_view kDatabaseFiles[] = {"sotto.db", "sotto.db-journal", "sotto.db-shm",
                                                "sotto.db-wal"};
-constexpr std::string_view kTransientFiles[] = {
-    "left", "lock", "node.state.corrupt", "peers.corrupt", "rejoin-unfinished", "sottod.log"};
+constexpr std::string_view kTransientFiles[] = {"left",
+                                                "lock",
+                                                "node.state.corrupt",
+                                                "peers.corrupt",
+                                                "rejoin-unfinished",
+                                                "sottod.log",
+                                                "document.corrupt",
+                                                "services.corrupt"};
 
 bool IsOneOf(std::string_view name, const auto& names) {
   return std::find(std::begin(names), std::end(names), name) != std::end(names);

@@ -113,7 +113,9 @@ bool ConfirmSettings(Context& context, const RestoreFlags& flags, const Config& 
   const Config::Store& store = config.store;
   const std::string& password = store.password_file.empty() ? store.password : store.password_file;
   const bool sends_password = IsServerStore(config) && !password.empty();
-  const bool starts_more = !flags.no_start && !(config.handlers.empty() && config.log.file.empty());
+  const bool runs_programs =
+      !config.handlers.empty() || std::ranges::any_of(config.services, &ServiceConfig::RunsCommand);
+  const bool starts_more = !flags.no_start && (runs_programs || !config.log.file.empty());
   if (!sends_password && !starts_more) return true;
   if (sends_password) {
     context.Note("The backup uses the password from " + password + " to log in to " +
@@ -123,6 +125,12 @@ bool ConfirmSettings(Context& context, const RestoreFlags& flags, const Config& 
     std::string command;
     for (const std::string& word : handler.run) command += " " + ShellQuote(word);
     context.Note("The backup has a handler that runs:" + command);
+  }
+  for (const ServiceConfig& service : config.services) {
+    if (!service.RunsCommand()) continue;
+    std::string command;
+    for (const std::string& word : service.check->run) command += " " + ShellQuote(word);
+    context.Note("The backup has a service check that runs:" + command);
   }
   if (!config.log.file.empty()) context.Note("The backup sets log.file to " + config.log.file);
   return context.Confirm("Restore the node with these settings?");

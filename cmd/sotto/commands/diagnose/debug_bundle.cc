@@ -101,7 +101,9 @@ std::string ConfigText(const ConfigResult& loaded) {
   std::string text;
   for (const ConfigValue& value : loaded.values) {
     // Arguments of handlers may be anything: of a list the program alone.
-    const bool is_list = value.key.starts_with("handler") && value.value.starts_with('[');
+    // The commands and URL paths of service checks may contain secrets too.
+    const bool is_list = (value.key.starts_with("handler") || value.key == "service") &&
+                         value.value.starts_with('[');
     const size_t comma = is_list ? value.value.find(',') : std::string::npos;
     text += value.key + " = " + value.value.substr(0, comma) +
             (comma == std::string::npos ? "" : ", … ]") + "\n";

@@ -1,0 +1,317 @@
+// sotto services and sotto owner: the instances of all members, and the changes to this node's.
+#include <algorithm>
+#include <boost/json/object.hpp>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/services/state_call.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/verb.h"
+#include "gossip/base/number.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto::cli {
+namespace {
+
+// Zero and empty stand for a flag that was not given.
+struct ServiceFlags {
+  std::string name, id, port, address;
+  bool served = false;
+  int64_t weight = 0;
+  std::vector<std::string> labels;
+  std::string http, check_address;
+  bool tcp = false;
+  double ttl_s = 0, interval_s = 0, check_timeout_s = 0;
+  int64_t check_port = 0, rise = 0, fall = 0;
+};
+
+struct OwnerFlags {
+  std::string key, service;
+  int64_t count = 1, min = 1;
+};
+
+std::string HostAndPort(const std::string& ip, uint64_t port) {
+  return absl::StrCat(ip.find(':') == std::string::npos ? ip : "[" + ip + "]", ":", port);
+}
+
+std::string LabelsText(const api::Map<std::string>& labels) {
+  return absl::StrJoin(labels, ",", absl::PairFormatter("="));
+}
+
+std::string StatusColor(const std::string& status) {
+  if (status == "passing") return "green";
+  return status == "draining" ? "yellow" : "red";
+}
+
+// The last status of a member that is dead or has left says nothing about the present.
+std::string ShownStatus(const api::Instance& instance) {
+  const bool is_live = instance.member_state == "alive" || instance.member_state == "suspect";
+  if (!is_live) return instance.member_state;
+  // The member has returned, and its new state has not arrived yet.
+  return instance.status == "passing" && !instance.served ? "pending" : instance.status;
+}
+
+ListView InstanceView(const std::vector<api::Instance>& rows) {
+  using Row = api::Instance;
+  ListView view;
+  view.fields = {
+      {.name = "SERVICE", .text = Cells(rows, &Row::service)},
+      {.name = "MEMBER", .text = Cells(rows, &Row::member)},
+      {.name = "ID", .text = Cells(rows, &Row::id)},
+      {.name = "ADDRESS",
+       .text = Cells(rows, [](const Row& row) { return HostAndPort(row.address, row.port); })},
+      {.name = "STATUS",
+       .text = Cells(rows, ShownStatus),
+       .color = Cells(rows, [](const Row& row) { return StatusColor(ShownStatus(row)); })},
+      {.name = "REASON", .text = Cells(rows, &Row::reason)},
+      {.name = "WEIGHT", .text = Cells(rows, &Row::weight), .wide = true, .right = true},
+      {.name = "LABELS",
+       .text = Cells(rows, [](const Row& row) { return LabelsText(row.labels); }),
+       .cut = true}};
+  return view;
+}
+
+int ListServices(Context& context, const ServiceFlags& flags) {
+  const auto response =
+      CallStateRoute(context, api::kGetServices, {.name = flags.name, .all = !flags.served});
+  if (!response.ok()) return context.Fail(response.status());
+  const std::vector<api::Instance>& rows = response->data;
+  ListView view = InstanceView(rows);
+  if (flags.served) {
+    view.empty = "No instance is served.";
+  } else if (flags.name.empty()) {
+    view.empty = "No services. Add one with `sotto services add NAME PORT`.";
+  } else {
+    view.empty = "No member offers the service \"" + Escape(flags.name) + "\".";
+  }
+  if (!rows.empty()) {
+    view.footer = {absl::StrCat(Plural(rows.size(), "instance"), ", ",
+                                std::ranges::count_if(rows, &api::Instance::served), " served")};
+  }
+  return PrintList(context, response->json, view);
+}
+
+int ListLocalServices(Context& context) {
+  using Row = api::LocalInstance;
+  const auto response = CallStateRoute(context, api::kGetLocalServices);
+  if (!response.ok()) return context.Fail(response.status());
+  const std::vector<Row>& rows = response->data;
+  ListView view;
+  view.fields = {{.name = "ID", .text = Cells(rows, &Row::id)},
+                 {.name = "SERVICE", .text = Cells(rows, &Row::service)},
+                 {.name = "PORT", .text = Cells(rows, &Row::port), .right = true},
+                 {.name = "SOURCE", .text = Cells(rows, &Row::source)},
+                 {.name = "CHECK", .text = Cells(rows, &Row::check)},
+                 {.name = "STATUS",
+                  .text = Cells(rows, &Row::status),
+                  .color = Cells(rows, [](const Row& row) { return StatusColor(row.status); })},
+                 {.name = "REASON", .text = Cells(rows, &Row::reason), .wide = true},
+                 {.name = "RESULT", .text = Cells(rows, &Row::detail), .cut = true}};
+  view.empty = "This node offers no services.";
+  return PrintList(context, response->json, view);
+}
+
+absl::Status ServiceUsage(const std::string& message) {
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message), "do",
+                  "sotto services add --help");
+}
+
+std::optional<uint64_t> IfGiven(int64_t number) {
+  return number > 0 ? std::optional(static_cast<uint64_t>(number)) : std::nullopt;
+}
+
+std::optional<double> IfGiven(double seconds) {
+  return seconds > 0 ? std::optional(seconds) : std::nullopt;
+}
+
+absl::StatusOr<api::AddServiceRequest> AddRequestOf(const ServiceFlags& flags) {
+  const int64_t port = ParseWholeNumber(flags.port).value_or(0);
+  if (port < 1 || port > 65'535) {
+    return ServiceUsage("expected a port from 1 to 65535, got \"" + flags.port + "\"");
+  }
+  api::AddServiceRequest request{.name = flags.name,
+                                 .id = flags.id,
+                                 .address = flags.address,
+                                 .port = static_cast<uint64_t>(port),
+                                 .weight = IfGiven(flags.weight)};
+  for (const std::string& label : flags.labels) {
+    const size_t equals = label.find('=');
+    if (equals == std::string::npos) {
+      return ServiceUsage("expected a label as KEY=VALUE, got \"" + label + "\"");
+    }
+    request.labels.emplace_back(label.substr(0, equals), label.substr(equals + 1));
+  }
+  const api::CheckRequest check{.http = flags.http,
+                                .tcp = flags.tcp,
+                                .ttl_s = IfGiven(flags.ttl_s),
+                                .address = flags.check_address,
+                                .port = IfGiven(flags.check_port),
+                                .interval_s = IfGiven(flags.interval_s),
+                                .timeout_s = IfGiven(flags.check_timeout_s),
+                                .rise = IfGiven(flags.rise),
+                                .fall = IfGiven(flags.fall)};
+  if (api::ToJson(check).as_object().empty()) return request;
+  if (int{!check.http.empty()} + int{check.tcp} + int{check.ttl_s.has_value()} != 1) {
+    return ServiceUsage("a check needs exactly one of --http, --tcp and --ttl");
+  }
+  request.check = check;
+  return request;
+}
+
+std::string StatusSentence(const api::LocalInstance& instance) {
+  if (instance.status != "failing") return "It is " + instance.status + ".";
+  if (instance.reason != "starting") return "It is failing (" + instance.reason + ").";
+  return instance.check == "ttl"
+             ? "It is served after `sotto services pass " + instance.id + "`."
+             : "It is served once its check passes; see `sotto services local`.";
+}
+
+int AddService(Context& context, const ServiceFlags& flags) {
+  const absl::StatusOr<api::AddServiceRequest> request = AddRequestOf(flags);
+  if (!request.ok()) return context.Fail(request.status());
+  const auto response = CallStateRoute(context, api::kPostService, *request);
+  if (!response.ok()) return context.Fail(response.status());
+  const api::LocalInstance& added = response->data;
+  return PrintDone(
+      context, *response,
+      absl::StrCat("Added ", added.id, " on port ", added.port, ". ", StatusSentence(added)));
+}
+
+void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
+  Context& context = verb.context();
+  verb.Sub("add", "Offer a service on this node, or replace the instance with the same id")
+      .Details(
+          "The instance survives restarts of sottod. Without a check, it is always served. A check "
+          "that runs a command can only be set in the configuration file.")
+      .Word("NAME", &flags->name, true, "Name of the service: lower-case letters, digits and -")
+      .Word("PORT", &flags->port, true, "Port of the service")
+      .Text("--id", &flags->id, "ID", "Id of the instance on this node (default: NAME)")
+      .Text("--address", &flags->address, "IP",
+            "Address for clients (default: this node's advertised address)")
+      .Number("--weight", &flags->weight, 1, 256, "N", "Weight for load balancers (default: 1)")
+      .List("--label", &flags->labels, "KEY=VALUE", "Label of the instance")
+      .Text("--http", &flags->http, "URL-PATH", "Check that a GET of this path returns 2xx")
+      .Switch("--tcp", &flags->tcp, "Check that the port accepts a connection")
+      .Seconds("--ttl", &flags->ttl_s, "Fail unless `sotto services pass` runs at least this often")
+      .Seconds("--interval", &flags->interval_s, "Time between checks (default: 2s)")
+      .Seconds("--check-timeout", &flags->check_timeout_s,
+               "Time limit of one check (default: the interval)")
+      .Text("--check-address", &flags->check_address, "IP",
+            "Address of this host to check (default: the service's address)")
+      .Number("--check-port", &flags->check_port, 1, 65'535, "N", "Port to check (default: PORT)")
+      .Number("--rise", &flags->rise, 1, 100, "N", "Successes in a row to pass (default: 2)")
+      .Number("--fall", &flags->fall, 1, 100, "N", "Failures in a row to fail (default: 2)")
+      .Example("sotto services add web 8080 --http /healthz", "Offer web while it is healthy")
+      .Run([&context, flags] { return AddService(context, *flags); });
+}
+
+void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
+  struct Change {
+    const char* name;
+    decltype(&api::kPostServiceRemove) route;
+    const char* summary;
+    const char* example;
+    const char* done;
+  };
+  static constexpr Change kChanges[] = {
+      {"rm", &api::kPostServiceRemove, "Remove an instance that `sotto services add` created",
+       "Withdraw web from this node", "Removed "},
+      {"drain", &api::kPostServiceDrain, "Stop serving an instance, also across restarts",
+       "Take web out of DNS before maintenance", "Drained "},
+      {"undrain", &api::kPostServiceUndrain, "Serve a drained instance again",
+       "Return web to service", "Undrained "},
+      {"pass", &api::kPostServicePass, "Report that an instance with a TTL check is healthy",
+       "Keep web served for another TTL", "Reported success for "},
+      {"fail", &api::kPostServiceFail, "Report that an instance with a TTL check is unhealthy",
+       "Stop serving web until the next pass", "Reported failure for "}};
+  Context& context = verb.context();
+  for (const Change& change : kChanges) {
+    verb.Sub(change.name, change.summary)
+        .Word("ID", &flags->id, true, "Id of the instance, by default the service's name")
+        .Example(absl::StrCat("sotto services ", change.name, " web"), change.example)
+        .Run([&context, &change, flags] {
+          const auto response = CallStateRoute(context, *change.route, {flags->id});
+          if (!response.ok()) return context.Fail(response.status());
+          const bool is_gone = change.route == &api::kPostServiceRemove;
+          return PrintDone(context, *response,
+                           absl::StrCat(change.done, flags->id, ".",
+                                        is_gone ? "" : " " + StatusSentence(response->data)));
+        });
+  }
+}
+
+int PrintOwners(Context& context, const OwnerFlags& flags) {
+  if (flags.service.empty()) {
+    return context.Fail(
+        Complaint{kExitUsage, "USAGE", "\"sotto owner\" needs --service NAME", {}}.Add(
+            "do", "sotto owner --help"));
+  }
+  const auto response =
+      CallStateRoute(context, api::kGetOwner,
+                     {flags.service, flags.key, IfGiven(flags.count), IfGiven(flags.min)});
+  if (!response.ok()) return context.Fail(response.status());
+  if (context.format() == Format::kJson) return PrintList(context, response->json, {});
+  const api::KeyOwners& result = response->data;
+  ListView view = InstanceView(result.owners);
+  view.columns = "member,id,address";
+  if (context.format() == Format::kWide) {
+    view.footer = {
+        absl::StrCat(Plural(result.candidates, "candidate"), ", hash ", result.candidates_hash)};
+  }
+  return PrintList(context, LocalEnvelope("sotto.services/1", api::ToJson(result.owners)), view);
+}
+
+}  // namespace
+
+void AddServices(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<ServiceFlags>();
+  const auto add_list = [&context, &flags](Verb& list) {
+    list.Word("NAME", &flags->name, false, "List only this service")
+        .Switch("--served", &flags->served, "List only the instances that clients should use")
+        .Run([&context, flags] { return ListServices(context, *flags); });
+  };
+  Verb verb = root.Sub("services", "List the services of all members, or change this node's");
+  verb.Details(
+          "An instance is served while its check passes, it is not drained, and its member is "
+          "alive or suspect. Only served instances appear in DNS and own keys.")
+      .Example("sotto services web", "List the instances of web")
+      .Example("sotto services add web 8080 --http /healthz", "Offer web on this node");
+  add_list(verb);
+  Verb list = verb.Sub("ls", "List the instances of all members (same as `sotto services`)");
+  list.Example("sotto services ls web --served", "List the healthy instances of web");
+  add_list(list);
+  verb.Sub("local", "List this node's instances with the result of their last check")
+      .Example("sotto services local", "See why an instance is failing")
+      .Run([&context] { return ListLocalServices(context); });
+  AddServiceAdd(verb, flags);
+  AddServiceChanges(verb, flags);
+}
+
+void AddOwner(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<OwnerFlags>();
+  root.Sub("owner", "Show which instance of a service owns a key")
+      .Details(
+          "Rendezvous hashing spreads keys over the served instances. Ownership is not exclusive: "
+          "during a partition or a change, two instances can both own a key.")
+      .Word("KEY", &flags->key, true, "Any text, such as a customer id")
+      .Text("--service", &flags->service, "NAME", "Service whose instances share the keys")
+      .Number("-n,--owners", &flags->count, 1, 65'535, "N",
+              "Show up to N owners, the best first (default: 1)")
+      .Number("--min", &flags->min, 1, 65'535, "N",
+              "Fail if fewer than N instances are served (default: 1)")
+      .Example("sotto owner customer-17 --service worker", "Find the worker for customer-17")
+      .Run([&context, flags] { return PrintOwners(context, *flags); });
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,34 @@
+// Calls the daemon's routes for state and services, which older releases do not have.
+//
+// Threads: none. Errors: those of ApiClient, and DAEMON_TOO_OLD.
+#ifndef SOTTO_CMD_SOTTO_COMMANDS_SERVICES_STATE_CALL_H_
+#define SOTTO_CMD_SOTTO_COMMANDS_SERVICES_STATE_CALL_H_
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/api/client/api_client.h"
+#include "cmd/sotto/context.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto::cli {
+
+// Turns the refusal of an unknown route into DAEMON_TOO_OLD, and returns other errors unchanged.
+inline absl::Status ExplainOldDaemon(const absl::Status& status) {
+  if (ErrorCode(status) != "API_UNKNOWN_CALL") return status;
+  return CodedError(absl::StatusCode::kUnimplemented, "DAEMON_TOO_OLD",
+                    "the running sottod is an older release without state and services");
+}
+
+template <typename R>
+absl::StatusOr<api::Response<typename R::Data>> CallStateRoute(
+    Context& context, const R& route, const typename R::Request& request = {}) {
+  const absl::StatusOr<ApiClient> client = context.Client();
+  if (!client.ok()) return client.status();
+  auto response = client->Call(route, request);
+  if (!response.ok()) return ExplainOldDaemon(response.status());
+  return response;
+}
+
+}  // namespace sotto::cli
+
+#endif  // SOTTO_CMD_SOTTO_COMMANDS_SERVICES_STATE_CALL_H_
