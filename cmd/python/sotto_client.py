@@ -18,11 +18,13 @@ import json
 import os
 import socket
 import time
+import urllib.parse
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 
 SILENCE_S = 35.0  # the longest on a stream; sottod sends a comment every 15 s
-PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY")  # while it restarts
+PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
+           "STATE_NOT_READY")  # while it restarts
 
 
 class Member(TypedDict):
@@ -48,6 +50,27 @@ class Event(TypedDict):
     name: NotRequired[str]            # this key and those below are set for user events only
     payload_base64: NotRequired[str]
     replayed: NotRequired[bool]       # sent before this node or the sender last started
+
+
+class Instance(TypedDict):
+    """An instance of a service, on any member."""
+    service: str
+    id: str
+    member: str
+    address: str           # an IP address
+    port: int
+    weight: int
+    labels: dict[str, str]
+    status: str            # passing, failing, draining
+    reason: str | None     # why it is failing
+    served: bool           # it passes, and its member is alive or suspect
+
+
+class StateChange(NamedTuple):
+    """A key that was set, or that is gone."""
+    member: str
+    key: str
+    value: bytes | None    # None: the key was unset, or its member died or left
 
 
 class Answers(NamedTuple):
@@ -194,10 +217,109 @@ class Client:
         answer = self.call("POST", "/v1/tags", {"set": dict(tags), "unset": _names(unset)})
         return cast(dict[str, str], answer["data"])
 
+    def state(self, prefix: str = "", member: str = "") -> dict[str, dict[str, bytes]]:
+        """Returns the keys that start with `prefix`, by member. It always includes this node."""
+        rows = self.call("GET", _target("/v1/state", prefix=prefix, member=member))["data"]
+        return {row["member"]: _values(row["values"], row["values_base64"]) for row in rows}
+
+    def own_state(self) -> tuple[dict[str, bytes], int]:
+        """Returns this node's keys and their version, for set_state(if_version=...)."""
+        name = self.call("GET", "/v1/version")["observer"]
+        row = self.call("GET", _target("/v1/state", member=name))["data"][0]
+        return _values(row["values"], row["values_base64"]), row["version"]
+
+    def set_state(self, values: Mapping[str, str | bytes], unset: str | Iterable[str] = (),
+                  if_version: int | None = None) -> int:
+        """Changes this node's keys atomically. Returns the new version once it is stored."""
+        body: dict[str, Any] = {
+            "set_base64": {key: _base64(value) for key, value in values.items()},
+            "unset": _names(unset)}
+        if if_version is not None:
+            body["if_version"] = if_version
+        return cast(int, self.call("POST", "/v1/state", body)["data"]["version"])
+
+    def watch_state(self, prefix: str = "", patience: float = 30.0) -> Iterator[StateChange]:
+        """Yields the current keys, then each change. It reconnects for `patience` seconds."""
+        known: dict[tuple[str, str], bytes] = {}
+        for piece in self._follow(_target("/v1/state/stream", prefix=prefix), patience):
+            changes: dict[tuple[str, str], bytes | None] = {}
+            if piece.event == "snapshot":
+                changes = dict.fromkeys(known)
+                for row in piece.data["data"]:
+                    for key, data in _values(row["values"], row["values_base64"]).items():
+                        changes[row["member"], key] = data
+            elif piece.event == "change":
+                row = piece.data
+                changes = {(row["member"], key): None for key in row["unset"]}
+                for key, data in _values(row["set"], row["set_base64"]).items():
+                    changes[row["member"], key] = data
+            for name, value in changes.items():
+                if known.pop(name, None) != value:
+                    yield StateChange(name[0], name[1], value)
+                if value is not None:
+                    known[name] = value
+
+    def services(self, name: str = "", everything: bool = False) -> list[Instance]:
+        """Returns the served instances. `everything` adds failing, drained and dead ones."""
+        target = _target("/v1/services", name=name, all=int(everything))
+        return cast(list[Instance], self.call("GET", target)["data"])
+
+    def watch_services(self, name: str = "", everything: bool = False,
+                       patience: float = 30.0) -> Iterator[list[Instance]]:
+        """Yields the list of services() now and after each change, also across restarts."""
+        last = None
+        target = _target("/v1/services/stream", name=name, all=int(everything))
+        for piece in self._follow(target, patience):
+            if piece.event == "snapshot" and json.dumps(piece.data["data"]) != last:
+                last = json.dumps(piece.data["data"])
+                yield cast(list[Instance], piece.data["data"])
+
+    def local_services(self) -> list[dict[str, Any]]:
+        """Returns this node's instances with the result of their last check."""
+        return cast(list[dict[str, Any]], self.call("GET", "/v1/services/local")["data"])
+
+    def add_service(self, name: str, port: int, **fields: Any) -> None:
+        """Offers a service. `fields` are id, address, weight, labels and check (docs/api.md)."""
+        self.call("POST", "/v1/services", {"name": name, "port": port, **fields})
+
+    def remove_service(self, instance_id: str) -> None:
+        """Removes an instance that add_service() created."""
+        self.call("POST", "/v1/services/remove", {"id": instance_id})
+
+    def drain(self, instance_id: str, draining: bool = True) -> None:
+        """Stops serving an instance of this node, or serves it again."""
+        self.call("POST", f"/v1/services/{'drain' if draining else 'undrain'}", {"id": instance_id})
+
+    def report(self, instance_id: str, healthy: bool = True) -> None:
+        """Reports the health of an instance that has a TTL check."""
+        self.call("POST", f"/v1/services/{'pass' if healthy else 'fail'}", {"id": instance_id})
+
+    def owners(self, service: str, key: str, count: int = 1, minimum: int = 1) -> list[Instance]:
+        """Returns up to `count` owners of `key`, the best first. Ownership is not exclusive."""
+        target = _target("/v1/owner", service=service, key=key, n=count, min=minimum)
+        return cast(list[Instance], self.call("GET", target)["data"]["owners"])
+
     def call(self, method: str, path: str, body: Any = None) -> Any:
         """Calls any endpoint in docs/api.md and returns the complete JSON response."""
         with self._open(method, path, body, self._timeout) as answer:
             return json.load(answer)
+
+    def _follow(self, path: str, patience: float) -> Iterator[_Piece]:
+        """Reads a stream that begins with a snapshot, and reopens it after a restart."""
+        ended: float | None = None
+        while True:
+            try:
+                for piece in self._stream("GET", path):
+                    ended = float("inf")
+                    yield piece
+                raise SottoError("DAEMON_GONE", "sottod closed the stream", do="retry")
+            except SottoError as error:
+                if ended is None and error.code != "STATE_NOT_READY":
+                    raise
+                ended = min(float("inf") if ended is None else ended, time.monotonic())
+                if error.code not in PASSING or time.monotonic() - ended > patience:
+                    raise
+            time.sleep(0.1)
 
     def _stream(self, method: str, path: str, body: Any = None,
                 timeout: float = SILENCE_S) -> Iterator[_Piece]:
@@ -242,6 +364,15 @@ class Client:
 
 def _names(names: str | Iterable[str]) -> list[str]:
     return [names] if isinstance(names, str) else list(names)
+
+
+def _target(path: str, **query: str | int) -> str:
+    return f"{path}?{urllib.parse.urlencode(query, quote_via=urllib.parse.quote)}"
+
+
+def _values(text: Mapping[str, str], encoded: Mapping[str, str]) -> dict[str, bytes]:
+    return ({key: value.encode() for key, value in text.items()}
+            | {key: base64.b64decode(value) for key, value in encoded.items()})
 
 
 def _base64(payload: str | bytes) -> str:
