@@ -12,6 +12,7 @@
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/output/text.h"
+#include "cmd/sotto/render/command.h"
 #include "cmd/sotto/verb.h"
 
 namespace sotto::cli {
@@ -64,6 +65,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddState(root);
   AddServices(root);
   AddOwner(root);
+  AddRender(root);
   group("Manage keys and certificates");
   AddKeys(root);
   AddKek(root);
