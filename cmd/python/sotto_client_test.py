@@ -131,6 +131,30 @@ class RealDaemons(unittest.TestCase):
         self.assertEqual(self.two.set_tags({"role": "db", "zone": "a"}), self.two.tags())
         self.assertEqual(self.two.set_tags({}, unset=["zone"]), {"role": "db"})
 
+    def test_state_is_read_and_watched(self):
+        changes = self.two.watch_state("py/", patience=LIMIT_S)
+        self.one.set_state({"py/a": b"\xff"})
+        self.assertEqual(next(changes), ("gw-1", "py/a", b"\xff"))
+        self.assertEqual(self.two.state("py/"), {"gw-1": {"py/a": b"\xff"}, "gw-2": {}})
+        version = self.one.set_state({"py/b": "text"}, unset="py/a")
+        self.assertEqual([next(changes), next(changes)],
+                         [("gw-1", "py/a", None), ("gw-1", "py/b", b"text")])
+        self.assertEqual(self.one.own_state()[0], {"py/b": b"text"})
+        with self.assertRaisesRegex(SottoError, "STATE_VERSION_CONFLICT"):
+            self.one.set_state({}, unset="py/b", if_version=version - 1)
+
+    def test_services_are_offered_and_watched(self):
+        lists = self.two.watch_services("web", patience=LIMIT_S)
+        self.assertEqual(next(lists), [])
+        self.one.add_service("web", 8080, check={"ttl_s": 3600})
+        self.one.report("web")
+        self.assertEqual([row["port"] for row in next(lists)], [8080])
+        self.assertEqual(self.two.owners("web", "a key+&"), self.two.services("web"))
+        self.one.drain("web")
+        self.assertEqual(next(lists), [])
+        self.one.remove_service("web")
+        self.assertEqual(self.one.local_services(), [])
+
     def test_a_string_is_one_name(self):
         self.one.set_tags({"r": "1", "role": "db"})
         left = self.one.set_tags({}, unset="role")

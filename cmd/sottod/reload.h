@@ -1,9 +1,9 @@
 // Taking over a changed configuration and changed certificates without a restart, all or nothing.
 //
-// Level, tags, handlers, services, the files of [sync.tls] and the key-encryption keys are applied; every
-// other difference to what the daemon was started with is named as needing a restart. Tags set at
-// run time stay unless the file's tags changed. Threads: none; the caller serialises calls. Blocks
-// on disk and on the node.
+// Level, tags, handlers, services, the files of [sync.tls] and the key-encryption keys are applied;
+// every other difference to what the daemon was started with is named as needing a restart. Tags
+// set at run time stay unless the file's tags changed. Threads: none; the caller serialises calls.
+// Blocks on disk and on the node.
 #ifndef SOTTO_CMD_SOTTOD_RELOAD_H_
 #define SOTTO_CMD_SOTTOD_RELOAD_H_
 

@@ -171,6 +171,24 @@ TEST_F(ReloadTest, KeksAreReadAgainAllOrNothing) {
   EXPECT_THAT(reloader_->Run()->needs_restart, IsEmpty());
 }
 
+TEST_F(ReloadTest, ServicesAreAppliedAllOrNothing) {
+  const auto add_web = [this](const char* program) {
+    std::ofstream(folder_.File("sottod.toml"), std::ios::app)
+        << "[[service]]\nname = 'web'\nport = 80\ncheck.run = ['" << program << "']\n";
+  };
+  WriteConfig("info", "b", "127.0.0.1:7950");
+  add_web("/bin/sh");
+  target_.refuse_tags = true;
+  EXPECT_FALSE(reloader_->Run().ok());
+  EXPECT_TRUE(target_.services.empty());
+  target_.refuse_tags = false;
+  EXPECT_THAT(reloader_->Run()->applied, ElementsAre("node.tags", "service"));
+  WriteConfig("info", "b", "127.0.0.1:7950");
+  add_web("/no/such/program");
+  EXPECT_THAT(reloader_->Run(), HasCode("FILE_MISSING"));
+  EXPECT_EQ(target_.services.size(), 1u);
+}
+
 TEST_F(ReloadTest, HandlersAreTakenOverUnlessAProgramMayNotBeRun) {
   std::ofstream(folder_.File("sottod.toml"), std::ios::app)
       << "[[handler]]\non = [\"*\"]\nrun = [\"/bin/sh\"]\n";

@@ -27,7 +27,7 @@ inline std::string TestSottod() {
   return absl::StrCat(cwd == nullptr ? "." : cwd, "/cmd/sottod/sottod");
 }
 
-class DaemonTest : public testing::Test {
+class DaemonTest : public ::testing::Test {
  protected:
   using Millis = Lab::Millis;
   // Sanitized daemons are slower; a bound is a bound all the same.
@@ -134,7 +134,7 @@ class DaemonTest : public testing::Test {
   // is no fault: a probe round that began before the end may still close with one, to be refuted.
   void ExpectCalm(Millis duration, const std::vector<int64_t>& since) const {
     EXPECT_TRUE(Holds(duration, [&] { return Said("died", since).empty(); }))
-        << testing::PrintToString(Said("died", since));
+        << ::testing::PrintToString(Said("died", since));
     EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(8))) << Views();
   }
 

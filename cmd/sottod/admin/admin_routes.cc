@@ -309,39 +309,39 @@ Answer PostInviteEnd(const Call& call, const api::EmptyRequest&) {
   return Respond(api::kPostInviteEnd, CurrentObserver(call.backend), {ended});
 }
 
-Observer ObserverOf(const StateAdmin& state) { return {state.self, UnixMillis()}; }
+Observer StateObserver(const StateAdmin& state) { return {state.self, UnixMillis()}; }
 
 Answer GetState(const StateAdmin& state, const api::StateRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const auto list, ListDocuments(*state.node->State(), request, state.self));
-  return Respond(api::kGetState, ObserverOf(state), list);
+  return Respond(api::kGetState, StateObserver(state), list);
 }
 
 Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const StateUpdate update, StateUpdateOf(request));
   SOTTO_ASSIGN_OR_RETURN(const uint64_t version, state.node->UpdateState(update));
-  return Respond(api::kPostState, ObserverOf(state), {version});
+  return Respond(api::kPostState, StateObserver(state), {version});
 }
 
 Answer GetServices(const StateAdmin& state, const api::ServicesRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const auto instances, ListInstances(*state.node->State(), request));
-  return Respond(api::kGetServices, ObserverOf(state), ToApi(instances));
+  return Respond(api::kGetServices, StateObserver(state), ToApi(instances));
 }
 
 Answer GetOwner(const StateAdmin& state, const api::OwnerRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const api::KeyOwners owners, FindOwners(*state.node->State(), request));
-  return Respond(api::kGetOwner, ObserverOf(state), owners);
+  return Respond(api::kGetOwner, StateObserver(state), owners);
 }
 
 Answer GetLocalServices(const StateAdmin& state, const api::EmptyRequest&) {
   std::vector<api::LocalInstance> list;
   for (const auto& [id, service] : state.services->List()) list.push_back(ToApi(service));
-  return Respond(api::kGetLocalServices, ObserverOf(state), list);
+  return Respond(api::kGetLocalServices, StateObserver(state), list);
 }
 
 // All changes of an instance have the same response.
 Answer ServiceAnswer(const StateAdmin& state, const absl::StatusOr<LocalService>& service) {
   if (!service.ok()) return service.status();
-  return Respond(api::kPostService, ObserverOf(state), ToApi(*service));
+  return Respond(api::kPostService, StateObserver(state), ToApi(*service));
 }
 
 Answer PostService(const StateAdmin& state, const api::AddServiceRequest& request) {

@@ -164,7 +164,7 @@ CheckResult RunCommand(const ServiceConfig& service, const ServiceCheck& check,
   std::string errors(absl::StripAsciiWhitespace(result.error_text));
   if (errors.size() > kDetailBytesMax) errors.erase(0, errors.size() - kDetailBytesMax);
   return {code == "HANDLER_FAILED" ? ServiceReason::kExitStatus : ServiceReason::kError,
-          absl::StrCat(result.status.message(), errors.empty() ? "" : ": ", errors)};
+          std::string(result.status.message()), errors};
 }
 
 }  // namespace

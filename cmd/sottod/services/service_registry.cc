@@ -40,6 +40,18 @@ bool IsSameCheck(const ServiceConfig& a, const ServiceConfig& b) {
   return a.check == b.check && a.name == b.name && a.address == b.address && a.port == b.port;
 }
 
+LogRecord HealthRecord(const ServiceConfig& service, const CheckResult& result) {
+  const bool passes = result.reason == ServiceReason::kNone;
+  LogRecord record{passes ? LogLevel::kInfo : LogLevel::kWarn,
+                   passes ? "service_passing" : "service_failing",
+                   {{"service", service.name}, {"id", service.id}, {"message", result.detail}}};
+  // Debug bundles remove the field of this name.
+  if (!result.error_output.empty()) {
+    record.fields.emplace_back("stderr", ValidUtf8(result.error_output));
+  }
+  return record;
+}
+
 // Counts the instances, and makes one finding for each kind of trouble.
 ServiceSummary Summarize(const LocalServices& services) {
   std::vector<std::string> failing, starting, draining;
@@ -267,9 +279,9 @@ absl::StatusOr<LocalService> ServiceRegistry::Find(const std::string& id) const 
 ServiceRegistry::Clock::time_point ServiceRegistry::Probe(const ServiceConfig& service,
                                                           const CheckThread& thread) {
   const Clock::time_point start = Clock::now();
-  CheckResult result = RunProbe(service, own_address_, thread.stop_signal());
+  const CheckResult result = RunProbe(service, own_address_, thread.stop_signal());
   const std::lock_guard lock(mutex_);
-  if (!thread.is_stopped()) CountResult(services_[service.id], std::move(result));
+  if (!thread.is_stopped()) CountResult(services_[service.id], result);
   return start + ToChrono(service.check.value_or(ServiceCheck()).Interval());
 }
 
@@ -310,20 +322,16 @@ absl::Status ServiceRegistry::Commit(const Edit& edit) {
   return absl::OkStatus();
 }
 
-void ServiceRegistry::CountResult(LocalService& service, CheckResult result) {
+void ServiceRegistry::CountResult(LocalService& service, const CheckResult& result) {
   ++(result.reason == ServiceReason::kNone ? checks_passed_ : checks_failed_);
   const ServiceReason before = service.failure;
-  service.detail = std::move(result.detail);
+  service.detail = result.detail;
+  if (!result.error_output.empty()) service.detail += ": " + result.error_output;
   service.Count(result.reason);
   if (service.failure != before) {
     if (!service.draining) Offer(service);
     SaveInBackground();
-    const bool passes = service.failure == ServiceReason::kNone;
-    log_({passes ? LogLevel::kInfo : LogLevel::kWarn,
-          passes ? "service_passing" : "service_failing",
-          {{"service", service.config.name},
-           {"id", service.config.id},
-           {"message", ValidUtf8(service.detail)}}});
+    log_(HealthRecord(service.config, result));
   }
   UpdateSummary();
 }

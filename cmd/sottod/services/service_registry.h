@@ -2,7 +2,7 @@
 // configuration and the admin API, runs their checks, stores them, and publishes their records.
 //
 // A change through the API is stored before it is published. A change of health is published first
-// and stored in the background, so that a full or slow disk cannot keep a failed backend in service.
+// and stored in the background, so a full or slow disk cannot keep a failed backend in service.
 // Threads: every method from any thread. Summary() waits for neither the disk nor the node.
 // Ownership: call Stop() or destroy the registry before the node that `publish` uses.
 // Errors: SERVICE_INVALID, SERVICE_UNKNOWN, SERVICE_IN_CONFIG, SERVICE_NO_TTL, CHECK_NOT_LOCAL,
@@ -85,7 +85,7 @@ class ServiceRegistry {
 
   // These need mutex_.
   absl::Status Commit(const Edit& edit);
-  void CountResult(LocalService& service, CheckResult result);
+  void CountResult(LocalService& service, const CheckResult& result);
   void Offer(const LocalService& service);
   void SyncChecks();
   void UpdateSummary();

@@ -1,4 +1,6 @@
-// The numbers and findings about this node's service instances. Plain data.
+// The numbers and findings about this node's service instances.
+//
+// Threads: plain values. Errors: none.
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_SERVICE_SUMMARY_H_
 #define SOTTO_CMD_SOTTOD_SERVICES_SERVICE_SUMMARY_H_
 

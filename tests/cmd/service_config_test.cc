@@ -1,0 +1,117 @@
+// [[service]] and [dns]: what is accepted, and how each mistake is reported.
+#include "cmd/config/services/service_config.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cmd/config/config.h"
+#include "cmd/config/services/service_findings.h"
+#include "tests/support/status_matchers.h"
+
+namespace sotto {
+namespace {
+
+using ::testing::HasSubstr;
+
+ConfigResult Load(const std::string& text) {
+  return LoadConfigText(text +
+                            "\n[node]\ncluster = 'edge'\nname = 'gw-1'\n[gossip]\nbind = "
+                            "'127.0.0.1:7950'\n[sync.tls]\nca = 'a'\ncert = 'b'\nkey = 'c'\n",
+                        "/etc/sotto/sottod.toml");
+}
+
+constexpr char kWeb[] = "[[service]]\nname = 'web'\nport = 8080\n";
+
+TEST(ServiceConfig, ReadsEachKindOfCheckAndSurvivesItsOwnToml) {
+  const ConfigResult result = Load(std::string(kWeb) + R"(
+labels = { zone = "a" }
+check = { http = "/healthz", interval = "500ms", fall = 3 }
+[[service]]
+name = "web"
+id = "web-2"
+address = "10.0.0.7"
+port = 8081
+weight = 5
+[service.check]
+run = ["checks/web", "--deep"]
+[[service]]
+name = "worker"
+port = 1
+check.ttl = "30s")");
+  SOTTO_ASSERT_OK(result.status());
+  const std::vector<ServiceConfig>& services = result.config.services;
+  ASSERT_EQ(services.size(), 3u);
+  EXPECT_EQ(services[0].id, "web");
+  const ServiceCheck http = services[0].check.value_or(ServiceCheck());
+  EXPECT_EQ(http.Timeout(), Duration::Millis(500));
+  EXPECT_EQ(std::pair(http.Rise(), http.Fall()), (std::pair<int64_t, int64_t>(2, 3)));
+  EXPECT_THAT(ToToml(services), HasSubstr(R"(run = ["/etc/sotto/checks/web", "--deep"])"));
+  EXPECT_EQ(services[2].KindOfCheck(), CheckKind::kTtl);
+  const ConfigResult again = Load("service = " + ToToml(services));
+  SOTTO_ASSERT_OK(again.status());
+  EXPECT_TRUE(ConfigDiff(result, again).empty());
+  EXPECT_EQ(again.config.services[0].check, services[0].check);
+  EXPECT_EQ(RecordOf(again.config.services[1]), RecordOf(services[1]));
+}
+
+TEST(ServiceConfig, NamesEachMistake) {
+  const std::string web = kWeb;
+  const std::pair<std::string, const char*> mistakes[] = {
+      {"[service]\nname = 'web'", "two pairs of brackets"},
+      {"[[service]]\nname = 'web'", "service.port is not set"},
+      {"[[service]]\nname = 'Web'\nport = 80", "\"Web\""},
+      {"[[service]]\nname = 'web'\nport = '80'", ":3:8: service.port: expected an integer"},
+      {"[[service]]\nname = 'web'\nport = 65616", "port is 65616"},
+      {web + "wieght = 2", ":4:1: unknown setting \"service.wieght\"; did you mean \"weight\"?"},
+      {web + "labels = { a = 'x;y' }", "x;y"},
+      {web + "check = {}", "exactly one of"},
+      {web + "check = { tcp = true, ttl = '1s' }", "exactly one of"},
+      {web + "check = { http = 'http://localhost/' }", "not a URL"},
+      {web + R"(check = { http = "/a\r\nb" })", "no spaces"},
+      {web + "check = { tcp = true, interval = '1ms' }", "check.interval is 1ms"},
+      {web + "check = { tcp = true, address = 'localhost' }", "must be an IP address"},
+      {web + "check = { ttl = '5s', fall = 2 }", "a ttl check has no"},
+      {web + "check = { run = 'true' }", "not run by a shell"},
+      {web + "check = { run = ['true'] }", "PATH is not searched"},
+      {web + web, "the id \"web\" is already used at /etc/sotto/sottod.toml:1:1"},
+      {"[dns]\nbind = 'example'", "dns.bind"},
+      {"[dns]\ndomain = 'a..b'", "not a domain name"}};
+  for (const auto& [text, message] : mistakes) {
+    EXPECT_THAT(std::string(Load(text).status().message()), HasSubstr(message)) << text;
+  }
+}
+
+TEST(ServiceConfig, RefusesMoreInstancesThanAMemberCanOffer) {
+  std::string text;
+  for (size_t i = 0; i < kServicesMax; ++i) text += kWeb + ("id = 'w" + std::to_string(i) + "'\n");
+  SOTTO_EXPECT_OK(Load(text).status());
+  EXPECT_THAT(std::string(Load(text + kWeb).status().message()), HasSubstr("the limit is 64"));
+}
+
+TEST(ServiceConfig, NormalizesTheDnsSettings) {
+  const ConfigResult result = Load("[dns]\nbind = '7953'\ndomain = 'Edge.Internal.'");
+  EXPECT_EQ(result.config.dns.bind, "127.0.0.1:7953");
+  EXPECT_EQ(result.config.dns.domain, "edge.internal");
+}
+
+TEST(ServiceConfig, ChecksProgramsAndAddressesAgainstTheHost) {
+  const auto findings = [](const std::string& more) {
+    return CheckServicesOnHost(Load(kWeb + more).config.services);
+  };
+  const auto missing = findings("check = { run = ['/no/such/program'] }");
+  ASSERT_EQ(missing.size(), 1u);
+  EXPECT_EQ(missing[0].code, "FILE_MISSING");
+  const auto remote = findings("address = '203.0.113.9'\ncheck = { tcp = true }");
+  ASSERT_EQ(remote.size(), 1u);
+  EXPECT_EQ(remote[0].code, "CHECK_NOT_LOCAL");
+  EXPECT_EQ(remote[0].level, FindingLevel::kWarning);
+  EXPECT_TRUE(
+      findings("address = '203.0.113.9'\ncheck = { tcp = true, address = '127.0.0.1' }").empty());
+}
+
+}  // namespace
+}  // namespace sotto
