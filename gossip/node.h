@@ -287,8 +287,8 @@ class Node {
   // Runs `watcher` as a callback until the handle is destroyed; see Watch for the handle.
   // WatchPrefix and WatchService (state_watch.h) make watchers.
   std::unique_ptr<Subscription> WatchState(StateWatcher watcher);
-  // Changes this member's document atomically, and returns its version. The other members get at
-  // most five versions a second, the newest always among them. After an error nothing has changed.
+  // Changes this member's document atomically, and returns its version. The other members get
+  // about five versions a second at most, always with the last. After an error nothing has changed.
   // Errors: those of ApplyStateUpdate, CheckStateVersion and NodeOptions::persist_state.
   absl::StatusOr<uint64_t> UpdateState(const StateUpdate& update);
   // Adds an instance or replaces the one with the same id, for example to report its health.

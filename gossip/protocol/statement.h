@@ -53,7 +53,7 @@ inline constexpr size_t kTagsBytesMax = 512;  // keys and values together, as me
 inline constexpr size_t kAddressesMax = 4;
 inline constexpr size_t kSoftwareBytesMax = 32;
 
-// Bits of AliveClaims::capabilities. A node sends a feature's messages only to members with its bit.
+// Bits of AliveClaims::capabilities. A feature's messages go only to members with its bit.
 inline constexpr uint64_t kCapabilityState = 1;
 
 // What an Alive says beyond its incarnation.

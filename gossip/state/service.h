@@ -1,6 +1,6 @@
 // A service instance that a member offers, and its record: a reserved key of the member's document.
 //
-// Every receiver validates a record, so names and labels are safe in DNS and in configuration files.
+// Every receiver validates a record, so names and labels are safe in DNS and configuration files.
 // Ownership: values. Threads: pure functions. Errors: INVALID_ARGUMENT SERVICE_INVALID.
 #ifndef SOTTO_GOSSIP_STATE_SERVICE_H_
 #define SOTTO_GOSSIP_STATE_SERVICE_H_
@@ -61,7 +61,7 @@ absl::Status ValidateServiceName(std::string_view name);
 // 1 to 64 bytes of [A-Za-z0-9._-], the first a letter or a digit.
 absl::Status ValidateServiceId(std::string_view id);
 // The key has 1 to 63 bytes of [A-Za-z0-9_], the first a letter. The value has at most 128 bytes of
-// [A-Za-z0-9._:/@+=,-].
+// [A-Za-z0-9._:/@+=-].
 absl::Status ValidateServiceLabel(std::string_view key, std::string_view value);
 absl::Status ValidateService(const Service& service);
 

@@ -41,7 +41,7 @@ StateWatcher WatchService(std::string service,
                           std::function<void(const std::vector<ServiceInstance>&)> callback,
                           InstanceFilter filter = InstanceFilter::kServed);
 
-// What changed between two snapshots of one node. It skips unchanged documents without reading them.
+// What changed between two snapshots of one node. It does not read unchanged documents.
 std::vector<StateChange> StateChangesBetween(const ClusterState& before, const ClusterState& after,
                                              const std::string& prefix);
 
