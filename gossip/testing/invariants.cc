@@ -64,7 +64,12 @@ bool Invariants::IsSigned(const Statement& statement) const {
 
 void Invariants::OnRejected(uint32_t node, const std::string& name) {
   At(node).stored.erase(name);
-  At(node).seen[name] = Seen{.dropped = true, .rejected = true};
+  Seen& seen = At(node).seen[name];
+  if (seen.known && !seen.gone) {
+    seen.rejected = true;
+  } else {
+    seen = Seen{.dropped = seen.known || seen.dropped};
+  }
 }
 
 void Invariants::OnEvent(uint32_t node, const Event& event) {
@@ -78,7 +83,14 @@ void Invariants::OnEvent(uint32_t node, const Event& event) {
     return;
   }
   Seen& seen = process.seen[event.member];
-  if (seen.rejected && event.kind == EventKind::kDied) return;
+  if (seen.rejected) {
+    if (event.kind != EventKind::kDied) {
+      Fail("impossible event", node, event.member,
+           std::string(ToString(event.kind)) + " although its certificate was just rejected");
+    }
+    seen = Seen{.dropped = true};
+    return;
+  }
   // A row can expire and return between two looks at the table.
   if (seen.gone && event.at >= seen.kept_until) {
     seen = Seen{.dropped = true};
@@ -139,7 +151,7 @@ void Invariants::OnAliveEvent(uint32_t node, const Event& event, Seen& seen) {
          said + " from " + (seen.known ? std::string(ToString(seen.state)) : "nothing"));
   }
   seen.known = true;
-  seen.gone = seen.rejected = false;
+  seen.gone = seen.dropped = false;
   // An update of a suspect (its tags, its process) does not by itself end the suspicion.
   if (event.kind != EventKind::kUpdated || event.incarnation > seen.incarnation) {
     seen.state = MemberState::kAlive;
@@ -170,7 +182,6 @@ void Invariants::OnGoneEvent(uint32_t node, const Event& event, Seen& seen) {
   }
   seen.known = true;
   seen.gone = true;
-  seen.rejected = false;
   seen.state = next;
   seen.incarnation = std::max(seen.incarnation, event.incarnation);
   seen.gone_at = std::max(seen.gone_at, event.incarnation);
@@ -276,9 +287,9 @@ void Invariants::OnTable(uint32_t node, const std::vector<MemberInfo>& members) 
     }
     if (member.name == process.name) continue;
     auto seen = process.seen.find(member.name);
-    // A tombstone that recreates a dropped row causes no event, as for a name that is new.
-    if (seen == process.seen.end() || !seen->second.known) continue;
-    if (seen->second.gone != IsGone(member.state)) {
+    if (seen == process.seen.end()) continue;
+    // A tombstone that creates a row causes no event. A living member always causes one.
+    if ((seen->second.gone || !seen->second.known) != IsGone(member.state)) {
       Fail("untold change", node, member.name,
            "is shown as " + std::string(ToString(member.state)) + ", but the events said " +
                std::string(ToString(seen->second.state)));

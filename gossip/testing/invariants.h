@@ -61,7 +61,7 @@ class Invariants {
     bool known = false;
     bool gone = false;      // dead, left or forgotten
     bool dropped = false;   // its row, tombstone and all, is gone: it may come back as new
-    bool rejected = false;  // its certificate, and it has not returned since
+    bool rejected = false;  // its certificate was rejected while it was living: one death is due
     MemberState state = MemberState::kAlive;
     Incarnation incarnation;
     Incarnation gone_at;  // of the last death, leave or forgetting

@@ -27,6 +27,7 @@ class InvariantsTest : public ::testing::Test {
   void Tell(EventKind kind, uint32_t counter, std::string member = "b") {
     Event event;
     event.kind = kind;
+    event.at = now_;
     event.member = std::move(member);
     event.incarnation = Incarnation::Of(1, counter);
     invariants_.OnEvent(0, event);
@@ -52,6 +53,7 @@ class InvariantsTest : public ::testing::Test {
 
   Invariants invariants_;
   FakeProcess b_;
+  Instant now_;
 };
 
 TEST_F(InvariantsTest, AnHonestLifeBreaksNothing) {
@@ -257,6 +259,49 @@ TEST_F(InvariantsTest, TheFirstViolationIsKept) {
   ASSERT_TRUE(invariants_.violation().has_value());
   EXPECT_EQ(invariants_.violation()->invariant, "wrong about itself");
   EXPECT_EQ(invariants_.violation()->member, "a");
+}
+
+TEST_F(InvariantsTest, ARejectionAllowsOneDeathAndAReturnAtAnyIncarnation) {
+  Tell(EventKind::kJoined, 5);
+  invariants_.OnRejected(0, "b");
+  Tell(EventKind::kDied, 0);
+  Tell(EventKind::kReturned, 1);
+  invariants_.OnRejected(0, "b");
+  Tell(EventKind::kDied, 0);
+  EXPECT_EQ(Broken(), "");
+  Tell(EventKind::kDied, 0);
+  EXPECT_EQ(Broken(), "impossible event");
+}
+
+TEST_F(InvariantsTest, ARejectedMemberMustDieBeforeItReturns) {
+  Tell(EventKind::kJoined, 5);
+  invariants_.OnRejected(0, "b");
+  Tell(EventKind::kReturned, 1);
+  EXPECT_EQ(Broken(), "impossible event");
+}
+
+TEST_F(InvariantsTest, ARowIsForgottenOnlyWhenItsTombstoneExpires) {
+  const Duration keep = ProtocolOptions::Lan().keep_left;
+  Tell(EventKind::kJoined, 5);
+  Tell(EventKind::kLeft, 5);
+  now_ += keep;
+  Tell(EventKind::kJoined, 5);
+  Tell(EventKind::kLeft, 5);
+  EXPECT_EQ(Broken(), "");
+  now_ += keep - Duration::Nanos(1);
+  Tell(EventKind::kJoined, 5);
+  EXPECT_EQ(Broken(), "resurrection");
+}
+
+TEST_F(InvariantsTest, OnlyATombstoneRecreatesADroppedRowWithoutAnEvent) {
+  const StatementRef alive = Signed(FakeAlive(b_, Incarnation::Of(1, 0)));
+  Tell(EventKind::kJoined, 0);
+  Tell(EventKind::kLeft, 0);
+  invariants_.OnTable(0, {});
+  invariants_.OnTable(0, {Row(alive, MemberState::kLeft)});
+  EXPECT_EQ(Broken(), "");
+  invariants_.OnTable(0, {Row(alive)});
+  EXPECT_EQ(Broken(), "untold change");
 }
 
 }  // namespace
