@@ -196,7 +196,6 @@ struct NodeView {
   size_t views_agree = 0, views_known = 0;
   std::vector<ContactInfo> contacts;  // in the order in which they were given
   absl::Status record_status;         // of the last attempt to store the cluster record
-  ClusterStateRef state = std::make_shared<const ClusterState>();  // never null; see Node::State
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.
@@ -297,7 +296,8 @@ class Node {
 
   // Adds contacts and waits until each has answered or failed once, or `timeout` has passed; gives
   // how many answered. UNAVAILABLE JOIN_FAILED: none did, with the reason of each; they are tried
-  // on for ever all the same. Begun only: 0.
+  // on for ever all the same. Begun only: 0. The first call on a node that has always been alone
+  // makes State() not ready until the node has fetched the cluster's state.
   absl::StatusOr<int> Join(const std::vector<std::string>& contacts,
                            std::chrono::milliseconds timeout);
   // Dials an address once, on the word of somebody who need not be believed, such as a row of a

@@ -81,6 +81,7 @@ DaemonSnapshot NodeBackend::Look() const {
   out.version = std::string(kVersion);
   out.pid = static_cast<int>(getpid());
   out.view = parts_.node->View();
+  out.cluster_state = parts_.node->State();
   const int64_t now_ns = SteadyNanos();
   out.up_s = static_cast<double>((now_ns - started_ns_) / 1'000'000) / 1000;
   out.unix_ms = UnixMillis();

@@ -107,7 +107,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       signer(context, cipher, resources.tls.credentials, resources.self.addresses,
              options.software),
       views(context, [this](NodeView* view) { DescribeNode(view); }),
-      state(resources.runner, views, context.protocol().own_state()),
+      state(resources.runner, context.protocol().own_state()),
       state_writer(context, options.persist_state),
       events(context, signer),
       keys(context, cipher, views, options.courier),
@@ -161,7 +161,6 @@ void NodeParts::DescribeNode(NodeView* view) const {
       ToUri(CertificateIdentity{context.cluster(), CertificateRole::kNode, context.name()});
   view->contacts = joiner.contacts();
   view->record_status = trust.record_status();
-  view->state = state.Snapshot();
 }
 
 }  // namespace sotto

@@ -130,8 +130,11 @@ struct StateChanged {
   StateDocument document;
 };
 
-// This node has the cluster's state, or has nobody to ask. It is output once.
-struct StateReady {};
+// This node has the cluster's state, or has nobody to ask. `ready` is false at most once: when a
+// node that has always been alone begins to join a cluster.
+struct StateReady {
+  bool ready = true;
+};
 
 using Action =
     std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing, EmitEvent,

@@ -174,6 +174,7 @@ std::optional<StateExchange> Protocol::ContinueStateExchange(Instant now, const 
 
 void Protocol::AddContact(Instant now, ContactId contact) {
   router_->At(now).sync.contacts().Add(contact.index);
+  router_->state.OnContactAdded();
 }
 
 bool Protocol::JoinOnce(Instant now, ContactId contact) {

@@ -22,8 +22,8 @@
 namespace sotto {
 
 // Alive and Leave are said by the member itself, Suspect and Dead by an accuser, Forget by the node
-// whose operator asked for it. The next three are no membership: what a member says to all, asks of
-// all, and answers to one (said.h). kState is the head of a member's state document (state/).
+// whose operator asked for it. The next three are not membership statements: a user event, a query
+// and an answer (said.h). kState is the signed header ("head") of a member's state document.
 enum class StatementKind : uint8_t {
   kAlive = 1,
   kLeave = 2,

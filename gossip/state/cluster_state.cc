@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -21,15 +22,45 @@ ServiceInstance MakeInstance(Service service, const StateDocument& owner) {
   return {std::move(service), owner.member, owner.member_state, endpoint, served};
 }
 
-// Skips invalid records, and records beyond the limit.
+enum class AddressScope : uint8_t { kLoopback, kLinkLocal, kRoutable };
+
+AddressScope ScopeOf(const Endpoint& address) {
+  if (IsLoopback(address)) return AddressScope::kLoopback;
+  const auto& ip = address.ip;
+  const bool is_link_local =
+      IsV4(address) ? ip[12] == 169 && ip[13] == 254 : ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80;
+  return is_link_local ? AddressScope::kLinkLocal : AddressScope::kRoutable;
+}
+
+// On this host, another host's loopback or link-local address would reach the wrong server.
+bool IsUsableHere(const Endpoint& address, const StateDocument& owner) {
+  const AddressScope scope = ScopeOf(address);
+  return owner.is_self || scope == AddressScope::kRoutable || scope == ScopeOf(owner.address);
+}
+
+auto ServiceRecordsIn(const StateEntries& entries) {
+  const auto first = entries.lower_bound(kServiceKeyPrefix);
+  const auto last = std::find_if(first, entries.end(), [](const auto& entry) {
+    return !entry.first.starts_with(kServiceKeyPrefix);
+  });
+  return std::ranges::subrange(first, last);
+}
+
+bool HaveSameInstances(const StateDocument& a, const StateDocument& b) {
+  return a.entries && b.entries && a.visible == b.visible && a.is_self == b.is_self &&
+         a.member_state == b.member_state && a.address == b.address &&
+         std::ranges::equal(ServiceRecordsIn(*a.entries), ServiceRecordsIn(*b.entries));
+}
+
+// Skips invalid records, unusable addresses, and records beyond the limit.
 std::vector<ServiceInstance> InstancesIn(const StateDocument& document) {
   std::vector<ServiceInstance> instances;
-  const StateEntries& entries = *document.entries;
-  for (auto it = entries.lower_bound(kServiceKeyPrefix);
-       it != entries.end() && it->first.starts_with(kServiceKeyPrefix); ++it) {
-    const std::string_view id = std::string_view(it->first).substr(kServiceKeyPrefix.size());
-    std::optional<Service> service = DecodeServiceRecord(id, it->second);
-    if (service) instances.push_back(MakeInstance(*std::move(service), document));
+  for (const auto& [key, record] : ServiceRecordsIn(*document.entries)) {
+    const std::string_view id = std::string_view(key).substr(kServiceKeyPrefix.size());
+    std::optional<Service> service = DecodeServiceRecord(id, record);
+    if (!service) continue;
+    ServiceInstance instance = MakeInstance(*std::move(service), document);
+    if (IsUsableHere(instance.endpoint, document)) instances.push_back(std::move(instance));
     if (instances.size() == kServicesMax) break;
   }
   return instances;
@@ -112,7 +143,11 @@ ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
     const bool existed = held != members_.end() && (*held)->document.member == name;
     const Member& before = existed ? **held++ : none;
     Member after{document, {}};
-    if (document.entries) after.instances = InstancesIn(document);
+    if (HaveSameInstances(before.document, document)) {
+      after.instances = before.instances;
+    } else if (document.entries) {
+      after.instances = InstancesIn(document);
+    }
     services_changed |= after.instances != before.instances ||
                         (!after.instances.empty() && document.visible != before.document.visible);
     if (document.entries) next->members_.push_back(std::make_shared<Member>(std::move(after)));

@@ -50,7 +50,7 @@ using ClusterStateRef = std::shared_ptr<const ClusterState>;
 
 class ClusterState {
  public:
-  // Once true, it stays true for the life of the node.
+  // Once true, it stays true, except during the first Node::Join of a node that has been alone.
   bool ready() const { return ready_; }
   absl::Status CheckReady() const;
   // Rises with every change of the snapshot.
@@ -63,7 +63,8 @@ class ClusterState {
   // Sorted by member, hidden documents included. It does not check readiness.
   std::vector<const StateDocument*> Documents() const;
 
-  // Sorted by service, member and id. An empty `service` selects all services.
+  // Sorted by service, member and id. An empty `service` selects all services. No filter includes
+  // another member's loopback or link-local address, unless that member advertises the same kind.
   absl::StatusOr<std::vector<ServiceInstance>> Instances(
       std::string_view service, InstanceFilter filter = InstanceFilter::kServed) const;
   // Up to `count` owners of `key` among the served instances, by rendezvous hashing. Ownership is

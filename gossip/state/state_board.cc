@@ -1,15 +1,27 @@
 #include "gossip/state/state_board.h"
 
+#include <algorithm>
+#include <vector>
+
 namespace sotto {
 
 void StateBoard::Put(const StateDocument& document) {
+  // Without a reader, removals would pile up. A running reader takes them, so do not wait for it.
+  std::unique_lock snapshot_lock(snapshot_mutex_, std::defer_lock);
+  const bool is_unneeded = !document.entries && snapshot_lock.try_lock() &&
+                           !std::ranges::binary_search(snapshot_->Documents(), document.member, {},
+                                                       &StateDocument::member);
   const std::lock_guard lock(changes_mutex_);
-  changes_[document.member] = document;
+  if (is_unneeded) {
+    changes_.erase(document.member);
+  } else {
+    changes_[document.member] = document;
+  }
 }
 
-void StateBoard::SetReady() {
+void StateBoard::SetReady(bool is_ready) {
   const std::lock_guard lock(changes_mutex_);
-  is_ready_ = true;
+  is_ready_ = is_ready;
 }
 
 ClusterStateRef StateBoard::Snapshot() {

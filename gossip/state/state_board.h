@@ -17,7 +17,8 @@ namespace sotto {
 class StateBoard {
  public:
   void Put(const StateDocument& document);
-  void SetReady();
+  void SetReady(bool is_ready);
+  // It parses service records and can wait for another reader. Never call it with the node's lock.
   ClusterStateRef Snapshot();
 
  private:

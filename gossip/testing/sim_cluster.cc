@@ -143,7 +143,6 @@ class SimCluster::Impl {
     const ViewAgreement agreement = core.view_agreement();
     view->views_agree = agreement.agree;
     view->views_known = agreement.known;
-    view->state = State(node);
     return view;
   }
 

@@ -29,8 +29,8 @@ void World::UseOldRelease(uint32_t node, bool is_old) { At(node).is_old_release 
 void World::ReportState(Node& node, const Action& action) {
   const auto* changed = std::get_if<StateChanged>(&action);
   if (changed == nullptr) {
-    node.is_state_ready = true;
-    Note(node, "state ready", kNobody);
+    node.is_state_ready = std::get<StateReady>(action).ready;
+    Note(node, node.is_state_ready ? "state ready" : "state not ready", kNobody);
   } else if (const StateDocument& document = changed->document; document.entries) {
     node.documents[document.member] = document;
     Mix(document.version);

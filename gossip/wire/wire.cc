@@ -534,9 +534,10 @@ struct StreamEncoder {
       rows->mutable_wanted()->append(id.bytes.begin(), id.bytes.end());
     }
     rows->set_starting(m.control.starting);
-    for (const auto& [id, version] : m.control.summary) {
+    for (const auto& [id, version, head] : m.control.summary) {
       rows->mutable_summary_ids()->append(id.bytes.begin(), id.bytes.end());
       rows->add_summary_versions(version);
+      rows->add_summary_heads(head);
     }
     rows->set_answered(m.control.answered);
     for (const std::string& head : m.heads) rows->add_heads(head);
@@ -563,7 +564,7 @@ absl::StatusOr<StreamMessage> TakeStateRows(wire::StateRows& in) {
     std::memcpy(id.bytes.data(), ids.data() + index * kIdBytes, kIdBytes);
     return id;
   };
-  if (in.wanted().size() % kIdBytes != 0 ||
+  if (in.wanted().size() % kIdBytes != 0 || in.summary_heads_size() != in.summary_versions_size() ||
       in.summary_ids().size() != static_cast<size_t>(in.summary_versions_size()) * kIdBytes) {
     return Malformed("a message contains an invalid list of state versions");
   }
@@ -571,8 +572,9 @@ absl::StatusOr<StreamMessage> TakeStateRows(wire::StateRows& in) {
   for (size_t i = 0; i < in.wanted().size() / kIdBytes; ++i) {
     control.wanted.push_back(id_at(in.wanted(), i));
   }
-  for (const uint64_t version : in.summary_versions()) {
-    control.summary.push_back({id_at(in.summary_ids(), control.summary.size()), version});
+  for (int i = 0; i < in.summary_versions_size(); ++i) {
+    control.summary.push_back({id_at(in.summary_ids(), static_cast<size_t>(i)),
+                               in.summary_versions(i), in.summary_heads(i)});
   }
   return StateRows{std::move(control), Take(in.mutable_heads()), Take(in.mutable_documents())};
 }

@@ -46,6 +46,7 @@ class StateAudit {
   // These three change the disk of a stopped node.
   void LoseDocument(uint32_t node) {
     ++owners_[node].lineage;
+    lost_documents_.insert(world_.name(node));
     world_.SetState(node, {});
   }
   void RestoreBackup(uint32_t node) {
@@ -103,6 +104,8 @@ class StateAudit {
       world_.Fail(invariant, world_.name(node) + " about " + document.member + ": " + text, {node});
     };
     const StateEntries& entries = *document.entries;
+    // A process that starts without a document replaces the previous one with an empty one.
+    if (entries.empty() && lost_documents_.contains(document.member)) return;
     const auto serial = entries.find("serial");
     if (serial == entries.end() ||
         written_[serial->second] != std::pair(document.member, entries)) {
@@ -133,6 +136,7 @@ class StateAudit {
   std::vector<Owner> owners_;
   std::vector<Seen> seen_;
   std::map<std::string, std::pair<std::string, StateEntries>> written_;  // by serial
+  std::set<std::string> lost_documents_;                                 // by owner
   uint64_t serial_ = 0;
 };
 

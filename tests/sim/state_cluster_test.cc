@@ -35,7 +35,7 @@ TEST(SimClusterState, EachSideOfAPartitionServesWhatItCanReach) {
   cluster.Partition({{0, 1}, {2}});
   cluster.RunFor(cluster.DetectionBound());
   EXPECT_EQ(MembersOf(cluster.State(2)->Owners("web", "key", 3)->owners), "n2");
-  EXPECT_EQ(MembersOf(*cluster.View(0)->state->Instances("web", InstanceFilter::kAll)), "n0n1n2");
+  EXPECT_EQ(MembersOf(*cluster.State(0)->Instances("web", InstanceFilter::kAll)), "n0n1n2");
   ASSERT_TRUE(cluster.Withdraw(1, "web").ok());
   cluster.RunFor(kSettle);
   cluster.Heal();

@@ -3,6 +3,7 @@
 #include <iterator>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "gossip/testing/world.h"
@@ -209,12 +210,21 @@ TEST(StateRestart, ARollingRestartNeverHidesADocumentAtAReadyNode) {
   }
 }
 
-TEST(StateRestart, ALostDocumentDisappearsAfterTheGracePeriod) {
+TEST(StateRestart, ARestartWithoutADocumentRemovesThePreviousOneEarly) {
   World world({.nodes = 3});
   world.SetState(2, {{"k", "v"}});
   StartCluster(world);
   world.Crash(2);
   world.SetState(2, {});
+  world.Restart(2);
+  EXPECT_TRUE(world.RunUntil([&] { return AllSee(world, 2, "k", "unset"); }, kSecond * 2));
+}
+
+TEST(StateRestart, ADocumentThatIsNotReplacedDisappearsAfterTheGracePeriod) {
+  World world({.nodes = 3});
+  world.SetState(2, {{"k", "v"}});
+  StartCluster(world);
+  world.UseOldRelease(2, true);
   world.Restart(2);
   world.RunFor(kSecond * 9);
   EXPECT_EQ(ValueAt(world, 0, 2, "k"), "v");
@@ -249,6 +259,80 @@ TEST(StateRestart, ANodeThatCannotFetchTheDocumentsIsNotReady) {
   world.SetBusy(0, 0);
   EXPECT_TRUE(world.RunUntil([&] { return world.is_state_ready(1); }, kSecond * 40));
   EXPECT_EQ(ValueAt(world, 1, 0, "k"), "v");
+}
+
+TEST(StateRestart, TwoNodesThatRestartTogetherAreReadyOnlyWithEachOthersDocument) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    World world({.seed = seed, .nodes = 4});
+    for (uint32_t node = 0; node < world.size(); ++node) world.SetState(node, {{"k", "v"}});
+    StartCluster(world);
+    world.network().SetAll({.loss_percent = 10, .delay_max = Duration::Millis(40)});
+    world.WatchState([&](uint32_t node, const Action& action) {
+      if (!std::holds_alternative<StateReady>(action)) return;
+      for (uint32_t owner = 0; owner < world.size(); ++owner) {
+        EXPECT_EQ(ValueAt(world, node, owner, "k"), "v") << seed;
+      }
+    });
+    world.Restart(2);
+    world.Restart(3);
+    EXPECT_TRUE(world.RunUntil([&] { return world.is_state_ready(2) && world.is_state_ready(3); },
+                               kSecond * 9));
+  }
+}
+
+TEST(StateSpread, AChangeDuringAPartitionArrivesRightAfterItsOwnerReturns) {
+  for (const auto& [nodes, seed] : {std::pair{5u, 1u}, {5u, 2u}, {5u, 3u}, {30u, 1u}}) {
+    World world({.seed = seed, .nodes = nodes});
+    world.SetState(3, {{"k", "passing"}});
+    StartCluster(world);
+    WriteFlatOut(world, 1, 10);
+    world.network().Isolate(3);
+    TimeUntilDead(world, 3);
+    world.SetState(3, {{"k", "draining"}});
+    world.RunFor(kSecond * 5);
+    world.network().MendAll();
+    ASSERT_TRUE(
+        world.RunUntil([&] { return ValueAt(world, 0, 3, "k") != "hidden"; }, world.HealBound()));
+    const auto is_outdated_nowhere = [&] {
+      for (uint32_t node = 0; node < world.size(); ++node) {
+        if (world.documents(node).at("n3").entries->at("k") != "draining") return false;
+      }
+      return true;
+    };
+    EXPECT_TRUE(world.RunUntil(is_outdated_nowhere, kSecond)) << nodes << " " << seed;
+  }
+}
+
+TEST(StateJoin, ALoneNodeIsNotReadyDuringItsFirstJoin) {
+  World world({.nodes = 2});
+  world.SetState(0, {{"k", "v"}});
+  world.Start(0, {});
+  world.Start(1, {});
+  WriteFlatOut(world, 0, 10);
+  ASSERT_TRUE(world.is_state_ready(1));
+  world.AddContact(1, 0);
+  EXPECT_FALSE(world.is_state_ready(1));
+  EXPECT_TRUE(world.RunUntil([&] { return world.is_state_ready(1); }, kSecond * 2));
+  EXPECT_NE(ValueAt(world, 1, 0, "k"), "hidden");
+}
+
+TEST(StateJoin, ANodeThatTimedOutAloneFetchesTheDocumentsWhenItReachesTheCluster) {
+  World world({.nodes = 3});
+  world.SetState(0, {{"k", "v"}});
+  world.Start(0, {});
+  world.Start(1, {0});
+  world.RunFor(kSecond * 5);
+  WriteFlatOut(world, 1, 10);
+  world.network().Isolate(2);
+  world.Start(2, {});
+  world.AddContact(2, 0);
+  ASSERT_TRUE(world.RunUntil([&] { return world.is_state_ready(2); }, kSecond * 11));
+  world.AddContact(2, 1);
+  EXPECT_TRUE(world.is_state_ready(2)) << "only the first join resets readiness";
+  world.network().MendAll();
+  ASSERT_TRUE(world.RunUntil([&] { return world.StateAt(2, "n0").has_value(); }, kSecond * 60));
+  EXPECT_TRUE(
+      world.RunUntil([&] { return ValueAt(world, 2, 0, "k") == "v"; }, Duration::Millis(500)));
 }
 
 }  // namespace

@@ -63,6 +63,7 @@ struct DaemonSnapshot {
   int64_t unix_ms = 0;
   Instant now;  // on the clock of the view's instants
   std::shared_ptr<const NodeView> view;
+  ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
   NodeStats stats;
   std::vector<Refusal> refusals;
   StoreSummary store;

@@ -328,7 +328,7 @@ void AddHost(const DaemonSnapshot& s, Families& out) {
 
 void AddStateAndServices(const DaemonSnapshot& s, Families& out) {
   constexpr size_t kServiceSeriesMax = 200;
-  const ClusterState& state = *s.view->state;
+  const ClusterState& state = *s.cluster_state;
   const StateDocument* own = state.StateOf(s.node);
   out.Gauge("sotto_state_ready", "1 once this node has fetched the other members' state")
       .Add({}, state.ready());

@@ -109,7 +109,7 @@ void MonitorHandler::Look() {
     std::vector<HttpResponse> replies;
     std::transform(
         waiting.begin(), waiting.end(), std::back_inserter(replies), [&](const Waiting& one) {
-          return one.path == kTargets ? AnswerPrometheusTargets(one.target, *snapshot.view->state)
+          return one.path == kTargets ? AnswerPrometheusTargets(one.target, *snapshot.cluster_state)
                                       : AnswerMonitor(one.path, snapshot, *watch_clients_);
         });
     // The calls go back to the server's thread, so that their connections end there.

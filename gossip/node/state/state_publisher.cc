@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "gossip/node/view_publisher.h"
-
 namespace sotto {
 
 StateSubscription::StateSubscription(std::shared_ptr<CallbackRunner> runner,
@@ -30,9 +28,8 @@ void StateSubscription::Close() {
   if (runner_->AwaitIdle(this)) watcher_ = nullptr;
 }
 
-StatePublisher::StatePublisher(std::shared_ptr<CallbackRunner> runner, ViewPublisher& views,
-                               const StateDocument& own)
-    : runner_(std::move(runner)), views_(views) {
+StatePublisher::StatePublisher(std::shared_ptr<CallbackRunner> runner, const StateDocument& own)
+    : runner_(std::move(runner)) {
   if (own.entries) board_->Put(own);
 }
 
@@ -41,8 +38,8 @@ void StatePublisher::Perform(const StateChanged& action) {
   WakeAll();
 }
 
-void StatePublisher::Perform(const StateReady& /*action*/) {
-  board_->SetReady();
+void StatePublisher::Perform(const StateReady& action) {
+  board_->SetReady(action.ready);
   WakeAll();
 }
 
@@ -55,7 +52,6 @@ std::shared_ptr<StateSubscription> StatePublisher::Watch(StateWatcher watcher) {
 }
 
 void StatePublisher::WakeAll() {
-  views_.MarkOutdated();
   for (const auto& weak : subscriptions_) {
     if (const auto subscription = weak.lock()) subscription->Wake();
   }

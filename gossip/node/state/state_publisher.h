@@ -1,6 +1,6 @@
 // Publishes member state to the application: snapshots, and wake-ups for subscriptions.
 //
-// Ownership: refers to the view publisher. Subscriptions may outlive it.
+// Ownership: Subscriptions may outlive it.
 // Threads: the node's strand, except for Snapshot() and StateSubscription::Close. Errors: none.
 #ifndef SOTTO_GOSSIP_NODE_STATE_STATE_PUBLISHER_H_
 #define SOTTO_GOSSIP_NODE_STATE_STATE_PUBLISHER_H_
@@ -15,8 +15,6 @@
 #include "gossip/state/state_watch.h"
 
 namespace sotto {
-
-class ViewPublisher;
 
 // Runs one watcher as a callback. At most one call waits, however many changes there are.
 class StateSubscription : public std::enable_shared_from_this<StateSubscription> {
@@ -42,8 +40,7 @@ class StateSubscription : public std::enable_shared_from_this<StateSubscription>
 class StatePublisher {
  public:
   // `own` is this member's first document.
-  StatePublisher(std::shared_ptr<CallbackRunner> runner, ViewPublisher& views,
-                 const StateDocument& own);
+  StatePublisher(std::shared_ptr<CallbackRunner> runner, const StateDocument& own);
 
   void Perform(const StateChanged& action);
   void Perform(const StateReady& action);
@@ -54,7 +51,6 @@ class StatePublisher {
   void WakeAll();
 
   const std::shared_ptr<CallbackRunner> runner_;
-  ViewPublisher& views_;
   const std::shared_ptr<StateBoard> board_ = std::make_shared<StateBoard>();
   std::vector<std::weak_ptr<StateSubscription>> subscriptions_;
 };

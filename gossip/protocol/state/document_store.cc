@@ -11,18 +11,20 @@ constexpr RateLimit kWorkPerOwner = RateLimit::PerSecond(20, 20);
 
 }  // namespace
 
-DocumentStore::Verdict DocumentStore::Judge(std::string_view name, const BootId& boot_id,
-                                            uint64_t version, bool from_owner) const {
+DocumentStore::Verdict DocumentStore::Judge(std::string_view name, const StateSummaryEntry& offered,
+                                            bool from_owner) const {
   const MemberEntry* member = host_.members().FindOther(name);
-  if (!member || !member->Runs(boot_id) || member->hidden) return Verdict::kUnknownProcess;
+  if (!member || !member->Runs(offered.boot_id) || member->hidden) return Verdict::kUnknownProcess;
   const Record* record = Find(name);
   if (!record) return Verdict::kNew;
-  const StateHead& held = *record->head->state;
-  if (version > held.version) return Verdict::kNew;
-  if (held.boot_id == boot_id) {
-    return version == held.version && !record->entries ? Verdict::kNew : Verdict::kOld;
+  const StateSummaryEntry held = SummaryEntryOf(*record->head);
+  if (offered.version > held.version) return Verdict::kNew;
+  if (offered.boot_id == held.boot_id) {
+    return IsNewer(offered, held) || (offered == held && !record->entries) ? Verdict::kNew
+                                                                           : Verdict::kOld;
   }
-  // The owner normally overtakes the held head. It cannot if that head's certificate has expired.
+  // The owner normally continues above the held version. It cannot verify that head if its
+  // certificate has expired.
   const bool has_waited = host_.now() - std::min(record->replaced_at, host_.now()) >= kRestartGrace;
   return from_owner && has_waited ? Verdict::kNew : Verdict::kBehind;
 }
@@ -45,14 +47,20 @@ const DocumentStore::Record* DocumentStore::Find(std::string_view name) const {
   return found == records_.end() ? nullptr : &found->second;
 }
 
-void DocumentStore::OnMemberChanged(std::string_view name, const MemberEntry* member) {
+bool DocumentStore::OnMemberChanged(std::string_view name, const MemberEntry* member) {
   const auto found = records_.find(name);
-  if (found == records_.end()) return;
+  if (found == records_.end()) return false;
   // A stolen key may have signed the highest version, and the name may go to another host.
-  if (member && member->refused) return Erase(std::string(name));
-  if (!member) rowless_.emplace_back(name);
+  if (member && member->refused) {
+    Erase(std::string(name));
+    return false;
+  }
+  if (!member) removed_.emplace_back(name);
+  const bool was_visible = found->second.shown.visible;
   Refresh(found->first, found->second);
+  const bool has_returned = !was_visible && found->second.shown.visible;
   KeepBounds();
+  return has_returned;
 }
 
 void DocumentStore::OnTimer() {
@@ -129,8 +137,8 @@ void DocumentStore::Erase(const std::string& name) {
 
 void DocumentStore::KeepBounds() {
   while (hidden_.size() > kHiddenMax) DropEntries(std::string(hidden_.begin()->second));
-  for (; rowless_.size() > host_.options().lost_members_max; rowless_.pop_front()) {
-    const std::string& name = rowless_.front();
+  for (; removed_.size() > host_.options().lost_members_max; removed_.pop_front()) {
+    const std::string& name = removed_.front();
     if (records_.contains(name) && !host_.members().Find(name)) Erase(name);
   }
 }

@@ -1,8 +1,9 @@
 // The newest signed document of each member, whether it is visible, and the digest of all of them.
 //
+// A head is the signed header of a document: its version, its hash and the owner's boot id.
 // A head counts only while the process that signed it is the member's current one, so a document
 // can neither revive a member nor be replayed into a later run. A head outlives its document and
-// even its row, so that an older version is still recognized.
+// even its member entry, so that an older version is still recognized.
 // Ownership: it refers to the host. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_STATE_DOCUMENT_STORE_H_
 #define SOTTO_GOSSIP_PROTOCOL_STATE_DOCUMENT_STORE_H_
@@ -53,16 +54,16 @@ class DocumentStore {
   explicit DocumentStore(ExtensionHost& host) : host_(host) {}
 
   // `from_owner`: the process that signed the head has sent it over TLS.
-  Verdict Judge(std::string_view name, const BootId& boot_id, uint64_t version,
-                bool from_owner) const;
+  Verdict Judge(std::string_view name, const StateSummaryEntry& offered, bool from_owner) const;
   Verdict Judge(const Statement& head, bool from_owner = false) const {
-    return Judge(head.subject, head.state->boot_id, head.state->version, from_owner);
+    return Judge(head.subject, SummaryEntryOf(head), from_owner);
   }
   void Put(StatementRef head, StateEntriesRef entries);
   // Limits the work that one owner's heads can cause. False if the limit is reached.
   bool TakeWorkToken(std::string_view name);
 
-  void OnMemberChanged(std::string_view name, const MemberEntry* member);
+  // True if a hidden document has become visible again. It may be outdated.
+  bool OnMemberChanged(std::string_view name, const MemberEntry* member);
   void OnTimer();
   void DropSignedBy(std::span<const Hash256> certificates);
 
@@ -88,7 +89,7 @@ class DocumentStore {
   uint64_t digest_ = 0;
   Schedule expiring_;                // documents of replaced processes, by replaced_at
   Schedule hidden_;                  // by hidden_at
-  std::deque<std::string> rowless_;  // names whose rows were removed, the oldest first
+  std::deque<std::string> removed_;  // names without a member entry, the oldest first
 };
 
 }  // namespace sotto

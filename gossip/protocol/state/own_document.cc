@@ -9,6 +9,7 @@ namespace sotto {
 namespace {
 
 constexpr RateLimit kHeadSignatures = RateLimit::PerSecond(5, 5);
+constexpr Duration kSignRetryPause = Duration::Seconds(2);
 // A delta repeats earlier changes, so a member that missed a few heads needs no TLS connection.
 constexpr size_t kDeltaStepsMax = 4;
 
@@ -33,7 +34,8 @@ void OwnDocument::OnSelfChanged() {
 }
 
 void OwnDocument::OnOwnHead(const StateHead& head) {
-  if (!document_.entries || head.boot_id == host_.self().identity.boot_id) return;
+  if (head.boot_id == host_.self().identity.boot_id) return;
+  if (!document_.entries) document_.entries = std::make_shared<const StateEntries>();
   if (head.version >= document_.version) RaiseVersion(head.version);
 }
 
@@ -57,12 +59,16 @@ void OwnDocument::Publish() {
 
 void OwnDocument::Sign() {
   const LocalState& self = host_.self();
-  if (signing_version_ == document_.version || !self.IsParticipating()) return;
+  const uint64_t signed_version = signed_head_ ? signed_head_->state->version : 0;
+  if (signed_version == document_.version || !self.IsParticipating()) return;
+  if (signing_version_ == document_.version && host_.now() < retry_at_) return;
   if (!signatures_.Take(host_.now(), kHeadSignatures)) {
     return host_.Arm(kStateSignTimer, host_.now() + signatures_.Wait(host_.now(), kHeadSignatures));
   }
   signing_version_ = document_.version;
   signing_entries_ = document_.entries;
+  retry_at_ = host_.now() + kSignRetryPause;
+  host_.Arm(kStateSignTimer, retry_at_);
   StatementDraft draft{StatementKind::kState, self.name(), self.incarnation, {}};
   draft.state = std::make_shared<const StateHead>(StateHead{
       self.identity.boot_id, signing_version_, hasher_(EncodeStateEntries(*signing_entries_))});
@@ -71,6 +77,7 @@ void OwnDocument::Sign() {
 
 std::optional<StateRevision> OwnDocument::OnSigned(const StatementRef& head) {
   if (head->state->version != signing_version_) return std::nullopt;
+  if (signing_version_ == document_.version) host_.Arm(kStateSignTimer, Instant::Never());
   ++host_.counters().state_signed;
   if (signed_head_) {
     steps_.push_front(

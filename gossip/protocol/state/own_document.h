@@ -25,9 +25,10 @@ class OwnDocument {
   void Set(StateEntriesRef entries);
   // This node has announced itself, changed its Alive or left.
   void OnSelfChanged();
-  // Overtakes a head that an earlier process signed under this name.
+  // Continues above the version that an earlier process signed under this name. A process without
+  // a document signs an empty one, which replaces the earlier document.
   void OnOwnHead(const StateHead& head);
-  // Signs the newest version now, or arms the timer for it.
+  // Signs the newest version now, or arms the timer for it. It retries until OnSigned.
   void Sign();
   // Returns nothing if a newer version is being signed.
   std::optional<StateRevision> OnSigned(const StatementRef& head);
@@ -48,6 +49,7 @@ class OwnDocument {
   StateDocument document_;
   uint64_t signing_version_ = 0;
   StateEntriesRef signing_entries_;
+  Instant retry_at_;
   StatementRef signed_head_;
   StateEntriesRef signed_entries_;
   std::deque<Step> steps_;  // the newest first

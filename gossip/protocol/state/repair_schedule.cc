@@ -1,17 +1,24 @@
 #include "gossip/protocol/state/repair_schedule.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <utility>
 
 #include "gossip/base/rate_limit.h"
 
 namespace sotto {
+namespace {
+
+constexpr size_t kBackoffsMax = 1'024;
+
+}  // namespace
 
 void RepairSchedule::NoteOwn(Instant now, uint64_t digest) {
   if (std::exchange(own_, digest) == digest) return;
   changed_at_ = now;
-  fruitless_ = 0;
-  not_before_ = std::min(not_before_, now + limits_.settle);
+  demand_backoff_ = {std::min(demand_backoff_.until, now + limits_.settle), 0};
+  by_member_.clear();
+  by_digest_.clear();
   if (difference_ && difference_->digest == digest) difference_.reset();
 }
 
@@ -24,6 +31,11 @@ void RepairSchedule::NoteTheirs(Instant now, uint32_t member, uint64_t digest, b
   }
   differing_since_ = std::min(differing_since_, now);
   if (difference_ || !(is_settled || is_urgent || IsOverdue(now))) return;
+  const auto is_paused = [now](const Backoffs& backoffs, uint64_t key) {
+    const auto found = backoffs.find(key);
+    return found != backoffs.end() && now < found->second.until;
+  };
+  if (is_paused(by_member_, member) || is_paused(by_digest_, digest)) return;
   difference_ = Difference{member, digest, now, is_urgent};
 }
 
@@ -37,8 +49,8 @@ void RepairSchedule::CancelDemand() {
 
 Instant RepairSchedule::NextDue() const {
   if (!difference_) return Instant::Never();
-  const Duration wait = difference_->digest ? limits_.settle : Duration();
-  return std::max(difference_->since + wait, not_before_);
+  if (difference_->digest) return difference_->since + limits_.settle;
+  return std::max(difference_->since, demand_backoff_.until);
 }
 
 std::optional<uint32_t> RepairSchedule::TakeDue(Instant now) {
@@ -47,6 +59,7 @@ std::optional<uint32_t> RepairSchedule::TakeDue(Instant now) {
   if (!difference.is_urgent && changed_at_ > difference.since && !IsOverdue(now))
     return std::nullopt;
   differing_since_ = Instant::Never();
+  taken_ = difference;
   return difference.member;
 }
 
@@ -54,8 +67,17 @@ void RepairSchedule::Finished(Instant now, bool learned) {
   // A difference that was noted during the sync may be repaired already.
   difference_.reset();
   if (learned) return;
-  not_before_ = now + DoublingPause(limits_.settle, limits_.backoff_max, fruitless_);
-  fruitless_ = std::min(fruitless_ + 1, 64);
+  if (!taken_.digest) return Extend(demand_backoff_, now);
+  for (Backoffs* backoffs : {&by_member_, &by_digest_}) {
+    if (backoffs->size() == kBackoffsMax) backoffs->erase(backoffs->begin());
+  }
+  Extend(by_member_[taken_.member], now);
+  Extend(by_digest_[*taken_.digest], now);
+}
+
+void RepairSchedule::Extend(Backoff& backoff, Instant now) const {
+  backoff.until = now + DoublingPause(limits_.settle, limits_.backoff_max, backoff.failures);
+  backoff.failures = std::min(backoff.failures + 1, 64);
 }
 
 bool RepairSchedule::IsOverdue(Instant now) const {

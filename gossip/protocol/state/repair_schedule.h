@@ -2,12 +2,14 @@
 //
 // Digests differ for a moment after every write. A difference therefore counts only if this node's
 // digest stays unchanged for `settle`, or once in `busy_period` while documents keep changing.
-// Syncs that bring nothing back off, so a member that invents digests causes little work.
+// A sync without new data pauses only that member and that digest. A member that invents digests
+// or is unreachable therefore causes little work, and does not delay syncs with the others.
 // Ownership: a value. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_STATE_REPAIR_SCHEDULE_H_
 #define SOTTO_GOSSIP_PROTOCOL_STATE_REPAIR_SCHEDULE_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
 
 #include "gossip/base/time.h"
@@ -22,8 +24,7 @@ class RepairSchedule {
     Duration backoff_max;
   };
 
-  RepairSchedule(Limits limits, Instant now)
-      : limits_(limits), changed_at_(now), not_before_(now) {}
+  RepairSchedule(Limits limits, Instant now) : limits_(limits), changed_at_(now) {}
 
   void NoteOwn(Instant now, uint64_t digest);
   // An urgent difference counts even while documents keep changing.
@@ -37,7 +38,7 @@ class RepairSchedule {
   std::optional<uint32_t> TakeDue(Instant now);
   // A sync that TakeDue asked for has ended.
   void Finished(Instant now, bool learned);
-  void ResetBackoff() { fruitless_ = 0; }
+  void ResetDemandBackoff() { demand_backoff_.failures = 0; }
 
  private:
   struct Difference {
@@ -47,6 +48,13 @@ class RepairSchedule {
     bool is_urgent = false;
   };
 
+  struct Backoff {
+    Instant until;
+    int failures = 0;  // consecutive syncs without new data
+  };
+  using Backoffs = std::map<uint64_t, Backoff>;
+
+  void Extend(Backoff& backoff, Instant now) const;
   // Whether differences have gone unchecked for a whole busy period.
   bool IsOverdue(Instant now) const;
 
@@ -55,8 +63,10 @@ class RepairSchedule {
   Instant changed_at_;
   std::optional<Difference> difference_;
   Instant differing_since_ = Instant::Never();
-  Instant not_before_;
-  int fruitless_ = 0;
+  Difference taken_;  // by the last TakeDue
+  Backoff demand_backoff_;
+  Backoffs by_member_;
+  Backoffs by_digest_;
 };
 
 }  // namespace sotto

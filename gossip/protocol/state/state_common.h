@@ -8,10 +8,12 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <tuple>
 
 #include "gossip/protocol/membership/member_entry.h"
 #include "gossip/protocol/messages.h"
 #include "gossip/protocol/state/document.h"
+#include "gossip/protocol/state/state_values.h"
 
 namespace sotto {
 
@@ -30,6 +32,15 @@ struct StateRevision {
   StateEntriesRef entries;
   std::optional<StateDelta> delta;
 };
+
+inline StateSummaryEntry SummaryEntryOf(const Statement& head) {
+  return {head.state->boot_id, head.state->version, PrefixOf(head.hash)};
+}
+
+// A faulty owner can sign two documents with one version. All nodes then prefer the same one.
+inline bool IsNewer(const StateSummaryEntry& a, const StateSummaryEntry& b) {
+  return std::tie(a.version, a.head) > std::tie(b.version, b.head);
+}
 
 inline bool SupportsState(const MemberEntry& member) {
   return member.alive && (member.alive->alive->capabilities & kCapabilityState) != 0;

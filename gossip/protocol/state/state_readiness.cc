@@ -8,7 +8,21 @@
 
 namespace sotto {
 
+bool StateReadiness::IsCatchingUp() const {
+  if (!is_ready_) return true;
+  return has_timed_out_alone_ &&
+         std::ranges::any_of(host_.members().living(),
+                             [](const MemberEntry* member) { return SupportsState(*member); });
+}
+
+void StateReadiness::OnContactAdded() {
+  if (!is_ready_ || host_.members().rows().size() != 1 || !std::exchange(may_reset_, false)) return;
+  is_ready_ = is_timer_armed_ = has_timed_out_ = has_timed_out_alone_ = false;
+  host_.Output(StateReady{.ready = false});
+}
+
 void StateReadiness::NoteCompared(const MemberEntry& member, bool is_complete) {
+  may_reset_ = has_timed_out_alone_ = false;
   if (is_ready_) return;
   compared_.insert(member.number);
   has_complete_copy_ |= is_complete;
@@ -21,6 +35,7 @@ void StateReadiness::Update() {
     return;
   }
   is_ready_ = true;
+  has_timed_out_alone_ = has_timed_out_ && compared_.empty();
   compared_.clear();
   host_.Arm(kStateReadyTimer, Instant::Never());
   host_.Output(StateReady{});

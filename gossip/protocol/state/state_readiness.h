@@ -2,6 +2,7 @@
 //
 // The node is ready once it has all documents of a ready member, or of every living member that
 // supports state. After kTimeout, those of any one member are enough, and so is being alone.
+// A node that became ready alone after kTimeout still fetches documents like a starting node.
 // Ownership: it refers to the host. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_STATE_STATE_READINESS_H_
 #define SOTTO_GOSSIP_PROTOCOL_STATE_STATE_READINESS_H_
@@ -20,6 +21,8 @@ class StateReadiness {
   explicit StateReadiness(ExtensionHost& host) : host_(host) {}
 
   bool is_ready() const { return is_ready_; }
+  // Whether this node may lack documents that a living member has.
+  bool IsCatchingUp() const;
   bool has_timed_out() const { return has_timed_out_; }
   bool HasCompared(const MemberEntry& member) const { return compared_.contains(member.number); }
 
@@ -27,7 +30,10 @@ class StateReadiness {
   // knows all of their owners.
   void NoteCompared(const MemberEntry& member, bool is_complete);
   void OnTimer() { has_timed_out_ = true; }
-  // Call it after any input. It outputs StateReady once.
+  // A node that has always been alone stops being ready until it has joined. This happens once, so
+  // that retrying an unreachable contact does not keep the node from answering.
+  void OnContactAdded();
+  // Call it after any input. It outputs StateReady.
   void Update();
 
  private:
@@ -39,6 +45,8 @@ class StateReadiness {
   bool is_timer_armed_ = false;
   bool has_timed_out_ = false;
   bool is_ready_ = false;
+  bool has_timed_out_alone_ = false;  // and has not compared with any member since
+  bool may_reset_ = true;
 };
 
 }  // namespace sotto

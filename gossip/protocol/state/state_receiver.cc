@@ -26,10 +26,10 @@ void StateReceiver::OnHead(const StatementRef& head, const MemberEntry* sender) 
     found = waiting_.try_emplace(head->subject).first;
     found->second.order = next_order_++;
   } else {
-    const StateHead& held = *found->second.head->state;
+    const StateSummaryEntry held = SummaryEntryOf(*found->second.head);
     const bool is_comparable =
         held.boot_id == head->state->boot_id || verdict == DocumentStore::Verdict::kUnknownProcess;
-    if (is_comparable && held.version >= head->state->version) return;
+    if (is_comparable && !IsNewer(SummaryEntryOf(*head), held)) return;
   }
   Waiting& waiting = found->second;
   waiting.head = head;
@@ -54,12 +54,16 @@ bool StateReceiver::OnDocument(const Source& from, const EncodedDocument& docume
   const bool from_owner = from.name == head.subject && from.boot_id == head.state->boot_id;
   const DocumentStore::Verdict verdict = store_.Judge(head, from_owner);
   if (verdict == DocumentStore::Verdict::kBehind) {
-    TellOwnerItIsBehind(head.subject);
+    SendHeldHeadToOwner(head.subject);
     if (!from_owner) OnHead(document.head, nullptr);
   }
   if (verdict != DocumentStore::Verdict::kNew) return false;
   std::optional<StateEntries> entries;
-  if (hasher_(document.entries) == head.state->hash) entries = DecodeStateEntries(document.entries);
+  // The hash is checked first, so that a forged document cannot use up its owner's limit.
+  if (hasher_(document.entries) == head.state->hash) {
+    if (!store_.TakeWorkToken(head.subject)) return false;
+    entries = DecodeStateEntries(document.entries);
+  }
   if (!entries) {
     ++host_.counters().state_rejected;
     return false;
@@ -73,6 +77,13 @@ bool StateReceiver::OnDocument(const Source& from, const EncodedDocument& docume
 void StateReceiver::OnMemberChanged(std::string_view name, const MemberEntry* member) {
   if (!member) ignored_until_.erase(std::string(name));
   Advance(name);
+}
+
+void StateReceiver::OnAck(const MemberEntry& from) {
+  const DocumentStore::Record* record = store_.Find(from.name);
+  if (record && record->entries && !from.Runs(record->head->state->boot_id)) {
+    SendHeldHeadToOwner(from.name);
+  }
 }
 
 void StateReceiver::DropSignedBy(std::span<const Hash256> certificates) {
@@ -108,7 +119,7 @@ void StateReceiver::Advance(std::string_view name) {
   if (verdict == DocumentStore::Verdict::kUnknownProcess) return;
   if (verdict == DocumentStore::Verdict::kBehind) {
     waiting.sender.clear();
-    return TellOwnerItIsBehind(name);
+    return SendHeldHeadToOwner(name);
   }
   if (verdict == DocumentStore::Verdict::kNew) {
     StateEntriesRef entries = Reconstruct(waiting);
@@ -165,8 +176,7 @@ void StateReceiver::Accept(StateRevision revision, bool relay) {
   if (relay && kPacketOverheadBytes + WireSizeMax(head) <= packet_bytes) gossip_.Push(revision);
 }
 
-// The owner has lost its boot number, or was restored from a snapshot.
-void StateReceiver::TellOwnerItIsBehind(std::string_view name) {
+void StateReceiver::SendHeldHeadToOwner(std::string_view name) {
   MemberEntry* owner = host_.members().FindLiving(name);
   if (!owner || !SupportsState(*owner) || !store_.TakeWorkToken(name)) return;
   host_.Send(*owner, store_.Find(name)->head);

@@ -38,6 +38,9 @@ class StateReceiver {
   // True if the document was stored.
   bool OnDocument(const Source& from, const EncodedDocument& document, bool relay);
   void OnMemberChanged(std::string_view name, const MemberEntry* member);
+  // Asks a restarted member for its new document. Waiting for its ack spreads the requests of a
+  // large cluster over time.
+  void OnAck(const MemberEntry& from);
   void DropSignedBy(std::span<const Hash256> certificates);
 
   bool NeedsFetch() const;
@@ -59,7 +62,9 @@ class StateReceiver {
   // The document of the waiting head, or null.
   StateEntriesRef Reconstruct(Waiting& waiting);
   void Accept(StateRevision revision, bool relay);
-  void TellOwnerItIsBehind(std::string_view name);
+  // The owner then signs a higher version. It has lost its boot number or its document, or was
+  // restored from a snapshot.
+  void SendHeldHeadToOwner(std::string_view name);
 
   ExtensionHost& host_;
   const StateHasher& hasher_;

@@ -12,6 +12,10 @@ namespace {
 // Each sync costs both ends a TLS handshake.
 constexpr RateLimit kStateSyncs = RateLimit::PerSecond(4, 2);
 constexpr int kBusyPeriodProbes = 15;
+// After a member returns, about this many nodes sync with it, and gossip what they learn.
+constexpr uint64_t kSyncsPerReturn = 8;
+// For this long after a member returns, every differing digest causes a sync.
+constexpr int kUrgentProbes = 5;
 // A larger batch comes from a join or a healed partition, and most members have its documents.
 constexpr size_t kRelayedBatchMax = 8;
 
@@ -74,9 +78,23 @@ bool StateReplicator::OnMessage(const MemberEntry& from, const Message& message)
 void StateReplicator::OnMemberChanged(std::string_view name, const MemberEntry* member) {
   if (!IsEnabled()) return;
   gossip_.OnMembersChanged();
-  store_.OnMemberChanged(name, member);
+  if (store_.OnMemberChanged(name, member)) OnDocumentReturned(*member);
   receiver_.OnMemberChanged(name, member);
   if (member == &host_.members().own()) own_.OnSelfChanged();
+  Settle();
+}
+
+// The owner may have changed its document during the partition, and gossip for that has ended.
+void StateReplicator::OnDocumentReturned(const MemberEntry& owner) {
+  urgent_until_ = host_.now() + host_.options().probe_interval * kUrgentProbes;
+  if (host_.rng().Below(host_.members().LivingCount()) < kSyncsPerReturn) {
+    returned_owner_ = owner.number;
+  }
+}
+
+void StateReplicator::OnContactAdded() {
+  if (!IsEnabled()) return;
+  readiness_.OnContactAdded();
   Settle();
 }
 
@@ -99,22 +117,29 @@ void StateReplicator::OnTimer(uint32_t timer) {
 
 // ---- repair -------------------------------------------------------------------------------------
 
+// The digest and the summary leave out the previous document of a restarted member.
+bool StateReplicator::MayLackDocuments() const {
+  return readiness_.IsCatchingUp() || store_.AwaitsRestartedMember();
+}
+
 void StateReplicator::AddDigest(Ack& ack) const {
   ack.state = store_.digest();
-  ack.state_starting = IsEnabled() && !readiness_.is_ready();
+  ack.state_starting = IsEnabled() && MayLackDocuments();
 }
 
 void StateReplicator::OnAck(const MemberEntry& from, const Ack& ack) {
   if (!IsEnabled()) return;
   if (SupportsState(from)) {
+    receiver_.OnAck(from);
     const bool differs = ack.state != store_.digest();
     if (!differs) readiness_.NoteCompared(from, !ack.state_starting);
-    if (differs && !readiness_.is_ready()) {
+    if (differs && readiness_.IsCatchingUp()) {
       // A ready member is the better source.
       const bool is_first = !readiness_.HasCompared(from) && repair_.NextDue() == Instant::Never();
       if (!ack.state_starting || is_first) repair_.Demand(host_.now(), from.number);
     } else if (!ack.state_starting) {
-      repair_.NoteTheirs(host_.now(), from.number, ack.state, store_.AwaitsRestartedMember());
+      const bool is_urgent = store_.AwaitsRestartedMember() || host_.now() < urgent_until_;
+      repair_.NoteTheirs(host_.now(), from.number, ack.state, is_urgent);
     }
   }
   Settle();
@@ -123,25 +148,28 @@ void StateReplicator::OnAck(const MemberEntry& from, const Ack& ack) {
 void StateReplicator::Settle() {
   const Instant now = host_.now();
   repair_.NoteOwn(now, store_.digest());
-  const bool was_ready = readiness_.is_ready();
   readiness_.Update();
-  if (readiness_.is_ready() && !was_ready) repair_.CancelDemand();
+  const bool is_catching_up = readiness_.IsCatchingUp();
+  if (!is_catching_up) repair_.CancelDemand();
   if (sync_ || !host_.self().IsParticipating()) return;
   // No ack has arrived, so only TLS is left to try.
-  if (!readiness_.is_ready() && readiness_.has_timed_out() &&
-      repair_.NextDue() == Instant::Never()) {
+  if (is_catching_up && readiness_.has_timed_out() && repair_.NextDue() == Instant::Never()) {
     for (const MemberEntry* peer : gossip_.NextPeers(1)) repair_.Demand(now, peer->number);
   }
-  const Instant due = receiver_.NeedsFetch() ? now : repair_.NextDue();
+  const Instant due = returned_owner_ || receiver_.NeedsFetch() ? now : repair_.NextDue();
   const Instant allowed = now + sync_starts_.Wait(now, kStateSyncs);
   host_.Arm(kStateSyncTimer, std::max(due, allowed));
+}
+
+const MemberEntry* StateReplicator::TakeFetchPeer() {
+  if (!returned_owner_) return receiver_.TakeFetch();
+  return host_.members().FindLiving(*std::exchange(returned_owner_, std::nullopt));
 }
 
 void StateReplicator::StartSync() {
   if (sync_ || !host_.self().IsParticipating()) return;
   const std::optional<uint32_t> differing = repair_.TakeDue(host_.now());
-  const MemberEntry* peer =
-      differing ? host_.members().FindLiving(*differing) : receiver_.TakeFetch();
+  const MemberEntry* peer = differing ? host_.members().FindLiving(*differing) : TakeFetchPeer();
   if (!peer || !SupportsState(*peer)) return;
   sync_starts_.Spend(host_.now(), kStateSyncs);
   ++host_.counters().state_syncs;
@@ -153,10 +181,12 @@ void StateReplicator::OnSyncFinished(SyncReason reason, SyncOutcome outcome) {
   if (!IsEnabled()) return;
   if (reason == SyncReason::kState && sync_) {
     const MemberEntry* peer = host_.members().Find(sync_->member);
-    if (peer && Succeeded(outcome) && sync_->client.is_finished()) {
+    // After the timeout, one unverifiable document must not keep this node from answering.
+    if (peer && Succeeded(outcome) && sync_->client.is_finished() &&
+        (readiness_.has_timed_out() || !sync_->client.LacksRequested())) {
       readiness_.NoteCompared(*peer, sync_->client.is_complete());
     }
-    if (!readiness_.is_ready() && !readiness_.has_timed_out()) repair_.ResetBackoff();
+    if (!readiness_.is_ready() && !readiness_.has_timed_out()) repair_.ResetDemandBackoff();
     if (sync_->is_repair) repair_.Finished(host_.now(), sync_->learned);
     sync_.reset();
   }
@@ -166,7 +196,7 @@ void StateReplicator::OnSyncFinished(SyncReason reason, SyncOutcome outcome) {
 StateExchange StateReplicator::Answer(const Source& from, const StateExchange& request) {
   if (!IsEnabled()) return {};
   TakeDocuments(from, request);
-  return AnswerStateRequest(host_.members(), store_, request.control, !readiness_.is_ready());
+  return AnswerStateRequest(host_.members(), store_, request.control, MayLackDocuments());
 }
 
 std::optional<StateExchange> StateReplicator::Continue(const Source& from,

@@ -37,6 +37,7 @@ class StateReplicator : public Extension {
   // The extension ignores all input until this call.
   void Enable(StateHasher hasher, StateEntries initial);
   OwnDocument& own() { return own_; }
+  void OnContactAdded();
   StateExchange Answer(const Source& from, const StateExchange& request);
   std::optional<StateExchange> Continue(const Source& from, const StateExchange& answer);
 
@@ -59,6 +60,10 @@ class StateReplicator : public Extension {
   };
 
   bool IsEnabled() const { return hasher_ != nullptr; }
+  // Whether a starting node must not take this node's documents as complete.
+  bool MayLackDocuments() const;
+  void OnDocumentReturned(const MemberEntry& owner);
+  const MemberEntry* TakeFetchPeer();
   // True if any document was new.
   bool TakeDocuments(const Source& from, const StateExchange& message);
   // Runs after every input: updates the readiness and arms the next sync.
@@ -75,6 +80,8 @@ class StateReplicator : public Extension {
   StateReadiness readiness_;
   std::optional<RunningSync> sync_;
   TokenBucket sync_starts_;
+  std::optional<uint32_t> returned_owner_;  // to sync with next
+  Instant urgent_until_;
 };
 
 }  // namespace sotto

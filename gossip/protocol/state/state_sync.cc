@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <map>
+#include <set>
 #include <utility>
 
 namespace sotto {
@@ -14,12 +15,13 @@ uint32_t FillStateBatch(const Membership& members, const DocumentStore& store,
                         const BootIds& boot_ids, std::vector<EncodedDocument>* batch) {
   uint32_t covered = 0;
   size_t bytes = 0;
+  std::set<BootId> added;
   for (const BootId& boot_id : boot_ids) {
     if (covered == kStateBatchMax || bytes >= kStateBatchBytes) break;
     ++covered;
     const MemberEntry* owner = members.own().Runs(boot_id) ? &members.own() : members.Find(boot_id);
     const DocumentStore::Record* record = owner ? store.Find(owner->name) : nullptr;
-    if (!record || record->in_digest == 0) continue;
+    if (!record || record->in_digest == 0 || !added.insert(boot_id).second) continue;
     batch->push_back({record->head, EncodeStateEntries(*record->entries)});
     bytes += batch->back().entries.size();
   }
@@ -30,7 +32,7 @@ std::vector<StateSummaryEntry> SummaryOf(const DocumentStore& store) {
   std::vector<StateSummaryEntry> summary;
   for (const auto& [name, record] : store.records()) {
     if (record.in_digest == 0 || summary.size() == kStateSummaryMax) continue;
-    summary.push_back({record.head->state->boot_id, record.head->state->version});
+    summary.push_back(SummaryEntryOf(*record.head));
   }
   return summary;
 }
@@ -61,24 +63,33 @@ std::optional<StateExchange> StateSyncClient::Next(const StateControl& answer) {
   return request;
 }
 
+bool StateSyncClient::LacksRequested() const {
+  return std::ranges::any_of(requested_, [this](const auto& one) {
+    const auto& [owner, offered] = one;
+    return members_.FindLiving(owner) &&
+           store_.Judge(owner, offered, false) != DocumentStore::Verdict::kOld;
+  });
+}
+
 void StateSyncClient::Plan(const StateControl& answer) {
   is_complete_ = !answer.starting;
-  std::map<BootId, uint64_t> theirs;
-  for (const auto& [boot_id, version] : answer.summary) {
-    if (!theirs.emplace(boot_id, version).second || members_.own().Runs(boot_id)) continue;
+  std::map<BootId, StateSummaryEntry> theirs;
+  for (const StateSummaryEntry& offered : answer.summary) {
+    const BootId& boot_id = offered.boot_id;
+    if (!theirs.emplace(boot_id, offered).second || members_.own().Runs(boot_id)) continue;
     const MemberEntry* owner = members_.FindOther(boot_id);
-    const DocumentStore::Verdict verdict = owner
-                                               ? store_.Judge(owner->name, boot_id, version, false)
-                                               : DocumentStore::Verdict::kUnknownProcess;
+    const DocumentStore::Verdict verdict =
+        owner ? store_.Judge(owner->name, offered, false) : DocumentStore::Verdict::kUnknownProcess;
     if (verdict == DocumentStore::Verdict::kUnknownProcess) {
       is_complete_ = false;
     } else if (verdict != DocumentStore::Verdict::kOld) {
       to_fetch_.push_back(boot_id);
+      requested_.emplace_back(owner->name, offered);
     }
   }
-  for (const auto& [boot_id, version] : SummaryOf(store_)) {
-    const auto found = theirs.find(boot_id);
-    if (found == theirs.end() || found->second < version) to_send_.push_back(boot_id);
+  for (const StateSummaryEntry& held : SummaryOf(store_)) {
+    const auto found = theirs.find(held.boot_id);
+    if (found == theirs.end() || IsNewer(held, found->second)) to_send_.push_back(held.boot_id);
   }
 }
 

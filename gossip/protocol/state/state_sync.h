@@ -11,6 +11,8 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "gossip/protocol/extension.h"
@@ -33,6 +35,8 @@ class StateSyncClient {
   std::optional<StateExchange> Next(const StateControl& answer);
   // The last batch has been answered.
   bool is_finished() const { return is_finished_; }
+  // Whether this node lacks a document that it requested, and whose owner is still living.
+  bool LacksRequested() const;
   // The server is ready, and this node knows the owners of all its documents.
   bool is_complete() const { return is_complete_; }
 
@@ -41,6 +45,7 @@ class StateSyncClient {
 
   const Membership& members_;
   const DocumentStore& store_;
+  std::vector<std::pair<std::string, StateSummaryEntry>> requested_;  // with the owner's name
   std::deque<BootId> to_fetch_;
   std::deque<BootId> to_send_;
   size_t asked_ = 0;  // the length of the last request's `wanted`

@@ -28,6 +28,7 @@ inline constexpr size_t kStateSummaryMax = 65'536;
 struct StateSummaryEntry {
   BootId boot_id;
   uint64_t version = 0;
+  uint64_t head = 0;  // PrefixOf the head statement's hash; it decides between equal versions
   friend bool operator==(const StateSummaryEntry&, const StateSummaryEntry&) = default;
 };
 

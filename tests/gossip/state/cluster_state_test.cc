@@ -10,6 +10,7 @@
 
 #include "gossip/base/endpoint_text.h"
 #include "gossip/state/placement.h"
+#include "gossip/state/state_board.h"
 #include "gossip/state/state_update.h"
 #include "gossip/state/state_watch.h"
 #include "tests/support/status_matchers.h"
@@ -173,6 +174,66 @@ TEST(PlacementTest, KeysSpreadEvenlyAndOnlyTheLeaversKeysMove) {
   EXPECT_THAT(nine->Owners("web", "key", 1, 10), HasCode("TOO_FEW_INSTANCES"));
   EXPECT_THAT(nine->Owners("db", "key", 1, 0), HasCode("TOO_FEW_INSTANCES"));
   EXPECT_THAT(nine->Owners("", "key"), HasCode("SERVICE_INVALID"));
+}
+
+StateDocument WebAt(const std::string& address, const std::string& advertised) {
+  Service web = Web();
+  web.address = address;
+  return {.member = "m",
+          .entries = std::make_shared<const StateEntries>(*ApplyStateUpdate({}, {.offer = {web}})),
+          .visible = true,
+          .address = *ParseIp(advertised)};
+}
+
+TEST(ServiceAddressTest, AnotherHostsLocalAddressNeedsAnAdvertisedAddressOfTheSameKind) {
+  const auto count = [](const StateDocument& document) {
+    return ClusterState()
+        .With({{"m", document}}, true)
+        ->Instances("", InstanceFilter::kAll)
+        ->size();
+  };
+  for (const char* local : {"127.0.0.2", "::1", "::ffff:127.0.0.1", "169.254.1.1", "febf::1"}) {
+    StateDocument document = WebAt(local, "10.0.0.1");
+    EXPECT_EQ(count(document), 0u) << local;
+    document.is_self = true;
+    EXPECT_EQ(count(document), 1u) << local;
+  }
+  EXPECT_EQ(count(WebAt("127.0.0.2", "127.0.0.1")), 1u);
+  EXPECT_EQ(count(WebAt("169.254.1.1", "169.254.1.2")), 1u);
+  EXPECT_EQ(count(WebAt("169.254.1.1", "127.0.0.1")), 0u);
+  EXPECT_EQ(count(WebAt("127.0.0.1", "fe80::1")), 0u);
+  EXPECT_EQ(count(WebAt("10.0.0.2", "127.0.0.1")), 1u);
+}
+
+TEST(ServiceAddressTest, UnchangedRecordsStillFollowTheirMember) {
+  StateDocument document = WebAt("", "10.0.0.1");
+  ClusterStateRef state = ClusterState().With({{"m", document}}, true);
+  const auto apply = [&] {
+    state = state->With({{"m", document}}, true);
+    return state->Instances("web", InstanceFilter::kAll)->at(0);
+  };
+  const uint64_t revision = state->services_revision();
+  document.entries = std::make_shared<const StateEntries>(
+      *ApplyStateUpdate(*document.entries, {.set = {{"load", "1"}}}));
+  EXPECT_TRUE(apply().served);
+  EXPECT_EQ(state->services_revision(), revision);
+  document.address = *ParseIp("10.0.0.2");
+  EXPECT_EQ(apply().service.address, "10.0.0.2");
+  document.member_state = MemberState::kSuspect;
+  EXPECT_EQ(apply().member_state, MemberState::kSuspect);
+  document.visible = false;
+  EXPECT_FALSE(apply().served);
+}
+
+TEST(StateBoardTest, ADocumentThatNobodyReadLeavesNoPendingChange) {
+  StateBoard board;
+  board.Put(WebAt("", "10.0.0.1"));
+  board.Put({.member = "m"});
+  EXPECT_EQ(board.Snapshot()->revision(), 0u);
+  board.Put(WebAt("", "10.0.0.1"));
+  EXPECT_EQ(board.Snapshot()->Documents().size(), 1u);
+  board.Put({.member = "m"});
+  EXPECT_TRUE(board.Snapshot()->Documents().empty());
 }
 
 }  // namespace

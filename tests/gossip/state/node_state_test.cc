@@ -74,8 +74,8 @@ TEST_F(NodeStateTest, AServiceWatcherFollowsHealthAndLeaving) {
   SOTTO_ASSERT_OK(b->Offer({.name = "web", .id = "second", .port = 8081}));
   ASSERT_TRUE(Eventually([&] { return served == 1; }));
   SOTTO_ASSERT_OK(b->Withdraw("web"));
-  EXPECT_TRUE(Eventually(
-      [&] { return a->View()->state->Instances("web", InstanceFilter::kAll)->size() == 1; }));
+  EXPECT_TRUE(
+      Eventually([&] { return a->State()->Instances("web", InstanceFilter::kAll)->size() == 1; }));
   b->Leave(seconds(5)).IgnoreError();
   EXPECT_TRUE(Eventually([&] { return served == 0; }));
 }
@@ -149,6 +149,42 @@ TEST_F(NodeStateTest, ConcurrentWritersLoseNoUpdate) {
   EXPECT_TRUE(Eventually([&] {
     return KeysAt(*b, "a") == StateEntries{{"x", "500"}, {"y", "500"}};
   }));
+}
+
+TEST_F(NodeStateTest, ALateJoinNeverGivesAnEmptyList) {
+  NodeOptions options = Options("a");
+  options.services = {{.name = "web", .port = 80}};
+  const auto a = Start(std::move(options));
+  const auto b = Start(Options("b"));
+  ASSERT_TRUE(Eventually([&] { return b->State()->ready(); }));
+  SOTTO_ASSERT_OK(b->Join({Address(*a)}, seconds(10)));
+  ASSERT_TRUE(Eventually([&] { return b->State()->ready(); }));
+  EXPECT_EQ(b->State()->Instances("web")->size(), 1u);
+}
+
+TEST_F(NodeStateTest, AFailureIsDetectedWhileAMemberWritesFlatOut) {
+  NodeOptions options = Options("writer");
+  for (int i = 0; i < 64; ++i) options.services.push_back({"web", std::to_string(i), "", 80});
+  const auto writer = Start(std::move(options));
+  const auto reader = Join(Options("reader"), *writer);
+  auto victim = Join(Options("victim"), *writer);
+  ASSERT_TRUE(Eventually([&] { return Alive(*reader) == 3 && Alive(*writer) == 3; }));
+  const auto watch = writer->WatchState([](const ClusterStateRef&) {});
+  std::atomic<bool> is_done{false};
+  std::thread thread([&] {
+    for (int i = 0; !is_done; ++i) {
+      SOTTO_EXPECT_OK(writer->UpdateState({.set = {{"load", std::to_string(i)}}}));
+    }
+  });
+  EXPECT_TRUE(Eventually([&] { return KeysAt(*reader, "writer").contains("load"); }));
+  victim.reset();
+  EXPECT_TRUE(Eventually([&] {
+    return StateOf(*writer, "victim") == MemberState::kDead &&
+           StateOf(*reader, "victim") == MemberState::kDead;
+  }));
+  EXPECT_EQ(reader->State()->Instances("web")->size(), 64u);
+  is_done = true;
+  thread.join();
 }
 
 }  // namespace

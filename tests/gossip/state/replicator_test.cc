@@ -3,10 +3,12 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gossip/protocol/state/delta.h"
 #include "gossip/protocol/state/document_store.h"
+#include "gossip/protocol/state/repair_schedule.h"
 #include "tests/gossip/core_driver.h"
 
 namespace sotto::testing {
@@ -41,6 +43,12 @@ class ReplicatorTest : public ::testing::Test {
   }
   void Write(uint64_t version, const std::string& value, uint32_t life = 1) {
     Gossip("relay", HeadOf("owner", version, {{"k", value}}, life), {{"k", value}});
+  }
+  StateExchange Request(const StateExchange& request) {
+    StateExchange answer =
+        d_.core.AnswerStateExchange(d_.now, {"relay", FakeBootId("relay")}, request);
+    d_.Settle();
+    return answer;
   }
   std::string Value() {
     const StateDocument& document = d_.documents["owner"];
@@ -131,11 +139,11 @@ TEST_F(ReplicatorTest, ALowerVersionOfANewProcessIsTakenOnlyFromTheOwnerAfterThe
   EXPECT_EQ(push("owner", 2), "restored");
 }
 
-TEST_F(ReplicatorTest, TheOwnerOvertakesAHeadOfItsPreviousProcess) {
+TEST_F(ReplicatorTest, TheOwnerContinuesAboveTheVersionOfItsPreviousProcess) {
   d_.core.SetState(d_.now, std::make_shared<const StateEntries>(StateEntries{{"k", "v"}}));
   d_.Settle();
   d_.Tell("relay", d_.signed_statements.back());
-  EXPECT_EQ(d_.Signed(StatementKind::kState, "me"), 1u) << "an echo is not overtaken";
+  EXPECT_EQ(d_.Signed(StatementKind::kState, "me"), 1u) << "an echo changes nothing";
   d_.Tell("relay", HeadOf("me", Inc(9, 7).value(), {}, 9));
   EXPECT_EQ(d_.signed_statements.back()->state->version, Inc(9, 8).value());
 }
@@ -190,6 +198,108 @@ TEST_F(ReplicatorTest, AServerThatMakesNoProgressEndsTheSync) {
   EXPECT_EQ(request->control.wanted, std::vector<BootId>{FakeBootId("owner")});
   EXPECT_FALSE(d_.core.ContinueStateExchange(d_.now, relay, summary));
   EXPECT_FALSE(d_.core.ContinueStateExchange(d_.now, relay, {.control = {.answered = 2}}));
+}
+
+TEST_F(ReplicatorTest, ANodeThatWaitsForARestartedMemberIsNotACompleteSource) {
+  d_.RunFor(Duration::Seconds(3));
+  const auto is_starting = [&] {
+    d_.Forget();
+    d_.Receive("relay", {{Ping{7}}, {}});
+    const bool in_ack = std::get<Ack>(d_.sent.at(0).packet.messages.at(0)).state_starting;
+    EXPECT_EQ(Request({.control = {.wants_summary = true}}).control.starting, in_ack);
+    return in_ack;
+  };
+  Write(1, "old");
+  EXPECT_FALSE(is_starting());
+  Boot("owner", 2);
+  EXPECT_TRUE(is_starting());
+  Write(2, "new", 2);
+  EXPECT_FALSE(is_starting());
+}
+
+TEST_F(ReplicatorTest, DocumentsPushedOverTlsCountAgainstTheirOwnersLimit) {
+  const auto push = [&](uint64_t version) {
+    const StateEntries entries{{"k", std::to_string(version)}};
+    Request({.documents = {{HeadOf("owner", version, entries), EncodeStateEntries(entries)}}});
+  };
+  for (uint64_t version = 1; version <= 100; ++version) push(version);
+  EXPECT_EQ(Value(), "21") << "the first document and a burst of 20";
+  d_.RunFor(Duration::Millis(50));
+  push(100);
+  EXPECT_EQ(Value(), "100");
+}
+
+TEST_F(ReplicatorTest, ARepeatedBootIdIsAnsweredOnce) {
+  Write(1, "v");
+  const StateExchange answer =
+      Request({.control = {.wanted = std::vector<BootId>(50, FakeBootId("owner"))}});
+  EXPECT_EQ(answer.documents.size(), 1u);
+  EXPECT_EQ(answer.control.answered, 50u);
+}
+
+TEST_F(ReplicatorTest, TheHigherHashWinsBetweenTwoDocumentsWithOneVersion) {
+  const auto entry = [](uint64_t version, const std::string& value) {
+    return SummaryEntryOf(*HeadOf("owner", version, {{"k", value}}));
+  };
+  std::string low = "a", high = "b";
+  if (IsNewer(entry(1, low), entry(1, high))) std::swap(low, high);
+  Write(1, low);
+  d_.Tell("relay", HeadOf("third", 1, {{"k", "v"}}));  // starts a sync
+  d_.RunFor(Duration::Millis(10));
+  const auto request = d_.core.ContinueStateExchange(d_.now, {"relay", FakeBootId("relay")},
+                                                     {.control = {.summary = {entry(1, high)}}});
+  ASSERT_TRUE(request);
+  EXPECT_EQ(request->control.wanted, std::vector<BootId>{FakeBootId("owner")});
+  Write(1, high);
+  EXPECT_EQ(Value(), high);
+  Write(1, low);
+  EXPECT_EQ(Value(), high);
+}
+
+TEST_F(ReplicatorTest, AFailedSignatureIsRetried) {
+  d_.core.SetState(d_.now, std::make_shared<const StateEntries>(StateEntries{{"k", "v"}}));
+  ASSERT_FALSE(d_.core.TakeActions().empty());  // the driver never signs this draft
+  d_.RunFor(Duration::Seconds(10));
+  EXPECT_EQ(d_.Signed(StatementKind::kState, "me"), 1u);
+}
+
+TEST_F(ReplicatorTest, ASyncThatLosesARequestedDocumentDoesNotMakeTheNodeReady) {
+  d_.Answer({"owner", "relay", "third"}, false);
+  const StateEntries entries{{"k", "v"}};
+  const StatementRef head = HeadOf("owner", 1, entries);
+  const auto is_starting_after_sync = [&](std::vector<EncodedDocument> documents) {
+    d_.Tell("relay", head);
+    d_.RunFor(Duration::Millis(10));
+    const Source relay{"relay", FakeBootId("relay")};
+    EXPECT_TRUE(d_.core.ContinueStateExchange(d_.now, relay,
+                                              {.control = {.summary = {SummaryEntryOf(*head)}}}));
+    EXPECT_FALSE(d_.core.ContinueStateExchange(
+        d_.now, relay, {.control = {.answered = 1}, .documents = std::move(documents)}));
+    d_.FinishSync(SyncReason::kState, SyncOutcome::kEqual);
+    return Request({}).control.starting;
+  };
+  EXPECT_TRUE(is_starting_after_sync({}));
+  EXPECT_FALSE(is_starting_after_sync({{head, EncodeStateEntries(entries)}}));
+}
+
+TEST(RepairScheduleTest, AnUnreachableMemberDoesNotDelaySyncsWithOthers) {
+  constexpr Duration kSecond = Duration::Seconds(1);
+  Instant now = Instant::FromNanos(1);
+  RepairSchedule schedule({kSecond, kSecond * 15, kSecond * 30}, now);
+  int failed = 0;
+  for (uint64_t digest = 100; digest < 190; ++digest, now += kSecond) {
+    schedule.NoteTheirs(now, 1, digest, false);
+    if (!schedule.TakeDue(now)) continue;
+    schedule.Finished(now, false);
+    ++failed;
+  }
+  EXPECT_EQ(failed, 7);
+  schedule.NoteTheirs(now, 1, 200, false);
+  schedule.NoteTheirs(now, 2, 7, false);
+  EXPECT_EQ(schedule.TakeDue(now + kSecond), 2u);
+  schedule.Finished(now + kSecond, false);
+  schedule.NoteTheirs(now + kSecond, 3, 7, false);
+  EXPECT_EQ(schedule.NextDue(), Instant::Never()) << "this digest has just been tried";
 }
 
 }  // namespace

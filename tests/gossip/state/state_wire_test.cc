@@ -30,7 +30,7 @@ TEST(StateWireTest, TheDigestAddsNineBytesToAnAck) {
 
 TEST(StateWireTest, StreamMessagesRoundTripAndHaveLimits) {
   const BootId id{{1, 2, 3, 4, 5, 6, 7, 255}};
-  StateRows rows{{true, {id, {}}, true, {{id, 7}}, 2}, {std::string(100, 'h')}, {"document"}};
+  StateRows rows{{true, {id, {}}, true, {{id, 7, 9}}, 2}, {std::string(100, 'h')}, {"document"}};
   const auto back = DecodeStreamMessage(EncodeStreamMessage(rows).value());
   SOTTO_ASSERT_OK(back);
   EXPECT_TRUE(std::get<StateRows>(*back) == rows);
