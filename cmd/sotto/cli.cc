@@ -13,6 +13,7 @@
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/output/text.h"
+#include "cmd/sotto/render/command.h"
 #include "cmd/sotto/verb.h"
 
 namespace sotto::cli {
@@ -64,6 +65,10 @@ void AddVerbs(Verb& root, Context& context) {
   AddEvent(root);
   AddQuery(root);
   AddTags(root);
+  AddState(root);
+  AddServices(root);
+  AddOwner(root);
+  AddRender(root);
   group("Manage keys and certificates");
   AddKeys(root);
   AddKek(root);

@@ -107,6 +107,8 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       signer(context, cipher, resources.tls.credentials, resources.self.addresses,
              options.software),
       views(context, [this](NodeView* view) { DescribeNode(view); }),
+      state(resources.runner, context.protocol().own_state()),
+      state_writer(context, options.persist_state),
       events(context, signer),
       keys(context, cipher, views, options.courier),
       trust(context, signer, keys, events, views, options, resources.tls),

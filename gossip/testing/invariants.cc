@@ -62,6 +62,16 @@ bool Invariants::IsSigned(const Statement& statement) const {
   return !IsOwnersKind(statement.kind) || statement.signer == statement.subject;
 }
 
+void Invariants::OnRejected(uint32_t node, const std::string& name) {
+  At(node).stored.erase(name);
+  Seen& seen = At(node).seen[name];
+  if (seen.known && !seen.gone) {
+    seen.rejected = true;
+  } else {
+    seen = Seen{.dropped = seen.known || seen.dropped};
+  }
+}
+
 void Invariants::OnEvent(uint32_t node, const Event& event) {
   Process& process = At(node);
   if (event.kind >= EventKind::kAnnounced) return;  // about the node itself
@@ -73,6 +83,19 @@ void Invariants::OnEvent(uint32_t node, const Event& event) {
     return;
   }
   Seen& seen = process.seen[event.member];
+  if (seen.rejected) {
+    if (event.kind != EventKind::kDied) {
+      Fail("impossible event", node, event.member,
+           std::string(ToString(event.kind)) + " although its certificate was just rejected");
+    }
+    seen = Seen{.dropped = true};
+    return;
+  }
+  // A row can expire and return between two looks at the table.
+  if (seen.gone && event.at >= seen.kept_until) {
+    seen = Seen{.dropped = true};
+    process.stored.erase(event.member);
+  }
   switch (event.kind) {
     case EventKind::kJoined:
     case EventKind::kReturned:
@@ -128,7 +151,7 @@ void Invariants::OnAliveEvent(uint32_t node, const Event& event, Seen& seen) {
          said + " from " + (seen.known ? std::string(ToString(seen.state)) : "nothing"));
   }
   seen.known = true;
-  seen.gone = false;
+  seen.gone = seen.dropped = false;
   // An update of a suspect (its tags, its process) does not by itself end the suspicion.
   if (event.kind != EventKind::kUpdated || event.incarnation > seen.incarnation) {
     seen.state = MemberState::kAlive;
@@ -162,6 +185,8 @@ void Invariants::OnGoneEvent(uint32_t node, const Event& event, Seen& seen) {
   seen.state = next;
   seen.incarnation = std::max(seen.incarnation, event.incarnation);
   seen.gone_at = std::max(seen.gone_at, event.incarnation);
+  seen.kept_until =
+      event.at + (next == MemberState::kLeft ? options_.keep_left : options_.keep_dead);
 }
 
 void Invariants::OnAsked(uint32_t node, const std::string& name) {
@@ -263,7 +288,8 @@ void Invariants::OnTable(uint32_t node, const std::vector<MemberInfo>& members) 
     if (member.name == process.name) continue;
     auto seen = process.seen.find(member.name);
     if (seen == process.seen.end()) continue;
-    if (seen->second.gone != IsGone(member.state)) {
+    // A tombstone that creates a row causes no event. A living member always causes one.
+    if ((seen->second.gone || !seen->second.known) != IsGone(member.state)) {
       Fail("untold change", node, member.name,
            "is shown as " + std::string(ToString(member.state)) + ", but the events said " +
                std::string(ToString(seen->second.state)));

@@ -41,6 +41,10 @@ class FakeTarget final : public ReloadTarget {
   void ApplyHandlers(const std::vector<HandlerConfig>& new_handlers) override {
     handlers = new_handlers;
   }
+  absl::Status ApplyServices(const std::vector<ServiceConfig>& new_services) override {
+    services = new_services;
+    return absl::OkStatus();
+  }
 
   absl::StatusOr<KekRingRef> ReadKeks(const Config& config) override {
     return LookAtKeks(KekSettingsOf(config));
@@ -51,6 +55,7 @@ class FakeTarget final : public ReloadTarget {
     ++kek_calls;
   }
 
+  std::vector<ServiceConfig> services;
   KekRingRef keks;
   bool accept_plain = false;
   int kek_calls = 0;
@@ -164,6 +169,24 @@ TEST_F(ReloadTest, KeksAreReadAgainAllOrNothing) {
   WriteFile("keks/b", "QAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n");
   EXPECT_THAT(reloader_->Run()->applied, ElementsAre("encryption.kek"));
   EXPECT_THAT(reloader_->Run()->needs_restart, IsEmpty());
+}
+
+TEST_F(ReloadTest, ServicesAreAppliedAllOrNothing) {
+  const auto add_web = [this](const char* program) {
+    std::ofstream(folder_.File("sottod.toml"), std::ios::app)
+        << "[[service]]\nname = 'web'\nport = 80\ncheck.run = ['" << program << "']\n";
+  };
+  WriteConfig("info", "b", "127.0.0.1:7950");
+  add_web("/bin/sh");
+  target_.refuse_tags = true;
+  EXPECT_FALSE(reloader_->Run().ok());
+  EXPECT_TRUE(target_.services.empty());
+  target_.refuse_tags = false;
+  EXPECT_THAT(reloader_->Run()->applied, ElementsAre("node.tags", "service"));
+  WriteConfig("info", "b", "127.0.0.1:7950");
+  add_web("/no/such/program");
+  EXPECT_THAT(reloader_->Run(), HasCode("FILE_MISSING"));
+  EXPECT_EQ(target_.services.size(), 1u);
 }
 
 TEST_F(ReloadTest, HandlersAreTakenOverUnlessAProgramMayNotBeRun) {
