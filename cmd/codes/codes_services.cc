@@ -42,10 +42,10 @@ constexpr CodeInfo kServicePages[] = {
      "The id is misspelled, or the instance is on another member. Only its own node can change it.",
      "List this node's instances with `sotto services local`."},
     {"STATE_FILE_DAMAGED", "The file with this node's state keys or services could not be read.",
-     "The file `document` or `services` in the state directory was damaged or unreadable. The node "
-     "renamed it and started without its content.",
-     "Set the keys, services and drain flags again, or stop sottod and put back a good copy of the "
-     "file. Then delete the file that ends in .corrupt."},
+     "The file `document` or `services` in the state directory was damaged or unreadable, so the "
+     "node started without its content. A damaged file is renamed to end in .corrupt.",
+     "If the file is unreadable, repair its owner and mode, and restart sottod. If it was renamed, "
+     "set the keys, services and drain flags again, then delete the .corrupt file."},
     {"STATE_KEY_INVALID", "The state key is invalid.",
      "A key has 1 to 128 characters: letters, digits and any of . _ : / -",
      "Choose another key, and put other text in the value."},

@@ -318,7 +318,7 @@ DaemonExit Daemon::Run(SelfRestart* restart) {
   const bool all_done = server_->Stop(kAnswerGrace);
   if (leaver_.joinable()) leaver_.join();
   if (reloader_.joinable()) reloader_.join();
-  services_->Stop();
+  services_->Stop(/*for_restart=*/restarting_);
   // Who has said goodbye is not to be looked for here.
   if (const auto& discovery = agent_->parts().discovery) discovery->Stop(/*remove=*/!restarting_);
   // Before the node goes, whose queries they answer.

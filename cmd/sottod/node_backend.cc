@@ -46,13 +46,13 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
 }
 
 void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
-  constexpr double kReadyPatienceS = 60;
+  constexpr double kReadyTimeoutS = 60;
   out->services = state.services->Summary();
   for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
-  if (out->up_s < kReadyPatienceS || state.node->State()->ready()) return;
+  if (out->up_s < kReadyTimeoutS || state.node->State()->ready()) return;
   out->lasting_notes.push_back({"STATE_NOT_READY", NoteLevel::kYellow,
                                 "this node has not fetched the other members' state, so it cannot "
-                                "answer questions about state and services"});
+                                "serve state or service queries"});
 }
 
 }  // namespace

@@ -94,11 +94,12 @@ void Reloader::SetFilesInUse(const TlsFiles& files) {
 absl::Status Reloader::ApplyOrUndo(const Changes& changes, const TlsFiles& files,
                                    const Config& next) {
   if (changes.tls) SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files));
-  absl::Status status;
-  if (changes.services) status = target_->ApplyServices(next.services);
-  if (status.ok() && changes.tags) {
-    status = target_->ApplyTags(next.node.tags);
-    if (!status.ok() && changes.services) status.Update(target_->ApplyServices(config().services));
+  const std::vector<Tag> old_tags = target_->Tags();
+  absl::Status status = changes.tags ? target_->ApplyTags(next.node.tags) : absl::OkStatus();
+  // Services come last, because removing one also deletes its health and its drain flag.
+  if (status.ok() && changes.services) {
+    status = target_->ApplyServices(next.services);
+    if (!status.ok() && changes.tags) status.Update(target_->ApplyTags(old_tags));
   }
   if (!status.ok() && changes.tls) SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files_));
   return status;

@@ -22,6 +22,7 @@ class ReloadTarget {
  public:
   virtual ~ReloadTarget() = default;
   virtual absl::Status ApplyTls(const TlsFiles& files) = 0;
+  virtual std::vector<Tag> Tags() const = 0;
   virtual absl::Status ApplyTags(const std::vector<Tag>& tags) = 0;
   virtual void ApplyLogLevel(LogLevel level) = 0;
   virtual void ApplyHandlers(const std::vector<HandlerConfig>& handlers) = 0;

@@ -67,7 +67,7 @@ TEST(ServiceConfig, NamesEachMistake) {
       {"[[service]]\nname = 'web'\nport = '80'", ":3:8: service.port: expected an integer"},
       {"[[service]]\nname = 'web'\nport = 65616", "port is 65616"},
       {web + "wieght = 2", ":4:1: unknown setting \"service.wieght\"; did you mean \"weight\"?"},
-      {web + "labels = { a = 'x;y' }", "x;y"},
+      {web + "labels = { a = 'x;y' }", "the label \"a\""},
       {web + "check = {}", "exactly one of"},
       {web + "check = { tcp = true, ttl = '1s' }", "exactly one of"},
       {web + "check = { http = 'http://localhost/' }", "not a URL"},
@@ -105,6 +105,9 @@ TEST(ServiceConfig, ChecksProgramsAndAddressesAgainstTheHost) {
   const auto missing = findings("check = { run = ['/no/such/program'] }");
   ASSERT_EQ(missing.size(), 1u);
   EXPECT_EQ(missing[0].code, "FILE_MISSING");
+  const auto loopback = findings("address = '127.0.0.1'");
+  ASSERT_EQ(loopback.size(), 1u);
+  EXPECT_EQ(loopback[0].code, "ADDRESS_LOOPBACK");
   const auto remote = findings("address = '203.0.113.9'\ncheck = { tcp = true }");
   ASSERT_EQ(remote.size(), 1u);
   EXPECT_EQ(remote[0].code, "CHECK_NOT_LOCAL");

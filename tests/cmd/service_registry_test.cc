@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -157,8 +158,11 @@ class Registry : public ::testing::Test {
 
   void Start(const std::vector<ServiceConfig>& configured = {}, const std::string& boot = "a",
              const StateEntries& keys = {}) {
+    if (registry_ != nullptr) registry_->Stop(/*for_restart=*/true);
     registry_.reset();
-    registry_ = std::make_unique<ServiceRegistry>(Dir(), configured, IgnoreLog, boot);
+    uptime_s_ += gap_s_;
+    registry_ = std::make_unique<ServiceRegistry>(Dir(), configured, IgnoreLog,
+                                                  HostBoot{boot, [this] { return uptime_s_; }});
     document_ = keys;
     SOTTO_ASSERT_OK(Publish({.offer = registry_->FirstOffers(keys)}));
     registry_->Begin(std::bind_front(&Registry::Publish, this), Loopback());
@@ -195,6 +199,8 @@ class Registry : public ::testing::Test {
   void RepairDisk() { std::filesystem::rename(temp_.File("away"), Dir()); }
 
   const ServiceCheck long_ttl_{.ttl = Duration::Hours(1)};
+  int64_t uptime_s_ = 0;
+  int64_t gap_s_ = 1;  // between the exit and the next start
   TempDir temp_;
   std::mutex mutex_;
   StateEntries document_;
@@ -253,6 +259,56 @@ TEST_F(Registry, ARestartKeepsHealthAndDrainFlagsAndARebootOnlyTheFlags) {
   EXPECT_THAT(all(), ElementsAre("absent", "starting", "passing", "absent"));
 }
 
+TEST_F(Registry, HealthSurvivesNeitherAStopNorALateStart) {
+  const std::vector<ServiceConfig> configured = {Configured(Named("web", 80, long_ttl_))};
+  Start(configured);
+  SOTTO_ASSERT_OK(registry_->Report("web", true));
+  registry_.reset();
+  Start(configured);
+  EXPECT_EQ(Seen("web"), "starting");
+  SOTTO_ASSERT_OK(registry_->Report("web", true));
+  gap_s_ = ServiceFile::kRestartGapMaxS + 1;
+  Start(configured);
+  EXPECT_EQ(Seen("web"), "starting");
+}
+
+TEST_F(Registry, ARestartRenewsNoTtlAndTheFirstFailureCounts) {
+  const Backend backend;
+  const ServiceCheck tcp{.tcp = true, .interval = Duration::Hours(1), .fall = 5};
+  LocalServices stored;
+  stored["job"] = {.config = Named("job", 1, long_ttl_), .ttl_left = Duration::Millis(1)};
+  stored["web"] = {.config = Named("web", backend.port(), tcp)};
+  for (auto& [id, service] : stored) service.failure = kNone;
+  SOTTO_ASSERT_OK(ServiceFile(Dir(), {"a", [] { return 0; }}).Save(stored, /*with_health=*/true));
+  Start();
+  EXPECT_TRUE(Becomes("job", "ttl_expired"));
+  EXPECT_TRUE(Becomes("web", "refused"));
+}
+
+// A save for a restart reads the uptime, so that function can stall it.
+TEST_F(Registry, ADrainDoesNotWaitForAStalledSave) {
+  std::promise<void> entered, release;
+  bool stalls = false;
+  const auto uptime = [&]() -> int64_t {
+    if (stalls) {
+      entered.set_value();
+      release.get_future().wait();
+    }
+    return 0;
+  };
+  registry_ = std::make_unique<ServiceRegistry>(Dir(), std::vector{Configured(Named("web"))},
+                                                IgnoreLog, HostBoot{"a", uptime});
+  registry_->Begin([this](const StateUpdate& update) { return Publish(update); }, Loopback());
+  stalls = true;
+  std::thread saver([&] { registry_->Stop(/*for_restart=*/true); });
+  entered.get_future().wait();
+  std::thread drainer([&] { SOTTO_EXPECT_OK(registry_->SetDraining("web", true)); });
+  EXPECT_TRUE(Becomes("web", "draining"));
+  release.set_value();
+  saver.join();
+  drainer.join();
+}
+
 TEST_F(Registry, RefusesBadChangesAndKeepsTheFile) {
   Start({Configured(Named("web"))});
   for (size_t i = 1; i < kServicesMax; ++i) {
@@ -296,6 +352,8 @@ TEST_F(Registry, AnInstanceThatDoesNotFitIsAFindingUntilThereIsRoom) {
   for (size_t i = 0; i < kStateKeysMax; ++i) keys[std::to_string(i)] = "";
   Start({Configured(Named("web"))}, "a", keys);
   EXPECT_THAT(Findings(), ElementsAre("SERVICE_NOT_PUBLISHED"));
+  EXPECT_THAT(registry_->Add(Named("more")), HasCode("STATE_TOO_LARGE"));
+  EXPECT_THAT(ReadFile(Dir() + "/services"), ::testing::Not(HasSubstr("more")));
   SOTTO_ASSERT_OK(Publish({.unset = {"0"}}));
   registry_->Tick();
   EXPECT_TRUE(Becomes("web", "passing"));
@@ -334,6 +392,18 @@ TEST(DocumentFile, KeepsAnyBytesAndReportsDamage) {
   ASSERT_EQ(notes.size(), 1u);
   EXPECT_THAT(notes[0].text, HasSubstr(dir.File("document.corrupt")));
   EXPECT_THAT(DocumentFile(dir.File("missing")).Save(entries), HasCode("STATE_UNWRITABLE"));
+}
+
+TEST(DocumentFile, LeavesAnUnreadableFileAloneAndRefusesWrites) {
+  const TempDir dir;
+  std::filesystem::create_directory(dir.File("document"));
+  DocumentFile file(dir.path());
+  EXPECT_THAT(file.Load(IgnoreLog), IsEmpty());
+  EXPECT_THAT(file.Save({{"a", "b"}}), HasCode("STATE_UNWRITABLE"));
+  EXPECT_FALSE(std::filesystem::exists(dir.File("document.corrupt")));
+  std::vector<HealthNote> notes;
+  file.AddNotes(&notes);
+  EXPECT_EQ(notes.size(), 1u);
 }
 
 }  // namespace

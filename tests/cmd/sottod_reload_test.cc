@@ -32,6 +32,7 @@ class FakeTarget final : public ReloadTarget {
     ++tls_calls;
     return absl::OkStatus();
   }
+  std::vector<Tag> Tags() const override { return tags; }
   absl::Status ApplyTags(const std::vector<Tag>& new_tags) override {
     if (refuse_tags) return absl::InvalidArgumentError("no");
     tags = new_tags;
@@ -42,6 +43,7 @@ class FakeTarget final : public ReloadTarget {
     handlers = new_handlers;
   }
   absl::Status ApplyServices(const std::vector<ServiceConfig>& new_services) override {
+    if (refuse_services) return absl::InvalidArgumentError("no");
     services = new_services;
     return absl::OkStatus();
   }
@@ -62,6 +64,7 @@ class FakeTarget final : public ReloadTarget {
   std::string cert = "first\n";
   int tls_calls = 0;
   bool refuse_tags = false;
+  bool refuse_services = false;
   std::vector<Tag> tags;
   LogLevel level = LogLevel::kInfo;
   std::vector<HandlerConfig> handlers;
@@ -182,6 +185,11 @@ TEST_F(ReloadTest, ServicesAreAppliedAllOrNothing) {
   EXPECT_FALSE(reloader_->Run().ok());
   EXPECT_TRUE(target_.services.empty());
   target_.refuse_tags = false;
+  target_.refuse_services = true;
+  target_.tags = {{"set", "at run time"}};
+  EXPECT_FALSE(reloader_->Run().ok());
+  EXPECT_THAT(target_.tags, ElementsAre(Tag{"set", "at run time"}));
+  target_.refuse_services = false;
   EXPECT_THAT(reloader_->Run()->applied, ElementsAre("node.tags", "service"));
   WriteConfig("info", "b", "127.0.0.1:7950");
   add_web("/no/such/program");

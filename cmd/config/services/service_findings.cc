@@ -48,6 +48,12 @@ std::vector<ConfigFinding> CheckServicesOnHost(const std::vector<ServiceConfig>&
                                                std::optional<uid_t> also_owner) {
   std::vector<ConfigFinding> findings;
   for (const ServiceConfig& service : services) {
+    if (const std::optional<Endpoint> own = ParseIp(service.address); own && IsLoopback(*own)) {
+      findings.push_back({FindingLevel::kWarning, "ADDRESS_LOOPBACK", service.origin,
+                          absl::StrCat("service ", service.id, ": other hosts cannot use the ",
+                                       "loopback address ", service.address),
+                          "Remove `address`, and let the backend listen on the node's address."});
+    }
     if (service.RunsCommand()) {
       const absl::Status status = CheckProgram(service.check->run.front(), also_owner);
       if (!status.ok()) findings.push_back(FindingAbout(service, FindingLevel::kError, status));

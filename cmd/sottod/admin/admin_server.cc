@@ -155,6 +155,7 @@ class AdminServer::Impl final : public HttpHandler {
     Stop(std::chrono::milliseconds(0));
     pool_.Join();
     looks_.Join();
+    for (WorkerPool* pool : {&state_reads_, &state_writes_, &heartbeats_}) pool->Join();
   }
 
   bool Stop(std::chrono::milliseconds grace) {
@@ -178,7 +179,9 @@ class AdminServer::Impl final : public HttpHandler {
   }
 
   void Serve(HttpRequest http, Call call, bool only_looks);
-  void StreamState(const StateAdmin& state, const api::Target& target, const Call& call);
+  void StreamState(const StateAdmin& state, const api::Target& target, Call call);
+  WorkerPool* OwnPoolOf(const api::Route* route);
+  void Dispatch(ApiRequest request, Call call, bool only_looks);
   void Show(ApiRequest request, Call call);
   // `after` is called on the server's thread, ahead of the answer; may be null.
   using After = std::function<void(const HttpResponse& reply)>;
@@ -199,6 +202,7 @@ class AdminServer::Impl final : public HttpHandler {
   std::unique_ptr<Node::Subscription> state_watch_;  // from the first stream of state on
 
   size_t commands_ = 0;             // the server's thread's: running or waiting
+  size_t writes_ = 0;               // likewise, on state_writes_
   std::atomic<size_t> running_{0};  // on the pools
   std::atomic<size_t> watch_clients_{0};
   // Before the pools, which bring their answers here.
@@ -206,6 +210,9 @@ class AdminServer::Impl final : public HttpHandler {
   WorkerPool pool_{"sotto-commands", kCommandThreads};
   // Of its own: commands that wait must not hide the status.
   WorkerPool looks_{"sotto-looks", 1};
+  WorkerPool state_reads_{"sotto-reads", 1};
+  WorkerPool state_writes_{"sotto-writes", 1};
+  WorkerPool heartbeats_{"sotto-reports", 1};
   MonitorHandler monitor_{backend_, options_.monitor_hosts, &watch_clients_,
                           &looks_,  http_.loop(),           options_.service_discovery};
 };
@@ -242,7 +249,7 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
   }
   const bool is_state_stream = route == &api::kGetStateStream || route == &api::kGetServicesStream;
   if (is_state_stream && !http.is_head && backend_->state() != nullptr) {
-    return StreamState(*backend_->state(), request.target, call);
+    return StreamState(*backend_->state(), request.target, std::move(call));
   }
   if (route == &api::kPostQuery) {
     absl::StatusOr<QueryParams> query = QueryParamsOf(request);
@@ -252,6 +259,19 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
     }
     if (!call->ReserveStream()) return call->Answer(TooManyStreams());
     return RunQuery(*std::move(query), request, std::move(call));
+  }
+  Dispatch(std::move(request), std::move(call), only_looks);
+}
+
+void AdminServer::Impl::Dispatch(ApiRequest request, Call call, bool only_looks) {
+  if (WorkerPool* const pool = OwnPoolOf(request.target.route)) {
+    if (pool != &state_writes_) return RunOn(*pool, std::move(request), std::move(call));
+    if (writes_ >= options_.commands_max) {
+      return call->Answer(Problem(503, "API_BUSY", "too many changes are waiting for the disk"));
+    }
+    ++writes_;
+    return RunOn(*pool, std::move(request), std::move(call),
+                 [this](const HttpResponse&) { --writes_; });
   }
   switch (request.target.route == nullptr ? api::Pool::kInline : request.target.route->pool) {
     case api::Pool::kInline:
@@ -269,15 +289,32 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
   RunOn(pool_, std::move(request), std::move(call), [this](const HttpResponse&) { --commands_; });
 }
 
-void AdminServer::Impl::StreamState(const StateAdmin& state, const api::Target& target,
-                                    const Call& call) {
-  const auto stream = OpenStateStream(target, *state.node, state.self);
-  if (!stream.ok()) return call->Answer(Problem(stream.status()));
+void AdminServer::Impl::StreamState(const StateAdmin& state, const api::Target& target, Call call) {
   if (!call->ReserveStream()) return call->Answer(TooManyStreams());
   if (state_watch_ == nullptr) {
     state_watch_ = state.node->WatchState([this](const ClusterStateRef&) { http_.WakeStreams(); });
   }
-  call->Stream(*stream);
+  ++running_;
+  const bool is_taken = state_reads_.Post([this, &state, target, call]() mutable {
+    auto stream = OpenStateStream(target, *state.node, state.self);
+    --running_;
+    http_.loop()->Post([call = std::move(call), stream = std::move(stream)] {
+      if (stream.ok()) return call->Stream(*stream);
+      call->Answer(Problem(stream.status()));
+    });
+  });
+  if (is_taken) return;
+  --running_;
+  call->Answer(NoThread());
+}
+
+// Large reads and writes to a stalled disk must not delay heartbeats, drains or the status.
+WorkerPool* AdminServer::Impl::OwnPoolOf(const api::Route* route) {
+  if (route == &api::kGetState || route == &api::kGetServices) return &state_reads_;
+  if (route == &api::kPostServicePass || route == &api::kPostServiceFail) return &heartbeats_;
+  const bool writes = route == &api::kPostState || route == &api::kPostService ||
+                      route == &api::kPostServiceRemove || route == &api::kPostServiceUndrain;
+  return writes ? &state_writes_ : nullptr;
 }
 
 // However many look, they take one of the commands' threads at most.

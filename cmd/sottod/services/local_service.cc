@@ -20,7 +20,8 @@ void LocalService::Count(ServiceReason result) {
   if (!config.check) return;
   const bool passes = failure == ServiceReason::kNone;
   const bool agrees = passes == (result == ServiceReason::kNone);
-  if (!agrees && ++streak < (passes ? config.check->Fall() : config.check->Rise())) return;
+  const int64_t fall = std::exchange(is_restored, false) ? 1 : config.check->Fall();
+  if (!agrees && ++streak < (passes ? fall : config.check->Rise())) return;
   streak = 0;
   failure = result;
 }

@@ -20,6 +20,9 @@ struct LocalService {
   bool draining = false;
   int64_t streak = 0;  // consecutive results that contradict the present health
   std::string detail;  // of the last check
+  // The health comes from before a restart, so the first failure ends it.
+  bool is_restored = false;
+  Duration ttl_left;  // carries a TTL over a restart; zero otherwise
 
   bool IsFromConfig() const { return !config.origin.empty(); }
   // Replaces the definition. The health is kept if clients would reach the same backend.

@@ -30,7 +30,7 @@ using std::chrono::steady_clock;
 
 constexpr size_t kResponseBytesMax = size_t{64} * 1024;
 constexpr size_t kDetailBytesMax = 200;
-constexpr milliseconds kBodyPatience{100};
+constexpr milliseconds kBodyTimeout{100};
 constexpr milliseconds kKillGrace{100};
 
 int StartConnecting(int fd, const Endpoint& target) {
@@ -101,8 +101,8 @@ class SocketProbe {
                     input_.empty() ? "closed without a response" : "the response is not HTTP");
     }
     // Closing with unread input resets the connection, which servers log as an error.
-    const auto patience = std::min(deadline_, steady_clock::now() + kBodyPatience);
-    while (Receive(patience)) {
+    const auto body_deadline = std::min(deadline_, steady_clock::now() + kBodyTimeout);
+    while (Receive(body_deadline)) {
     }
     return Result(
         status / 100 == 2 ? ServiceReason::kNone : ServiceReason::kHttpStatus,

@@ -1,9 +1,11 @@
 #include "cmd/sottod/services/service_file.h"
 
+#include <ctime>
 #include <fstream>
 #include <optional>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/api/codec.h"
@@ -13,28 +15,33 @@
 namespace sotto {
 namespace {
 
-std::optional<LocalService> ParseServiceLine(const std::string& line, bool is_same_boot) {
-  const std::vector<std::string> words = absl::StrSplit(line, absl::MaxSplits(' ', 3));
-  if (words.size() != 4) return std::nullopt;
-  const std::optional<boost::json::value> json = api::ParseJson(words[3]);
+std::optional<LocalService> ParseServiceLine(const std::string& line, bool has_health) {
+  const std::vector<std::string> words = absl::StrSplit(line, absl::MaxSplits(' ', 4));
+  int32_t ttl_left_ms = 0;
+  if (words.size() != 5 || !absl::SimpleAtoi(words[3], &ttl_left_ms)) return std::nullopt;
+  const std::optional<boost::json::value> json = api::ParseJson(words[4]);
   if (!json) return std::nullopt;
   LocalService service{.config = ServiceConfigOf(api::FromJson<api::AddServiceRequest>(*json)),
                        .draining = words[1] == "draining"};
   if (!CheckServiceConfig(service.config).ok()) return std::nullopt;
   if (words[0] != "api") service.config.origin = words[0];
   const bool has_no_check = !service.IsFromConfig() && !service.config.check;
-  if (has_no_check || (is_same_boot && words[2] == "ok")) {
+  if (has_no_check) {
     service.failure = ServiceReason::kNone;
-  } else if (is_same_boot) {
-    service.failure = ParseServiceReason(words[2]).value_or(ServiceReason::kError);
+  } else if (has_health) {
+    service.failure = words[2] == "ok"
+                          ? ServiceReason::kNone
+                          : ParseServiceReason(words[2]).value_or(ServiceReason::kError);
+    service.is_restored = true;
+    service.ttl_left = Duration::Millis(ttl_left_ms);
   }
   return service;
 }
 
 }  // namespace
 
-ServiceFile::ServiceFile(const std::string& state_dir, std::string host_boot_id)
-    : boot_line_("boot " + std::move(host_boot_id)),
+ServiceFile::ServiceFile(const std::string& state_dir, HostBoot boot)
+    : boot_(std::move(boot)),
       file_(state_dir + "/services", "sotto-services 1",
             "its drain flags and the services that were added through the API") {}
 
@@ -44,7 +51,7 @@ LocalServices ServiceFile::Load(const LogSink& log) {
     const std::vector<std::string> lines = absl::StrSplit(body, '\n', absl::SkipEmpty());
     LocalServices parsed;
     for (size_t i = 1; i < lines.size(); ++i) {
-      const auto service = ParseServiceLine(lines[i], lines.front() == boot_line_);
+      const auto service = ParseServiceLine(lines[i], IsRecentRestart(lines.front()));
       if (!service) return false;
       parsed[service->config.id] = *service;
     }
@@ -55,24 +62,42 @@ LocalServices ServiceFile::Load(const LogSink& log) {
   return services;
 }
 
-absl::Status ServiceFile::Save(const LocalServices& services) {
-  std::string body = services.empty() ? "" : boot_line_ + "\n";
+absl::Status ServiceFile::Save(const LocalServices& services, bool with_health) {
+  if (services.empty()) return file_.Save("");
+  std::string body =
+      with_health ? absl::StrCat("restart ", boot_.id, " ", boot_.uptime_s(), "\n") : "running\n";
   for (const auto& [id, service] : services) {
     ServiceConfig stored = service.config;
     if (service.IsFromConfig()) stored.check.reset();
-    const bool passes = service.failure == ServiceReason::kNone;
+    const std::string health(service.failure == ServiceReason::kNone ? "ok"
+                                                                     : ToString(service.failure));
     absl::StrAppend(&body, service.IsFromConfig() ? "config " : "api ",
                     service.draining ? "draining " : "serving ",
-                    passes ? "ok" : std::string(ToString(service.failure)), " ",
+                    with_health ? absl::StrCat(health, " ", service.ttl_left.millis()) : "- 0", " ",
                     api::JsonLine(api::ToJson(AddRequestOf(stored))), "\n");
   }
   return file_.Save(body);
 }
 
-std::string ReadHostBootId() {
-  std::string id;
-  std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
-  return id;
+bool ServiceFile::IsRecentRestart(const std::string& first_line) const {
+  const std::string prefix = absl::StrCat("restart ", boot_.id, " ");
+  int64_t exit_s = 0;
+  if (boot_.id.empty() || !first_line.starts_with(prefix) ||
+      !absl::SimpleAtoi(first_line.substr(prefix.size()), &exit_s)) {
+    return false;
+  }
+  const int64_t now_s = boot_.uptime_s();
+  return exit_s <= now_s && exit_s >= now_s - kRestartGapMaxS;
+}
+
+HostBoot ReadHostBoot() {
+  HostBoot boot{.uptime_s = [] {
+    timespec now{};
+    clock_gettime(CLOCK_BOOTTIME, &now);
+    return int64_t{now.tv_sec};
+  }};
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot.id;
+  return boot;
 }
 
 }  // namespace sotto

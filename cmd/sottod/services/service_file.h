@@ -1,14 +1,16 @@
 // This node's service instances, stored in the file `services` in the state directory. It holds the
-// definitions that came through the API, and the health and drain flag of every instance. Its
-// format cannot express a command check.
+// definitions that came through the API, and the drain flag of every instance. Its format cannot
+// express a command check. Health is stored only when sottod exits for a restart.
 //
-//   boot 6f1c...                                the kernel's boot id
-//   api serving ok {"name":"web","port":8080}   source, drain flag, health, definition
+//   restart 6f1c... 5120     the kernel's boot id and the uptime in seconds; otherwise "running"
+//   api serving ok 0 {...}   source, drain flag, health, milliseconds left of a TTL, definition
 //
 // Threads: as RecoverableFile. Errors: STATE_UNWRITABLE.
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_SERVICE_FILE_H_
 #define SOTTO_CMD_SOTTOD_SERVICES_SERVICE_FILE_H_
 
+#include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -19,23 +21,30 @@
 
 namespace sotto {
 
+struct HostBoot {
+  std::string id;                     // changes at each reboot; empty if it is unknown
+  std::function<int64_t()> uptime_s;  // includes the time in suspend
+};
+HostBoot ReadHostBoot();
+
 class ServiceFile {
  public:
-  ServiceFile(const std::string& state_dir, std::string host_boot_id);
+  static constexpr int64_t kRestartGapMaxS = 30;
 
-  // The instances of the configuration come without their checks. After a reboot, or on another
-  // host, the stored health is meaningless, so each instance with a check starts as failing.
+  ServiceFile(const std::string& state_dir, HostBoot boot);
+
+  // The instances of the configuration come without their checks. The stored health is used only
+  // within kRestartGapMaxS of the exit. Otherwise each instance with a check starts as failing.
   LocalServices Load(const LogSink& log);
-  absl::Status Save(const LocalServices& services);
+  absl::Status Save(const LocalServices& services, bool with_health = false);
   void AddNotes(std::vector<HealthNote>* notes) const { file_.AddNotes(notes); }
 
  private:
-  const std::string boot_line_;
+  bool IsRecentRestart(const std::string& first_line) const;
+
+  const HostBoot boot_;
   RecoverableFile file_;
 };
-
-// Changes at each reboot. Empty if the kernel does not tell.
-std::string ReadHostBootId();
 
 }  // namespace sotto
 

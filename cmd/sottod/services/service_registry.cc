@@ -52,7 +52,7 @@ LogRecord HealthRecord(const ServiceConfig& service, const CheckResult& result) 
   return record;
 }
 
-// Counts the instances, and makes one finding for each kind of trouble.
+// Counts the instances, and makes one finding for each kind of problem.
 ServiceSummary Summarize(const LocalServices& services) {
   std::vector<std::string> failing, starting, draining;
   for (const auto& [id, service] : services) {
@@ -81,8 +81,8 @@ ServiceSummary Summarize(const LocalServices& services) {
 
 ServiceRegistry::ServiceRegistry(const std::string& state_dir,
                                  const std::vector<ServiceConfig>& configured, LogSink log,
-                                 std::string host_boot_id)
-    : log_(std::move(log)), file_(state_dir, std::move(host_boot_id)), services_(file_.Load(log_)) {
+                                 HostBoot boot)
+    : log_(std::move(log)), file_(state_dir, std::move(boot)), services_(file_.Load(log_)) {
   DefineConfigured(configured, services_);
   save_status_ = file_.Save(services_);
 }
@@ -133,17 +133,21 @@ void ServiceRegistry::Tick() {
   if (!is_posted) is_retry_queued_ = false;
 }
 
-void ServiceRegistry::Stop() {
+void ServiceRegistry::Stop(bool for_restart) {
   std::vector<std::unique_ptr<CheckThread>> threads;
   {
     const std::lock_guard lock(mutex_);
     if (std::exchange(is_stopped_, true)) return;
+    for (const auto& [id, check] : checks_) {
+      const std::chrono::nanoseconds left = check.expiry - Clock::now();
+      services_[id].ttl_left = std::max(Duration::Nanos(left.count()), Duration::Millis(1));
+    }
     SyncChecks();
     threads.swap(stopped_checks_);
   }
   saver_.Join();
   const std::lock_guard change(change_mutex_);
-  SaveNow().IgnoreError();  // logged
+  SaveNow(/*with_health=*/for_restart).IgnoreError();  // logged
 }
 
 absl::Status ServiceRegistry::Configure(const std::vector<ServiceConfig>& configured) {
@@ -164,9 +168,17 @@ absl::StatusOr<LocalService> ServiceRegistry::Add(const ServiceConfig& service) 
   }
   const std::lock_guard change(change_mutex_);
   if (const auto old = Find(service.id); old.ok()) SOTTO_RETURN_IF_ERROR(CheckNotConfigured(*old));
+  StateUpdate all{.offer = {RecordOf(service)}};
+  for (const auto& [id, other] : List()) {
+    if (id != service.id) all.offer.push_back(other.Record());
+  }
+  SOTTO_RETURN_IF_ERROR(ApplyStateUpdate({}, all).status());
   SOTTO_RETURN_IF_ERROR(
       StoreAndCommit([&service](LocalServices& next) { next[service.id].Define(service); }));
-  return Find(service.id);
+  const std::lock_guard lock(mutex_);
+  const auto error = unpublished_.find(service.id);
+  if (error == unpublished_.end()) return services_[service.id];
+  return WithContext(error->second, service.id + " is stored, but not published yet");
 }
 
 absl::StatusOr<LocalService> ServiceRegistry::Remove(const std::string& id) {
@@ -178,17 +190,19 @@ absl::StatusOr<LocalService> ServiceRegistry::Remove(const std::string& id) {
 }
 
 absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id, bool draining) {
-  const std::lock_guard change(change_mutex_);
   SOTTO_RETURN_IF_ERROR(Find(id).status());
-  const Edit edit = [&](LocalServices& next) { next[id].draining = draining; };
+  const Edit edit = [&id, draining](LocalServices& next) {
+    if (const auto found = next.find(id); found != next.end()) found->second.draining = draining;
+  };
+  // The operator needs to drain a host whose disk has failed, so a drain does not wait for it.
+  if (draining) {
+    const std::lock_guard lock(mutex_);
+    SOTTO_RETURN_IF_ERROR(Commit(edit));
+  }
+  const std::lock_guard change(change_mutex_);
   if (!draining) {
     SOTTO_RETURN_IF_ERROR(StoreAndCommit(edit));
     return Find(id);
-  }
-  // A host whose disk has failed is one that the operator needs to drain.
-  {
-    const std::lock_guard lock(mutex_);
-    SOTTO_RETURN_IF_ERROR(Commit(edit));
   }
   const absl::Status saved = SaveNow();
   if (saved.ok()) return Find(id);
@@ -242,8 +256,8 @@ absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
   return committed;
 }
 
-absl::Status ServiceRegistry::SaveNow() {
-  absl::Status saved = file_.Save(List());
+absl::Status ServiceRegistry::SaveNow(bool with_health) {
+  absl::Status saved = file_.Save(List(), with_health);
   const std::lock_guard lock(mutex_);
   if (!saved.ok() && save_status_.ok()) {
     log_({LogLevel::kWarn,
@@ -330,7 +344,6 @@ void ServiceRegistry::CountResult(LocalService& service, const CheckResult& resu
   service.Count(result.reason);
   if (service.failure != before) {
     if (!service.draining) Offer(service);
-    SaveInBackground();
     log_(HealthRecord(service.config, result));
   }
   UpdateSummary();
@@ -363,7 +376,9 @@ void ServiceRegistry::SyncChecks() {
     if (is_stopped_ || !config.check || checks_.contains(id)) continue;
     RunningCheck& check = checks_[id];
     check.config = config;
-    check.expiry = Clock::now() + ToChrono(TtlOf(config));
+    const Duration left = std::exchange(service.ttl_left, Duration());
+    check.expiry =
+        Clock::now() + ToChrono(left > Duration() ? std::min(left, TtlOf(config)) : TtlOf(config));
     check.thread = std::make_unique<CheckThread>([this, config](const CheckThread& thread) {
       return config.KindOfCheck() == CheckKind::kTtl ? Expire(config.id, TtlOf(config), thread)
                                                      : Probe(config, thread);
@@ -386,7 +401,7 @@ void ServiceRegistry::UpdateSummary() {
   if (!save_status_.ok()) {
     summary.notes.push_back(
         {"STATE_UNWRITABLE", NoteLevel::kYellow,
-         absl::StrCat("the health and drain flags of this node's services are not stored: ",
+         absl::StrCat("the latest changes of this node's services are not stored: ",
                       save_status_.message())});
   }
   const std::lock_guard lock(summary_mutex_);

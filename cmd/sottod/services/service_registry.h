@@ -1,8 +1,8 @@
 // The service instances that this node offers. The registry takes their definitions from the
 // configuration and the admin API, runs their checks, stores them, and publishes their records.
 //
-// A change through the API is stored before it is published. A change of health is published first
-// and stored in the background, so a full or slow disk cannot keep a failed backend in service.
+// A change through the API is stored before it is published. A drain is published first, and a
+// change of health is not stored, so a full or stalled disk cannot keep a backend in service.
 // Threads: every method from any thread. Summary() waits for neither the disk nor the node.
 // Ownership: call Stop() or destroy the registry before the node that `publish` uses.
 // Errors: SERVICE_INVALID, SERVICE_UNKNOWN, SERVICE_IN_CONFIG, SERVICE_NO_TTL, CHECK_NOT_LOCAL,
@@ -38,8 +38,8 @@ class ServiceRegistry {
 
   // Reads the file in `state_dir`, which must be locked. It starts nothing.
   ServiceRegistry(const std::string& state_dir, const std::vector<ServiceConfig>& configured,
-                  LogSink log, std::string host_boot_id = ReadHostBootId());
-  ~ServiceRegistry() { Stop(); }
+                  LogSink log, HostBoot boot = ReadHostBoot());
+  ~ServiceRegistry() { Stop(/*for_restart=*/false); }
   ServiceRegistry(const ServiceRegistry&) = delete;
   ServiceRegistry& operator=(const ServiceRegistry&) = delete;
 
@@ -49,8 +49,8 @@ class ServiceRegistry {
   void Begin(Publish publish, const Endpoint& own_address);
   // Retries what could not be published, stored or started. Call it every few seconds.
   void Tick();
-  // Ends the checks and stores the last health.
-  void Stop();
+  // Ends the checks. For a restart, it stores the health for the next process.
+  void Stop(bool for_restart);
 
   // Replaces the instances of the configuration, all or none.
   absl::Status Configure(const std::vector<ServiceConfig>& configured);
@@ -76,7 +76,7 @@ class ServiceRegistry {
 
   // These two need change_mutex_.
   absl::Status StoreAndCommit(const Edit& edit);
-  absl::Status SaveNow();
+  absl::Status SaveNow(bool with_health = false);
   void SaveInBackground();
   absl::StatusOr<LocalService> Find(const std::string& id) const;
   // The steps of the check threads.

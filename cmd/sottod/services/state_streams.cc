@@ -73,6 +73,22 @@ class InstanceStream final : public HttpStream {
   std::optional<std::vector<ServiceInstance>> sent_;
 };
 
+// Builds the first event, which can be large, on the thread that creates the stream.
+class PreparedStream final : public HttpStream {
+ public:
+  explicit PreparedStream(std::unique_ptr<HttpStream> stream)
+      : stream_(std::move(stream)), first_(stream_->Take()) {}
+
+  std::string Take() override {
+    return first_.empty() ? stream_->Take() : std::exchange(first_, {});
+  }
+  State state() const override { return stream_->state(); }
+
+ private:
+  const std::unique_ptr<HttpStream> stream_;
+  std::string first_;
+};
+
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& target,
@@ -81,12 +97,14 @@ absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& t
     api::StateRequest request;
     SOTTO_RETURN_IF_ERROR(api::ParseRequest(target, "", &request));
     SOTTO_RETURN_IF_ERROR(node.State()->CheckReady());
-    return std::make_shared<DocumentStream>(node, std::move(self), std::move(request));
+    return std::make_shared<PreparedStream>(
+        std::make_unique<DocumentStream>(node, std::move(self), std::move(request)));
   }
   api::ServicesRequest request;
   SOTTO_RETURN_IF_ERROR(api::ParseRequest(target, "", &request));
   SOTTO_RETURN_IF_ERROR(ListInstances(*node.State(), request).status());
-  return std::make_shared<InstanceStream>(node, std::move(self), std::move(request));
+  return std::make_shared<PreparedStream>(
+      std::make_unique<InstanceStream>(node, std::move(self), std::move(request)));
 }
 
 }  // namespace sotto

@@ -2,7 +2,7 @@
 //
 // A stream compares the newest snapshot with the last one that it sent. A slow client therefore
 // skips intermediate values, and nothing queues up for it.
-// Ownership: the node outlives the stream. Threads: the HTTP server's.
+// Ownership: the node outlives the stream. Threads: open it on any, then read it on one.
 // Errors: API_BAD_REQUEST, SERVICE_INVALID, STATE_NOT_READY.
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_STATE_STREAMS_H_
 #define SOTTO_CMD_SOTTOD_SERVICES_STATE_STREAMS_H_

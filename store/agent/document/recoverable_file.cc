@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/checked_file.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
 
@@ -20,31 +21,38 @@ RecoverableFile::RecoverableFile(std::string path, std::string header, std::stri
 void RecoverableFile::Load(const std::function<bool(const std::string&)>& parse,
                            const LogSink& log) {
   const std::string copy = path_ + ".corrupt";
-  const absl::StatusOr<std::string> body = ReadCheckedFile(path_, header_);
+  has_copy_ = access(copy.c_str(), F_OK) == 0;
+  const absl::StatusOr<std::string> text = ReadPlainFile(path_);
+  if (ErrorCode(text.status()) == "FILE_MISSING") return;
+  const absl::StatusOr<std::string> body = text.ok() ? CheckedBody(header_, *text) : text;
   if (body.ok() && parse(*body)) {
     body_ = *body;
-  } else if (ErrorCode(body.status()) != "FILE_MISSING") {
-    const std::string cause =
-        body.ok() ? path_ + ": the content is invalid" : std::string(body.status().message());
-    if (std::rename(path_.c_str(), copy.c_str()) != 0) {
-      stuck_ = CodedError(absl::StatusCode::kFailedPrecondition, "STATE_UNWRITABLE",
-                          absl::StrCat(cause, "; it cannot be renamed: ", std::strerror(errno),
-                                       ". Remove it and restart the node"));
-    }
-    log({LogLevel::kWarn,
-         "state_file_damaged",
-         {{"code", "STATE_FILE_DAMAGED"},
-          {"message", absl::StrCat(cause, "; the node starts without ", content_)}}});
+    return;
   }
-  has_copy_ = access(copy.c_str(), F_OK) == 0;
+  // A file that cannot be read may be intact, so it stays where it is.
+  std::string cause = text.ok() ? path_ + " is damaged" : std::string(text.status().message());
+  if (text.ok() && std::rename(path_.c_str(), copy.c_str()) == 0) {
+    has_copy_ = true;
+  } else {
+    if (text.ok()) absl::StrAppend(&cause, " and cannot be renamed: ", std::strerror(errno));
+    stuck_ =
+        CodedError(absl::StatusCode::kFailedPrecondition, "STATE_UNWRITABLE",
+                   absl::StrCat(cause, ". The node runs without ", content_,
+                                ". Repair the file or its permissions, then restart the node"));
+  }
+  log({LogLevel::kWarn,
+       "state_file_damaged",
+       {{"code", "STATE_FILE_DAMAGED"},
+        {"message", absl::StrCat(cause, "; the node starts without ", content_)}}});
 }
 
 absl::Status RecoverableFile::Save(const std::string& body) {
   if (!stuck_.ok()) return stuck_;
   if (body == body_ && !is_dirty_) return absl::OkStatus();
   absl::Status written = WriteCheckedFile(path_, header_, body, 0600);
-  // A failed write that has left the old file in place needs no repair.
-  is_dirty_ = !written.ok() && ReadCheckedFile(path_, header_).value_or("") != body_;
+  // A write can also fail after it has replaced the file. The old body is then written back.
+  is_dirty_ = !written.ok() && ReadCheckedFile(path_, header_).value_or("") != body_ &&
+              !WriteCheckedFile(path_, header_, body_, 0600).ok();
   if (written.ok()) body_ = body;
   return written;
 }
@@ -55,8 +63,8 @@ void RecoverableFile::AddNotes(std::vector<HealthNote>* notes) const {
     notes->push_back({"STATE_FILE_DAMAGED", NoteLevel::kYellow, std::string(stuck_.message())});
   } else if (has_copy_ && access(copy.c_str(), F_OK) == 0) {
     notes->push_back({"STATE_FILE_DAMAGED", NoteLevel::kYellow,
-                      absl::StrCat(path_, " could not be read, so the node started without ",
-                                   content_, ". Set them again, then delete ", copy)});
+                      absl::StrCat(path_, " was damaged, so the node started without ", content_,
+                                   ". Set them again, then delete ", copy)});
   }
 }
 

@@ -16,6 +16,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/number.h"
 #include "gossip/base/status_macros.h"
 
@@ -181,6 +182,10 @@ int AddService(Context& context, const ServiceFlags& flags) {
   const auto response = CallStateRoute(context, api::kPostService, *request);
   if (!response.ok()) return context.Fail(response.status());
   const api::LocalInstance& added = response->data;
+  if (const std::optional<Endpoint> ip = ParseIp(added.address); ip && IsLoopback(*ip)) {
+    context.Note("warning: " + added.address +
+                 " is a loopback address, which other hosts cannot use");
+  }
   return PrintDone(
       context, *response,
       absl::StrCat("Added ", added.id, " on port ", added.port, ". ", StatusSentence(added)));
@@ -214,6 +219,14 @@ void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
       .Run([&context, flags] { return AddService(context, *flags); });
 }
 
+void WarnIfNoneServed(Context& context, const api::LocalInstance& drained) {
+  const auto served = CallStateRoute(context, api::kGetServices, {.name = drained.service});
+  if (!served.ok() || !served->data.empty()) return;
+  context.Note(
+      "warning: no instance of " + drained.service +
+      " is served now. A load balancer that keeps its last list still sends requests here.");
+}
+
 void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
   struct Change {
     const char* name;
@@ -226,9 +239,9 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
       {"rm", &api::kPostServiceRemove, "Remove an instance that `sotto services add` created",
        "Withdraw web from this node", "Removed "},
       {"drain", &api::kPostServiceDrain, "Stop serving an instance, also across restarts",
-       "Take web out of DNS before maintenance", "Drained "},
+       "Take web out of DNS before maintenance", "Stopped serving "},
       {"undrain", &api::kPostServiceUndrain, "Serve a drained instance again",
-       "Return web to service", "Undrained "},
+       "Return web to service", "Ended the drain of "},
       {"pass", &api::kPostServicePass, "Report that an instance with a TTL check is healthy",
        "Keep web served for another TTL", "Reported success for "},
       {"fail", &api::kPostServiceFail, "Report that an instance with a TTL check is unhealthy",
@@ -241,6 +254,7 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
         .Run([&context, &change, flags] {
           const auto response = CallStateRoute(context, *change.route, {flags->id});
           if (!response.ok()) return context.Fail(response.status());
+          if (change.route == &api::kPostServiceDrain) WarnIfNoneServed(context, response->data);
           const bool is_gone = change.route == &api::kPostServiceRemove;
           return PrintDone(context, *response,
                            absl::StrCat(change.done, flags->id, ".",
