@@ -94,6 +94,14 @@ class Packages(unittest.TestCase):
         self.assertIn("SUCCESS", run("promtool", "test", "rules", f"{self.folder.name}/tool/usr/"
                                      "share/sotto/monitoring/alerts_test.yml"))
 
+    def test_the_render_unit_comes_with_the_files_that_it_names(self) -> None:
+        place = f"{self.folder.name}/tool"
+        self.assertTrue(os.path.isfile(f"{place}/lib/systemd/system/sotto-render@.service"))
+        for instance in ("haproxy", "nginx"):
+            with open(f"{place}/usr/share/sotto/render/{instance}.env", encoding="utf-8") as file:
+                paths = re.findall(r"/usr/share/[\w./-]+", file.read())
+            self.assertTrue(paths and all(os.path.isfile(place + path) for path in paths), paths)
+
     def test_the_units_are_closed(self) -> None:
         for folder, unit in (("tool", "sottod"), ("web", "sotto-web")):
             told = run("systemd-analyze", "security", "--offline=true", "--no-pager",

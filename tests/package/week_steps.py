@@ -2,13 +2,14 @@
 
 import contextlib
 import json
+import pathlib
 import re
 from typing import Any, Iterator, NamedTuple
 
 from debian_host import Failure
 from systemd_hosts import Host, wait_for
 
-EXAMPLE_PACKAGES = ("haproxy", "polkitd", "procps", "python3", "logrotate")
+EXAMPLE_PACKAGES = ("haproxy", "polkitd", "procps", "python3", "logrotate", "nginx", "curl")
 
 CONFIG = "/etc/sotto/sottod.toml"
 EVENTS = "/var/lib/sotto/test-events"
@@ -221,6 +222,46 @@ def haproxy_handler(week: Week) -> None:
     wait_for_cluster(*week)
 
 
+def documented_commands(page: str, language: str) -> list[str]:
+    """The lines of the last code block in that language, or of all blocks with prompts."""
+    text = (pathlib.Path(__file__).parents[2] / "docs" / page).read_text(encoding="utf-8")
+    blocks = re.findall(rf"^```{language}\n(.*?)^```", text, re.M | re.S)
+    return "".join(blocks if language == "console" else blocks[-1:]).splitlines()
+
+
+def wait_for_backends(balancer: Host, *backends: Host) -> None:
+    script = "for i in 1 2 3 4 5 6 7 8 9; do curl -fsS http://localhost:8000/; done"
+    wanted = {host.name for host in backends}
+    wait_for(f"{balancer.name} uses {wanted}", lambda: set(balancer.run(script).split()) == wanted)
+
+
+def load_balancing(week: Week) -> None:
+    """The guide with nginx on gw-1, and then HAProxy on gw-3."""
+    hosts = {host.name: host for host in week}
+    for host in week:
+        host.run(f"apt-get -qq -y install python3 curl; echo {host.name} >/srv/index.html;"
+                 " systemd-run --unit=web python3 -m http.server -d /srv 8080")
+    for line in documented_commands("load-balancing.md", "console"):
+        name, _, command = line.partition("# ")
+        if command.startswith("curl "):
+            wait_for_backends(hosts[name], *week)
+        if not command.startswith(("sotto init", "sotto join")):
+            hosts[name].run(command.replace("apt install", "apt-get -qq -y install"))
+    week.third.run("apt-get -qq -y install haproxy")
+    for command in documented_commands("render.md", "sh"):
+        week.third.run(command)
+    wait_for_backends(week.third, *week)
+    week.first.run("systemctl restart sottod")
+    week.second.run("sotto services drain web")
+    for host in (week.first, week.third):
+        wait_for_backends(host, week.first, week.third)
+    week.first.run("systemctl disable --now sotto-render@nginx nginx")
+    week.third.run("systemctl disable --now sotto-render@haproxy haproxy")
+    for host in week:
+        host.run("sotto services rm web && systemctl stop web")
+    wait_for_cluster(*week)
+
+
 def background_jobs(week: Week) -> None:
     """A job in the handler's process group dies with the handler; one outside it, with sottod."""
     host = week.second
@@ -317,4 +358,5 @@ def purge(week: Week) -> None:
 
 
 STEPS = (install, init_and_join, upgrade, admin_group, reload, web_service, log_file, watchdog,
-         haproxy_handler, background_jobs, reboot, power_loss, address_change, leave, reset, purge)
+         haproxy_handler, load_balancing, background_jobs, reboot, power_loss, address_change,
+         leave, reset, purge)

@@ -23,6 +23,7 @@ TREE = (("*.md", "usr/share/doc/sotto"),
         ("docs/*.md", "usr/share/doc/sotto/docs"),
         ("docs/*.json", "usr/share/doc/sotto/docs"),
         ("docs/examples/haproxy/*", "usr/share/doc/sotto/examples/haproxy"),
+        ("docs/examples/render/*", "usr/share/sotto/render"),
         ("cmd/sottod/monitoring/*", "usr/share/sotto/monitoring"),
         ("cmd/python/sotto_client.py", "usr/lib/python3/dist-packages"))
 
@@ -113,6 +114,8 @@ def _write_debian(folder: str, number: str, maintainer: str, libraries: list[str
     os.chmod(f"{folder}/rules", 0o755)
     shutil.copy(os.path.join(build.ROOT, "cmd/sottod/sottod.service"),
                 f"{folder}/sotto.sottod.service")
+    shutil.copy(os.path.join(build.ROOT, "cmd/sotto/render/sotto-render@.service"),
+                f"{folder}/sotto@.sotto-render.service")
     shutil.copy(os.path.join(build.ROOT, "cmd/web/sotto-web.service"), folder)
     control = build.read(f"{folder}/control").decode()
     control = control.replace("@MAINTAINER@", maintainer)

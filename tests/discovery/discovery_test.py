@@ -1,0 +1,280 @@
+#!/usr/bin/python3
+"""Three real daemons with dig, HAProxy, nginx and Prometheus, and the load balancing guide.
+
+  tests/discovery/discovery_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+import urllib.error
+import urllib.request
+
+from examples import PROGRAMS, ROOT, Installation
+from web_traffic import Client, WebServer, free_port
+
+sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/examples"]
+import quick_start_test  # noqa: E402
+from discovering.cluster import (  # noqa: E402
+    DNS_PORT, ENVIRONMENT, HTTP_PORT, ServiceCluster, wait_for)
+from faulting.hosts import die_with_us  # noqa: E402
+
+ALL = [0, 1, 2]
+FAST_CHECK = ("--http", "/", "--interval", "500ms", "--check-timeout", "5s", "--rise", "1")
+
+
+def read(path):
+    return pathlib.Path(path).read_text() if os.path.exists(path) else ""
+
+
+def get(url):
+    """The status and the body. The status is 0 if nothing listens."""
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    try:
+        with direct.open(url, timeout=20) as page:
+            return page.status, page.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+    except OSError:
+        return 0, ""
+
+
+class Processes(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-sd-"))
+
+    def spawn(self, name, argv, environment=None):
+        """Its output goes to self.log(name)."""
+        with open(f"{self.folder}/{name}.out", "ab") as log:
+            process = subprocess.Popen(argv, env={**ENVIRONMENT, **(environment or {})}, stdout=log,
+                                       stderr=log, stdin=subprocess.DEVNULL,
+                                       start_new_session=True, preexec_fn=die_with_us)
+        self.addCleanup(self.end, process)
+        return process
+
+    @staticmethod
+    def end(process):
+        if process.poll() is None:
+            os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+
+    def log(self, name):
+        return read(f"{self.folder}/{name}.out")
+
+    def wait_for_log(self, name, text, count=1):
+        try:
+            wait_for(f"{name} prints {text!r}", lambda: self.log(name).count(text) >= count)
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{self.log(name)}") from None
+
+
+class ThreeHosts(Processes):
+    def setUp(self):
+        super().setUp()
+        self.cluster = ServiceCluster(self.folder, 3, PROGRAMS)
+        self.addCleanup(self.cluster.close)
+        self.cluster.start()
+        self.webs = []
+        for node, name in enumerate(self.cluster.names):
+            self.webs.append(WebServer(name, self.cluster.addresses[node]))
+            self.addCleanup(self.webs[node].close)
+            self.cluster.run(node, "services", "add", "web", str(self.webs[node].port),
+                             "--label", f"zone=z{node}", *FAST_CHECK)
+        self.cluster.wait_for_addresses("web", ALL)
+        self.host = self.cluster.addresses[0]
+        self.endpoints = [f"{self.cluster.addresses[node]}:{self.webs[node].port}" for node in ALL]
+
+    def dig(self, *words):
+        return subprocess.run(["dig", "-r", f"@{self.host}", "-p", str(DNS_PORT), *words],
+                              capture_output=True, text=True, check=True).stdout
+
+    def targets(self, query=""):
+        return get(f"http://{self.host}:{HTTP_PORT}/sd{query}")
+
+    def start_balancer(self, name):
+        """Starts an example on n1, and returns its port once it answers."""
+        port = free_port(self.host)
+        place = Installation(f"{self.folder}/{name}", f"{self.host}:{port}",
+                             f"{self.host}:{DNS_PORT}")
+        if name == "haproxy-dns":
+            self.spawn(name, place.haproxy(place.example("haproxy-dns.cfg")))
+        else:
+            words, environment = place.unit(name, "true")
+            once = self.spawn("once", self.cluster.cli(0, *words),
+                              {**environment, "SOTTO_ONCE": "1"})
+            self.assertEqual(once.wait(60), 0, self.log("once"))
+            process = self.spawn(name, getattr(place, name)())
+            reload_signal = "HUP" if name == "nginx" else "USR2"
+            words, _ = place.unit(name, f"kill -{reload_signal} {process.pid}")
+            self.spawn(f"render-{name}", self.cluster.cli(0, *words), environment)
+        wait_for(f"{name} answers", lambda: get(f"http://{self.host}:{port}/")[0] == 200)
+        return port
+
+    def test_a_rolling_restart_and_a_drain_fail_no_request(self):
+        cluster = self.cluster
+        clients = {name: self.enterContext(contextlib.closing(
+            Client(self.host, self.start_balancer(name))))
+            for name in ("nginx", "haproxy", "haproxy-dns")}
+
+        def wait_for_servers(*nodes):
+            for name, client in clients.items():
+                wait_for(f"{name} uses exactly the nodes {nodes}",
+                         lambda: client.servers() == {cluster.names[node] for node in nodes})
+
+        def restart_each(served):
+            """Retries would hide a gap from the clients, so this also watches DNS and the files."""
+            wanted = {cluster.addresses[node] for node in served}
+
+            def is_back(node):
+                answers = [cluster.resolve(observer, "web") for observer in ALL]
+                for observer in ALL:
+                    if observer != node or answers[node] is not None:
+                        self.assertEqual(answers[observer], wanted)
+                return answers[node]
+
+            logs = [self.log("render-nginx"), self.log("render-haproxy")]
+            for node in ALL:
+                cluster.stop_for_restart(node)
+                cluster.start_node(node)
+                wait_for(f"node {node} is ready", lambda: is_back(node))
+                counts = {client: client.count for client in clients.values()}
+                wait_for("30 more requests", lambda: is_back(node) and all(
+                    client.count > count + 30 for client, count in counts.items()))
+            for name, before in zip(("render-nginx", "render-haproxy"), logs):
+                self.wait_for_log(name, "sottod is ready", before.count("sottod is ready") + 1)
+                self.assertEqual(self.log(name).count("Wrote"), before.count("Wrote"))
+
+        wait_for_servers(0, 1, 2)
+        restart_each(ALL)
+        cluster.run(2, "services", "drain", "web")
+        wait_for_servers(0, 1)
+        cluster.wait_for_addresses("web", [0, 1])
+        restart_each([0, 1])
+        cluster.run(2, "services", "undrain", "web")
+        wait_for_servers(0, 1, 2)
+        self.assertEqual({name: client.failures for name, client in clients.items()},
+                         dict.fromkeys(clients, []))
+
+    def test_dig_and_prometheus_follow_a_killed_backend(self):
+        pathlib.Path(f"{self.folder}/prometheus.yml").write_text(json.dumps({"scrape_configs": [{
+            "job_name": "web", "http_sd_configs": [{
+                "url": f"http://{self.host}:{HTTP_PORT}/sd?service=web",
+                "refresh_interval": "500ms"}]}]}))
+        address = f"{self.host}:{free_port(self.host)}"
+        self.spawn("prometheus", ["prometheus", f"--config.file={self.folder}/prometheus.yml",
+                                  f"--storage.tsdb.path={self.folder}/data",
+                                  f"--web.listen-address={address}"])
+        for transport in ("+notcp", "+tcp"):
+            self.assertCountEqual(self.dig("+short", transport, "WEB.sotto.internal").split(),
+                                  self.cluster.addresses)
+        records = [line.split() for line in
+                   self.dig("+short", "_web._tcp.sotto.internal", "SRV").splitlines()]
+        self.assertCountEqual([f"{self.dig('+short', target).strip()}:{port}"
+                               for _, _, port, target in records], self.endpoints)
+        self.assertRegex(self.dig("web.sotto.internal", "AAAA"), r"(?s)NOERROR.*ANSWER: 0,.*SOA")
+        self.assertIn("NXDOMAIN", self.dig("nope.sotto.internal"))
+        self.assertIn("REFUSED", self.dig("example.test"))
+        self.assertEqual(self.targets("?service=nope"), (200, "[]\n"))
+        self.assertEqual(self.targets("?servce=web")[0], 400)
+
+        self.webs[2].close()
+        self.cluster.wait_for_addresses("web", [0, 1])
+        self.assertCountEqual(self.dig("+short", "web.all.sotto.internal").split(),
+                              self.cluster.addresses)
+        self.cluster.kill(1)
+        self.cluster.wait_for_addresses("web", [0], [0, 2])
+
+        def discovered():
+            status, body = get(f"http://{address}/api/v1/targets")
+            targets = json.loads(body)["data"]["activeTargets"] if status == 200 else []
+            keys = ("__address__", "__meta_sotto_status", "__meta_sotto_member_state",
+                    "__meta_sotto_label_zone")
+            return {tuple(target["discoveredLabels"][key] for key in keys) for target in targets}
+
+        wanted = set(zip(self.endpoints, ("passing", "passing", "failing"),
+                         ("alive", "dead", "alive"), ("z0", "z1", "z2")))
+        wait_for(f"Prometheus has {wanted}", lambda: discovered() == wanted)
+
+    def test_render_keeps_the_file_until_it_can_do_better(self):
+        cluster, template, output = self.cluster, f"{self.folder}/t", f"{self.folder}/out"
+        pathlib.Path(template).write_text("{{#services.web}}{{labels.zone}} {{/services.web}}")
+        render = ("render", "--template", template, "--to", output)
+
+        def expect_once(code, text, *words):
+            done = cluster.attempt(0, *render, "--once", *words)
+            self.assertEqual(done.returncode, code, done.stderr)
+            self.assertIn(text, done.stderr)
+
+        self.assertEqual(cluster.run(0, *render[:3]), "z0 z1 z2 ")
+        expect_once(5, "RENDER_BELOW_MIN", "--min", "4")
+        expect_once(1, "RENDER_CHECK_FAILED", "--check", "grep -q z9")
+        self.assertFalse(os.path.exists(output))
+        expect_once(3, "RENDER_RELOAD_FAILED", "--check", "grep -q z2", "--", "false")
+
+        # The next process repeats the reload until it succeeds, although the text is unchanged.
+        process = self.spawn("render", cluster.cli(0, *render, "--min", "2", "--", "test", "-e",
+                                                   f"{self.folder}/healed"))
+        self.wait_for_log("render", "RENDER_RELOAD_FAILED")
+        expect_once(75, "RENDER_LOCKED")
+        pathlib.Path(f"{self.folder}/healed").touch()
+        self.wait_for_log("render", "reload command succeeded")
+        cluster.run(2, "services", "drain", "web")
+        wait_for("the drained instance is gone", lambda: read(output) == "z0 z1 ")
+        cluster.run(1, "services", "drain", "web")
+        self.wait_for_log("render", "RENDER_BELOW_MIN")
+
+        # A node that starts while its peers are down is not ready at first.
+        for node in ALL:
+            cluster.kill(node)
+        cluster.start_node(0)
+        self.wait_for_log("render", "STATE_NOT_READY")
+        self.assertEqual(self.targets()[0], 503)
+        self.assertIn("SERVFAIL", self.dig("web.sotto.internal"))
+        self.assertEqual(cluster.attempt(0, *render[:3], "--min", "0").returncode, 75)
+        self.assertEqual(read(output), "z0 z1 ")
+        cluster.start_node(2)
+        wait_for("n3 runs", lambda: not cluster.attempt(2, "services", "undrain", "web").returncode)
+        wait_for("the file follows again", lambda: read(output) == "z0 z2 ")
+        process.terminate()
+        self.assertEqual(process.wait(30), 0)
+
+
+class Guide(Processes):
+    """Runs docs/load-balancing.md on loopback. tests/package/first_week.py runs it with systemd."""
+
+    def test_the_commands_balance_three_servers(self):
+        page = (ROOT / "docs/load-balancing.md").read_text()
+        commands = [command for command in quick_start_test.commands_of(page) if command.host]
+        self.assertLessEqual(len(commands), 10)
+        reader = self.enterContext(contextlib.closing(quick_start_test.Reader(self.folder)))
+        port = free_port("127.0.0.1")
+        place = Installation(f"{self.folder}/root", f"127.0.0.1:{port}")
+        webs = {host: self.enterContext(contextlib.closing(WebServer(host, "127.0.0.1")))
+                for host in ("gw-1", "gw-2", "gw-3")}
+        seen = set()
+        for command in commands:
+            if command.text == "apt install nginx":
+                nginx = self.spawn("nginx", place.nginx())
+                wait_for("nginx runs", lambda: read(f"{place.root}/nginx.pid"))
+            elif unit := re.fullmatch(r"systemctl enable --now sotto-render@(\w+)", command.text):
+                words, environment = place.unit(unit[1], f"kill -HUP {nginx.pid}")
+                environment["SOTTO_CONFIG"] = f"{self.folder}/hosts/{command.host}/sottod.toml"
+                self.spawn("render", [PROGRAMS[1], *words], environment)
+            elif command.text == "curl http://localhost:8000/":
+                wait_for("each server answers", lambda: seen.add(
+                    get(f"http://127.0.0.1:{port}/")[1]) or seen >= set(webs))
+            else:
+                command.text = command.text.replace("8080", str(webs[command.host].port))
+                reader.run(command)
+        self.assertGreaterEqual(seen, set(webs))
+
+
+if __name__ == "__main__":
+    unittest.main()

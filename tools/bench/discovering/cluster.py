@@ -1,0 +1,109 @@
+"""Real daemons on loopback with DNS and /sd, for tools/bench/services and tests/discovery."""
+
+# mypy: allow-untyped-calls
+
+import itertools
+import json
+import os
+import signal
+import socket
+import struct
+import subprocess
+import time
+from typing import Any, Callable
+
+from faulting.clusters import Sotto
+
+DNS_PORT = 7953
+HTTP_PORT = 7951
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SOTTO_")}
+
+_networks = itertools.count()
+
+
+def wait_for(what: str, condition: Callable[[], object], limit_s: float = 60) -> None:
+    if not Sotto.wait(condition, limit_s):
+        raise AssertionError(f"not within {limit_s} s: {what}")
+
+
+class ServiceCluster(Sotto):
+    """Nodes n1 to nN with the default settings. Call start() and close() in the main thread.
+
+    `programs` is (sottod, sotto). With `released`, the nodes that are not in `upgraded` run those
+    programs, and have neither DNS nor /sd.
+    """
+
+    def __init__(self, folder: str, count: int, programs: tuple[str, str],
+                 released: tuple[str, str] | None = None, upgraded: tuple[int, ...] = ()) -> None:
+        number = os.getpid() * 16 + next(_networks)
+        network = f"127.{216 + number // 250 % 38}.{number % 250 + 1}"
+        os.makedirs(folder, 0o700, exist_ok=True)
+        super().__init__(folder, [f"{network}.{node + 1}" for node in range(count)])
+        self.programs = released or programs  # these also create the files of all nodes
+        self.current = programs
+        self.upgraded = upgraded if released else tuple(range(count))
+
+    def argv(self, node: int) -> list[str]:
+        words: list[str] = super().argv(node)
+        if node not in self.upgraded:
+            return words
+        address = self.addresses[node]
+        return [self.current[0], *words[1:], "--set", f"dns.bind={address}:{DNS_PORT}", "--set",
+                f"http.bind={address}:{HTTP_PORT}", "--set", "http.service_discovery=true"]
+
+    def socket_path(self, node: int) -> str:
+        return f"{self.folder}/{self.names[node]}/run/admin.sock"
+
+    def log(self, node: int) -> str:
+        with open(f"{self.folder}/{self.names[node]}.log", encoding="utf-8") as file:
+            return file.read()
+
+    def cli(self, node: int, *words: str) -> list[str]:
+        program = (self.current if node in self.upgraded else self.programs)[1]
+        return [program, "--target", f"unix:{self.socket_path(node)}", *words]
+
+    def attempt(self, node: int, *words: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run(self.cli(node, *words), env=ENVIRONMENT, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=60, check=False)
+
+    def run(self, node: int, *words: str) -> str:
+        done = self.attempt(node, *words)
+        if done.returncode != 0:
+            raise AssertionError(f"sotto {' '.join(words)}: exit {done.returncode}\n{done.stderr}")
+        return done.stdout
+
+    def data(self, node: int, *words: str) -> Any:
+        return json.loads(self.run(node, "-o", "json", *words))["data"]
+
+    def stop_for_restart(self, node: int) -> None:
+        """Does what `systemctl restart sottod` does before it starts the new process."""
+        self._processes[node].send_signal(signal.SIGUSR1)
+        self._processes[node].wait(30)
+
+    def resolve(self, node: int, name: str) -> set[str] | None:
+        """The A records of NAME.sotto.internal, or None after SERVFAIL or without a reply."""
+        labels = [label.encode() for label in f"{name}.sotto.internal.".split(".")]
+        query = (struct.pack("!6H", 1, 0, 1, 0, 0, 0)
+                 + b"".join(bytes([len(label)]) + label for label in labels) + b"\0\1\0\1")
+        with socket.socket(type=socket.SOCK_DGRAM) as client:
+            client.settimeout(1)
+            try:
+                client.connect((self.addresses[node], DNS_PORT))
+                client.send(query)
+                reply = client.recv(512)
+            except OSError:
+                return None
+        if reply[3] & 15 == 2:
+            return None
+        ends = (len(query) + 16 * (record + 1) for record in range(reply[7]))
+        return {socket.inet_ntoa(reply[end - 4:end]) for end in ends}
+
+    def wait_for_addresses(self, name: str, nodes: list[int],
+                           observers: list[int] | None = None) -> float:
+        """Waits until NAME resolves to exactly these nodes, and returns how long that took."""
+        began = time.monotonic()
+        wanted = {self.addresses[node] for node in nodes}
+        for observer in observers or self.upgraded:
+            wait_for(f"{self.names[observer]} resolves {name} to {sorted(wanted)}",
+                     lambda: self.resolve(observer, name) == wanted)
+        return time.monotonic() - began

@@ -1,0 +1,168 @@
+"""The measurements of tools/bench/services. Times are in seconds."""
+
+# mypy: allow-untyped-calls
+
+import contextlib
+import itertools
+import json
+import os
+import random
+import re
+import selectors
+import signal
+import socket
+import subprocess
+import time
+from typing import Any, Callable
+
+from discovering.cluster import DNS_PORT, ServiceCluster, wait_for
+
+CHECK_INTERVAL_S = 0.5
+CHECK_FALL = 2
+# Above 0.2 s, because a member publishes at most five versions a second.
+WRITE_PAUSE_S = 0.25
+
+
+def _send(cluster: ServiceCluster, node: int, path: str, body: Any = None) -> socket.socket:
+    """Starts an API call. The start of a `sotto` process would distort the times."""
+    connection = socket.socket(socket.AF_UNIX)
+    connection.settimeout(30)
+    connection.connect(cluster.socket_path(node))
+    data = "" if body is None else json.dumps(body)
+    connection.sendall(f"{'POST' if data else 'GET'} {path} HTTP/1.1\r\nHost: localhost\r\n"
+                       f"Content-Length: {len(data)}\r\n\r\n{data}".encode())
+    return connection
+
+
+def _post(cluster: ServiceCluster, node: int, path: str, body: Any) -> None:
+    with _send(cluster, node, path, body) as connection:
+        if not (reply := connection.recv(4096)).startswith(b"HTTP/1.1 200"):
+            raise OSError(f"POST {path}: {reply!r}")
+
+
+def _offer_everywhere(cluster: ServiceCluster) -> None:
+    nodes = list(range(len(cluster.names)))
+    for node in nodes:
+        _post(cluster, node, "/v1/services", {"name": "web", "port": 8080})
+    cluster.wait_for_addresses("web", nodes)
+
+
+def visibility(cluster: ServiceCluster, changes: int) -> list[float]:
+    """From the start of a write until the state stream of the last node has delivered it."""
+    count = len(cluster.names)
+    times = []
+    with contextlib.ExitStack() as stack:
+        selector = stack.enter_context(selectors.DefaultSelector())
+        for node in range(count):
+            wait_for("the node is ready", lambda: cluster.resolve(node, "web") is not None)
+            stream = stack.enter_context(_send(cluster, node, "/v1/state/stream"))
+            selector.register(stream, selectors.EVENT_READ, stream)
+        for change in range(changes):
+            began, value = time.monotonic(), f"change-{change}-end"
+            _post(cluster, change % count, "/v1/state", {"set": {"key": value}})
+            waiting = {key.data: b"" for key in selector.get_map().values()}
+            while waiting:
+                if time.monotonic() > began + 60:
+                    raise OSError(f"{len(waiting)} nodes lack a change after 60 s")
+                for key, _ in selector.select(1):
+                    data = key.data.recv(65536)
+                    if key.data in waiting:
+                        waiting[key.data] += data
+                        if value.encode() in waiting[key.data]:
+                            del waiting[key.data]
+            times.append(time.monotonic() - began)
+            time.sleep(max(0, began + WRITE_PAUSE_S / min(count, 3) - time.monotonic()))
+    return times
+
+
+def _time_until(conditions: list[Callable[[], bool]], began: float) -> list[float]:
+    """The time at which each condition first holds. It is infinite after 60 s."""
+    times = [float("inf")] * len(conditions)
+    while float("inf") in times and time.monotonic() < began + 60:
+        for index, condition in enumerate(conditions):
+            if times[index] == float("inf") and condition():
+                times[index] = time.monotonic() - began
+        time.sleep(0.005)
+    return times
+
+
+def _resolves(cluster: ServiceCluster, observers: list[int], name: str,
+              nodes: list[int]) -> Callable[[], bool]:
+    wanted = {cluster.addresses[node] for node in nodes}
+    return lambda: all(cluster.resolve(node, name) == wanted for node in observers)
+
+
+def killed_backend(cluster: ServiceCluster, kills: int) -> list[float]:
+    """From closing a backend's listener until the DNS servers of all three nodes omit it."""
+    times = []
+    for _ in range(kills):
+        with socket.create_server((cluster.addresses[2], 0)) as backend:
+            _post(cluster, 2, "/v1/services", {
+                "name": "db", "port": backend.getsockname()[1], "check": {
+                    "tcp": True, "interval_s": CHECK_INTERVAL_S, "fall": CHECK_FALL, "rise": 1}})
+            cluster.wait_for_addresses("db", [2])
+            time.sleep(random.uniform(0, CHECK_INTERVAL_S))
+        times += _time_until([_resolves(cluster, [0, 1, 2], "db", [])], time.monotonic())
+    return times
+
+
+def _freeze(clusters: list[ServiceCluster], lost: list[int]) -> list[float]:
+    left = [node for node in range(3) if node not in lost]
+    for cluster, node in itertools.product(clusters, lost):
+        os.kill(cluster.pid(node), signal.SIGSTOP)
+    return _time_until([_resolves(cluster, left, "web", left) for cluster in clusters],
+                       time.monotonic())
+
+
+def lost_hosts(clusters: list[ServiceCluster], rounds: int) -> tuple[list[float], list[float]]:
+    """From freezing one of three daemons, and finally two, until the others' DNS omits them."""
+    for cluster in clusters:
+        _offer_everywhere(cluster)
+    times = []
+    for victim in itertools.islice(itertools.cycle(range(3)), rounds):
+        time.sleep(random.uniform(2, 3))
+        times += _freeze(clusters, [victim])
+        for cluster in clusters:
+            cluster.kill(victim)
+            cluster.start_node(victim)
+            time.sleep(random.uniform(0, 0.2))  # so that the clusters do not probe in step
+        for cluster in clusters:
+            cluster.wait_for_addresses("web", [0, 1, 2])
+    time.sleep(3)
+    return times, _freeze(clusters, [1, 2])
+
+
+def idle_bytes(clusters: list[ServiceCluster], with_state: ServiceCluster,
+               seconds: float) -> list[float]:
+    """The bytes of one ping and its ack, in each cluster. Idle nodes send nothing else."""
+    def sent(cluster: ServiceCluster) -> tuple[int, int]:
+        frames = [cluster.data(node, "status")["frames"] for node in range(3)]
+        return sum(one["bytes_sent"] for one in frames), sum(one["sent"] for one in frames)
+
+    _offer_everywhere(with_state)
+    time.sleep(8)  # until all broadcasts have ended
+    before = [sent(cluster) for cluster in clusters]
+    time.sleep(seconds)
+    return [2 * (end[0] - start[0]) / (end[1] - start[1])
+            for start, end in zip(before, map(sent, clusters))]
+
+
+def dns_rate(cluster: ServiceCluster, seconds: float) -> tuple[float, int]:
+    """The answers per second of a daemon on one core, and the number of lost queries."""
+    _offer_everywhere(cluster)
+    cores = sorted(os.sched_getaffinity(0))
+    for thread in os.listdir(f"/proc/{cluster.pid(0)}/task"):
+        with contextlib.suppress(ProcessLookupError):
+            os.sched_setaffinity(int(thread), cores[:1])
+    queries = f"{cluster.folder}/queries"
+    with open(queries, "w", encoding="ascii") as file:
+        file.write("web.sotto.internal A\n_web._tcp.sotto.internal SRV\n")
+    report = subprocess.run(
+        ["taskset", "-c", str(cores[-1]), "dnsperf", "-s", cluster.addresses[0], "-p",
+         str(DNS_PORT), "-l", str(seconds), "-d", queries],
+        check=True, capture_output=True, text=True).stdout
+    rate = re.search(r"Queries per second: +([\d.]+)", report)
+    lost = re.search(r"Queries lost: +(\d+)", report)
+    if not rate or not lost or not re.search(r"NOERROR \d+ \(100.00%\)", report):
+        raise OSError(f"unexpected output of dnsperf:\n{report}")
+    return float(rate[1]), int(lost[1])
