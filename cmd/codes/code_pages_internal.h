@@ -22,6 +22,7 @@ std::span<const CodeInfo> ReachPages();
 std::span<const CodeInfo> RejoinPages();
 std::span<const CodeInfo> RenderPages();
 std::span<const CodeInfo> SaidPages();
+std::span<const CodeInfo> ServicePages();
 std::span<const CodeInfo> WebPages();
 std::span<const CodeInfo> WordsPages();
 

@@ -62,6 +62,9 @@ void AddVerbs(Verb& root, Context& context) {
   AddEvent(root);
   AddQuery(root);
   AddTags(root);
+  AddState(root);
+  AddServices(root);
+  AddOwner(root);
   AddRender(root);
   group("Manage keys and certificates");
   AddKeys(root);

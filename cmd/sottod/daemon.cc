@@ -32,6 +32,8 @@
 #include "cmd/sottod/event_output.h"
 #include "cmd/sottod/node_backend.h"
 #include "cmd/sottod/process.h"
+#include "cmd/sottod/services/check_address.h"
+#include "cmd/sottod/services/service_registry.h"
 #include "cmd/sottod/start_guard.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
@@ -119,6 +121,7 @@ class Daemon {
   void Tick();
   void FollowAddress();
   AgentOptions OptionsOfAgent();
+  void BeginServices();
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenViewSocket(const Config::Admin& admin);
   void LogReady();
@@ -144,6 +147,7 @@ class Daemon {
   // Destroyed from the last to the first.
   EventOutput output_{loaded_.config, log_};
   std::unique_ptr<Agent> agent_;
+  std::unique_ptr<ServiceRegistry> services_;
   std::unique_ptr<dns::Server> dns_;  // null if dns.bind is not set
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<AdminServer> server_;
@@ -171,6 +175,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
     SOTTO_ASSIGN_OR_RETURN(agent_,
                            Agent::Start(OptionsOfAgent(), AgentHost{&io_, accept_rollback}));
   }
+  BeginServices();
   if (dns_ != nullptr) {
     const auto state = [node = &agent_->node()] { return node->State(); };
     dns_->Start(dns::Responder(config.dns.domain, dns::FollowState(state, config.node.name)));
@@ -179,7 +184,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.before_reload = [this] { RestoreSocketGroups(); };
   backend_ = std::make_unique<NodeBackend>(
-      agent_.get(), &output_.handlers(), log_, sources_, loaded_,
+      agent_.get(), &output_.handlers(), services_.get(), log_, sources_, loaded_,
       StartNotes((*socket)->group_note(), secrets_locked), std::move(hooks));
   server_ = std::make_unique<AdminServer>(std::move(serving), *std::move(socket), backend_.get(),
                                           &output_.history());
@@ -228,9 +233,12 @@ AgentOptions Daemon::OptionsOfAgent() {
   AgentOptions options;
   static_cast<AgentConfig&>(options) = loaded_.config;
   options.log = [log = log_](const LogRecord& record) { log->Write(record); };
-  options.configure_node = [this](NodeOptions& node) {
+  options.configure_node = [this, log = options.log](NodeOptions& node) {
     node.software = BuildVersion();
     output_.LoadHandled(loaded_.config.node.state_dir);  // the directory is locked now
+    services_ = std::make_unique<ServiceRegistry>(loaded_.config.node.state_dir,
+                                                  loaded_.config.services, log);
+    node.services = services_->FirstOffers(node.state);
   };
   options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
     output_.OnEvent(agent, event, view);
@@ -239,6 +247,13 @@ AgentOptions Daemon::OptionsOfAgent() {
   options.on_user_event = [this](Agent&, const UserEvent& event) { output_.OnUserEvent(event); };
   options.on_query = std::bind_front(&EventOutput::OnQuery, &output_);
   return options;
+}
+
+void Daemon::BeginServices() {
+  Node* const node = &agent_->node();
+  const std::shared_ptr<const NodeView> view = node->View();
+  services_->Begin([node](const StateUpdate& update) { return node->UpdateState(update).status(); },
+                   DefaultCheckAddress(view->advertised, view->bound));
 }
 
 // What is odd about this start; told in the log, too.
@@ -303,6 +318,7 @@ DaemonExit Daemon::Run(SelfRestart* restart) {
   const bool all_done = server_->Stop(kAnswerGrace);
   if (leaver_.joinable()) leaver_.join();
   if (reloader_.joinable()) reloader_.join();
+  services_->Stop();
   // Who has said goodbye is not to be looked for here.
   if (const auto& discovery = agent_->parts().discovery) discovery->Stop(/*remove=*/!restarting_);
   // Before the node goes, whose queries they answer.
@@ -430,6 +446,7 @@ void Daemon::Tick() {
   log_->Tick();
   RestoreSocketGroups();
   output_.Flush();
+  services_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));
