@@ -299,6 +299,22 @@ void LimitVariables(CLI::App* app, const CLI::App* verb) {
   }
 }
 
+// After "--", CLI11 returns to the parent of a verb that needs no more words, and it takes a word
+// such as "[x]" for a list. The optional command of `sotto render` therefore bypasses the parser.
+void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> words) {
+  std::vector<std::string> reload;
+  const auto dashes = std::find(words.begin(), words.end(), "--");
+  if (dashes != words.end() && verb.get_option_no_throw("RELOAD") != nullptr) {
+    reload.assign(dashes + 1, words.end());
+    words.erase(dashes, words.end());
+  }
+  std::reverse(words.begin(), words.end());  // CLI11 takes them from the back
+  root.parse(std::move(words));
+  if (reload.empty()) return;
+  CLI::Option* option = root.get_subcommand(&verb)->get_option("RELOAD");
+  option->allow_extra_args(false)->add_result(reload)->run_callback();
+}
+
 int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& args) {
   Scan scan(&root);
   const auto complaint = scan.Run(args);
@@ -319,8 +335,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   }
   LimitVariables(&root, verb);
   try {
-    std::reverse(words.begin(), words.end());  // CLI11 takes them from the back
-    root.parse(std::move(words));
+    ParseWords(root, *verb, std::move(words));
   } catch (const CLI::ParseError& error) {
     return fail(UsageOf(error, *verb));
   }

@@ -213,10 +213,14 @@ class ThreeHosts(Processes):
             self.assertIn(text, done.stderr)
 
         self.assertEqual(cluster.run(0, *render[:3]), "z0 z1 z2 ")
+        self.assertIn("is a loopback address", cluster.attempt(
+            0, "services", "add", "db", "5432", "--address", self.host).stderr)
+        self.assertIn("no instance of db", cluster.attempt(0, "services", "drain", "db").stderr)
         expect_once(5, "RENDER_BELOW_MIN", "--min", "4")
         expect_once(1, "RENDER_CHECK_FAILED", "--check", "grep -q z9")
         self.assertFalse(os.path.exists(output))
-        expect_once(3, "RENDER_RELOAD_FAILED", "--check", "grep -q z2", "--", "false")
+        expect_once(3, "RENDER_RELOAD_FAILED: `false -h [a,b]` exited with status 1",
+                    "--check", "grep -q z2", "--", "false", "-h", "[a,b]")
 
         # The next process repeats the reload until it succeeds, although the text is unchanged.
         process = self.spawn("render", cluster.cli(0, *render, "--min", "2", "--", "test", "-e",
@@ -225,7 +229,7 @@ class ThreeHosts(Processes):
         expect_once(75, "RENDER_LOCKED")
         pathlib.Path(f"{self.folder}/healed").touch()
         self.wait_for_log("render", "reload command succeeded")
-        cluster.run(2, "services", "drain", "web")
+        self.assertEqual(cluster.attempt(2, "services", "drain", "web").stderr.count("warning"), 0)
         wait_for("the drained instance is gone", lambda: read(output) == "z0 z1 ")
         cluster.run(1, "services", "drain", "web")
         self.wait_for_log("render", "RENDER_BELOW_MIN")

@@ -22,6 +22,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/state/state_update.h"
 
 namespace sotto::dns {
 namespace {
@@ -166,6 +167,20 @@ TEST_F(DnsAnswers, NotReadyIsAServerFailure) {
   Responder starting("s.test", FollowState([] { return std::make_shared<ClusterState>(); }, ""));
   EXPECT_EQ(Reply(starting.Answer(QueryFor("web.s.test", LDNS_RR_TYPE_A), Transport::kUdp)).rcode,
             Rcode::kServerFailure);
+}
+
+TEST_F(DnsAnswers, AllOmitsTheHiddenDocumentOfALiveMember) {
+  const auto entries = std::make_shared<const StateEntries>(
+      *ApplyStateUpdate({}, {.offer = {{.name = "web", .address = "10.0.0.1", .port = 80}}}));
+  ClusterStateRef state = std::make_shared<ClusterState>();
+  Responder responder("s.test", FollowState([&state] { return state; }, ""));
+  for (const bool visible : {true, false}) {
+    state = state->With({{"a", StateDocument{"a", 1, entries, visible}}}, true);
+    const Reply reply(
+        responder.Answer(QueryFor("web.all.s.test", LDNS_RR_TYPE_A), Transport::kUdp));
+    EXPECT_EQ(reply.rcode, Rcode::kNoError);
+    EXPECT_EQ(reply.answer.size(), visible ? 1u : 0u);
+  }
 }
 
 TEST_F(DnsAnswers, ACachedReplyKeepsTheLetterCaseOfEachQuery) {

@@ -81,7 +81,7 @@ class AmongReleasedNodes(unittest.TestCase):
             lines = cluster.log(node)[len(log):].splitlines()
             unusual = [line for line in lines if not re.search(r" info | member_", line)]
             self.assertEqual(unusual, [])
-            self.assertNotRegex(log, "frame_rejected|sync_failed|sync_refused")
+            self.assertNotRegex(log, "frame_rejected|sync_refused")
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/sotto/commands/services/state_call.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/interrupt.h"
 #include "cmd/sotto/render/output_file.h"
@@ -42,19 +43,19 @@ OutputFile::Commands CommandsOf(const RenderFlags& flags) {
   OutputFile::Commands commands;
   if (!flags.check.empty()) {
     commands.check = [flags](const std::string& candidate) {
-      const std::string fault = RunTimedCommand(
+      const std::string error = RunTimedCommand(
           {"/bin/sh", "-c", flags.check + " \"$1\"", "sh", candidate}, flags.command_timeout_s);
-      if (fault.empty()) return absl::OkStatus();
+      if (error.empty()) return absl::OkStatus();
       return CodedError(absl::StatusCode::kInternal, "RENDER_CHECK_FAILED",
-                        absl::StrCat("the check command ", fault, "; ", flags.to, " is unchanged"));
+                        absl::StrCat("the check command ", error, "; ", flags.to, " is unchanged"));
     };
   }
   if (!flags.reload.empty()) {
     commands.reload = [flags] {
-      const std::string fault = RunTimedCommand(flags.reload, flags.command_timeout_s);
-      if (fault.empty()) return absl::OkStatus();
+      const std::string error = RunTimedCommand(flags.reload, flags.command_timeout_s);
+      if (error.empty()) return absl::OkStatus();
       return CodedError(absl::StatusCode::kInternal, "RENDER_RELOAD_FAILED",
-                        absl::StrCat("`", absl::StrJoin(flags.reload, " "), "` ", fault));
+                        absl::StrCat("`", absl::StrJoin(flags.reload, " "), "` ", error));
     };
   }
   return commands;
@@ -72,9 +73,10 @@ api::ServicesRequest RequestFor(const ServiceTemplate& source) {
   return {.name = source.services().size() == 1 ? *source.services().begin() : ""};
 }
 
-absl::StatusOr<std::string> RenderNow(const ApiClient& client, const ServiceTemplate& source,
+absl::StatusOr<std::string> RenderNow(Context& context, const ServiceTemplate& source,
                                       const RenderFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(const auto answer, client.Call(api::kGetServices, RequestFor(source)));
+  SOTTO_ASSIGN_OR_RETURN(const auto answer,
+                         CallStateRoute(context, api::kGetServices, RequestFor(source)));
   return source.Render(answer.data, static_cast<size_t>(flags.min));
 }
 
@@ -114,9 +116,9 @@ class RenderLoop {
       const absl::Status status =
           client.Watch(api::kGetServicesStream, RequestFor(source_), handler);
       if (status.ok()) break;
-      // A wrong socket or a missing permission shows at the start, not in a log nobody reads.
-      if (!instances_ && !MayPass(status)) return FailRender(context_, status);
-      Warn(status, "The file stays as it is until sottod is ready.", &stream_trouble_);
+      // A wrong socket or a missing permission shows as a failed start.
+      if (!instances_ && !MayPass(status)) return context_.Fail(ExplainOldDaemon(status));
+      Warn(status, "The file stays as it is until sottod is ready.", &stream_warning_);
     } while (interrupt_.Sleep(2 * kRenderTickSeconds) && Step());
     return file_.reload_pending() ? kExitPartial : kExitOk;
   }
@@ -128,7 +130,7 @@ class RenderLoop {
     const std::optional<boost::json::value> json = api::ParseJson(event.data);
     if (event.event != "snapshot" || !json) return Step();
     instances_ = api::ReadResponse(api::kGetServicesStream, *json).data;
-    if (!std::exchange(stream_trouble_, "").empty()) context_.Note("sottod is ready.");
+    if (!std::exchange(stream_warning_, "").empty()) context_.Note("sottod is ready.");
     schedule_.OnChange(Clock::now());
     return Step();
   }
@@ -141,19 +143,19 @@ class RenderLoop {
     const absl::Status status = UpdateOutput(context_, flags_, file_, text);
     if (status.ok()) {
       schedule_.OnSuccess();
-      if (!std::exchange(file_trouble_, "").empty()) context_.Note("The file is up to date.");
+      if (!std::exchange(file_warning_, "").empty()) context_.Note("The file is up to date.");
     } else {
       schedule_.OnFailure(Clock::now());
-      Warn(status, "sotto keeps trying.", &file_trouble_);
+      Warn(status, "sotto keeps trying.", &file_warning_);
     }
     return true;
   }
 
   // Prints a problem once, even with --quiet.
-  void Warn(const absl::Status& status, const char* outlook, std::string* last) {
+  void Warn(const absl::Status& status, const char* next_step, std::string* last) {
     const std::string text = Describe(status);
     if (std::exchange(*last, text) == text) return;
-    context_.err() << "warning " << Escape(text) << ". " << outlook << '\n' << std::flush;
+    context_.err() << "warning " << Escape(text) << ". " << next_step << '\n' << std::flush;
   }
 
   Context& context_;
@@ -163,8 +165,8 @@ class RenderLoop {
   Interrupt interrupt_;
   RenderSchedule schedule_;
   std::optional<std::vector<api::Instance>> instances_;  // unset until sottod is first ready
-  std::string stream_trouble_;
-  std::string file_trouble_;
+  std::string stream_warning_;
+  std::string file_warning_;
 };
 
 int RunRender(Context& context, const RenderFlags& flags) {
@@ -180,7 +182,7 @@ int RunRender(Context& context, const RenderFlags& flags) {
   const absl::StatusOr<ApiClient> client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   if (prints) {
-    const absl::StatusOr<std::string> text = RenderNow(*client, *source, flags);
+    const absl::StatusOr<std::string> text = RenderNow(context, *source, flags);
     if (!text.ok()) return FailRender(context, text.status());
     context.out() << *text;
     return kExitOk;
@@ -189,7 +191,7 @@ int RunRender(Context& context, const RenderFlags& flags) {
   if (!file.ok()) return FailRender(context, file.status());
   if (!flags.once) return RenderLoop(context, flags, *source, *file).Run(*client);
   const absl::Status status =
-      UpdateOutput(context, flags, *file, RenderNow(*client, *source, flags));
+      UpdateOutput(context, flags, *file, RenderNow(context, *source, flags));
   return status.ok() ? kExitOk : FailRender(context, status);
 }
 
@@ -198,7 +200,7 @@ int RunRender(Context& context, const RenderFlags& flags) {
 void AddRender(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<RenderFlags>();
-  root.Sub("render", "Keep a configuration file in step with the healthy service instances")
+  root.Sub("render", "Keep a configuration file up to date with the healthy service instances")
       .Details(
           "The template is in Mustache syntax. After each change, sotto checks the new text, "
           "replaces the file atomically and runs the reload command. The file stays as it is while "

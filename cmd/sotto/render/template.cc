@@ -64,7 +64,7 @@ absl::Status CheckLimits(std::string_view text) {
 }
 
 // Returns what is wrong with a tag, or "". Mustache itself renders a typo as an empty string.
-std::string FaultOfTag(const mustache::mstch_tag<std::string>& tag, bool in_service) {
+std::string ErrorOfTag(const mustache::mstch_tag<std::string>& tag, bool in_service) {
   const std::string& name = tag.name;
   if (tag.type == tag_type::text || tag.type == tag_type::comment) return "";
   if (tag.type == tag_type::partial) return "a template cannot include another template";
@@ -86,8 +86,8 @@ std::string FaultOfTag(const mustache::mstch_tag<std::string>& tag, bool in_serv
 absl::Status CheckTags(std::string_view text, const Component& parent, bool in_service,
                        std::set<std::string>* services) {
   for (const Component& child : parent.children) {
-    const std::string fault = FaultOfTag(child.tag, in_service);
-    if (!fault.empty()) return InvalidAt(text, child.position, fault);
+    const std::string error = ErrorOfTag(child.tag, in_service);
+    if (!error.empty()) return InvalidAt(text, child.position, error);
     if (!child.tag.is_section_begin()) continue;
     const bool is_service = child.tag.name.starts_with(kServicePrefix);
     if (is_service) services->insert(child.tag.name.substr(kServicePrefix.size()));
@@ -108,11 +108,10 @@ bool IsPlainText(const api::Instance& instance) {
 }
 
 mustache::data VariablesOf(const api::Instance& instance, bool last) {
-  const bool v6 = instance.address.find(':') != std::string::npos;
+  const Endpoint endpoint{ParseIp(instance.address)->ip, static_cast<uint16_t>(instance.port)};
   mustache::data variables;
   variables.set("address", instance.address);
-  variables.set("endpoint",
-                absl::StrCat(v6 ? "[" : "", instance.address, v6 ? "]:" : ":", instance.port));
+  variables.set("endpoint", ToString(endpoint));
   variables.set("id", instance.id);
   variables.set("last", last);
   variables.set("member", instance.member);

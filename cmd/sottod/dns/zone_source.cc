@@ -15,15 +15,18 @@ uint16_t SrvWeight(uint32_t weight) {
 }
 
 std::shared_ptr<const Zone> ZoneOf(const ClusterState& state, const std::string& salt) {
-  const auto all = state.Instances("", InstanceFilter::kAll);
-  if (!all.ok()) return nullptr;
   std::vector<ZoneInstance> instances;
-  for (const ServiceInstance& instance : *all) {
-    instances.push_back({.service = instance.service.name,
-                         .endpoint = instance.endpoint,
-                         .weight = SrvWeight(instance.service.weight),
-                         .live = instance.member_state <= MemberState::kSuspect,
-                         .passing = instance.served});
+  // The first list only creates the names. The second adds their records.
+  for (const InstanceFilter filter : {InstanceFilter::kAll, InstanceFilter::kLiving}) {
+    const auto listed = state.Instances("", filter);
+    if (!listed.ok()) return nullptr;
+    for (const ServiceInstance& instance : *listed) {
+      instances.push_back({.service = instance.service.name,
+                           .endpoint = instance.endpoint,
+                           .weight = SrvWeight(instance.service.weight),
+                           .live = filter == InstanceFilter::kLiving,
+                           .passing = instance.served});
+    }
   }
   return std::make_shared<const Zone>(instances, salt);
 }

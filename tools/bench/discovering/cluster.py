@@ -51,6 +51,11 @@ class ServiceCluster(Sotto):
         return [self.current[0], *words[1:], "--set", f"dns.bind={address}:{DNS_PORT}", "--set",
                 f"http.bind={address}:{HTTP_PORT}", "--set", "http.service_discovery=true"]
 
+    def _read(self, node: int, process: subprocess.Popen[str]) -> None:
+        super()._read(node, process)
+        if process.stdout:
+            process.stdout.close()
+
     def socket_path(self, node: int) -> str:
         return f"{self.folder}/{self.names[node]}/run/admin.sock"
 

@@ -147,8 +147,14 @@ def idle_bytes(clusters: list[ServiceCluster], with_state: ServiceCluster,
             for start, end in zip(before, map(sent, clusters))]
 
 
-def dns_rate(cluster: ServiceCluster, seconds: float) -> tuple[float, int]:
-    """The answers per second of a daemon on one core, and the number of lost queries."""
+def dns_rate(cluster: ServiceCluster, seconds: float, busy: bool) -> tuple[float, int]:
+    """The answers per second of a daemon on one core, and the number of lost queries.
+
+    With `busy`, each node has 64 instances, and one of them changes four times a second.
+    """
+    nodes = list(range(len(cluster.names)))
+    for node, number in itertools.product(nodes, range(63 if busy else 0)):
+        _post(cluster, node, "/v1/services", {"name": f"other-{number}", "port": 9000 + number})
     _offer_everywhere(cluster)
     cores = sorted(os.sched_getaffinity(0))
     for thread in os.listdir(f"/proc/{cluster.pid(0)}/task"):
@@ -157,10 +163,14 @@ def dns_rate(cluster: ServiceCluster, seconds: float) -> tuple[float, int]:
     queries = f"{cluster.folder}/queries"
     with open(queries, "w", encoding="ascii") as file:
         file.write("web.sotto.internal A\n_web._tcp.sotto.internal SRV\n")
-    report = subprocess.run(
-        ["taskset", "-c", str(cores[-1]), "dnsperf", "-s", cluster.addresses[0], "-p",
-         str(DNS_PORT), "-l", str(seconds), "-d", queries],
-        check=True, capture_output=True, text=True).stdout
+    with subprocess.Popen(["taskset", "-c", str(cores[-1]), "dnsperf", "-s", cluster.addresses[0],
+                           "-p", str(DNS_PORT), "-l", str(seconds), "-d", queries],
+                          stdout=subprocess.PIPE, text=True) as dnsperf:
+        for verb in itertools.islice(itertools.cycle(("drain", "undrain")),
+                                     int(seconds / WRITE_PAUSE_S) if busy else 0):
+            _post(cluster, 1, f"/v1/services/{verb}", {"id": "other-0"})
+            time.sleep(WRITE_PAUSE_S)
+        report = dnsperf.communicate()[0]
     rate = re.search(r"Queries per second: +([\d.]+)", report)
     lost = re.search(r"Queries lost: +(\d+)", report)
     if not rate or not lost or not re.search(r"NOERROR \d+ \(100.00%\)", report):

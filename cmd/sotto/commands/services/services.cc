@@ -16,6 +16,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/number.h"
 #include "gossip/base/status_macros.h"
 
@@ -181,6 +182,10 @@ int AddService(Context& context, const ServiceFlags& flags) {
   const auto response = CallStateRoute(context, api::kPostService, *request);
   if (!response.ok()) return context.Fail(response.status());
   const api::LocalInstance& added = response->data;
+  if (const auto address = ParseIp(added.address); address && IsLoopback(*address)) {
+    context.Note("warning: " + added.address +
+                 " is a loopback address, so other hosts cannot reach this instance");
+  }
   return PrintDone(
       context, *response,
       absl::StrCat("Added ", added.id, " on port ", added.port, ". ", StatusSentence(added)));
@@ -214,6 +219,14 @@ void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
       .Run([&context, flags] { return AddService(context, *flags); });
 }
 
+void WarnIfNoneIsServed(Context& context, const std::string& service) {
+  const auto served = CallStateRoute(context, api::kGetServices, {.name = service});
+  if (!served.ok() || !served->data.empty()) return;
+  context.Note("warning: no instance of " + service +
+               " is served now. Load balancers that keep their last list, as `sotto render` does "
+               "by default, can still send requests to this one");
+}
+
 void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
   struct Change {
     const char* name;
@@ -242,6 +255,9 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
           const auto response = CallStateRoute(context, *change.route, {flags->id});
           if (!response.ok()) return context.Fail(response.status());
           const bool is_gone = change.route == &api::kPostServiceRemove;
+          if (change.route == &api::kPostServiceDrain) {
+            WarnIfNoneIsServed(context, response->data.service);
+          }
           return PrintDone(context, *response,
                            absl::StrCat(change.done, flags->id, ".",
                                         is_gone ? "" : " " + StatusSentence(response->data)));
