@@ -182,9 +182,9 @@ int AddService(Context& context, const ServiceFlags& flags) {
   const auto response = CallStateRoute(context, api::kPostService, *request);
   if (!response.ok()) return context.Fail(response.status());
   const api::LocalInstance& added = response->data;
-  if (const std::optional<Endpoint> ip = ParseIp(added.address); ip && IsLoopback(*ip)) {
+  if (const auto address = ParseIp(added.address); address && IsLoopback(*address)) {
     context.Note("warning: " + added.address +
-                 " is a loopback address, which other hosts cannot use");
+                 " is a loopback address, so other hosts cannot reach this instance");
   }
   return PrintDone(
       context, *response,
@@ -219,12 +219,12 @@ void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
       .Run([&context, flags] { return AddService(context, *flags); });
 }
 
-void WarnIfNoneServed(Context& context, const api::LocalInstance& drained) {
-  const auto served = CallStateRoute(context, api::kGetServices, {.name = drained.service});
+void WarnIfNoneIsServed(Context& context, const std::string& service) {
+  const auto served = CallStateRoute(context, api::kGetServices, {.name = service});
   if (!served.ok() || !served->data.empty()) return;
-  context.Note(
-      "warning: no instance of " + drained.service +
-      " is served now. A load balancer that keeps its last list still sends requests here.");
+  context.Note("warning: no instance of " + service +
+               " is served now. Load balancers that keep their last list, as `sotto render` does "
+               "by default, can still send requests to this one");
 }
 
 void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
@@ -254,8 +254,10 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
         .Run([&context, &change, flags] {
           const auto response = CallStateRoute(context, *change.route, {flags->id});
           if (!response.ok()) return context.Fail(response.status());
-          if (change.route == &api::kPostServiceDrain) WarnIfNoneServed(context, response->data);
           const bool is_gone = change.route == &api::kPostServiceRemove;
+          if (change.route == &api::kPostServiceDrain) {
+            WarnIfNoneIsServed(context, response->data.service);
+          }
           return PrintDone(context, *response,
                            absl::StrCat(change.done, flags->id, ".",
                                         is_gone ? "" : " " + StatusSentence(response->data)));
