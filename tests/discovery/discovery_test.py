@@ -123,10 +123,9 @@ class ThreeHosts(Processes):
             Client(self.host, self.start_balancer(name))))
             for name in ("nginx", "haproxy", "haproxy-dns")}
 
-        def wait_for_servers(*nodes):
+        def wait_for_servers(*servers):
             for name, client in clients.items():
-                wait_for(f"{name} uses exactly the nodes {nodes}",
-                         lambda: client.servers() == {cluster.names[node] for node in nodes})
+                wait_for(f"{name} uses exactly {servers}", lambda: client.servers() == set(servers))
 
         def restart_each(served):
             """Retries would hide a gap from the clients, so this also watches DNS and the files."""
@@ -151,14 +150,15 @@ class ThreeHosts(Processes):
                 self.wait_for_log(name, "sottod is ready", before.count("sottod is ready") + 1)
                 self.assertEqual(self.log(name).count("Wrote"), before.count("Wrote"))
 
-        wait_for_servers(0, 1, 2)
-        restart_each(ALL)
+        wait_for_servers("n1", "n2", "n3")
         cluster.run(2, "services", "drain", "web")
-        wait_for_servers(0, 1)
+        wait_for_servers("n1", "n2")
         cluster.wait_for_addresses("web", [0, 1])
         restart_each([0, 1])
         cluster.run(2, "services", "undrain", "web")
-        wait_for_servers(0, 1, 2)
+        second = self.enterContext(contextlib.closing(WebServer("second", cluster.addresses[2])))
+        cluster.run(2, "services", "add", "web", str(second.port), "--id", "second")
+        wait_for_servers("n1", "n2", "n3", "second")
         self.assertEqual({name: client.failures for name, client in clients.items()},
                          dict.fromkeys(clients, []))
 

@@ -2,6 +2,7 @@
 
 # mypy: allow-untyped-calls
 
+import ctypes
 import itertools
 import json
 import os
@@ -13,6 +14,7 @@ import time
 from typing import Any, Callable
 
 from faulting.clusters import Sotto
+from faulting.hosts import HostNetwork
 
 DNS_PORT = 7953
 HTTP_PORT = 7951
@@ -85,12 +87,15 @@ class ServiceCluster(Sotto):
         self._processes[node].send_signal(signal.SIGUSR1)
         self._processes[node].wait(30)
 
+    def _udp_socket(self, node: int) -> socket.socket:
+        return socket.socket(type=socket.SOCK_DGRAM)
+
     def resolve(self, node: int, name: str) -> set[str] | None:
         """The A records of NAME.sotto.internal, or None after SERVFAIL or without a reply."""
         labels = [label.encode() for label in f"{name}.sotto.internal.".split(".")]
         query = (struct.pack("!6H", 1, 0, 1, 0, 0, 0)
                  + b"".join(bytes([len(label)]) + label for label in labels) + b"\0\1\0\1")
-        with socket.socket(type=socket.SOCK_DGRAM) as client:
+        with self._udp_socket(node) as client:
             client.settimeout(1)
             try:
                 client.connect((self.addresses[node], DNS_PORT))
@@ -112,3 +117,31 @@ class ServiceCluster(Sotto):
             wait_for(f"{self.names[observer]} resolves {name} to {sorted(wanted)}",
                      lambda: self.resolve(observer, name) == wanted)
         return time.monotonic() - began
+
+
+def _enter_network(descriptor: int) -> None:
+    if ctypes.CDLL(None, use_errno=True).setns(descriptor, 0) != 0:
+        raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
+
+
+class HostCluster(ServiceCluster):
+    """Three nodes on the hosts of `network` from `first` on, so that a cable can be pulled."""
+
+    def __init__(self, folder: str, programs: tuple[str, str], network: HostNetwork,
+                 first: int) -> None:
+        super().__init__(folder, 3, programs)
+        self._network, self._first = network, first
+        self.addresses = [network.ip(first + node) for node in range(3)]
+        self.command = lambda node, argv: network.command(first + node, argv)
+
+    def plug(self, node: int, connected: bool) -> None:
+        self._network.plug(self._first + node, connected)
+
+    def _udp_socket(self, node: int) -> socket.socket:
+        namespace = self.command(node, [])[1].removeprefix("--net=")
+        with open("/proc/thread-self/ns/net", "rb") as own, open(namespace, "rb") as host:
+            _enter_network(host.fileno())
+            try:
+                return super()._udp_socket(node)
+            finally:
+                _enter_network(own.fileno())

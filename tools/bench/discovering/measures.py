@@ -9,13 +9,12 @@ import os
 import random
 import re
 import selectors
-import signal
 import socket
 import subprocess
 import time
 from typing import Any, Callable
 
-from discovering.cluster import DNS_PORT, ServiceCluster, wait_for
+from discovering.cluster import DNS_PORT, HostCluster, ServiceCluster, wait_for
 
 CHECK_INTERVAL_S = 0.5
 CHECK_FALL = 2
@@ -106,30 +105,35 @@ def killed_backend(cluster: ServiceCluster, kills: int) -> list[float]:
     return times
 
 
-def _freeze(clusters: list[ServiceCluster], lost: list[int]) -> list[float]:
+def _unplug(clusters: list[HostCluster], lost: list[int]) -> list[float]:
     left = [node for node in range(3) if node not in lost]
-    for cluster, node in itertools.product(clusters, lost):
-        os.kill(cluster.pid(node), signal.SIGSTOP)
-    return _time_until([_resolves(cluster, left, "web", left) for cluster in clusters],
-                       time.monotonic())
+    began = []
+    for cluster in clusters:
+        began.append(time.monotonic())
+        for node in lost:
+            cluster.plug(node, False)
+    times = _time_until([_resolves(cluster, left, "web", left) for cluster in clusters], began[0])
+    return [taken - (start - began[0]) for taken, start in zip(times, began)]
 
 
-def lost_hosts(clusters: list[ServiceCluster], rounds: int) -> tuple[list[float], list[float]]:
-    """From freezing one of three daemons, and finally two, until the others' DNS omits them."""
+def lost_hosts(clusters: list[HostCluster], rounds: int) -> tuple[list[float], list[float]]:
+    """From unplugging one of three hosts, and finally two, until the others' DNS omits them."""
     for cluster in clusters:
         _offer_everywhere(cluster)
     times = []
     for victim in itertools.islice(itertools.cycle(range(3)), rounds):
         time.sleep(random.uniform(2, 3))
-        times += _freeze(clusters, [victim])
+        times += _unplug(clusters, [victim])
+        # The host returns with a new process, as after a power failure.
         for cluster in clusters:
             cluster.kill(victim)
+            cluster.plug(victim, True)
             cluster.start_node(victim)
             time.sleep(random.uniform(0, 0.2))  # so that the clusters do not probe in step
         for cluster in clusters:
             cluster.wait_for_addresses("web", [0, 1, 2])
     time.sleep(3)
-    return times, _freeze(clusters, [1, 2])
+    return times, _unplug(clusters, [1, 2])
 
 
 def idle_bytes(clusters: list[ServiceCluster], with_state: ServiceCluster,
