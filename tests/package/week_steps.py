@@ -247,9 +247,8 @@ def load_balancing(week: Week) -> None:
             wait_for_backends(hosts[name], *week)
         if not command.startswith(("sotto init", "sotto join")):
             hosts[name].run(command.replace("apt install", "apt-get -qq -y install"))
-    week.third.run("apt-get -qq -y install haproxy")
     for command in documented_commands("render.md", "sh"):
-        week.third.run(command)
+        week.third.run(command.replace("apt install", "apt-get -qq -y install"))
     wait_for_backends(week.third, *week)
     week.first.run("systemctl restart sottod")
     week.second.run("sotto services drain web")
