@@ -1,4 +1,4 @@
-// The demo's load balancing scene: three web servers behind one DNS name, and one of them is killed.
+// The demo's load balancing scene: three web servers share one DNS name, and one is killed.
 #include <array>
 #include <cstdint>
 #include <map>
