@@ -8,7 +8,7 @@ import os
 import sys
 
 TYPES = {".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8",
-         ".js": "text/javascript; charset=utf-8"}
+         ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 MESSAGE = "<!-- MESSAGE -->"
 WRONG = '<p class="wrong" role="alert">Incorrect user name or password.</p>'
 PIECE = 2000
@@ -29,7 +29,7 @@ def main() -> int:
     files = {}
     for path in sys.argv[1:]:
         with open(path, encoding="utf-8") as file:
-            files["/" + os.path.basename(path).replace("chart.min.js", "chart.js")] = file.read()
+            files["/" + os.path.basename(path)] = file.read()
     login = files.pop("/login.html")
     files["/login"] = login.replace(MESSAGE, "")
     files["/wrong.html"] = login.replace(MESSAGE, WRONG)

@@ -1,4 +1,4 @@
-// The files of cmd/web/page and the chart library, as the browser asks for them. Made at build time
+// The files of cmd/web/page, as the browser asks for them. Made at build time
 // by embed_page.py.
 #ifndef SOTTO_CMD_WEB_PAGE_FILES_H_
 #define SOTTO_CMD_WEB_PAGE_FILES_H_

@@ -3,17 +3,22 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
 #include <chrono>
 #include <functional>
 #include <iostream>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/web/accounts.h"
+#include "cmd/web/feed/feed_reader.h"
 #include "cmd/web/page_files.h"
 #include "cmd/web/web_handler_internal.h"
 #include "gossip/base/clock.h"
@@ -23,6 +28,8 @@ namespace sotto {
 namespace {
 
 constexpr size_t kLoginsMax = 32;  // that wait for their password check
+constexpr size_t kMemberLookupsMax = 16;
+constexpr size_t kMemberNameMax = 255;
 constexpr char kLinkUser[] = "the link";
 
 // What every answer says to a browser: nothing from elsewhere, in nobody's frame.
@@ -50,6 +57,12 @@ HttpResponse Say(int http_status, std::string_view text) {
   HttpResponse reply{
       http_status, "text/plain; charset=utf-8", absl::StrCat(std::string(text), "\n"), {}, false,
       {}};
+  AddRules(&reply);
+  return reply;
+}
+
+HttpResponse JsonReply(std::string json) {
+  HttpResponse reply{200, "application/json", std::move(json), {}, false, {}};
   AddRules(&reply);
   return reply;
 }
@@ -97,7 +110,7 @@ Logouts LoadLogouts(const WebSettings& settings) {
   return logouts;
 }
 
-// One value of a form's body.
+// One value of a form's body or of a URL's query.
 std::string FormValue(std::string_view body, std::string_view key) {
   for (const absl::string_view pair :
        absl::StrSplit(absl::string_view(body.data(), body.size()), '&')) {
@@ -113,18 +126,32 @@ std::string FormValue(std::string_view body, std::string_view key) {
   return {};
 }
 
+// Returns nothing if a parameter is invalid.
+std::optional<EventFilter> EventFilterOf(std::string_view query) {
+  EventFilter filter{.severity = FormValue(query, "severity"),
+                     .type = FormValue(query, "type"),
+                     .member = FormValue(query, "member"),
+                     .text = FormValue(query, "q")};
+  const std::string before = FormValue(query, "before"), limit = FormValue(query, "limit");
+  if (!before.empty() && !absl::SimpleAtoi(before, &filter.before)) return std::nullopt;
+  if (!limit.empty() && !absl::SimpleAtoi(limit, &filter.limit)) return std::nullopt;
+  const std::set<std::string> severities{"", "info", "warning", "critical"};
+  const std::set<std::string> types{"", "membership", "node", "security", "user"};
+  if (!severities.contains(filter.severity) || !types.contains(filter.type)) return std::nullopt;
+  return filter;
+}
+
 // All that is news for one browser, as long as it may look.
 class FeedStream final : public HttpStream {
  public:
-  FeedStream(const NodeFeed* feed, std::function<bool()> may_look)
-      : feed_(feed), may_look_(std::move(may_look)) {}
-  std::string Take() override { return feed_->Since(&seen_); }
+  FeedStream(FeedReader reader, std::function<bool()> may_look)
+      : reader_(std::move(reader)), may_look_(std::move(may_look)) {}
+  std::string Take() override { return reader_.Take(); }
   State state() const override { return may_look_() ? State::kOpen : State::kBroken; }
 
  private:
-  const NodeFeed* const feed_;
+  FeedReader reader_;
   const std::function<bool()> may_look_;
-  uint64_t seen_ = 0;
 };
 
 }  // namespace
@@ -141,7 +168,11 @@ WebHandler::WebHandler(WebSettings settings, SecretBytes cookie_secret, std::str
       hosts_({}),
       sessions_(std::move(cookie_secret), settings_.session, LoadLogouts(settings_)) {}
 
-WebHandler::~WebHandler() { worker_.join(); }
+WebHandler::~WebHandler() {
+  member_worker_.stop();
+  member_worker_.join();
+  worker_.join();
+}
 
 HttpResponse WebHandler::Refusal(int http_status, std::string_view code, std::string_view message) {
   return Say(http_status, absl::StrCat(std::string(code), ": ", std::string(message)));
@@ -178,26 +209,70 @@ void WebHandler::Handle(HttpRequest request, Call call) {
     const size_t mark = request.target.find("?once=");
     return OpenOnce(mark == std::string::npos ? "" : request.target.substr(mark + 6), call);
   }
-  const bool is_public = path == "/login" || path == "/style.css";
+  const bool is_public = path == "/login" || path == "/style.css" || path == "/logo.svg";
   const std::optional<std::string> user = UserOf(request);
   if (!user && !is_public) {
     if (path == "/") return call->Answer(GoTo("login"));
     return call->Answer(Say(401, "Authentication required. Log in, or send a bearer token."));
   }
-  if (path == "/api/state") {
-    HttpResponse reply{200, "application/json", feed_->Json(), {}, false, {}};
-    AddRules(&reply);
-    return call->Answer(reply);
-  }
-  if (path == "/api/stream") {
-    if (request.is_head) return call->Answer({200, "text/event-stream", "", {}, false, {}});
-    if (!call->ReserveStream())
-      return call->Answer(Say(503, "Too many browser tabs are connected. Close one and retry."));
-    return call->Stream(std::make_shared<FeedStream>(
-        feed_, [this, request] { return UserOf(request).has_value(); }));
-  }
+  if (path.starts_with("/api/")) return ServeApi(request, *user, call);
   const PageFile* const file = FindPageFile(path == "/" ? "/index.html" : path);
   return call->Answer(file == nullptr ? Say(404, "Page not found.") : Page(*file));
+}
+
+// ---- data ---------------------------------------------------------------------------------------
+
+void WebHandler::ServeApi(const HttpRequest& request, const std::string& user, const Call& call) {
+  const size_t mark = request.target.find('?');
+  const std::string path = request.target.substr(0, mark);
+  const std::string query = mark == std::string::npos ? "" : request.target.substr(mark + 1);
+  const std::string member = FormValue(query, "member");
+  if (path == "/api/stream") return ServeStream(request, query, call);
+  if (path == "/api/member") return ServeMember(member, call);
+  if (path == "/api/state") return call->Answer(JsonReply(feed_->Json()));
+  if (path == "/api/history") return call->Answer(JsonReply(feed_->charts().Json(member)));
+  if (path == "/api/timeline") return call->Answer(JsonReply(feed_->events().TimelineJson(member)));
+  if (path == "/api/session") {
+    boost::json::object session{{"user", nullptr}};
+    if (!IsOpen() && !has_link_) session["user"] = user;
+    return call->Answer(JsonReply(boost::json::serialize(session)));
+  }
+  if (path != "/api/events") return call->Answer(Say(404, "Page not found."));
+  const std::optional<EventFilter> filter = EventFilterOf(query);
+  call->Answer(filter
+                   ? JsonReply(feed_->events().PageJson(*filter))
+                   : Say(400,
+                         "Invalid filter. before and limit are numbers, severity is info, "
+                         "warning or critical, and type is membership, node, security or user."));
+}
+
+void WebHandler::ServeStream(const HttpRequest& request, const std::string& query,
+                             const Call& call) {
+  if (request.is_head) return call->Answer({200, "text/event-stream", "", {}, false, {}});
+  if (!call->ReserveStream()) {
+    return call->Answer(Say(503, "Too many browser tabs are connected. Close one and retry."));
+  }
+  std::set<std::string> parts = absl::StrSplit(FormValue(query, "parts"), ',', absl::SkipEmpty());
+  call->Stream(std::make_shared<FeedStream>(FeedReader(feed_, std::move(parts)), [this, request] {
+    return UserOf(request).has_value();
+  }));
+}
+
+void WebHandler::ServeMember(const std::string& name, const Call& call) {
+  if (name.empty() || name.size() > kMemberNameMax) {
+    return call->Answer(Say(400, "The parameter member must be the name of a member."));
+  }
+  if (!member_calls_.contains(name) && member_calls_.size() >= kMemberLookupsMax) {
+    return call->Answer(Say(503, "Too many requests are waiting for sottod. Retry in a moment."));
+  }
+  member_calls_[name].push_back(call);
+  if (member_calls_[name].size() > 1) return;
+  boost::asio::post(member_worker_, [this, name] {
+    loop_->Post([this, name, reply = JsonReply(feed_->FetchMemberJson(name))] {
+      const auto waiting = member_calls_.extract(name);
+      for (const Call& one : waiting.mapped()) one->Answer(reply);
+    });
+  });
 }
 
 // ---- who asks -----------------------------------------------------------------------------------

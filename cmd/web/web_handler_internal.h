@@ -1,7 +1,7 @@
 // What a browser or a program gets: the page, a log-in, and the state of the nodes as it changes.
 //
 // It only shows. Whoever is not logged in sees the log-in page and its style.
-// Threads: the HTTP server's; passwords are checked on one of their own.
+// Threads: the HTTP server's; passwords and member details each have a worker thread.
 #ifndef SOTTO_CMD_WEB_WEB_HANDLER_INTERNAL_H_
 #define SOTTO_CMD_WEB_WEB_HANDLER_INTERNAL_H_
 
@@ -9,16 +9,18 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "cmd/http/host_names.h"
 #include "cmd/http/http_handler.h"
 #include "cmd/http/http_server.h"
+#include "cmd/web/feed/node_feed.h"
 #include "cmd/web/login_limit.h"
-#include "cmd/web/node_feed.h"
 #include "cmd/web/sessions.h"
 #include "cmd/web/web_settings.h"
 
@@ -50,6 +52,10 @@ class WebHandler final : public HttpHandler {
   std::optional<std::string> UserOf(const HttpRequest& request) const;
   // What a session of this user depends on; nothing if there is no such user.
   std::optional<std::string> ProofOf(std::string_view user) const;
+  void ServeApi(const HttpRequest& request, const std::string& user, const Call& call);
+  void ServeStream(const HttpRequest& request, const std::string& query, const Call& call);
+  // Concurrent requests for one member share one request to the daemon.
+  void ServeMember(const std::string& name, const Call& call);
   void LogIn(const HttpRequest& request, const Call& call);
   // One at a time, so that each attempt sees the failures before it.
   void CheckNextLogin();
@@ -69,8 +75,10 @@ class WebHandler final : public HttpHandler {
   const HostNames hosts_;
   Sessions sessions_;
   LoginLimit limit_;
-  std::deque<Login> logins_;            // the first one is being checked
-  boost::asio::thread_pool worker_{1};  // checks passwords and stores logouts
+  std::deque<Login> logins_;                               // the first one is being checked
+  boost::asio::thread_pool worker_{1};                     // checks passwords and stores logouts
+  std::map<std::string, std::vector<Call>> member_calls_;  // waiting, by member name
+  boost::asio::thread_pool member_worker_{1};
 };
 
 }  // namespace sotto

@@ -11,7 +11,7 @@
 #include "cmd/http/http_listener.h"
 #include "cmd/http/http_server.h"
 #include "cmd/web/accounts.h"
-#include "cmd/web/node_feed.h"
+#include "cmd/web/feed/node_feed.h"
 #include "cmd/web/sessions.h"
 #include "cmd/web/web_handler_internal.h"
 #include "cmd/web/web_tls.h"

@@ -33,12 +33,6 @@ def sotto_repositories():
     for name in ("rules_cc", "remote_coverage_tools"):
         if name not in there:
             _part(name = name)
-    if "chart_js" not in there:
-        native.new_local_repository(
-            name = "chart_js",
-            build_file_content = "exports_files([\"chart.min.js\"])",
-            path = "/usr/share/javascript/chart.js",
-        )
     if "com_google_protobuf" not in there:
         native.new_local_repository(
             name = "com_google_protobuf",

@@ -1,0 +1,298 @@
+#include "cmd/web/feed/node_feed.h"
+
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
+#include <boost/json/value.hpp>
+#include <charconv>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/api/client/api_client.h"
+#include "cmd/web/feed/reach_summary.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/thread_name.h"
+
+namespace sotto {
+namespace {
+
+namespace json = boost::json;
+using std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kPollTurn{500};
+constexpr std::chrono::milliseconds kAfterFailure{1'000};
+constexpr std::chrono::seconds kWatchedFor{60};
+constexpr double kRequestTimeoutS = 5;
+
+json::value ErrorJson(const absl::Status& status) {
+  if (status.ok()) return nullptr;
+  return {{"code", ErrorCode(status)}, {"message", std::string(status.message())}};
+}
+
+// A daemon's read-only socket refuses a route that it does not know as not permitted.
+bool IsUnknownRoute(const absl::Status& status) {
+  return ErrorCode(status) == "API_UNKNOWN_CALL" || ErrorCode(status) == "NOT_PERMITTED";
+}
+
+}  // namespace
+
+struct NodeFeed::Source {
+  std::string part;
+  std::string target;
+  int watched_s = 0;                  // the interval while a client is reading
+  int unwatched_s = 0;                // the interval otherwise; 0: never
+  bool is_slow = false;               // it can wait for the database or for other members
+  std::optional<int> after_change_s;  // the interval after a membership event
+};
+
+const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
+  static const auto* const sources = new std::vector<Source>{
+      {"status", api::TargetOf(api::kGetStatus), 2, 2, false, 0},
+      {"members", api::TargetOf(api::kGetMembers, {.all = true}), 5, 5, false, 0},
+      {"services", "/v1/services?all=1", 2, 0, false, 0},
+      {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, true, 2},
+      {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, true, {}},
+      {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, true, 5},
+      // Every member answers this request.
+      {"reach", api::TargetOf(api::kGetReach, {.timeout_s = 2}), 10, 0, true, {}},
+  };
+  return *sources;
+}
+
+NodeFeed::NodeFeed(const std::vector<std::string>& sockets, std::function<void()> on_news)
+    : on_news_(std::move(on_news)) {
+  for (const std::string& socket : sockets) {
+    Node& node = nodes_.emplace_back();
+    node.number = nodes_.size() - 1;
+    node.socket = socket.starts_with("unix:") ? socket.substr(5) : socket;
+  }
+  for (Node& node : nodes_) {
+    node.threads.emplace_back([this, &node] { Poll(&node, false); });
+    node.threads.emplace_back([this, &node] { Poll(&node, true); });
+    node.threads.emplace_back([this, &node] { Listen(&node); });
+  }
+}
+
+NodeFeed::~NodeFeed() {
+  {
+    const std::lock_guard lock(mutex_);
+    stops_ = true;
+  }
+  wake_.notify_all();
+  for (Node& node : nodes_) {
+    for (std::thread& thread : node.threads) thread.join();
+  }
+}
+
+bool NodeFeed::Sleep(std::chrono::milliseconds span) {
+  std::unique_lock lock(mutex_);
+  wake_.wait_for(lock, span, [this] { return stops_; });
+  return !stops_;
+}
+
+bool NodeFeed::IsRunning() const {
+  const std::lock_guard lock(mutex_);
+  return !stops_;
+}
+
+// ---- polling ------------------------------------------------------------------------------------
+
+void NodeFeed::Poll(Node* node, bool slow_sources) {
+  NameThread("sotto-polls");
+  struct LastRequest {
+    std::optional<steady_clock::time_point> at;
+    uint64_t membership_changes = 0;
+  };
+  std::map<std::string, LastRequest> requests;
+  const auto take_turn = [&](const Source& source) {
+    const std::lock_guard lock(mutex_);
+    const auto now = steady_clock::now();
+    LastRequest& last = requests[source.part];
+    int interval_s = now < watched_until_ ? source.watched_s : source.unwatched_s;
+    if (stops_ || interval_s == 0 || node->unsupported.contains(source.part)) return false;
+    // The other requests wait until the daemon answers.
+    if (source.part != "status" && (node->status.node.empty() || !node->errors["status"].ok())) {
+      last.at.reset();
+      return false;
+    }
+    if (last.membership_changes != node->membership_changes) {
+      interval_s = source.after_change_s.value_or(interval_s);
+    }
+    if (last.at && now - *last.at < std::chrono::seconds(interval_s)) return false;
+    last = {now, node->membership_changes};
+    return true;
+  };
+  do {
+    for (const Source& source : Sources()) {
+      if (source.is_slow == slow_sources && take_turn(source)) Fetch(node, source);
+    }
+  } while (Sleep(kPollTurn));
+}
+
+void NodeFeed::Fetch(Node* node, const Source& source) {
+  const auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);
+  if (answer.ok()) {
+    const json::value& data = api::DataOf(*answer);
+    if (source.part == "status") KeepStatus(node, api::FromJson<api::Status>(data));
+    Keep(node, source.part, json::serialize(*answer));
+    if (source.part == "members" && node->number == 0) {
+      // Only this thread writes the status.
+      charts_.Add(UnixMillis(), node->status, api::FromJson<std::vector<api::Member>>(data));
+    } else if (source.part == "reach" && node->number == 0) {
+      Keep(node, "reach_summary",
+           ReachSummaryJson(api::FromJson<api::Reach>(data),
+                            api::FromJson<api::Envelope>(*answer).as_of));
+    }
+  }
+  KeepResult(node, source.part, answer.status());
+}
+
+void NodeFeed::KeepStatus(Node* node, api::Status status) {
+  const std::lock_guard lock(mutex_);
+  if (status.boot_id != node->status.boot_id) node->unsupported.clear();
+  node->status = std::move(status);
+}
+
+void NodeFeed::KeepResult(Node* node, const std::string& part, const absl::Status& result) {
+  if (part == "status") Keep(node, "trouble", json::serialize(ErrorJson(result)));
+  {
+    const std::lock_guard lock(mutex_);
+    if (node->errors[part] == result && node->parts.contains("errors") && !IsUnknownRoute(result)) {
+      return;
+    }
+    node->errors[part] = result;
+    if (part != "status" && IsUnknownRoute(result)) node->unsupported.insert(part);
+    json::object errors;
+    for (const auto& [name, error] : node->errors) {
+      if (error.ok() || name == "status") continue;
+      errors[name] = ErrorJson(error);
+      errors[name].as_object()["unsupported"] = IsUnknownRoute(error);
+    }
+    // Written under this lock, because both polling threads change this part.
+    node->parts["errors"] = {node->number, "errors", ++version_,
+                             std::make_shared<const std::string>(json::serialize(errors))};
+  }
+  on_news_();
+}
+
+void NodeFeed::Keep(Node* node, const std::string& part, std::string json) {
+  {
+    const std::lock_guard lock(mutex_);
+    Part& kept = node->parts[part];
+    if (kept.json != nullptr && *kept.json == json) return;
+    kept = {node->number, part, ++version_, std::make_shared<const std::string>(std::move(json))};
+  }
+  on_news_();
+}
+
+// ---- events -------------------------------------------------------------------------------------
+
+void NodeFeed::KeepEvent(Node* node, const api::Event& event, std::string json) {
+  if (node->number == 0) events_.Add(event, std::move(json));
+  const std::lock_guard lock(mutex_);
+  if (event.message.name.empty()) ++node->membership_changes;
+}
+
+void NodeFeed::AnnounceEvents(Node* node) {
+  if (node->number == 0) Keep(node, "last_event", absl::StrCat(events_.last_id()));
+}
+
+uint64_t NodeFeed::ReadHistory(Node* node, api::ToldEvents* told) {
+  const uint64_t limit = node->number == 0 ? EventHistory::kEventsMax : 1;
+  const auto events =
+      api::ApiClient(node->socket, kRequestTimeoutS).Call(api::kGetEvents, {.limit = limit});
+  if (!events.ok()) return 0;
+  for (size_t i = 0; i < events->data.size(); ++i) {
+    std::string text = json::serialize(api::DataOf(events->json).at(i));
+    const api::Event& event = events->data[i];
+    if (event.message.name.empty() || !told->IsRepeated(text)) {
+      KeepEvent(node, event, std::move(text));
+    }
+  }
+  AnnounceEvents(node);
+  return events->next.value_or(0);
+}
+
+// A restarted daemon numbers its events from 1. It then sends "resync" and a snapshot, whose id is
+// the position to continue from.
+void NodeFeed::Listen(Node* node) {
+  NameThread("sotto-listens");
+  const api::ApiClient client(node->socket, kRequestTimeoutS);
+  api::ToldEvents told;
+  uint64_t next = 0;  // of the node's events; 0: none was read yet
+  api::ApiClient::StreamHandler handler;
+  handler.on_event = [&](const api::StreamEvent& event) {
+    if (event.event == "event" && !told.IsRepeated(event.data)) {
+      KeepEvent(node, api::FromJson<api::Event>(api::ParseJson(event.data).value_or(nullptr)),
+                event.data);
+      AnnounceEvents(node);
+    }
+    uint64_t number = 0;
+    const char* const end = event.id.data() + event.id.size();
+    if (std::from_chars(event.id.data(), end, number).ec == std::errc()) next = number + 1;
+    return IsRunning();
+  };
+  handler.on_tick = [this] { return IsRunning(); };
+  do {
+    if (next == 0) next = ReadHistory(node, &told);
+    if (next == 0) continue;  // the daemon does not answer
+    client.Stream({.since = next}, handler).IgnoreError();
+  } while (Sleep(kAfterFailure));
+}
+
+// ---- readers ------------------------------------------------------------------------------------
+
+std::vector<NodeFeed::Part> NodeFeed::PartsAfter(uint64_t* version) const {
+  const std::lock_guard lock(mutex_);
+  watched_until_ = steady_clock::now() + kWatchedFor;
+  std::vector<Part> out;
+  for (const Node& node : nodes_) {
+    for (const auto& [name, part] : node.parts) {
+      if (part.version > *version) out.push_back(part);
+    }
+  }
+  *version = version_;
+  return out;
+}
+
+std::string NodeFeed::Json() const {
+  uint64_t version = 0;
+  const std::vector<Part> parts = PartsAfter(&version);
+  std::string out = R"({"schema":"sotto.web/1","nodes":[)";
+  for (size_t node = 0; node < nodes_.size(); ++node) {
+    out += node > 0 ? ",{" : "{";
+    const char* comma = "";
+    for (const Part& part : parts) {
+      if (part.node != node) continue;
+      absl::StrAppend(&out, std::exchange(comma, ","), "\"", part.name, "\":", *part.json);
+    }
+    out += "}";
+  }
+  return out + "]}\n";
+}
+
+std::string NodeFeed::FetchMemberJson(const std::string& name) const {
+  if (nodes_.empty()) return "{}\n";
+  const api::ApiClient client(nodes_.front().socket, kRequestTimeoutS);
+  json::object out;
+  const auto fetch = [&](const std::string& field, const std::string& target) {
+    const auto answer = client.Get(target);
+    out[field] = answer.ok() ? api::DataOf(*answer) : nullptr;
+    out[field + "_error"] = ErrorJson(answer.status());
+    return answer.ok();
+  };
+  const auto has_state = [this] {
+    const std::lock_guard lock(mutex_);
+    return nodes_.front().parts.contains("services") &&
+           !nodes_.front().unsupported.contains("services");
+  };
+  const std::string target = api::TargetOf(api::kGetMember, {.name = name});
+  if (fetch("member", target) && has_state()) {
+    fetch("state", "/v1/state?member=" + target.substr(api::kGetMember.Prefix().size()));
+  }
+  return json::serialize(out) + "\n";
+}
+
+}  // namespace sotto

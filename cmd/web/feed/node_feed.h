@@ -1,0 +1,98 @@
+// The latest responses ("parts") of this machine's nodes, and the first node's history. Each node
+// is polled at the same rate for any number of browsers.
+//
+// Threads: three for each node, which block on its socket. The methods work on any thread.
+// Errors: a failed request is reported in the parts "trouble" and "errors". The previous response
+// stays.
+#ifndef SOTTO_CMD_WEB_FEED_NODE_FEED_H_
+#define SOTTO_CMD_WEB_FEED_NODE_FEED_H_
+
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "cmd/api/client/told_events.h"
+#include "cmd/web/feed/chart_history.h"
+#include "cmd/web/feed/event_history.h"
+
+namespace sotto {
+
+class NodeFeed {
+ public:
+  struct Part {
+    size_t node = 0;
+    std::string name;
+    uint64_t version = 0;
+    SharedText json;
+  };
+
+  // `on_news` is called on the feed's threads, also before this returns.
+  NodeFeed(const std::vector<std::string>& sockets, std::function<void()> on_news);
+  // Waits for the requests in progress, for a few seconds at most.
+  ~NodeFeed();
+  NodeFeed(const NodeFeed&) = delete;
+  NodeFeed& operator=(const NodeFeed&) = delete;
+
+  // The parts that are newer than `*version`, which this advances. 0 selects all parts.
+  std::vector<Part> PartsAfter(uint64_t* version) const;
+  // All parts of all nodes as one object.
+  std::string Json() const;
+  // Asks the first node for a member's suspicions and state document. This blocks.
+  std::string FetchMemberJson(const std::string& name) const;
+
+  const EventHistory& events() const { return events_; }
+  const ChartHistory& charts() const { return charts_; }
+
+ private:
+  struct Source;
+  struct Node {
+    size_t number = 0;
+    std::string socket;
+    std::map<std::string, Part> parts;
+    std::map<std::string, absl::Status> errors;  // by part
+    // The parts that this run of the daemon lacks. It logs each refusal, so it is asked once.
+    std::set<std::string> unsupported;
+    api::Status status;
+    uint64_t membership_changes = 0;
+    std::vector<std::thread> threads;
+  };
+
+  static const std::vector<Source>& Sources();
+  void Poll(Node* node, bool slow_sources);
+  void Fetch(Node* node, const Source& source);
+  void KeepStatus(Node* node, api::Status status);
+  void KeepResult(Node* node, const std::string& part, const absl::Status& result);
+  void Keep(Node* node, const std::string& part, std::string json);
+  void Listen(Node* node);
+  // Returns the number of the node's next event, or 0 if it did not answer.
+  uint64_t ReadHistory(Node* node, api::ToldEvents* told);
+  void KeepEvent(Node* node, const api::Event& event, std::string json);
+  void AnnounceEvents(Node* node);
+  // Returns false when the feed stops.
+  bool Sleep(std::chrono::milliseconds span);
+  bool IsRunning() const;
+
+  const std::function<void()> on_news_;
+  EventHistory events_;
+  ChartHistory charts_;
+  mutable std::mutex mutex_;  // for the members below, and the contents of each Node
+  std::condition_variable wake_;
+  bool stops_ = false;
+  mutable std::chrono::steady_clock::time_point watched_until_;
+  uint64_t version_ = 0;
+  std::deque<Node> nodes_;  // the list itself never changes
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_WEB_FEED_NODE_FEED_H_

@@ -1,0 +1,173 @@
+// Conclusions from the data: the state of the cluster, and what needs attention.
+// A level is "ok", "info", "warning", "critical" or "unknown".
+
+import {compareText, duration, nameList, plural, sentence, shellWord} from "./format.js";
+import {href} from "./router.js";
+import {isLiving, members, nodes, now, outage, part, partError} from "./store.js";
+
+const RANKS = {critical: 0, warning: 1, unknown: 2, info: 3, ok: 4};
+const NOTE_LEVELS = {red: "critical", yellow: "warning", note: "info"};
+const HEALTH_LEVELS = {healthy: "ok", warning: "warning", critical: "critical"};
+const TOGETHER_MS = 30000;
+const CERTIFICATE_WARNING_S = 60 * 86400;
+
+export const byLevel = (a, b) => RANKS[a.level] - RANKS[b.level];
+export const namesOf = (list) => list.map((one) => one.name);
+export const inState = (state) => members().filter((member) => member.state === state);
+export const nodeLevel = () => (outage() ? "unknown" : HEALTH_LEVELS[part("status")?.health]);
+
+// The monitored nodes, grouped by the members that they see as alive.
+export function membershipViews() {
+  const views = new Map();
+  for (const node of nodes) {
+    if (!node?.status || !node.members || outage(node)) continue;
+    const alive = namesOf(node.members.data.filter((member) => member.state === "alive"));
+    const key = JSON.stringify(alive);
+    if (!views.has(key)) views.set(key, {observers: [], alive});
+    views.get(key).observers.push(node.status.observer);
+  }
+  return [...views.values()];
+}
+
+// Whether two running nodes each miss the other. One node cannot tell a partition from an outage.
+export function isPartitioned() {
+  const views = membershipViews();
+  const misses = (a, b) => b.observers.some((name) => !a.alive.includes(name));
+  return views.some((a) => views.some((b) => a !== b && misses(a, b) && misses(b, a)));
+}
+
+export function instanceState(instance) {
+  const {member_state: state, status} = instance;
+  if (state === "dead") return {level: "critical", label: "member dead"};
+  if (!isLiving({state})) return {level: "unknown", label: `member ${state}`};
+  return {level: {passing: "ok", failing: "critical"}[status] ?? "unknown", label: status};
+}
+
+// The services with their instances and their health. Null while the list is unknown.
+export function services() {
+  if (!part("services") || partError("services")) return null;
+  const byName = new Map();
+  for (const instance of part("services")) {
+    if (!byName.has(instance.service)) byName.set(instance.service, []);
+    byName.get(instance.service).push(instance);
+  }
+  return [...byName].sort(([a], [b]) => compareText(a, b)).map(([name, instances]) => {
+    const served = instances.filter((instance) => instance.served).length;
+    const failed = instances.filter((one) => instanceState(one).level === "critical").length;
+    let [level, label] = served ? ["ok", "healthy"] : ["unknown", "not served"];
+    if (failed) [level, label] = served ? ["warning", "degraded"] : ["critical", "down"];
+    return {name, instances, served, failed, level, label};
+  });
+}
+
+// The live member whose certificate expires first, with the seconds that remain.
+export function nextExpiry() {
+  let first = null;
+  for (const member of members().filter(isLiving)) {
+    const end = member.certificate_not_after;
+    if (end && (!first || end < first.end)) first = {name: member.name, end};
+  }
+  return first && {...first, ...expiry(first.end)};
+}
+
+export function expiry(end) {
+  const seconds = (Date.parse(end) - now()) / 1000;
+  if (seconds <= 0) return {level: "critical", text: "expired"};
+  return {level: seconds < CERTIFICATE_WARNING_S ? "warning" : "ok", text: duration(seconds)};
+}
+
+function failureHint(dead) {
+  const times = dead.map((member) => member.since).sort((a, b) => a - b);
+  return times.some((time, i) => i > 0 && time - times[i - 1] < TOGETHER_MS) ?
+    " Several failed at the same time, which suggests a network partition." : "";
+}
+
+function membershipVerdict(status) {
+  const [alive, suspect, dead] = ["alive", "suspect", "dead"].map(inState);
+  const total = alive.length + suspect.length + dead.length;
+  const lost = [dead.length && `${dead.length} dead`, suspect.length && `${suspect.length} suspect`]
+    .filter(Boolean).join(", ");
+  const reaches = `${status.node} sees ${alive.length} of ${plural(total, "member")} as alive.`;
+  const verdict = (level, title, detail) => ({level, title, detail, lost});
+  if (isPartitioned()) {
+    return verdict("critical", "Partitioned", "Running members cannot reach each other.");
+  }
+  if (status.standing.isolated) {
+    return verdict("critical", "Isolated", `${status.node} cannot reach any other member. ` +
+      "The rest of the cluster may still be running.");
+  }
+  if (status.standing.minority) {
+    return verdict("critical", "Partition or outage", `${reaches} It is on the minority side ` +
+      "of a network partition, or most hosts are down.");
+  }
+  if (lost) return verdict("warning", "Degraded", reaches + failureHint(dead));
+  return verdict("ok", "Healthy", total === 1 ? `${status.node} is the only member.` :
+    `All ${plural(total, "member")} are alive.`);
+}
+
+// The state of the whole cluster: {level, title, detail, lost}.
+export function clusterVerdict() {
+  const status = part("status");
+  if (outage()) return {level: "unknown", title: "Unknown", detail: `${outage().title}.`};
+  if (!status || !part("members")) return {level: "unknown", title: "Connecting…", detail: ""};
+  const verdict = membershipVerdict(status);
+  const others = clusterProblems();
+  if (verdict.level !== "ok" || !others.length) return verdict;
+  return {level: "warning", title: "Needs attention",
+    detail: `${verdict.detail} ${others[0].title}.`};
+}
+
+function memberProblems(state, level) {
+  const list = inState(state);
+  if (list.length > 2) {
+    return [{level, title: `${plural(list.length, "member")} are ${state}`,
+      detail: nameList(namesOf(list), 8), link: href("members", "", {state}),
+      command: "sotto members --all"}];
+  }
+  return list.map((member) => ({
+    level, title: `${member.name} is ${state}`, link: href("members", member.name),
+    detail: state === "dead" ? `Declared dead ${duration((now() - member.since) / 1000)} ago.` :
+      `Suspected by ${nameList(member.suspected_by)}.`,
+    command: `sotto members show ${shellWord(member.name)}`}));
+}
+
+export function unmetRequirements() {
+  const keys = part("keys");
+  const problem = (level) => ({code, message}) => ({level, code, title: code, link: href("keys"),
+    detail: sentence(message), command: `sotto explain ${shellWord(code)}`});
+  return [...(keys?.security?.unmet ?? []).map(problem("critical")),
+    ...[keys?.blocked].filter(Boolean).map(problem("warning"))];
+}
+
+// The problems of the cluster other than dead and suspect members, the worst first.
+function clusterProblems() {
+  const problems = (services() ?? []).filter((service) => service.failed).map((service) => ({
+    level: service.level, title: `Service ${service.name} is ${service.label}`,
+    detail: `${service.served} of ${plural(service.instances.length, "instance")} served.`,
+    link: href("services", service.name), command: `sotto services ${shellWord(service.name)}`}));
+  const reach = nodes[0].reach_summary;
+  if (reach?.findings && !partError("reach")) {
+    problems.push({level: "warning", link: href("network"), command: "sotto reach",
+      title: `Faults on ${plural(reach.tcp + reach.nothing, "network path")}`,
+      detail: reach.data.findings[0].text});
+  }
+  const first = nextExpiry();
+  if (first && first.level !== "ok") {
+    problems.push({level: first.level, link: href("keys"), command: "sotto certs",
+      title: `The certificate of ${first.name} ` +
+        (first.level === "critical" ? "has expired" : `expires in ${first.text}`)});
+  }
+  return [...problems, ...unmetRequirements()].sort(byLevel);
+}
+
+// Everything that needs attention, the worst first: {level, title, detail, link, command}.
+export function attention() {
+  const status = part("status");
+  const cluster = clusterProblems();
+  const notes = (status?.notes ?? [])
+    .filter((note) => !cluster.some((problem) => problem.code === note.code))
+    .map((note) => ({level: NOTE_LEVELS[note.level], title: `${note.code} on ${status.node}`,
+      detail: sentence(note.text), command: `sotto explain ${shellWord(note.code)}`}));
+  return [...memberProblems("dead", "critical"), ...memberProblems("suspect", "warning"),
+    ...cluster, ...notes].sort(byLevel);
+}

@@ -1,0 +1,118 @@
+// The data from sotto-web: the parts that its stream pushes, and the resources that a view fetches.
+
+import {compareText} from "./format.js";
+
+const PARTS = ["status", "trouble", "errors", "members", "services", "keys", "key_history",
+  "certificates", "reach_summary", "last_event"];
+const SILENT_MS = 10000;
+const RETRY_MS = 3000;
+const REFETCH_MS = 1000;
+const HIDDEN_POLL_MS = 30000;
+
+// For each monitored node, its parts by name. The views show the first node.
+export const nodes = [{}];
+const resources = new Map();
+let stream = null;
+let openedAt = 0;
+let isLost = false;
+let onChange = () => {};
+
+export const part = (name) => nodes[0][name]?.data;
+export const partError = (name) => nodes[0].errors?.[name];
+export const members = () => part("members") ?? [];
+export const isLiving = (member) => member.state === "alive" || member.state === "suspect";
+export const lastEvent = () => `${openedAt}:${nodes[0].last_event}`;
+
+// The daemon's clock, which can differ from the browser's.
+export function now() {
+  const {status, trouble, heardAt} = nodes[0];
+  return status && !trouble ? Date.parse(status.as_of) + Date.now() - heardAt : Date.now();
+}
+
+// Why a node's data is out of date, or null if it is current.
+export function outage(node = nodes[0]) {
+  if (isLost) return {title: "No connection to sotto-web", command: "systemctl status sotto-web"};
+  const command = "systemctl status sottod";
+  const title = "No updates from sottod";
+  if (node.trouble) return {title, detail: node.trouble.message, command};
+  const silentMs = Date.now() - Math.max(node.heardAt ?? 0, openedAt);
+  return stream && silentMs > SILENT_MS ? {title, command} : null;
+}
+
+// Returns {data, error, isCurrent} of `url`, and fetches it again when `stamp` changes. A slot
+// holds one resource. Until a new `url` has loaded, `data` is that of the previous one.
+export function resource(slot, url, stamp) {
+  if (!resources.has(slot)) resources.set(slot, {});
+  const entry = resources.get(slot);
+  const age = Date.now() - entry.loadedAt;
+  const isDue = entry.error ? age > RETRY_MS : entry.stamp !== stamp && age > REFETCH_MS;
+  if (!entry.isLoading && (entry.url !== url || isDue)) load(entry, url, stamp);
+  return {data: entry.data, error: entry.error, isCurrent: entry.url === url};
+}
+
+// A stamp for resource() that changes every `seconds`.
+export const every = (seconds) => Math.floor(Date.now() / 1000 / seconds);
+
+async function load(entry, url, stamp) {
+  entry.isLoading = true;
+  try {
+    const response = await fetch(url, {signal: AbortSignal.timeout(20000)});
+    if (!response.ok) throw new Error(await response.text());
+    Object.assign(entry, {data: await response.json(), error: null});
+  } catch (error) {
+    entry.error = error.message;
+    if (entry.url !== url) entry.data = undefined;
+  }
+  Object.assign(entry, {url, stamp, loadedAt: Date.now(), isLoading: false});
+  onChange();
+}
+
+function onPart(message) {
+  const {node: number, part: name, value} = JSON.parse(message.data);
+  const node = (nodes[number] ??= {});
+  if (name === "status") node.heardAt = Date.now();
+  if (name === "members") {
+    value.data.sort((a, b) => compareText(a.name, b.name));
+    for (const member of value.data) member.since = Date.parse(value.as_of) - member.since_s * 1000;
+  }
+  node[name] = value;
+  onChange();
+}
+
+async function onStreamError() {
+  disconnect();
+  isLost = true;
+  onChange();
+  const response = await fetch("api/session").catch(() => null);
+  if (response?.status === 401) location.reload();  // the session has ended
+  else setTimeout(connect, RETRY_MS);
+}
+
+function connect() {
+  if (stream) return;
+  stream = new EventSource(`api/stream?parts=${PARTS}`);
+  openedAt = Date.now();
+  stream.addEventListener("open", () => { isLost = false; });
+  stream.addEventListener("part", onPart);
+  stream.addEventListener("error", onStreamError);
+}
+
+function disconnect() {
+  stream?.close();
+  stream = null;
+}
+
+export function start(listener) {
+  onChange = listener;
+  connect();
+  // A browser opens six connections to a server at most. A hidden tab therefore connects only
+  // briefly, to keep its title up to date.
+  const releaseSoon = () => setTimeout(() => document.hidden && disconnect(), 2000);
+  const refresh = () => {
+    connect();
+    releaseSoon();
+  };
+  releaseSoon();
+  document.addEventListener("visibilitychange", refresh);
+  setInterval(() => document.hidden && refresh(), HIDDEN_POLL_MS);
+}
