@@ -24,49 +24,13 @@ import unittest
 import urllib.parse
 import urllib.request
 
-from selenium import webdriver
-from selenium.webdriver.chrome.options import Options
-from selenium.webdriver.chrome.service import Service
+from page_support import (HOSTILE, ROOT, SOTTO, SOTTOD, WEB, Browser, free_port, listens,
+                          shared_browser, wait_for)
 from selenium.webdriver.common.by import By
+from views_test import ViewsAtScaleTest, ViewsTest  # noqa: F401 (unittest runs them)
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BIN = os.environ.get("SOTTO_BIN", f"{ROOT}/bazel-bin/cmd")
-SOTTO, SOTTOD, WEB = f"{BIN}/sotto/sotto", f"{BIN}/sottod/sottod", f"{BIN}/web/sotto-web"
 PASSWORD = "correct horse"
-HOSTILE = "<img src=x onerror=document.title='hacked'>"
-
-
-def wait_for(what, condition, seconds=20):
-    """The first true value of `condition`."""
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        value = condition()
-        if value:
-            return value
-        time.sleep(0.1)
-    raise AssertionError(f"not in {seconds} s: {what}")
-
-
-def free_port():
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return one.getsockname()[1]
-
-
-def listens(port):
-    with socket.socket() as one:
-        return one.connect_ex(("127.0.0.1", port)) == 0
-
-
-def browser():
-    options = Options()
-    options.binary_location = shutil.which("chromium")
-    for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-                 "--window-size=1280,1400", "--ignore-certificate-errors",
-                 "--disable-background-networking", "--disable-component-update"):
-        options.add_argument(flag)
-    options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
-    return webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
+VIEWS = ["", "members", "members/gw-2", "services", "keys", "network", "events"]
 
 
 class Cluster:
@@ -143,16 +107,17 @@ class PageTest(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = tempfile.mkdtemp(prefix="sotto-page-")
         cls.cluster = Cluster(cls.folder)
-        cls.driver = browser()
+        cls.page = shared_browser()
+        cls.driver = cls.page.driver
 
     @classmethod
     def tearDownClass(cls):
-        cls.driver.quit()
+        cls.driver.get("about:blank")
         cls.cluster.end()
         shutil.rmtree(cls.folder)
 
     def log_in(self, url, password=PASSWORD):
-        self.driver.get(url + "/")
+        self.driver.get(url + "/#/members")
         self.driver.find_element(By.NAME, "user").send_keys("alice")
         self.driver.find_element(By.NAME, "password").send_keys(password + "\n")
 
@@ -161,14 +126,11 @@ class PageTest(unittest.TestCase):
             "const row = document.querySelector(`#members tr[data-name='${arguments[0]}']`);"
             "return row && row.dataset.state", name)
 
-    def text(self, element):
-        return self.driver.execute_script(
-            "return document.getElementById(arguments[0]).innerText", element)
-
     def test_1_nobody_looks_without_a_log_in(self):
         self.driver.get(self.cluster.url + "/")
         self.assertIn("/login", self.driver.current_url)
-        for path in ("/api/state", "/api/stream", "/app.js"):
+        for path in ("/api/state", "/api/stream", "/app.js", "/api/events", "/api/timeline",
+                     "/api/history", "/api/member?member=gw-1", "/api/session"):
             with self.assertRaises(urllib.error.HTTPError) as refused:
                 urllib.request.urlopen(self.cluster.url + path, timeout=5)
             self.assertEqual(refused.exception.code, 401)
@@ -180,14 +142,19 @@ class PageTest(unittest.TestCase):
         self.log_in(self.cluster.url)
         wait_for("all are alive", lambda: all(
             self.state_of(f"gw-{number}") == "alive" for number in (1, 2, 3)))
-        wait_for("its health is told", lambda: "HEALTHY" in self.text("health"))
-        wait_for("who hears whom", lambda: self.text("reach").count("●") == 6)
-        wait_for("keys", lambda: self.text("keys").count("gw-") == 3)
+        self.page.expect("#health", "Healthy")
+        self.page.go("network")
+        wait_for("all paths work", lambda: self.page.text(".matrix").count("●") == 6)
+        self.page.go("keys")
+        wait_for("keys", lambda: self.page.text("#keys").count("gw-") == 3)
+        self.page.expect("#certificates tr", "gw-1 alive issuer")
 
     def test_3_the_cli_accepts_every_command_on_the_page(self):
-        commands = [shown.get_attribute("textContent")
-                    for shown in self.driver.find_elements(By.CSS_SELECTOR, "code.command")]
-        self.assertGreaterEqual(len(commands), 7)
+        commands = set()
+        for view in VIEWS:
+            self.page.go(view)
+            commands.update(self.page.texts("code.command"))
+        self.assertGreaterEqual(len(commands), 6)
         for command in commands:
             # -f would follow events until it is stopped.
             words = [word for word in command.split()[1:] if word != "-f"]
@@ -197,20 +164,21 @@ class PageTest(unittest.TestCase):
     def test_3_what_members_say_is_text(self):
         self.cluster.sotto("tags", "set", f"note={HOSTILE}")
         self.cluster.sotto("event", "deploy", HOSTILE)
-        wait_for("the tag is shown", lambda: HOSTILE in self.text("members"))
-        wait_for("the event is shown", lambda: HOSTILE in self.text("events"))
+        for view, selector in (("members", "#members"), ("events", "#events")):
+            self.page.go(view)
+            self.page.expect(selector, HOSTILE)
         self.assertNotIn("hacked", self.driver.title)
         self.assertEqual(self.driver.find_elements(By.CSS_SELECTOR, "main img"), [])
 
     def test_3_an_event_of_a_daemon_is_told_in_words(self):
-        wait_for("the admission is shown", lambda: "gw-1 reports that it admitted gw-2 with "
-                 "certificate " in self.text("events"))
+        self.page.go("events")
+        self.page.expect("#events", "gw-1 reports that it admitted gw-2 with certificate ")
         self.cluster.sotto("event", "--no-coalesce", "sotto:evicted", "gw-2")
-        wait_for("a user's event is shown as one",
-                 lambda: "gw-1 user event sotto:evicted gw-2" in self.text("events"))
-        self.assertNotIn("reports that it evicted", self.text("events"))
+        self.page.expect("#events", "gw-1 sent user event sotto:evicted gw-2")
+        self.assertNotIn("reports that it evicted", self.page.text("#events"))
 
     def test_4_a_killed_member_turns_as_soon_as_its_node_knows(self):
+        self.page.go("members")
         self.cluster.child("gw-3").send_signal(signal.SIGKILL)
 
         def node_knows():
@@ -219,26 +187,30 @@ class PageTest(unittest.TestCase):
                                                 for row in told["data"]}.items()
         wait_for("gw-1 knows", node_knows, 30)
         wait_for("the page knows", lambda: self.state_of("gw-3") == "dead", 2)
-        wait_for("the tab shows it", lambda: self.driver.title.endswith(", 1 dead"))
+        wait_for("the tab shows it", lambda: self.driver.title.endswith("degraded, 1 dead"))
+        self.page.go("members/gw-3")
+        self.page.expect("#suspicions", "Declared dead", "reported suspect")
 
     def test_5_a_restart_of_the_node_tells_nothing_twice(self):
         def told():
-            return self.driver.execute_script(
-                "return changes.filter((change) => change.name === 'deploy').length")
+            return self.page.text("#events").count("user event deploy")
+        self.page.go("events")
+        wait_for("the events are shown", told)
         self.assertEqual(told(), 1)
         self.cluster.child("gw-1").send_signal(signal.SIGUSR1)
         wait_for("gw-1 has ended", lambda: self.cluster.child("gw-1").poll() is not None)
-        wait_for("the page says so", lambda: "No updates" in self.text("health"))
+        self.page.expect("#banner", "No updates")
+        self.page.expect("#health", "Unknown")
         self.cluster.start("gw-1", SOTTOD, "--config", f"{self.folder}/gw-1/sottod.toml")
-        wait_for("the page goes on", lambda: "HEALTHY" in self.text("health"))
+        self.page.expect("#observer", "node healthy")
         self.cluster.sotto("event", "again", "v8")
-        wait_for("what is new is told", lambda: "again v8" in self.text("events"))
+        self.page.expect("#events", "again v8")
         self.assertEqual(told(), 1)
 
     def test_5_dark_and_small(self):
         def back():
             return self.driver.execute_script(
-                "return getComputedStyle(document.body).backgroundColor")
+                "return getComputedStyle(document.querySelector('.card')).backgroundColor")
         light = back()
         self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {
             "features": [{"name": "prefers-color-scheme", "value": "dark"}]})
@@ -314,7 +286,7 @@ class PageTest(unittest.TestCase):
         self.log_in(url)
         wait_for("it works under a path", lambda: self.state_of("gw-1") == "alive")
         self.assertEqual([cookie["path"] for cookie in self.driver.get_cookies()], ["/sotto"])
-        self.driver.find_element(By.CSS_SELECTOR, "form button").click()
+        self.page.click("form button")
         wait_for("the logout stays under the path",
                  lambda: self.driver.current_url == url + "/login")
 
@@ -346,7 +318,7 @@ key = "{self.folder}/own.key"
         self.assertNotEqual(first, second)
         self.cluster.child("own").send_signal(signal.SIGHUP)
         wait_for("the new one is shown", lambda: shown() == second)
-        self.driver.get(f"https://127.0.0.1:{port}/")  # nobody has to log in
+        self.driver.get(f"https://127.0.0.1:{port}/#/members")  # nobody has to log in
         wait_for("the page works", lambda: self.state_of("gw-1") == "alive")
 
 
@@ -524,28 +496,34 @@ class ServerTest(unittest.TestCase):
             self.assertEqual(self.ask("POST", "/login", self.RIGHT, headers).status, status)
 
 
-class PartitionTest(unittest.TestCase):
-    def test_a_partition_is_seen_as_two_views(self):
-        with subprocess.Popen([SOTTO, "demo", "--once", "--sottod", SOTTOD], text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as demo:
-            link = next(found[0] for line in demo.stdout
-                        if (found := re.search(r"http://\S+", line)))
-            driver = browser()
-            try:
-                driver.get(link)
+def watch_demo():
+    """Returns the overview's verdict once it shows both sides of the demo's partition."""
+    page = Browser()
+    with subprocess.Popen([SOTTO, "demo", "--once", "--sottod", SOTTOD], text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as demo:
+        try:
+            page.driver.get(next(found[0] for line in demo.stdout
+                                 if (found := re.search(r"http://\S+", line))))
 
-                def groups():
-                    return driver.execute_script(
-                        "return [...document.querySelectorAll('.group')].map((g) => g.innerText)")
-                cut = wait_for("two views", lambda: sorted(groups()) == [
-                    "n1, n2 see n1, n2", "n3, n4, n5 see n3, n4, n5"], 60)
-                if "SOTTO_SHOTS" in os.environ:
-                    driver.save_screenshot(os.environ["SOTTO_SHOTS"] + "/partition.png")
-                self.assertTrue(cut)
-            finally:
-                driver.quit()
-                demo.send_signal(signal.SIGINT)
-                demo.stdout.read()
+            def verdict():
+                title, *sides = page.texts("#cluster h2, .split .group") or [""]
+                return sorted(sides) == ["n1, n2 see n1 n2", "n3, n4, n5 see n3 n4 n5"] and title
+            return wait_for("two sides", verdict, 60)
+        finally:
+            page.driver.quit()
+            demo.send_signal(signal.SIGINT)
+            demo.stdout.read()
+
+
+def setUpModule():
+    """The demo mostly waits, so it runs beside the other tests."""
+    pool = unittest.enterModuleContext(concurrent.futures.ThreadPoolExecutor(1))
+    WithDemoTest.verdict = pool.submit(watch_demo)
+
+
+class WithDemoTest(unittest.TestCase):
+    def test_a_partition_is_seen_as_two_views(self):
+        self.assertEqual(self.verdict.result(), "Partitioned")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,142 @@
+"""What the tests and the benchmark of the web UI share: a browser, and sotto-web on a fake node."""
+
+import atexit
+import contextlib
+import functools
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar
+
+from fake_node import FakeNode
+from selenium.webdriver.chrome.options import Options
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.chrome.webdriver import WebDriver
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+BIN = os.environ.get("SOTTO_BIN", f"{ROOT}/bazel-bin/cmd")
+SOTTO, SOTTOD, WEB = f"{BIN}/sotto/sotto", f"{BIN}/sottod/sottod", f"{BIN}/web/sotto-web"
+HOSTILE = "<img src=x onerror=document.title='hacked'>"
+
+Value = TypeVar("Value")
+
+
+def wait_for(what: str, condition: Callable[[], Value], seconds: float = 20) -> Value:
+    """The first true value of `condition`."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        value = condition()
+        if value:
+            return value
+        time.sleep(0.05)
+    raise AssertionError(f"not in {seconds} s: {what}")
+
+
+def free_port() -> int:
+    with socket.socket() as one:
+        one.bind(("127.0.0.1", 0))
+        return int(one.getsockname()[1])
+
+
+def listens(port: int) -> bool:
+    with socket.socket() as one:
+        return one.connect_ex(("127.0.0.1", port)) == 0
+
+
+class Browser:
+    """Headless Chromium. `driver` is Selenium's interface to it."""
+
+    def __init__(self) -> None:
+        options: Any = Options()
+        options.binary_location = shutil.which("chromium")
+        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
+                     "--window-size=1280,1400", "--ignore-certificate-errors",
+                     "--disable-background-networking", "--disable-component-update"):
+            options.add_argument(flag)
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
+        service = Service(shutil.which("chromedriver") or "chromedriver")
+        self.driver: Any = WebDriver(service=service, options=options)
+
+    def run(self, script: str, *arguments: Any) -> Any:
+        return self.driver.execute_script(script, *arguments)
+
+    def texts(self, selector: str) -> list[str]:
+        """The visible text of each match, with its white space collapsed."""
+        found = self.run("return [...document.querySelectorAll(arguments[0])]"
+                         ".map((one) => one.innerText ?? one.textContent)", selector)
+        return [" ".join(text.split()) for text in found]
+
+    def text(self, selector: str) -> str:
+        return "\n".join(self.texts(selector))
+
+    def expect(self, selector: str, *texts: str) -> None:
+        """Waits until the matches of `selector` contain all of `texts`."""
+        try:
+            wait_for(selector, lambda: all(text in self.text(selector) for text in texts))
+        except AssertionError:
+            raise AssertionError(f"{selector} lacks {texts}: {self.text(selector)!r}") from None
+
+    def click(self, selector: str, text: str = "") -> None:
+        wait_for(f"a {selector} with {text!r}", lambda: self.run(
+            "const found = [...document.querySelectorAll(arguments[0])]"
+            "  .find((one) => one.textContent.includes(arguments[1]));"
+            "found?.click(); return Boolean(found)", selector, text))
+
+    def go(self, view: str) -> None:
+        """Changes the view without loading the page again."""
+        self.driver.get(f"{self.driver.current_url.partition('#')[0]}#/{view}")
+
+    def set_width(self, width: int) -> None:
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
+            "width": width, "height": 900, "deviceScaleFactor": 1, "mobile": False})
+
+
+@functools.cache
+def shared_browser() -> Browser:
+    """One browser for all test classes, because starting one takes seconds."""
+    browser = Browser()
+    atexit.register(browser.driver.quit)
+    return browser
+
+
+@contextlib.contextmanager
+def running(*command: str) -> Iterator["subprocess.Popen[bytes]"]:
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            yield process
+        finally:
+            process.terminate()
+
+
+class FakeSite(contextlib.ExitStack):
+    """sotto-web without authentication, on a fake node that `prepare` has set up."""
+
+    def __init__(self, stem: pathlib.Path, names: list[str],
+                 prepare: Callable[[FakeNode], None]) -> None:
+        super().__init__()
+        self.node = FakeNode(f"{stem}.sock", names)
+        self.callback(self.node.close)
+        prepare(self.node)
+        self.port = free_port()
+        self.url = f"http://127.0.0.1:{self.port}/"
+        config = stem.with_suffix(".toml")
+        config.write_text(f'[web]\nbind = "127.0.0.1:{self.port}"\nnodes = ["{stem}.sock"]\n')
+        self.web = self.enter_context(running(WEB, "--config", str(config)))
+        wait_for("sotto-web listens", lambda: listens(self.port))
+
+
+def large_site(stem: pathlib.Path) -> FakeSite:
+    """1,000 members and 10,000 events. The newest 2,000 events have 1 KB each."""
+    names = [f"web-{number}" for number in range(1, 1001)]
+
+    def prepare(node: FakeNode) -> None:
+        for number in range(8000):
+            node.add_event(("suspected", "refuted")[number // 1000 % 2], names[number % 1000],
+                           3000 - number / 4)
+        for number in range(1, 2001):
+            node.add_user_event("web-1", "deploy", f"number {number}. " + "lorem ipsum " * 80)
+    return FakeSite(stem, names, prepare)

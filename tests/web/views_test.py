@@ -1,0 +1,351 @@
+#!/usr/bin/python3
+"""Each view of the web UI in Chromium, on fake nodes, under a path prefix of nginx.
+
+  tests/web/views_test.py      needs bazel-bin/cmd/web/sotto-web; page_test.py also runs these tests
+"""
+
+import http.client
+import json
+import pathlib
+import re
+import socket
+import tempfile
+import unittest
+import urllib.error
+import urllib.parse
+import urllib.request
+
+from fake_node import DAY_S, NEW_KEY, instance, utc
+from page_support import (HOSTILE, FakeSite, free_port, large_site, listens, running,
+                          shared_browser, wait_for)
+from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
+
+NAMES = ["gw-1", "gw-2", "web-1", "web-2", "web-10"]
+VIEWS = ["", "members", "members/web-2", "services", "services/web", "keys", "network", "events"]
+
+
+def troubled(node):
+    """A dead host, a failing check, a blocked path and a blocked rotation. gw-1 is healthy."""
+    data = node.responses
+    node.add_user_event("gw-2", "deploy", "v7", age_s=900)
+    node.add_user_event("gw-1", "sotto:evicted", "old-1", detail="reports that it evicted old-1")
+    node.kill("web-2", 600)
+    data["/v1/services"][4].update(status="failing", reason="refused", served=False)
+    data["/v1/state"] = [{"member": "web-1", "values": {"deploy/version": "v7"},
+                          "values_base64": {"blob": "/w=="}}]
+    data["/v1/members"][1]["certificate_not_after"] = utc(10.5 * DAY_S)
+    data["/v1/reach"]["rows"]["gw-2"]["web-1"] = "tcp"
+    data["/v1/reach"]["findings"] = [{"from": "gw-2", "to": "web-1", "what": "tcp_only",
+                                      "text": "UDP gets no reply", "fix": "allow UDP port 7950"}]
+    keys = data["/v1/keys/status"]
+    keys["next"] = {"generation": 5, "id": NEW_KEY}
+    keys["security"]["unmet"] = [{"code": "KEY_EXPOSED", "message": "old-1 has the active key"}]
+    for holder in keys["members"][:3]:
+        holder.update(held=5, held_id=NEW_KEY)
+
+
+def minority(node):
+    for name in NAMES[2:]:
+        node.kill(name, 60)
+    node.responses["/v1/status"]["standing"]["minority"] = True
+    node.errors["/v1/services"] = (503, "STATE_NOT_READY", "the node has not synchronized yet")
+    node.errors["/v1/keys/status"] = (500, "DB_UNAVAILABLE", "the database does not answer")
+
+
+def earlier_release(node):
+    """Like its read-only socket, which refuses an unknown route as not permitted."""
+    node.responses["/v1/status"]["version"] = "0.1.0"
+    for path in ("/v1/services", "/v1/state"):
+        node.errors[path] = (403, "NOT_PERMITTED", "admin.view_socket is read-only")
+
+
+def hostile(node):
+    """HTML in every field that a user, a member or a database controls."""
+    def html(field):
+        return field + HOSTILE
+    data, name = node.responses, html("name")
+    data["/v1/members"][1].update(tags={html("tag"): html("value")}, version=html("version"),
+                                  addresses=[html("address")])
+    data["/v1/status"].update(cluster=html("cluster"), notes=[
+        {"code": "HANDLER_TROUBLE", "level": "yellow", "text": html("note")}])
+    data["/v1/services"] = [{**instance(html("service"), data["/v1/members"][1], "failing",
+                                        html("reason")),
+                             "id": html("id"), "labels": {html("label"): html("text")}}]
+    data["/v1/state"] = [{"member": name, "values": {html("key"): html("state")},
+                          "values_base64": {}}]
+    data["/v1/keys/status"]["blocked"] = {"code": "KEY_PLAIN", "message": html("blocked")}
+    data["/v1/keys/status"]["members"][1]["trouble"] = html("trouble")
+    data["/v1/keys/history"][0]["actor"] = html("actor")
+    data["/v1/certs/members"][1]["issuer"] = html("issuer")
+    data["/v1/reach"]["findings"] = [{"from": name, "to": "gw-1", "what": "nothing",
+                                      "text": html("finding"), "fix": html("fix")}]
+    node.cases[name] = [{"began": utc(), "ended": None, "end": "open", "accusers": [
+        {"name": html("accuser"), "said": "suspect", "text": html("evidence")}]}]
+    node.add_event("suspected", name, by=[html("by")], detail=html("detail"))
+    node.add_user_event(name, html("event"), html("payload"))
+
+
+class SiteTest(unittest.TestCase):
+    """Serves each site of make_sites() under /ui/NAME/."""
+
+    @classmethod
+    def setUpClass(cls):
+        folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.sites = {name: cls.enterClassContext(site) for name, site in cls.make_sites(folder)}
+        cls.port = free_port()
+        locations = "".join(f"location /ui/{name}/ {{ proxy_pass {site.url}; }}"
+                            for name, site in cls.sites.items())
+        (folder / "nginx.conf").write_text(
+            f"daemon off; pid {folder}/nginx.pid; error_log stderr; events {{}} http {{"
+            "access_log off; proxy_http_version 1.1; proxy_buffering off;"
+            f"server {{ listen 127.0.0.1:{cls.port}; {locations} }} }}")
+        cls.enterClassContext(running("nginx", "-c", str(folder / "nginx.conf")))
+        cls.browser = shared_browser()
+        cls.browser.driver.get_log("browser")  # discards the messages of earlier tests
+        cls.addClassCleanup(cls.browser.driver.get, "about:blank")
+        wait_for("nginx listens", lambda: listens(cls.port))
+        for name in cls.sites:
+            cls.fetch(name, "api/state")  # starts the requests that are made only for a reader
+
+    def tearDown(self):
+        self.assertEqual([line for line in self.browser.driver.get_log("browser")
+                          if line["level"] == "SEVERE"], [])
+
+    @classmethod
+    def fetch(cls, site, path):
+        with urllib.request.urlopen(cls.sites[site].url + path, timeout=20) as response:
+            return json.load(response)
+
+    def open(self, site, view=""):
+        self.browser.driver.get(f"http://127.0.0.1:{self.port}/ui/{site}/#/{view}")
+        return self.browser
+
+    def expect_names(self, names):
+        wait_for(f"the rows are {names}", lambda: self.browser.texts("tbody a.name") == names)
+
+    def wait_until_loaded(self):
+        wait_for("the view has loaded", lambda: self.browser.text("h1") and not re.search(
+            "Loading…|Connecting…", self.browser.text("body")))
+
+
+class ViewsTest(SiteTest):
+    @staticmethod
+    def make_sites(folder):
+        for prepare in (troubled, minority, earlier_release, hostile):
+            names = ["gw-1", "name" + HOSTILE] if prepare is hostile else NAMES
+            yield prepare.__name__, FakeSite(folder / prepare.__name__, names, prepare)
+
+    def test_the_overview_separates_the_cluster_from_this_node(self):
+        page = self.open("troubled")
+        page.expect("#cluster", "Degraded", "gw-1 sees 4 of 5 members as alive", "Dead · 1 web-2")
+        page.expect("#node .badge", "healthy")
+        page.expect(".tile", "4 / 5", "1 / 2", "12 days", "10 days")
+        page.expect("#attention .command", "sotto members show web-2", "sotto services web",
+                    "sotto reach", "sotto certs", "sotto explain KEY_EXPOSED")
+        self.assertEqual(page.driver.title, "edge: degraded, 1 dead")
+
+    def test_a_minority_shows_both_sides(self):
+        page = self.open("minority")
+        page.expect("#cluster h2", "Partition or outage")
+        self.assertEqual(page.texts(".split .group"),
+                         ["Alive · 2 gw-1 gw-2", "Dead · 3 web-1 web-2 web-10"])
+
+    def test_members_sort_filter_and_search(self):
+        page = self.open("troubled", "members")
+        self.expect_names(["web-2", "gw-1", "gw-2", "web-1", "web-10"])
+        page.click("th a", "Name")
+        self.expect_names(NAMES)
+        page.click("th a", "Name")
+        self.expect_names(NAMES[::-1])
+        page.click("a.chip", "role=web")
+        self.expect_names(["web-10", "web-2", "web-1"])
+        page.click(".choice a", "Alive")
+        self.expect_names(["web-10", "web-1"])
+        page.driver.find_element(By.CSS_SELECTOR, ".search").send_keys("FRA-3 web")
+        self.expect_names(["web-1"])
+        page.driver.refresh()
+        self.expect_names(["web-1"])
+        page.driver.back()
+        self.expect_names(["web-10", "web-2", "web-1"])
+
+    def test_the_page_of_a_member(self):
+        page = self.open("troubled", "members/web-2")
+        page.expect("#details", "dead for 10 min", "10.0.0.14:7950", "zone=fra-1", "0.2.0")
+        page.expect("#certificate", "CN=edge CA")
+        page.expect("#suspicions", "Declared dead after 4 s", "no UDP or TCP reply")
+        page.expect("#instances", "member dead")
+        page.go("members/web-1")
+        page.expect("#state", "deploy/version v7", "blob base64: /w==")
+        page.expect("#suspicions", "No recent suspicions")
+        page.go("members/%zz")
+        page.expect("main", "No such member")
+
+    def test_services_and_their_instances(self):
+        page = self.open("troubled", "services")
+        page.expect("#services tr", "web degraded 1 of 3", "gw healthy 2 of 2")
+        page.click("a.name", "web")
+        page.expect("#instances tr", "web-10 web failing connection refused 10.0.0.15:8080",
+                    "web-2 web member dead", "web-1 web passing")
+
+    def test_a_failed_request_is_not_shown_as_an_empty_list(self):
+        page = self.open("minority", "services")
+        page.expect("#services", "Waiting for the cluster's state")
+        page.go("keys")
+        page.expect("#keys", "The database does not answer", "sotto explain DB_UNAVAILABLE")
+
+    def test_an_earlier_release_is_asked_once_and_is_not_a_fault(self):
+        page = self.open("earlier_release", "services")
+        page.expect("#services", "Not supported by this daemon", "version 0.1.0")
+        page.go("members/gw-2")
+        page.expect("#state", "Not supported by this daemon")
+        page.expect("#suspicions", "No recent suspicions")
+        page.go("")
+        page.expect("#cluster h2", "Healthy")
+        requests = self.sites["earlier_release"].node.requests
+        wait_for("the status was polled again", lambda: requests["/v1/status"] > 2)
+        self.assertEqual((requests["/v1/services"], requests["/v1/state"]), (1, 0))
+
+    def test_keys_and_certificates(self):
+        page = self.open("troubled", "keys")
+        page.expect(".steps", "Installed 3 of 4", "Active 0 of 4")
+        page.expect("#keys tr", "web-10 not installed", f"gw-2 installed {NEW_KEY}", "web-2 dead")
+        page.expect("#unmet", "old-1 has the active key")
+        page.expect("#certificates tr", "gw-1 alive issuer")
+        page.expect("#evictions", "gw-1 reports that it evicted old-1")
+        page.expect("#key-history", "activate")
+
+    def test_the_network_view_has_history_when_it_loads(self):
+        wait_for("two samples", lambda: len(self.fetch("troubled", "api/history")["t"]) > 1)
+        page = self.open("troubled", "network")
+        page.expect("#trips .legend", "median 0.5 ms", "maximum 0.7 ms")
+        page.expect("#reach", "gw-2 to web-1", "allow UDP port 7950")
+        page.expect(".matrix tr", "gw-2 ● ◐ ● ✕")
+        # The member died 10 minutes ago: a sixth of an hour, and all of 5 minutes.
+        width = "return document.querySelector('.lane .bar.dead')?.getBBox().width ?? 0"
+        wait_for("the bar fits the hour", lambda: 165 < page.run(width) < 250)
+        self.assertRegex(page.text(".timeline .axis text"), r"\A(\d\d:\d\d\n){2,}\d\d:\d\d\Z")
+        page.click(".choice a", "5 min")
+        wait_for("the bar fills the lane", lambda: page.run(width) == 1000)
+
+    def test_events_filter_and_pause(self):
+        page = self.open("troubled", "events?severity=critical")
+        wait_for("one event", lambda: len(page.texts("#events li")) == 1)
+        page.expect("#events", "web-2 was declared dead (reported by gw-1)")
+        page.go("events?type=user")
+        page.expect("#events", "gw-2 sent user event deploy v7", "1–1 of 1")
+        page.click("#pause")
+        self.sites["troubled"].node.add_user_event("gw-2", "deploy", "v8")
+        page.expect(".toolbar", "Paused, 1 newer")
+        self.assertNotIn("v8", page.text("#events"))
+        page.click("#pause")
+        page.expect("#events", "deploy v8")
+
+    def test_html_stays_text_in_every_view(self):
+        name, service = (urllib.parse.quote(word + HOSTILE, "") for word in ("name", "service"))
+        for view, fields in {
+                "": "cluster name note service finding blocked event payload",
+                "members": "name tag value version address",
+                f"members/{name}": "name tag address issuer accuser evidence key state id label",
+                "services": "service name", f"services/{service}": "id reason label text",
+                "keys": "name blocked trouble actor issuer", "network": "name finding fix",
+                "events": "name by detail event payload", f"events?member={name}&q=%3Cimg": "name",
+                f"members?tag={name}": "name", f"members/x{name}": "xname"}.items():
+            page = self.open("hostile", view)
+            page.expect("body", *(field + HOSTILE for field in fields.split()))
+            self.assertEqual(page.run("return [...document.images].map((one) => one.src)"),
+                             [f"http://127.0.0.1:{self.port}/ui/hostile/logo.svg"])
+        page.go(f"members/{name}")
+        page.expect(".command", r"show 'name<img src=x onerror=document.title='\''hacked'\''>'")
+
+    def test_every_view_fits_a_phone(self):
+        self.addCleanup(self.browser.set_width, 1280)
+        self.browser.set_width(390)
+        for site, view in [*(("troubled", view) for view in VIEWS), ("hostile", "")]:
+            page = self.open(site, view)
+            self.wait_until_loaded()
+            self.assertLessEqual(page.run("return document.documentElement.scrollWidth"), 390, view)
+
+    def test_the_keyboard_and_the_theme_switch(self):
+        page = self.open("troubled", "members?q=web-10")
+        self.expect_names(["web-10"])
+        page.run("document.querySelector('tbody a').focus();"
+                 "dispatchEvent(new Event('hashchange'))")
+        page.driver.switch_to.active_element.send_keys(Keys.ENTER)  # the redraw kept the focus
+        page.expect("h1", "web-10")
+        self.assertEqual(page.run("return document.activeElement.id"), "view")
+        colour = "return getComputedStyle(document.body).color"
+        before = page.run(colour)
+        page.driver.find_element(By.ID, "theme").send_keys(Keys.ENTER)
+        page.driver.refresh()
+        self.assertNotEqual(page.run(colour), before)
+        page.click("#theme")
+        self.assertEqual(page.run(colour), before)
+
+    def test_invalid_parameters_are_refused(self):
+        for path in ("events?before=x", "events?limit=-1", "events?severity=red", "events?type=x",
+                     "member", "member?member=" + "x" * 256):
+            with self.assertRaises(urllib.error.HTTPError) as refused:
+                self.fetch("troubled", "api/" + path)
+            self.assertEqual(refused.exception.code, http.client.BAD_REQUEST, path)
+            refused.exception.close()
+
+
+class ViewsAtScaleTest(SiteTest):
+    @staticmethod
+    def make_sites(folder):
+        yield "large", large_site(folder / "large")
+
+    def test_a_large_cluster_needs_few_elements_and_bytes(self):
+        page = self.open("large")
+        page.expect("#recent", "number 2000.")
+        page.expect("#cluster", "All 1,000 members are alive")
+        for view in VIEWS:
+            page.go(view)
+            self.wait_until_loaded()
+            self.assertLess(page.run("return document.querySelectorAll('*').length"), 1500, view)
+        page.expect(".pager", "1–50 of 10,000")
+        page.click(".pager a", "Older")
+        page.expect("#events", "51–100 of 10,000", "number 1950.")
+        page.go("events?q=NUMBER+7.")
+        page.expect("#events", "1–1 of 1", "number 7.")
+        page.go("members?page=20")
+        page.expect("#members", "951–1,000 of 1,000", "web-1000")
+        sizes = page.run("return performance.getEntriesByType('resource')"
+                         ".map((one) => one.decodedBodySize)")
+        self.assertLess(max(sizes), 500_000)
+        self.assertLess(len(json.dumps(self.fetch("large", "api/state")["nodes"][0]
+                                       ["reach_summary"])), 20_000)
+
+    def test_the_stream_has_the_whole_history_unless_parts_are_selected(self):
+        wait_for("the history is read", lambda: self.fetch("large", "api/events")["matches"])
+        with urllib.request.urlopen(self.sites["large"].url + "api/stream", timeout=20) as stream:
+            messages = (json.loads(line[6:]) for line in stream if line.startswith(b"data: "))
+            events = (one["value"]["seq"] for one in messages if one["part"] == "event")
+            self.assertEqual([next(events) for _ in range(10_000)], list(range(1, 10_001)))
+        with urllib.request.urlopen(self.sites["large"].url + "api/stream?parts=status",
+                                    timeout=20) as stream:
+            parts = (json.loads(line[6:])["part"] for line in stream if line.startswith(b"data: "))
+            self.assertEqual([next(parts), next(parts)], ["status", "status"])
+
+    def test_streams_that_are_not_read_share_the_history(self):
+        site = self.sites["large"]
+        wait_for("the history is read",
+                 lambda: self.fetch("large", "api/events")["matches"] == 10_000)
+
+        def resident_mb():
+            status = pathlib.Path(f"/proc/{site.web.pid}/status").read_text()
+            return int(re.search(r"VmRSS:\s*(\d+)", status)[1]) / 1024
+        before = resident_mb()
+        for _ in range(60):
+            client = self.enterContext(socket.socket())
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            client.settimeout(20)
+            client.connect(("127.0.0.1", site.port))
+            client.sendall(b"GET /api/stream HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            self.assertEqual(client.recv(12), b"HTTP/1.1 200")
+        self.assertLess(resident_mb() - before, 50, "one copy of the history has 6 MB")
+
+
+if __name__ == "__main__":
+    unittest.main()
