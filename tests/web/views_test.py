@@ -54,8 +54,13 @@ def minority(node):
 
 
 def earlier_release(node):
-    """Like its read-only socket, which refuses an unknown route as not permitted."""
+    without_services(node)
     node.responses["/v1/status"]["version"] = "0.1.0"
+    del node.responses["/v1/keys/status"]["security"]
+
+
+def without_services(node):
+    """Like the read-only socket, which refuses an unknown route as not permitted."""
     for path in ("/v1/services", "/v1/state"):
         node.errors[path] = (403, "NOT_PERMITTED", "admin.view_socket is read-only")
 
@@ -132,7 +137,7 @@ class SiteTest(unittest.TestCase):
 class ViewsTest(SiteTest):
     @staticmethod
     def make_sites(folder):
-        for prepare in (troubled, minority, earlier_release, hostile):
+        for prepare in (troubled, minority, earlier_release, without_services, hostile):
             names = ["gw-1", "name" + HOSTILE] if prepare is hostile else NAMES
             yield prepare.__name__, FakeSite(folder / prepare.__name__, names, prepare)
 
@@ -194,17 +199,29 @@ class ViewsTest(SiteTest):
         page.go("keys")
         page.expect("#keys", "The database does not answer", "sotto explain DB_UNAVAILABLE")
 
-    def test_an_earlier_release_is_asked_once_and_is_not_a_fault(self):
+    def test_an_earlier_release_is_not_a_fault(self):
         page = self.open("earlier_release", "services")
         page.expect("#services", "Not supported by this daemon", "version 0.1.0")
         page.go("members/gw-2")
         page.expect("#state", "Not supported by this daemon")
         page.expect("#suspicions", "No recent suspicions")
+        page.go("keys")
+        page.expect("#evictions", "Not supported by this daemon")
         page.go("")
         page.expect("#cluster h2", "Healthy")
         requests = self.sites["earlier_release"].node.requests
-        wait_for("the status was polled again", lambda: requests["/v1/status"] > 2)
-        self.assertEqual((requests["/v1/services"], requests["/v1/state"]), (1, 0))
+        self.assertEqual((requests["/v1/services"], requests["/v1/state"]), (0, 0))
+
+    def test_an_unknown_route_is_requested_once_for_each_run_of_the_daemon(self):
+        node = self.sites["without_services"].node
+        wait_for("the status was polled again", lambda: node.requests["/v1/status"] > 2)
+        self.assertEqual(node.requests["/v1/services"], 1)
+        parts = self.fetch("without_services", "api/state")["nodes"][0]
+        self.assertTrue(parts["errors"]["services"]["unsupported"])
+        node.errors.clear()
+        node.responses["/v1/status"]["boot_id"] = "02"
+        node.add_event("announced", "gw-1")
+        wait_for("the upgraded daemon is asked", lambda: node.requests["/v1/services"] > 1)
 
     def test_keys_and_certificates(self):
         page = self.open("troubled", "keys")

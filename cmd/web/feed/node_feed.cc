@@ -45,13 +45,14 @@ struct NodeFeed::Source {
   int unwatched_s = 0;                // the interval otherwise; 0: never
   bool is_slow = false;               // it can wait for the database or for other members
   std::optional<int> after_change_s;  // the interval after a membership event
+  bool is_new = false;  // version 0.1 lacks the route, and would log the request as a fault
 };
 
 const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
   static const auto* const sources = new std::vector<Source>{
       {"status", api::TargetOf(api::kGetStatus), 2, 2, false, 0},
       {"members", api::TargetOf(api::kGetMembers, {.all = true}), 5, 5, false, 0},
-      {"services", "/v1/services?all=1", 2, 0, false, 0},
+      {"services", "/v1/services?all=1", 2, 30, false, 0, true},
       {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, true, 2},
       {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, true, {}},
       {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, true, 5},
@@ -131,7 +132,17 @@ void NodeFeed::Poll(Node* node, bool slow_sources) {
   } while (Sleep(kPollTurn));
 }
 
+bool NodeFeed::IsEarlierRelease(const Node& node) const {
+  const std::lock_guard lock(mutex_);
+  return node.status.version.starts_with("0.1.");
+}
+
 void NodeFeed::Fetch(Node* node, const Source& source) {
+  if (source.is_new && IsEarlierRelease(*node)) {
+    return KeepResult(node, source.part,
+                      CodedError(absl::StatusCode::kUnimplemented, "API_UNKNOWN_CALL",
+                                 "version 0.1 of sottod does not have this route"));
+  }
   const auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);
   if (answer.ok()) {
     const json::value& data = api::DataOf(*answer);

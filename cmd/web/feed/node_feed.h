@@ -69,6 +69,7 @@ class NodeFeed {
 
   static const std::vector<Source>& Sources();
   void Poll(Node* node, bool slow_sources);
+  bool IsEarlierRelease(const Node& node) const;
   void Fetch(Node* node, const Source& source);
   void KeepStatus(Node* node, api::Status status);
   void KeepResult(Node* node, const std::string& part, const absl::Status& result);

@@ -63,20 +63,21 @@ function axisTop(value) {
   return [1, 2, 4, 6, 10].find((factor) => factor * power >= value) * power;
 }
 
-function linePath(times, values, indexes, x, top) {
+function linePath(times, values, indexes, x, top, isStepped) {
   let path = "";
   let previous = -Infinity;
   for (const i of indexes) {
     if (values[i] === null) continue;
-    const point = `${x(times[i]).toFixed(1)} ${(HEIGHT * (1 - values[i] / top)).toFixed(1)}`;
-    path += i === previous + 1 && times[i] - times[previous] < GAP_MS ? `L${point}` : `M${point}h0`;
+    const [left, y] = [x(times[i]), HEIGHT * (1 - values[i] / top)].map((one) => one.toFixed(1));
+    if (i !== previous + 1 || times[i] - times[previous] > GAP_MS) path += `M${left} ${y}h0`;
+    else path += isStepped ? `H${left}V${y}` : `L${left} ${y}`;
     previous = i;
   }
   return path;
 }
 
 // `series` holds [field of `data`, label, style]. The legend shows the values under the mouse.
-export function lineChart(label, data, series, unit = "") {
+export function lineChart(label, data, series, {unit = "", isStepped = false} = {}) {
   if (!data || data.t.length < 2) {
     return empty("Collecting data", "sotto-web records a sample every 5 s and keeps one hour.");
   }
@@ -103,7 +104,8 @@ export function lineChart(label, data, series, unit = "") {
       h("path.grid", {d: [0, 0.5, 1].map((y) => `M0 ${y * HEIGHT}H${WIDTH}`).join("")}),
       // A line that is always zero would only hide the axis.
       series.map(([key, , style]) => indexes.some((i) => data[key][i]) &&
-        h("path.line", {class: style, d: linePath(data.t, data[key], indexes, span.x, top)})),
+        h("path.line", {class: style,
+          d: linePath(data.t, data[key], indexes, span.x, top, isStepped)})),
       pointer !== null && h("path.cursor", {d: `M${pointer * WIDTH} 0V${HEIGHT}`})),
     timeAxis(span));
 }

@@ -101,7 +101,7 @@ export function memberView({name}) {
     columns(suspicionsCard(detail), card({title: "Round-trip time"}, member.self ?
       empty("Not measured", "Round-trip times are measured from this node to the others.") :
       lineChart(`Round-trip time to ${name}`, history(name),
-        [["rtt_ms", `from ${part("status")?.node}`, "first"]], " ms"))),
+        [["rtt_ms", `from ${part("status")?.node}`, "first"]], {unit: " ms"}))),
     hasServices && servicesCard(name),
     columns(card({id: "state", title: "State document"}, stateDocument(member, detail)), events));
 }

@@ -96,5 +96,5 @@ export function networkView() {
       card({id: "trips", title: "Round-trip time"},
         lineChart("Round-trip time to the other members", history(),
           [["rtt_median_ms", "median", "first"], ["rtt_max_ms", "maximum", "second thin"]],
-          " ms"))));
+          {unit: " ms"}))));
 }

@@ -115,5 +115,6 @@ export function overviewView() {
       h("div.stack", {}, nodeCard(),
         card({title: "Members over time", aside: moreLink(href("network"), "Timeline")},
           lineChart("The number of members in each state", history(), [["alive", "alive", "ok"],
-            ["suspect", "suspect", "warning dotted"], ["dead", "dead", "critical dashed"]])))));
+            ["suspect", "suspect", "warning dotted"], ["dead", "dead", "critical dashed"]],
+          {isStepped: true})))));
 }

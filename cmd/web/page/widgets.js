@@ -108,13 +108,16 @@ export function problemList(problems, limit = 12) {
     problems.length > limit && h("li", {}, muted(`and ${count(problems.length - limit)} more`)));
 }
 
+export function unsupported(subject) {
+  const {node, version} = part("status") ?? {};
+  return empty("Not supported by this daemon",
+    `The sottod on ${node} (version ${version}) does not report ${subject}.`);
+}
+
 // What to show in place of a part that has no data. Null if it has data.
 export function missing(name, subject, hasData = Boolean(part(name))) {
   const error = partError(name);
-  if (error?.unsupported) {
-    return empty("Not supported by this daemon", `The sottod on ${part("status")?.node} (version ` +
-      `${part("status")?.version}) does not report ${subject}. A later release does.`);
-  }
+  if (error?.unsupported) return unsupported(subject);
   if (hasData) return null;
   if (error) {
     return empty(`Cannot read ${subject}`, sentence(error.message),
