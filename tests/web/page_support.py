@@ -81,10 +81,10 @@ class Browser:
             raise AssertionError(f"{selector} lacks {texts}: {self.text(selector)!r}") from None
 
     def click(self, selector: str, text: str = "") -> None:
-        wait_for(f"a {selector} with {text!r}", lambda: self.run(
+        wait_for(f"a {selector} with {text!r}", lambda: bool(self.run(
             "const found = [...document.querySelectorAll(arguments[0])]"
             "  .find((one) => one.textContent.includes(arguments[1]));"
-            "found?.click(); return Boolean(found)", selector, text))
+            "found?.click(); return Boolean(found)", selector, text)))
 
     def go(self, view: str) -> None:
         """Changes the view without loading the page again."""

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures the web UI in Chromium, with 1,000 members and 10,000 events from a fake node.
 
-  tools/bench/web_ui [RUNS]    needs bazel-bin/cmd/web/sotto-web; prints medians as Markdown
+  tests/web/benchmark.py [RUNS]    needs bazel-bin/cmd/web/sotto-web; prints medians as Markdown
 
 "Load" is the time from opening a view's address until it shows its data. "Redraw" is the time for
 which one update of that view blocks the page, with its layout.
@@ -12,8 +12,7 @@ import statistics
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests/web"))
-from page_support import Browser, large_site  # noqa: E402
+from page_support import Browser, large_site
 
 # Each view, with a text that appears only with its data.
 VIEWS = {"": "All 1,000 members", "members": "1–50 of 1,000", "members/web-7": "No recent susp",
