@@ -18,6 +18,8 @@
 #include "cmd/config/http_bind.h"
 #include "cmd/config/own_address.h"
 #include "cmd/config/schema.h"
+#include "cmd/config/services/dns_domain.h"
+#include "cmd/config/services/service_findings.h"
 #include "cmd/config/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -115,6 +117,9 @@ class Loader {
     for (HandlerConfig& handler : layer.handlers) {
       result_.config.handlers.push_back(std::move(handler));
     }
+    for (ServiceConfig& service : layer.services) {
+      result_.config.services.push_back(std::move(service));
+    }
   }
 
   void ApplyFile(const std::string& path) {
@@ -161,7 +166,11 @@ class Loader {
     CheckKek();
     CheckSocket();
     CheckHttp();
+    CheckDns();
     CheckHandlers();
+    for (ConfigFinding& finding : CheckServiceList(config().services)) {
+      result_.findings.push_back(std::move(finding));
+    }
   }
 
   Config& config() { return result_.config; }
@@ -444,6 +453,24 @@ class Loader {
     }
   }
 
+  void CheckDns() {
+    Config::Dns& dns = config().dns;
+    const absl::StatusOr<Endpoint> bind = ParseHttpBind(dns.bind);
+    if (bind.ok()) dns.bind = ToString(*bind);
+    if (!bind.ok() && !dns.bind.empty()) {
+      Error("dns.bind", ErrorCode(bind.status()), std::string(bind.status().message()),
+            "bind = \"7953\"");
+    }
+    if (const std::optional<std::string> domain = NormalizeDnsDomain(dns.domain)) {
+      dns.domain = *domain;
+    } else {
+      Error("dns.domain", "CONFIG_OUT_OF_RANGE",
+            absl::StrCat(QuoteToml(dns.domain), " is not a domain name of at most ",
+                         kDnsDomainBytesMax, " letters, digits, \"-\" and \".\""),
+            "domain = \"sotto.internal\"");
+    }
+  }
+
   void CheckHandlers() {
     const std::vector<HandlerConfig>& handlers = config().handlers;
     if (handlers.size() <= kHandlersMax) return;
@@ -477,6 +504,10 @@ class Loader {
       }
       result_.values.push_back(std::move(shown));
     }
+    const std::vector<ServiceConfig>& services = config().services;
+    result_.values.push_back({std::string(kServiceKey), ToToml(services),
+                              services.empty() ? "default" : services.front().origin,
+                              /*reloadable=*/true});
     const std::vector<HandlerConfig>& handlers = config().handlers;
     result_.values.push_back({std::string(kHandlerKey), ToToml(handlers),
                               handlers.empty() ? "default" : handlers.front().origin,
@@ -558,7 +589,7 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   if (has_file) loader.ApplyFile(path);
   DropIns drop_ins = is_denied ? DropIns() : FindDropIns(path);
   for (const std::string& file : drop_ins.files) loader.ApplyFile(file);
-  loader.Apply({{}, {}, std::move(drop_ins.findings)});
+  loader.Apply({.findings = std::move(drop_ins.findings)});
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));
   ConfigResult result = loader.Finish();
