@@ -30,7 +30,7 @@ from selenium.webdriver.common.by import By
 from views_test import ViewsAtScaleTest, ViewsTest  # noqa: F401 (unittest runs them)
 
 PASSWORD = "correct horse"
-VIEWS = ["", "members", "members/gw-2", "services", "keys", "network", "events"]
+VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "network", "events"]
 
 
 class Cluster:
@@ -149,6 +149,21 @@ class PageTest(unittest.TestCase):
         wait_for("keys", lambda: self.page.text("#keys").count("gw-") == 3)
         self.page.expect("#certificates tr", "gw-1 alive issuer")
 
+    def test_2_the_page_then_shows_services_and_state(self):
+        for host, *words in (("gw-2", "services", "add", "web", "8080", "--label", "zone=a"),
+                             ("gw-3", "services", "add", "web", "8081"),
+                             ("gw-1", "services", "add", "web", "8082", "--ttl", "1h"),
+                             ("gw-1", "services", "fail", "web"),
+                             ("gw-2", "state", "set", "note", HOSTILE)):
+            self.cluster.sotto(*words, "--target", f"{self.folder}/{host}/admin.sock")
+        self.page.go("services/web")
+        self.page.expect("#instances tr", "gw-2 web passing 127.0.0.1:8080", "zone=a",
+                         "gw-3 web passing", "gw-1 web failing reported as failed")
+        self.page.expect("#health", "Needs attention")
+        self.page.go("members/gw-2")
+        self.page.expect("#state", "note " + HOSTILE)
+        self.cluster.sotto("services", "rm", "web")
+
     def test_3_the_cli_accepts_every_command_on_the_page(self):
         commands = set()
         for view in VIEWS:
@@ -190,6 +205,7 @@ class PageTest(unittest.TestCase):
         wait_for("the tab shows it", lambda: self.driver.title.endswith("degraded, 1 dead"))
         self.page.go("members/gw-3")
         self.page.expect("#suspicions", "Declared dead", "reported suspect")
+        self.page.expect("#instances", "web member dead")
 
     def test_5_a_restart_of_the_node_tells_nothing_twice(self):
         def told():

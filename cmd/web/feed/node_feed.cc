@@ -52,7 +52,7 @@ const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
   static const auto* const sources = new std::vector<Source>{
       {"status", api::TargetOf(api::kGetStatus), 2, 2, false, 0},
       {"members", api::TargetOf(api::kGetMembers, {.all = true}), 5, 5, false, 0},
-      {"services", "/v1/services?all=1", 2, 30, false, 0, true},
+      {"services", api::TargetOf(api::kGetServices, {.all = true}), 2, 30, false, 0, true},
       {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, true, 2},
       {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, true, {}},
       {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, true, 5},
@@ -299,9 +299,8 @@ std::string NodeFeed::FetchMemberJson(const std::string& name) const {
     return nodes_.front().parts.contains("services") &&
            !nodes_.front().unsupported.contains("services");
   };
-  const std::string target = api::TargetOf(api::kGetMember, {.name = name});
-  if (fetch("member", target) && has_state()) {
-    fetch("state", "/v1/state?member=" + target.substr(api::kGetMember.Prefix().size()));
+  if (fetch("member", api::TargetOf(api::kGetMember, {.name = name})) && has_state()) {
+    fetch("state", api::TargetOf(api::kGetState, {.member = name}));
   }
   return json::serialize(out) + "\n";
 }
