@@ -50,14 +50,15 @@ def listens(port: int) -> bool:
 class Browser:
     """Headless Chromium. `driver` is Selenium's interface to it."""
 
-    def __init__(self) -> None:
+    def __init__(self, keep_logs: bool = False) -> None:
         options: Any = Options()
         options.binary_location = shutil.which("chromium")
         for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
                      "--window-size=1280,1400", "--ignore-certificate-errors",
                      "--disable-background-networking", "--disable-component-update"):
             options.add_argument(flag)
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
+        if keep_logs:  # this copies every streamed message, which slows the page down
+            options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         service = Service(shutil.which("chromedriver") or "chromedriver")
         self.driver: Any = WebDriver(service=service, options=options)
 
@@ -98,7 +99,7 @@ class Browser:
 @functools.cache
 def shared_browser() -> Browser:
     """One browser for all test classes, because starting one takes seconds."""
-    browser = Browser()
+    browser = Browser(keep_logs=True)
     atexit.register(browser.driver.quit)
     return browser
 
