@@ -37,12 +37,6 @@ def sotto_repositories():
             _part(name = name)
     if "sotto_abseil" not in there:
         system_abseil(name = "sotto_abseil")
-    if "chart_js" not in there:
-        native.new_local_repository(
-            name = "chart_js",
-            build_file_content = "exports_files([\"chart.min.js\"])",
-            path = "/usr/share/javascript/chart.js",
-        )
     if "com_google_protobuf" not in there:
         native.new_local_repository(
             name = "com_google_protobuf",
