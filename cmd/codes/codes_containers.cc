@@ -5,11 +5,14 @@ namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kContainerPages[] = {
+    {"BOOTSTRAP_OBSOLETE", "Another issuer created the cluster while this one was down.",
+     "This node was interrupted while it created a cluster. Finishing would create a second one.",
+     "Delete this node's directory or volume, and start it again. It then joins the cluster."},
     {"BOOTSTRAP_UNCONFIRMED", "No cluster was created, because an issuer has not answered.",
      "A cluster is created only when every issuer confirms that it has no state. An issuer that "
      "is down may have the state of an existing cluster.",
-     "Start `sotto run` on every issuer, with the same issuer secret. List each issuer once in "
-     "--issuers, by an address of its own."},
+     "Start `sotto run` on every issuer, with the same issuer secret and the same --issuers. List "
+     "each issuer once, by an address of its own."},
     {"CLUSTER_NOT_CREATED", "The issuer has no state and is waiting for a cluster.",
      "The cluster is new, or this issuer lost its volume and the other issuers are down.",
      "If an issuer still has its volume, start it. Otherwise run `sotto bootstrap` to create a "

@@ -6,9 +6,11 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <condition_variable>
+#include <map>
 #include <mutex>
 #include <random>
 #include <set>
@@ -27,6 +29,7 @@
 #include "gossip/base/guest.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/worker_pool.h"
 #include "gossip/network/udp_transport.h"
 #include "store/enroll/invite.pb.h"
 #include "store/enroll/join_exchange_internal.h"
@@ -36,6 +39,15 @@ namespace {
 
 constexpr std::chrono::seconds kProbeWithin{3};
 constexpr int kPrefaceWithinMs = 1'000;
+// Each connection has its own thread, so that an idle one delays no other.
+constexpr size_t kWaitingConnectionsMax = 64;
+
+// A `waiting_id` is this digest followed by random bytes. The order of the list does not matter.
+std::string IssuerListDigest(const std::vector<std::string>& issuers) {
+  const std::set<std::string> sorted(issuers.begin(), issuers.end());
+  const Hash256 digest = Sha256(absl::StrJoin(sorted, ","));
+  return {digest.bytes.begin(), digest.bytes.end()};
+}
 
 absl::StatusOr<Descriptor> ListenAt(const Endpoint& address) {
   boost::asio::io_context io;
@@ -52,12 +64,13 @@ class WaitingListener final : public WaitingIssuer {
   ~WaitingListener() override {
     stop_.write.Reset();
     if (thread_.joinable()) thread_.join();
+    workers_.Join();
   }
 
   absl::Status Begin() {
     std::array<uint8_t, 16> id{};
     SOTTO_RETURN_IF_ERROR(FillRandom(id));
-    id_.assign(id.begin(), id.end());
+    id_ = IssuerListDigest(options_.issuers) + std::string(id.begin(), id.end());
     for (const Endpoint& address : options_.addresses) {
       SOTTO_ASSIGN_OR_RETURN(sockets_.emplace_back(), ListenAt(address));
     }
@@ -66,23 +79,35 @@ class WaitingListener final : public WaitingIssuer {
     return absl::OkStatus();
   }
 
-  bool AwaitOrder(std::chrono::milliseconds timeout) override {
+  bool AwaitRequest(std::chrono::milliseconds timeout) override {
     std::unique_lock lock(mutex_);
-    return ordered_.wait_for(lock, timeout, [this] { return is_ordered_; });
+    return requested_.wait_for(lock, timeout, [this] { return is_requested_; });
   }
 
  private:
   void AcceptUntilStopped() {
-    const NoSigpipe no_sigpipe;
     std::vector<pollfd> ready{{stop_.read.get(), POLLIN, 0}};
     for (const Descriptor& listener : sockets_) ready.push_back({listener.get(), POLLIN, 0});
     while (poll(ready.data(), ready.size(), -1) < 0 || ready.front().revents == 0) {
       for (const Descriptor& listener : sockets_) {
-        const Descriptor guest(accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC));
-        // A peer without a secret gets no answer, so there is nothing to report.
-        if (guest.ok()) Serve(guest.get()).IgnoreError();
+        const int fd = accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC);
+        if (fd >= 0) StartServing(fd);
       }
     }
+  }
+
+  // Takes over `fd`.
+  void StartServing(int fd) {
+    const auto serve = [this, fd] {
+      const NoSigpipe no_sigpipe;
+      // A peer without a secret gets no answer, so there is nothing to report.
+      Serve(fd).IgnoreError();
+      close(fd);
+      --connections_;
+    };
+    if (++connections_ <= kWaitingConnectionsMax && workers_.Post(serve)) return;
+    close(fd);
+    --connections_;
   }
 
   absl::Status Serve(int fd) {
@@ -115,8 +140,8 @@ class WaitingListener final : public WaitingIssuer {
     const absl::Status sent = channel->Write(answer.SerializeAsString());
     if (token->role() == JoinRole::kIssuer && request.create_id() == id_) {
       const std::lock_guard lock(mutex_);
-      is_ordered_ = true;
-      ordered_.notify_all();
+      is_requested_ = true;
+      requested_.notify_all();
     }
     return sent;
   }
@@ -125,9 +150,11 @@ class WaitingListener final : public WaitingIssuer {
   std::string id_;
   std::vector<Descriptor> sockets_;
   Pipe stop_;
-  std::mutex mutex_;  // guards is_ordered_
-  bool is_ordered_ = false;
-  std::condition_variable ordered_;
+  std::mutex mutex_;  // guards is_requested_
+  bool is_requested_ = false;
+  std::condition_variable requested_;
+  std::atomic<size_t> connections_ = 0;
+  WorkerPool workers_{"sotto-waiting", kWaitingConnectionsMax};
   std::thread thread_;
 };
 
@@ -155,6 +182,39 @@ absl::StatusOr<invite::JoinAnswer> ProbeIssuer(const PresharedToken& preshared,
   return absl::UnavailableError(absl::StrCat(issuer, " (", why, ")"));
 }
 
+struct IssuerSurvey {
+  struct Waiting {
+    std::string address, id;
+  };
+  bool has_cluster = false;                // if true, the other fields are incomplete
+  std::map<std::string, Waiting> waiting;  // by node name
+  std::vector<std::string> unconfirmed;    // each with the reason
+};
+
+IssuerSurvey SurveyIssuers(const PresharedToken& token, const std::vector<std::string>& issuers) {
+  IssuerSurvey out;
+  const std::string digest = IssuerListDigest(issuers);
+  for (const std::string& issuer : issuers) {
+    const absl::StatusOr<invite::JoinAnswer> answer = ProbeIssuer(token, issuer, "");
+    if (!answer.ok()) {
+      out.unconfirmed.emplace_back(answer.status().message());
+      continue;
+    }
+    const std::string &name = answer->waiting_name(), &id = answer->waiting_id();
+    if (id.empty()) {
+      out.has_cluster = true;
+      break;
+    }
+    if (!out.waiting.try_emplace(name, IssuerSurvey::Waiting{issuer, id}).second) {
+      out.unconfirmed.push_back(absl::StrCat(issuer, " (", name, " answered twice)"));
+    } else if (!id.starts_with(digest)) {
+      // With different lists, two issuers could each have the smallest name.
+      out.unconfirmed.push_back(absl::StrCat(issuer, " (it has another list of issuers)"));
+    }
+  }
+  return out;
+}
+
 absl::Status Unconfirmed(const std::string& issuers) {
   return CodedError(absl::StatusCode::kUnavailable, "BOOTSTRAP_UNCONFIRMED",
                     "not every issuer has confirmed that it has no state: " + issuers);
@@ -171,25 +231,31 @@ absl::StatusOr<std::unique_ptr<WaitingIssuer>> WaitingIssuer::Start(Options opti
 absl::StatusOr<BootstrapResult> TryBootstrap(const PresharedToken& issuer_token,
                                              const std::vector<std::string>& issuers) {
   const NoSigpipe no_sigpipe;
-  std::vector<std::string> missing;
-  std::set<std::string> names;
-  std::string first_id;
-  for (const std::string& issuer : issuers) {
-    const absl::StatusOr<invite::JoinAnswer> answer = ProbeIssuer(issuer_token, issuer, "");
-    if (!answer.ok()) {
-      missing.emplace_back(answer.status().message());
-    } else if (answer->waiting_id().empty()) {
-      return BootstrapResult::kClusterExists;
-    } else if (!names.insert(answer->waiting_name()).second) {
-      missing.push_back(absl::StrCat(issuer, " (", answer->waiting_name(), " answered twice)"));
-    } else if (first_id.empty()) {
-      first_id = answer->waiting_id();
-    }
+  const IssuerSurvey survey = SurveyIssuers(issuer_token, issuers);
+  if (survey.has_cluster) return BootstrapResult::kClusterExists;
+  if (!survey.unconfirmed.empty() || survey.waiting.empty()) {
+    return Unconfirmed(absl::StrJoin(survey.unconfirmed, ", "));
   }
-  if (!missing.empty() || issuers.empty()) return Unconfirmed(absl::StrJoin(missing, ", "));
-  const absl::Status ordered = ProbeIssuer(issuer_token, issuers.front(), first_id).status();
-  if (!ordered.ok()) return Unconfirmed(std::string(ordered.message()));
-  return BootstrapResult::kOrdered;
+  const IssuerSurvey::Waiting& founder = survey.waiting.begin()->second;
+  const absl::Status sent = ProbeIssuer(issuer_token, founder.address, founder.id).status();
+  if (!sent.ok()) return Unconfirmed(std::string(sent.message()));
+  return BootstrapResult::kRequested;
+}
+
+absl::Status CheckOtherIssuersEmpty(const PresharedToken& issuer_token,
+                                    const std::vector<std::string>& issuers) {
+  const NoSigpipe no_sigpipe;
+  const IssuerSurvey survey = SurveyIssuers(issuer_token, issuers);
+  if (survey.has_cluster) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "BOOTSTRAP_OBSOLETE",
+                      "this node was interrupted while it created a cluster, and another issuer "
+                      "has a cluster now");
+  }
+  // The caller's own address does not answer.
+  if (survey.waiting.size() + 1 == issuers.size() && survey.unconfirmed.size() == 1) {
+    return absl::OkStatus();
+  }
+  return Unconfirmed(absl::StrJoin(survey.unconfirmed, ", "));
 }
 
 InviteToken WithAddresses(InviteToken token, const std::vector<std::string>& issuers) {

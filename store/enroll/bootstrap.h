@@ -1,8 +1,8 @@
 // Decides whether a new cluster may be created, and by which issuer (decision 0037).
 //
-// An issuer without state waits on its gossip port and says so. The first issuer of a list is told
-// to create the cluster only if all of them say so. Silence never counts as "no state".
-// Threads: WaitingIssuer has one thread of its own. TryBootstrap blocks on DNS and the network.
+// An issuer without state waits on its gossip port and says so. If all issuers say so, the one with
+// the smallest name gets the bootstrap request. Silence never counts as "no state".
+// Threads: WaitingIssuer has threads of its own. The functions block on DNS and the network.
 #ifndef SOTTO_STORE_ENROLL_BOOTSTRAP_H_
 #define SOTTO_STORE_ENROLL_BOOTSTRAP_H_
 
@@ -24,24 +24,31 @@ class WaitingIssuer {
  public:
   struct Options {
     std::string name;
-    std::vector<Endpoint> addresses;  // to listen on
+    std::vector<Endpoint> addresses;   // to listen on
+    std::vector<std::string> issuers;  // as for TryBootstrap
     std::vector<PresharedToken> tokens;
-    std::function<bool()> is_empty;  // false: requests get no answer. Called on the own thread.
+    std::function<bool()> is_empty;  // false: requests get no answer. Must be thread-safe.
   };
   // ADDRESS_IN_USE, ADDRESS_NOT_PERMITTED, ADDRESS_NOT_LOCAL.
   static absl::StatusOr<std::unique_ptr<WaitingIssuer>> Start(Options options);
   virtual ~WaitingIssuer() = default;
 
   // Whether a holder of the issuer secret has told this process to create the cluster.
-  virtual bool AwaitOrder(std::chrono::milliseconds timeout) = 0;
+  virtual bool AwaitRequest(std::chrono::milliseconds timeout) = 0;
 };
 
-enum class BootstrapResult : uint8_t { kClusterExists, kOrdered };
+enum class BootstrapResult : uint8_t { kClusterExists, kRequested };
 
 // Asks each of `issuers` ("host:port", one for each issuer) once. UNAVAILABLE
-// BOOTSTRAP_UNCONFIRMED: none has a cluster, but one gave no answer or two are the same node.
+// BOOTSTRAP_UNCONFIRMED: none has a cluster, but one gave no answer, one has another list of
+// issuers, or two are the same node.
 absl::StatusOr<BootstrapResult> TryBootstrap(const PresharedToken& issuer_token,
                                              const std::vector<std::string>& issuers);
+
+// For a founder that was interrupted and is not listening: OK if all other issuers still have no
+// state. FAILED_PRECONDITION BOOTSTRAP_OBSOLETE: one has a cluster. BOOTSTRAP_UNCONFIRMED.
+absl::Status CheckOtherIssuersEmpty(const PresharedToken& issuer_token,
+                                    const std::vector<std::string>& issuers);
 
 // `token` with `issuers` in place of its addresses.
 InviteToken WithAddresses(InviteToken token, const std::vector<std::string>& issuers);

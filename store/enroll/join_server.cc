@@ -51,8 +51,10 @@ constexpr int kGuestsPerAddressMax = 8;
 // Shorter than the end of a daemon may take, which waits for guests.
 constexpr std::chrono::seconds kGuestWithin{4};
 constexpr int kContactsMax = 5;
-// How long a restarted issuer waits for the others before it accepts a pre-shared token alone.
+// How long a restarted issuer waits for the others before it accepts a join secret alone.
 constexpr Duration kOtherIssuersWait = Duration::Seconds(10);
+// As long as `sotto status` shows PEERS_REFUSED.
+constexpr int64_t kLockedOutForMs = 600'000;
 // Members take a few events a second from one of them.
 constexpr std::chrono::seconds kTellWithin{2};
 constexpr std::chrono::milliseconds kTellPause{100};
@@ -93,6 +95,19 @@ bool IsIssuerName(const ClusterRecord& record, const std::string& name) {
   const auto has_name = [&](const IssuerEntry& issuer) { return issuer.name == name; };
   return std::ranges::any_of(Issuers(record), has_name) ||
          std::ranges::any_of(PendingIssuers(record), has_name);
+}
+
+// The node is isolated or has met no member, and a peer has recently shown another key or CA.
+// A node that saw the other members leave was running after them, so it is not the outdated one.
+bool MayBeLockedOut(const Node& node) {
+  const std::shared_ptr<const NodeView> view = node.View();
+  if (view->members.size() > 1 && !view->standing.isolated) return false;
+  const std::vector<Refusal> refusals = node.Refusals();
+  return std::ranges::any_of(refusals, [](const Refusal& refusal) {
+    return UnixMillis() - refusal.unix_ms < kLockedOutForMs &&
+           (refusal.code == "KEY_MISMATCH" || refusal.code == "CERT_UNTRUSTED" ||
+            refusal.code.starts_with("TLS_REFUSED"));
+  });
 }
 
 bool HasEarlierRelease(const NodeView& view) {
@@ -373,22 +388,27 @@ std::optional<int64_t> JoinServer::Impl::AdmittedAgoMs(const std::string& name) 
 
 // Another issuer may have revoked the token while this one was down.
 absl::Status JoinServer::Impl::CheckSynced(const Applicant& applicant) const {
-  // The other issuers may have lost their disks, and then they need this one to come back.
-  if (applicant.preshared && SteadyNanos() - started_ns_ >= kOtherIssuersWait.nanos()) {
-    return absl::OkStatus();
+  const std::vector<IssuerEntry> issuers = Issuers(node_->Trust()->record());
+  const auto down = std::ranges::find_if(
+      issuers, [this](const IssuerEntry& other) { return DownState(other.name).has_value(); });
+  if (down == issuers.end()) return absl::OkStatus();
+  if (applicant.preshared) {
+    if (MayBeLockedOut(*node_)) {
+      return Refused("ISSUER_NOT_SYNCED",
+                     "the issuer may be locked out: it reaches no member, and a peer has another "
+                     "cluster key or rejects its certificate. Run `sotto status` on the issuer");
+    }
+    // The other issuers may have lost their disks, and then they need this one to come back.
+    if (SteadyNanos() - started_ns_ >= kOtherIssuersWait.nanos()) return absl::OkStatus();
   }
   const Invitations::Grant& grant = applicant.grant;
   if (!grant.is_revocable_elsewhere || grant.created_unix_ms >= started_unix_ms_ ||
       node_->View()->members.size() > 1) {
     return absl::OkStatus();
   }
-  for (const IssuerEntry& other : Issuers(node_->Trust()->record())) {
-    if (!DownState(other.name)) continue;
-    return Refused("ISSUER_NOT_SYNCED",
-                   absl::StrCat("the issuer has reached no member since it started, and ",
-                                other.name, " may have revoked this token in the meantime"));
-  }
-  return absl::OkStatus();
+  return Refused("ISSUER_NOT_SYNCED",
+                 absl::StrCat("the issuer has reached no member since it started, and ", down->name,
+                              " may have revoked this token in the meantime"));
 }
 
 absl::StatusOr<NameReuse> JoinServer::Impl::CheckName(const Applicant& applicant,

@@ -4,6 +4,7 @@
   tests/container/run_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
+import http.client
 import itertools
 import json
 import os
@@ -11,11 +12,13 @@ import re
 import secrets
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 from typing import Any, Callable
 
@@ -147,7 +150,7 @@ class RunTest(unittest.TestCase):
         self.wait_for("a is healthy", lambda: self.ask("a", "status")["health"] == "healthy")
         self.assertIn("already exists", self.sotto(variables, "bootstrap")[1])
 
-    def test_single_issuer_needs_an_order_for_each_empty_disk(self) -> None:
+    def test_single_issuer_needs_a_bootstrap_for_each_empty_disk(self) -> None:
         self.start_single_issuer()
         self.assertEqual(self.stop("a"), 0)
         shutil.rmtree(self.directory / "a")
@@ -160,6 +163,7 @@ class RunTest(unittest.TestCase):
         self.wait_for("a waits", lambda: "CLUSTER_NOT_CREATED" in self.log("a"))
         for variables, reason in (
                 (self.issuer("aa"), "answered twice"),
+                (self.issuer("a"), "another list of issuers"),
                 (self.issuer("a", SOTTO_ISSUER_SECRET=self.member_secret, SOTTO_MEMBER_SECRET=""),
                  "another issuer secret")):
             code, text = self.sotto(variables, "bootstrap", "--timeout", "100ms")
@@ -167,6 +171,101 @@ class RunTest(unittest.TestCase):
             self.assertIn(reason, text)
         self.assertEqual(self.stop("a"), 0)
         self.assertFalse((self.directory / "a/state").exists())
+
+    def test_lists_in_different_orders_create_one_cluster(self) -> None:
+        for issuers in ("bca", "cab", "abc"):
+            self.start(issuers[0], self.issuer(issuers, SOTTO_BOOTSTRAP="true"))
+        self.wait_for_cluster("c", "abc")
+        self.assertEqual([name for name in "abc" if "Created the new" in self.log(name)], ["a"])
+
+    def test_bootstrap_does_nothing_after_its_deadline(self) -> None:
+        self.start("a", self.issuer("a", SOTTO_BOOTSTRAP="false"))
+        self.wait_for("a waits", lambda: "CLUSTER_NOT_CREATED" in self.log("a"))
+        for offset_s, expected in ((-5, "No cluster was created"), (3600, "Created a new cluster")):
+            code, text = self.sotto(self.issuer("a"), "bootstrap",
+                                    "--not-after", str(int(time.time()) + offset_s))
+            self.assertEqual(code, 0, text)
+            self.assertIn(expected, text)
+
+    def test_idle_connections_do_not_block_a_waiting_issuer(self) -> None:
+        self.start("a", self.issuer("ab"))
+        self.wait_for("a waits", lambda: "CLUSTER_NOT_CREATED" in self.log("a"))
+        for _ in range(20):
+            self.enterContext(socket.create_connection((f"{self.network}.1", self.port)))
+        text = self.sotto(self.issuer("ab"), "bootstrap", "--timeout", "1ms")[1]
+        self.assertIn(self.address("b"), text)
+        self.assertNotIn(self.address("a"), text)
+
+    def test_an_interrupted_founder_creates_no_second_cluster(self) -> None:
+        (self.directory / "b").mkdir(mode=0o700)
+        (self.directory / "b/creating-cluster").touch()
+        founder = self.node("b") | self.issuer("ab")
+        code, text = self.sotto(founder, "run", "--timeout", "100ms")
+        self.assertEqual(code, 6, text)
+        self.assertIn("BOOTSTRAP_UNCONFIRMED", text)
+        self.start_single_issuer()
+        self.assertIn("refused BOOTSTRAP_OBSOLETE", self.sotto(founder, "run")[1])
+        self.assertFalse((self.directory / "b/pki/ca.crt").exists())
+
+    def test_a_locked_out_issuer_admits_nobody(self) -> None:
+        self.start_single_issuer()
+        self.start("b", self.issuer("a"))
+        self.wait_for_cluster("b", "ab")
+        self.stop("b")
+        self.wait_for_cluster("a", "a")
+        code, text = self.sotto(self.node("a"), "keys", "rotate", "--now", "--yes",
+                                "--yes-lock-out", "b")
+        self.assertEqual(code, 0, text)
+        self.start("b", self.issuer("ab"))
+        self.wait_for("b is locked out", lambda: "KEY_MISMATCH" in str(self.ask("b", "status")))
+        # An issuer that merely finds nobody accepts the secrets after 10 s.
+        self.wait_for("b has waited", lambda: self.ask("b", "status")["up_s"] > 10)
+        code, text = self.sotto(self.node("m") | self.member("b"), "run", "--timeout", "100ms")
+        self.assertEqual(code, 6, text)
+        self.assertIn("may be locked out", text)
+        self.start("m", self.member("ba"))
+        self.wait_for_cluster("a", "a", "m")
+
+    def test_an_issuer_is_ready_only_with_the_ca_key(self) -> None:
+        def probe(path: str) -> int:
+            with closing(http.client.HTTPConnection(f"{self.network}.4", self.port + 1)) as client:
+                client.request("GET", path)
+                return client.getresponse().status
+
+        self.start_single_issuer()
+        self.start("m", self.member("a") | {
+            "SOTTO_HTTP__BIND": f"{self.network}.4:{self.port + 1}"})
+        self.wait_for_cluster("m", "a", "m")
+        obstacle = self.directory / "m/state/authority"
+        obstacle.touch()
+        self.sotto(self.node("a"), "issuer", "add", "m", "--yes", "--timeout", "2s")
+        self.wait_for("m is not ready as an issuer", lambda: probe("/readyz/issuer") == 503)
+        self.assertEqual(probe("/readyz"), 200)
+        obstacle.unlink()
+        self.sotto(self.node("a"), "issuer", "add", "m", "--yes")
+        self.wait_for("m is ready as an issuer", lambda: probe("/readyz/issuer") == 200)
+        self.assertTrue((obstacle / "ca.key").exists())
+
+    def test_invite_works_in_the_environment_of_an_issuer(self) -> None:
+        variables = self.issuer("a", SOTTO_FORGET_MEMBERS_AFTER="1m")
+        self.start("a", variables)
+        self.assertEqual(self.sotto(variables, "bootstrap")[0], 0)
+        code, text = self.sotto(self.node("a") | variables, "invite", "gw-9")
+        self.assertEqual(code, 0, text)
+        self.assertIn(("preshared-members", 60), [
+            (row["group"], row["ephemeral_s"]) for row in self.ask("a", "invite", "--list")])
+
+    def test_other_files_in_the_directory_keep_their_permissions(self) -> None:
+        top = self.directory / "a"
+        paths = [top, top / "src", top / "state"]
+        for path in paths:
+            path.mkdir()
+            path.chmod(0o775)
+        self.assertIn("holds no node", self.sotto(self.node("a"), "run")[1])
+        self.assertEqual([path.stat().st_mode & 0o777 for path in paths], [0o775] * 3)
+        (top / "creating-cluster").touch()
+        self.assertIn("holds no node", self.sotto(self.node("a"), "run")[1])
+        self.assertEqual([path.stat().st_mode & 0o777 for path in paths], [0o705, 0o775, 0o705])
 
     def test_a_kill_at_any_step_of_the_setup_is_harmless(self) -> None:
         def kill_at(name: str, variables: dict[str, str], files: list[str]) -> None:
@@ -251,7 +350,7 @@ class RunTest(unittest.TestCase):
         (self.directory / "a/conf.d").mkdir()
         (self.directory / "a/conf.d/orphan.toml").write_text(
             '[[handler]]\non = ["user_event:go"]\n'
-            'run = ["/usr/bin/setsid", "--fork", "sleep", "100"]\n')
+            'run = ["/usr/bin/setsid", "--wait", "sh", "-c", "sleep 100 >/dev/null 2>&1 &"]\n')
         self.processes["a"].send_signal(signal.SIGHUP)
         self.wait_for("sottod has reloaded", lambda: self.ask("a", "status")["handlers"])
         self.ask("a", "event", "go")

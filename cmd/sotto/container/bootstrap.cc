@@ -1,8 +1,10 @@
-// sotto bootstrap: makes the first of the waiting issuers create the cluster.
+// sotto bootstrap: makes one of the waiting issuers create the cluster.
 #include "store/enroll/bootstrap.h"
 
 #include <boost/json/object.hpp>
 #include <chrono>
+#include <cstdint>
+#include <limits>
 #include <memory>
 #include <thread>
 
@@ -11,55 +13,75 @@
 #include "cmd/sotto/container/retry_log.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
 
-// Returns when an issuer serves a cluster. The result says whether this call ordered it.
-absl::StatusOr<bool> BootstrapCluster(Context& context, const AccessFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(const ClusterAccess access, ReadAccess(flags));
+struct BootstrapFlags {
+  AccessFlags access;
+  int64_t not_after_unix_s = std::numeric_limits<int64_t>::max();
+};
+
+enum class BootstrapOutcome : uint8_t { kCreated, kExists, kExpired };
+
+absl::StatusOr<BootstrapOutcome> BootstrapCluster(Context& context, const BootstrapFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const ClusterAccess access, ReadAccess(flags.access));
   if (!access.is_issuer()) {
     return UsageError("`sotto bootstrap` needs the issuer secret",
                       "Set --issuer-secret-file or SOTTO_ISSUER_SECRET.");
   }
   RetryLog retries(context);
-  bool has_ordered = false;
-  while (true) {
+  bool has_requested = false;
+  while (has_requested || UnixSeconds() <= flags.not_after_unix_s) {
     const absl::StatusOr<BootstrapResult> result =
         TryBootstrap(access.tokens.front(), access.issuers);
-    if (result.ok() && *result == BootstrapResult::kClusterExists) return has_ordered;
-    has_ordered = has_ordered || result.ok();
+    if (result.ok() && *result == BootstrapResult::kClusterExists) {
+      return has_requested ? BootstrapOutcome::kCreated : BootstrapOutcome::kExists;
+    }
+    has_requested = has_requested || result.ok();
     const absl::Status unfinished =
-        has_ordered ? CodedError(absl::StatusCode::kUnavailable, "CLUSTER_NOT_CREATED",
-                                 access.issuers.front() +
-                                     " was told to create the cluster, and is not serving it yet")
-                    : result.status();
+        has_requested
+            ? CodedError(absl::StatusCode::kUnavailable, "CLUSTER_NOT_CREATED",
+                         "an issuer was told to create the cluster, and is not serving it yet")
+            : result.status();
     SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds pause, retries.Failed(unfinished));
     std::this_thread::sleep_for(pause);
   }
+  return BootstrapOutcome::kExpired;
+}
+
+const char* DescribeBootstrap(BootstrapOutcome outcome) {
+  if (outcome == BootstrapOutcome::kCreated) return "Created a new cluster.";
+  if (outcome == BootstrapOutcome::kExists) {
+    return "The cluster already exists. Nothing was changed.";
+  }
+  return "The time in --not-after has passed. No cluster was created.";
 }
 
 }  // namespace
 
 void AddBootstrap(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<AccessFlags>();
+  const auto flags = std::make_shared<BootstrapFlags>();
   Verb verb = root.Sub("bootstrap", "Create a cluster from issuers that wait in `sotto run`");
   verb.Details(
-      "The first issuer creates the cluster after every issuer has confirmed that it has no "
-      "state. If an issuer already has a cluster, nothing changes. The command waits for issuers "
-      "that do not answer, until --timeout if that is given.");
-  AddAccessOptions(verb, flags.get(), "One DNS name or address for each issuer");
+      "The issuer with the smallest name creates the cluster after every issuer has confirmed that "
+      "it has no state. If an issuer already has a cluster, nothing changes. The command waits for "
+      "issuers that do not answer, until --timeout if that is given.");
+  AddAccessOptions(verb, &flags->access, "The same list of issuers that `sotto run` was given");
+  verb.Number("--not-after", &flags->not_after_unix_s, 0, std::numeric_limits<int64_t>::max(),
+              "SECONDS", "Do nothing after this Unix time, so that a replayed job is harmless");
   verb.Example("sotto bootstrap --issuers a,b,c --issuer-secret-file s",
                "Create the cluster of the issuers a, b and c")
       .Run([&context, flags] {
-        const absl::StatusOr<bool> is_new = BootstrapCluster(context, *flags);
-        if (!is_new.ok()) return context.Fail(is_new.status());
-        return PrintDone(context, LocalEnvelope("sotto.bootstrap/1", {{"changed", *is_new}}),
-                         *is_new ? "Created a new cluster."
-                                 : "The cluster already exists. Nothing was changed.");
+        const absl::StatusOr<BootstrapOutcome> outcome = BootstrapCluster(context, *flags);
+        if (!outcome.ok()) return context.Fail(outcome.status());
+        const bool is_new = *outcome == BootstrapOutcome::kCreated;
+        return PrintDone(context, LocalEnvelope("sotto.bootstrap/1", {{"changed", is_new}}),
+                         DescribeBootstrap(*outcome));
       });
 }
 

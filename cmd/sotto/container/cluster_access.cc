@@ -71,7 +71,8 @@ absl::StatusOr<ClusterAccess> ReadAccess(const AccessFlags& flags) {
   }
   const auto ephemeral_s = static_cast<int64_t>(std::ceil(flags.ephemeral_s));
   if (ephemeral_s > kEphemeralMaxS) {
-    return UsageError("--ephemeral is longer than 1d", "Use a shorter time, such as 5m.");
+    return UsageError("--forget-members-after is longer than 1d",
+                      "Use a shorter time, such as 5m.");
   }
   std::optional<std::string> issuer, member;
   const absl::Cleanup wipe = [&] {

@@ -21,6 +21,7 @@
 #include "cmd/sotto/container/retry_log.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
 #include "store/enroll/bootstrap.h"
 #include "store/files/file_info.h"
@@ -53,7 +54,7 @@ absl::StatusOr<std::unique_ptr<WaitingIssuer>> StartWaiting(const HostOptions& h
                                                             const HostPlace& place,
                                                             const ClusterAccess& access) {
   WaitingIssuer::Options options{
-      host.name, {}, access.tokens, [place] { return HasNoState(place); }};
+      host.name, {}, access.issuers, access.tokens, [place] { return HasNoState(place); }};
   if (options.name.empty()) {
     SOTTO_ASSIGN_OR_RETURN(options.name, OwnName());
   }
@@ -85,8 +86,8 @@ absl::StatusOr<InviteToken> TokenToJoinWith(Context& context, const RunFlags& fl
 }
 
 // Returns false if the node was told to create the cluster instead.
-absl::StatusOr<bool> JoinOrAwaitOrder(Context& context, const RunFlags& flags,
-                                      const HostPlace& place, const ClusterAccess& access) {
+absl::StatusOr<bool> JoinOrAwaitBootstrap(Context& context, const RunFlags& flags,
+                                          const HostPlace& place, const ClusterAccess& access) {
   SOTTO_ASSIGN_OR_RETURN(const InviteToken token, TokenToJoinWith(context, flags, access));
   std::unique_ptr<WaitingIssuer> waiting;
   if (access.is_issuer()) {
@@ -104,9 +105,24 @@ absl::StatusOr<bool> JoinOrAwaitOrder(Context& context, const RunFlags& flags,
     SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds pause, retries.Failed(status));
     if (waiting == nullptr) {
       std::this_thread::sleep_for(pause);
-    } else if (waiting->AwaitOrder(pause) && HasNoState(place)) {
+    } else if (waiting->AwaitRequest(pause) && HasNoState(place)) {
       return false;
     }
+  }
+}
+
+// The other issuers may have created a cluster while an interrupted founder was down.
+absl::Status AwaitOtherIssuersEmpty(Context& context, const HostPlace& place,
+                                    const ClusterAccess& access) {
+  RetryLog retries(context);
+  while (true) {
+    absl::Status status = CheckOtherIssuersEmpty(access.tokens.front(), access.issuers);
+    if (status.ok()) return status;
+    if (!absl::IsUnavailable(status)) {
+      return WithLine(status, "do", "Delete " + place.folder + " and start the node again.");
+    }
+    SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds pause, retries.Failed(status));
+    std::this_thread::sleep_for(pause);
   }
 }
 
@@ -121,8 +137,11 @@ absl::Status SetUpNode(Context& context, const RunFlags& flags, const ClusterAcc
     SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
   }
   const std::string marker = place.folder + kCreatingMarker;
-  if (!access.is_issuer() || !FileExists(marker)) {
-    SOTTO_ASSIGN_OR_RETURN(const bool has_joined, JoinOrAwaitOrder(context, flags, place, access));
+  if (access.is_issuer() && FileExists(marker)) {
+    SOTTO_RETURN_IF_ERROR(AwaitOtherIssuersEmpty(context, place, access));
+  } else {
+    SOTTO_ASSIGN_OR_RETURN(const bool has_joined,
+                           JoinOrAwaitBootstrap(context, flags, place, access));
     if (has_joined) {
       context.Note("Joined the cluster.");
       return absl::OkStatus();

@@ -1,4 +1,5 @@
-// Gives a node without a configuration its files: it joins a cluster, or creates one on order.
+// Gives a node without a configuration its files: it joins a cluster, or creates one after a
+// bootstrap request.
 //
 // The process can be killed at any moment, and the next call continues.
 // Threads: none; blocks until it has succeeded or --timeout has passed.
@@ -21,10 +22,10 @@ struct RunFlags {
   bool bootstrap = false;
 };
 
-// Exists in the node's directory from the order to create a cluster until the files are complete.
+// Exists in the node's directory from the bootstrap request until the files are complete.
 inline constexpr char kCreatingMarker[] = "/creating-cluster";
 
-// USAGE; codes of JoinNewHost, CreateCluster and WaitingIssuer::Start.
+// USAGE; codes of JoinNewHost, CreateCluster, CheckOtherIssuersEmpty and WaitingIssuer::Start.
 absl::Status SetUpNode(Context& context, const RunFlags& flags, const ClusterAccess& access);
 
 }  // namespace sotto::cli

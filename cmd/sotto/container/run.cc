@@ -4,12 +4,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <iterator>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/strings/str_join.h"
@@ -47,21 +50,47 @@ absl::StatusOr<std::string> NodeDirectory(const Context& context, const std::str
   return fs::absolute(directory, ignored).lexically_normal().string();
 }
 
+// The entries of a node's directory that belong to sotto.
+bool IsNodeEntry(const fs::path& path) {
+  constexpr std::string_view kNames[] = {"admin.sock",  "conf.d", "creating-cluster",
+                                         "kek",         "pki",    "run.lock",
+                                         "sottod.toml", "state",  "store.password"};
+  return std::ranges::find(kNames, path.filename().string()) != std::end(kNames);
+}
+
+// Errors are ignored, because sottod names any file that stays open.
+void RemoveGroupAccess(const fs::path& path) {
+  std::error_code error, ignored;
+  if (fs::is_symlink(path, ignored)) return;
+  fs::permissions(path, fs::perms::group_all, fs::perm_options::remove, ignored);
+  for (fs::directory_iterator at(path, error), end; !error && at != end; at.increment(error)) {
+    RemoveGroupAccess(at->path());
+  }
+}
+
 // Kubernetes opens every file of a volume to the pod's fsGroup at each mount. The top directory is
-// closed last, so that an interrupted call is repeated.
+// closed last, so that an interrupted call is repeated. Other programs' files are not changed.
 void CloseNodeDirectory(const std::string& directory) {
   struct stat top {};
   if (stat(directory.c_str(), &top) != 0 || top.st_uid != geteuid() ||
       (top.st_mode & (S_IWGRP | S_IWOTH)) != S_IWGRP) {
     return;
   }
-  // sottod names any file that stays open.
+  std::vector<fs::path> own;
+  bool has_other_files = false;
   std::error_code error, ignored;
-  for (fs::recursive_directory_iterator at(directory, error), end; !error && at != end;
-       at.increment(error)) {
-    if (at->is_symlink(ignored)) continue;
-    fs::permissions(at->path(), fs::perms::group_all, fs::perm_options::remove, ignored);
+  for (fs::directory_iterator at(directory, error), end; !error && at != end; at.increment(error)) {
+    if (IsNodeEntry(at->path())) {
+      own.push_back(at->path());
+    } else {
+      has_other_files = true;
+    }
   }
+  const bool has_node = FileExists(directory + "/sottod.toml") ||
+                        FileExists(directory + kCreatingMarker) ||
+                        FileExists(directory + "/pki/node.key.join");
+  if (has_other_files && !has_node) return;
+  for (const fs::path& path : own) RemoveGroupAccess(path);
   fs::permissions(directory, fs::perms::group_all, fs::perm_options::remove, ignored);
 }
 
@@ -195,7 +224,7 @@ void AddRun(Verb& root) {
             "File with a token from `sotto invite` (default: the value of SOTTO_TOKEN)")
       .Switch("--bootstrap", &flags->bootstrap,
               "Create the cluster if every issuer confirms that it has no state")
-      .Seconds("--ephemeral", &flags->access.ephemeral_s,
+      .Seconds("--forget-members-after", &flags->access.ephemeral_s,
                "On an issuer: forget nodes of the member secret this long after they stop "
                "(default: never)")
       .Text("--name", &flags->host.name, "NAME", "Name of this node (default: the hostname)")

@@ -18,6 +18,7 @@ namespace {
 namespace json = boost::json;
 
 constexpr std::string_view kMetrics = "/metrics", kLive = "/livez", kReady = "/readyz";
+constexpr std::string_view kIssuerReady = "/readyz/issuer";
 
 HttpResponse AnswerChecks(const DaemonSnapshot& snapshot, const std::vector<HealthCheck>& checks) {
   const bool ok =
@@ -32,12 +33,27 @@ HttpResponse AnswerChecks(const DaemonSnapshot& snapshot, const std::vector<Heal
   return {ok ? 200 : 503, "application/json", json::serialize(body) + "\n", ""};
 }
 
+// Separate from /readyz, so that `sotto issuer add` does not take a member out of service.
+std::vector<HealthCheck> CheckIssuerReadiness(const DaemonSnapshot& snapshot) {
+  // ISSUER_PENDING starts with the issuer's name. An unresponsive node cannot report it.
+  const bool may_wait = std::ranges::any_of(snapshot.lasting_notes, [&](const HealthNote& note) {
+    return note.code == "NODE_UNRESPONSIVE" ||
+           (note.code == "ISSUER_PENDING" && note.text.starts_with(snapshot.node + " "));
+  });
+  std::vector<HealthCheck> checks = CheckReadiness(snapshot);
+  checks.push_back({"ca_key", !may_wait,
+                    may_wait ? "the node has not confirmed that it has the CA key"
+                             : "the node is not waiting for the CA key"});
+  return checks;
+}
+
 }  // namespace
 
 HttpResponse AnswerMonitor(std::string_view path, const DaemonSnapshot& snapshot,
                            size_t watch_clients) {
   if (path == kLive) return AnswerChecks(snapshot, CheckLiveness(snapshot));
   if (path == kReady) return AnswerChecks(snapshot, CheckReadiness(snapshot));
+  if (path == kIssuerReady) return AnswerChecks(snapshot, CheckIssuerReadiness(snapshot));
   return {200, kMetricsContentType, MetricsText(snapshot, watch_clients), ""};
 }
 
@@ -57,7 +73,7 @@ void MonitorHandler::Handle(HttpRequest request, std::shared_ptr<HttpCall> call)
                 absl::StrCat("this node does not accept the HTTP Host header ", request.host)));
   }
   std::string path = request.target.substr(0, request.target.find('?'));
-  if (path != kMetrics && path != kLive && path != kReady) {
+  if (path != kMetrics && path != kLive && path != kReady && path != kIssuerReady) {
     return call->Answer(Refusal(
         404, "API_UNKNOWN_CALL",
         "this listener serves only /metrics, /livez and /readyz; the API is on the admin socket"));
