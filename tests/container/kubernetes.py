@@ -179,6 +179,11 @@ class Story:
         expect(len(set(self.secrets)) == 2, "there are not two different secrets")
         self.settle(3, 2)
         expect("PRIVATE KEY" not in run("helm", "get", "all", "sotto"), "Helm has a private key")
+        expect(sotto("sotto-0", "invite", "gw-9")["token"], "an issuer pod creates no token")
+        job, = get("jobs")
+        option, deadline = job["spec"]["template"]["spec"]["containers"][0]["command"][-2:]
+        expect(option == "--not-after" and 0 < int(deadline) - time.time() <= 3600,
+               "the bootstrap Job does not expire within an hour")
 
     def new_addresses(self) -> None:
         before = {pod["status"]["podIP"] for pod in nodes().values()}
@@ -259,7 +264,7 @@ class Story:
         for pod in issuers:
             eventually(lambda: expect("CLUSTER_NOT_CREATED" in logs(pod), f"{pod} does not wait"))
         expect(not any(is_ready(nodes()[pod]) for pod in issuers), "an empty issuer is ready")
-        expect(sotto("sotto-0", "bootstrap")["changed"], "a cluster was created without an order")
+        expect(sotto("sotto-0", "bootstrap")["changed"], "a cluster was created without a request")
         run("kubectl", "rollout", "restart", "daemonset/sotto-member")
         self.ca = ""
         self.settle(3, 1)
@@ -276,7 +281,7 @@ class Story:
 
     def replace_secret(self) -> None:
         old, = [row["id"] for row in sotto("sotto-0", "invite", "--list")
-                if row["group"] == "preshared-members"]
+                if row.get("group") == "preshared-members"]
         new = secrets.token_hex(32)
         run("kubectl", "patch", "secret", "sotto-member", "--patch-file", "/dev/stdin",
             stdin=f'stringData: {{secret: "{new}"}}')
@@ -298,23 +303,24 @@ class Story:
         self.remove_everything()
         run("kubectl", "label", "namespace", "default", "pod-security.kubernetes.io/enforce-")
         self.secrets = [secrets.token_hex(32)]
-        services = json.loads(run(
-            "env", f"SOTTO_ISSUER_SECRET={self.secrets[0]}", f"SOTTO_IMAGE={IMAGE}",
-            "docker-compose", "-f", ROOT / "docs/examples/compose/compose.yaml", "config",
-            "--format", "json"))["services"]
-        objects = [one for name in services for one in objects_of(name, services[name])]
-        apply(*objects)
-        self.settle(3, 0)
-        delete_pods(*services)
-        apply(*objects)
-        self.settle(3, 0)
+        for first_start in (["SOTTO_BOOTSTRAP=true"], []):
+            services = json.loads(run(
+                "env", "-u", "SOTTO_BOOTSTRAP", *first_start, f"SOTTO_IMAGE={IMAGE}",
+                f"SOTTO_ISSUER_SECRET={self.secrets[0]}", "docker-compose",
+                "-f", ROOT / "docs/examples/compose/compose.yaml", "config",
+                "--format", "json"))["services"]
+            bootstrap = services["gw-1"]["environment"]["SOTTO_BOOTSTRAP"]
+            expect(bootstrap == ("true" if first_start else "false"), f"bootstrap is {bootstrap}")
+            apply(*(one for name in services for one in objects_of(name, services[name])))
+            self.settle(3, 0)
+            delete_pods(*services)
 
 
 def objects_of(name: str, service: Any) -> list[dict[str, Any]]:
     """A pod for a Compose service, and a Service that gives it the same DNS name."""
     volume, = service["volumes"]
     path = Path(os.environ["RIG"], volume["source"])
-    path.mkdir(mode=0o700)
+    path.mkdir(mode=0o700, exist_ok=True)
     os.chown(path, 65532, 65532)  # Docker copies the owner and mode of the image's directory
     container = {
         "name": "sotto", "image": service["image"],

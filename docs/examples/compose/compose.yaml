@@ -1,6 +1,7 @@
 # Three sotto nodes, each of them an issuer. See docs/containers.md.
 #
 #   (umask 077; echo "SOTTO_ISSUER_SECRET=$(openssl rand -hex 32)" > .env)
+#   SOTTO_BOOTSTRAP=true docker compose up --detach --wait   # only the first time
 #   docker compose up --detach --wait
 #   docker compose exec gw-1 sotto members
 name: sotto
@@ -15,8 +16,8 @@ x-node: &node
     SOTTO_CLUSTER: edge
     SOTTO_ISSUERS: gw-1,gw-2,gw-3
     SOTTO_ISSUER_SECRET: ${SOTTO_ISSUER_SECRET:?create the file .env as shown in compose.yaml}
-    # gw-1 creates the cluster, but only when all three nodes confirm that they have no state.
-    SOTTO_BOOTSTRAP: "true"
+    # If true, gw-1 creates a cluster when all three nodes confirm that they have no state.
+    SOTTO_BOOTSTRAP: ${SOTTO_BOOTSTRAP:-false}
   healthcheck:
     test: [CMD, sotto, wait, --healthy, --timeout, 2s]
     interval: 5s

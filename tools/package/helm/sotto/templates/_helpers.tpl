@@ -4,7 +4,7 @@
 {{- $name | replace "." "-" | trunc 40 | trimSuffix "-" -}}
 {{- end }}
 
-{{/* Takes the root and a component: issuer, member or bootstrap. */}}
+{{/* Takes the root context and a component: issuer, member or bootstrap. */}}
 {{- define "sotto.labels" -}}
 app.kubernetes.io/name: sotto
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
@@ -22,7 +22,7 @@ app.kubernetes.io/component: {{ last . }}
 {{- end -}}
 {{- end }}
 
-{{/* Takes the root and a role: issuer or member. */}}
+{{/* Takes the root context and a role: issuer or member. */}}
 {{- define "sotto.secretVolume" -}}
 {{- $root := first . -}}
 {{- $own := (get $root.Values (print (last .) "s")).existingSecret -}}
@@ -32,7 +32,7 @@ app.kubernetes.io/component: {{ last . }}
     defaultMode: 0440
 {{- end }}
 
-{{/* Takes the root and the values of the issuers or the members. */}}
+{{/* Takes the root context and the values of the issuers or the members. */}}
 {{- define "sotto.pod" -}}
 {{- $root := first . -}}
 automountServiceAccountToken: false
@@ -53,6 +53,7 @@ securityContext: {{ toJson $root.Values.securityContext }}
 resources: {{ toJson (last .).resources }}
 {{- end }}
 
+{{/* Takes the path of the readiness probe. */}}
 {{- define "sotto.portsAndProbes" -}}
 ports:
   - {name: gossip-tcp, containerPort: 7950, protocol: TCP}
@@ -68,7 +69,7 @@ livenessProbe:
   timeoutSeconds: 5
   failureThreshold: 6
 readinessProbe:
-  httpGet: {path: /readyz, port: metrics}
+  httpGet: {path: {{ . }}, port: metrics}
   periodSeconds: 3
   timeoutSeconds: 3
 {{- end }}

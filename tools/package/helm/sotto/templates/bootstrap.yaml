@@ -1,6 +1,7 @@
 {{- /*
 Only this Job makes an issuer create a cluster, and Kubernetes never repeats a finished Job.
 An upgrade renders it only if its predecessor has not finished, for example with a wrong image.
+A rollback creates the Job again from the stored manifest, so the Job expires after one hour.
 It is not a hook, because `helm install --wait` runs hooks after the pods are ready.
 */}}
 {{- $name := print (include "sotto.name" .) "-bootstrap-" }}
@@ -29,7 +30,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - {{ include "sotto.container" (list . .Values.issuers) | indent 10 | trim }}
-          command: [sotto, bootstrap]
+          command: [sotto, bootstrap, --not-after, {{ add (now | unixEpoch) 3600 | quote }}]
           env:
             - {name: SOTTO_ISSUERS, value: {{ include "sotto.issuers" . | quote }}}
             - {name: SOTTO_ISSUER_SECRET_FILE, value: /etc/sotto/issuer/secret}

@@ -48,13 +48,13 @@ spec:
       {{- end }}
       containers:
         - {{ include "sotto.container" (list . .Values.issuers) | indent 10 | trim }}
-          {{- include "sotto.portsAndProbes" . | nindent 10 }}
+          {{- include "sotto.portsAndProbes" "/readyz/issuer" | nindent 10 }}
           env:
             {{- include "sotto.env" . | nindent 12 }}
             - {name: SOTTO_ISSUERS, value: {{ include "sotto.issuers" . | quote }}}
             - {name: SOTTO_ISSUER_SECRET_FILE, value: /etc/sotto/issuer/secret}
             - {name: SOTTO_MEMBER_SECRET_FILE, value: /etc/sotto/member/secret}
-            - {name: SOTTO_EPHEMERAL, value: {{ quote .Values.members.forgetAfter }}}
+            - {name: SOTTO_FORGET_MEMBERS_AFTER, value: {{ quote .Values.members.forgetAfter }}}
           volumeMounts:
             - {name: state, mountPath: /var/lib/sotto}
             - {name: issuer-secret, mountPath: /etc/sotto/issuer, readOnly: true}

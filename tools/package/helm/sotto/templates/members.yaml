@@ -20,7 +20,7 @@ spec:
       affinity: {{ toJson .Values.members.affinity }}
       containers:
         - {{ include "sotto.container" (list . .Values.members) | indent 10 | trim }}
-          {{- include "sotto.portsAndProbes" . | nindent 10 }}
+          {{- include "sotto.portsAndProbes" "/readyz" | nindent 10 }}
           env:
             {{- include "sotto.env" . | nindent 12 }}
             - {name: SOTTO_ISSUERS, value: {{ include "sotto.service" . | quote }}}
