@@ -303,7 +303,8 @@ class Story:
         self.remove_everything()
         run("kubectl", "label", "namespace", "default", "pod-security.kubernetes.io/enforce-")
         self.secrets = [secrets.token_hex(32)]
-        for first_start in (["SOTTO_BOOTSTRAP=true"], []):
+        starts: list[list[str]] = [["SOTTO_BOOTSTRAP=true"], []]
+        for first_start in starts:
             services = json.loads(run(
                 "env", "-u", "SOTTO_BOOTSTRAP", *first_start, f"SOTTO_IMAGE={IMAGE}",
                 f"SOTTO_ISSUER_SECRET={self.secrets[0]}", "docker-compose",
