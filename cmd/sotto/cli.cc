@@ -360,8 +360,8 @@ void BuildTree(CLI::App& app, Context& context) {
   app.name("sotto");
   app.description("Set up, inspect and manage a sotto cluster");
   app.footer(
-      "sotto tracks which nodes of a cluster are alive, using encrypted gossip. Each node runs the "
-      "daemon sottod, and this tool talks to the sottod on the same host.");
+      "sotto tracks which nodes of a cluster are alive. This tool talks to the local daemon, "
+      "sottod.");
   app.require_subcommand(0, 1);
   app.set_help_flag();
   Verb root(&app, &context);
