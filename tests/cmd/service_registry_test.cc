@@ -7,7 +7,6 @@
 #include <sys/socket.h>
 
 #include <array>
-#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <functional>
@@ -23,6 +22,7 @@
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
 #include "store/agent/document/document_file.h"
+#include "tests/gossip/node_fixture.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -38,15 +38,6 @@ using enum ServiceReason;
 Endpoint Loopback() { return ParseIp("127.0.0.1").value_or(Endpoint()); }
 
 void IgnoreLog(const LogRecord&) {}
-
-bool Eventually(const std::function<bool()>& condition) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
-  return true;
-}
 
 // A loopback port. It refuses connections until Listen(), and then answers only in Reply().
 class Backend {

@@ -25,7 +25,9 @@ class DocumentStream final : public HttpStream {
       : node_(node), self_(std::move(self)), request_(std::move(request)) {}
 
   std::string Take() override {
-    const ClusterStateRef before = std::exchange(sent_, node_.State());
+    ClusterStateRef now = node_.State();
+    if (!now->ready()) return "";
+    const ClusterStateRef before = std::exchange(sent_, std::move(now));
     if (before == nullptr) {
       const auto documents = ListDocuments(*sent_, request_, self_);
       if (!documents.ok()) return "";
