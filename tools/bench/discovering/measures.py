@@ -10,6 +10,7 @@ import random
 import re
 import selectors
 import socket
+import statistics
 import subprocess
 import time
 from typing import Any, Callable
@@ -137,18 +138,24 @@ def lost_hosts(clusters: list[HostCluster], rounds: int) -> tuple[list[float], l
 
 
 def idle_bytes(clusters: list[ServiceCluster], with_state: ServiceCluster,
-               seconds: float) -> list[float]:
-    """The bytes of one ping and its ack, in each cluster. Idle nodes send nothing else."""
+               windows: int) -> list[float]:
+    """The bytes of one ping and its ack in each cluster: the most common value of all windows.
+
+    A mean would vary, because a window can include a larger frame or a ping without its ack.
+    """
     def sent(cluster: ServiceCluster) -> tuple[int, int]:
         frames = [cluster.data(node, "status")["frames"] for node in range(3)]
         return sum(one["bytes_sent"] for one in frames), sum(one["sent"] for one in frames)
 
     _offer_everywhere(with_state)
-    time.sleep(8)  # until all broadcasts have ended
-    before = [sent(cluster) for cluster in clusters]
-    time.sleep(seconds)
-    return [2 * (end[0] - start[0]) / (end[1] - start[1])
-            for start, end in zip(before, map(sent, clusters))]
+    time.sleep(3)  # until the broadcasts have ended
+    samples = []
+    for _ in range(windows + 1):
+        samples.append([sent(cluster) for cluster in clusters])
+        time.sleep(1)
+    return [statistics.mode(2 * (end[0] - start[0]) / (end[1] - start[1])
+                            for start, end in itertools.pairwise(counts) if end[1] > start[1])
+            for counts in zip(*samples)]
 
 
 def dns_rate(cluster: ServiceCluster, seconds: float, busy: bool) -> tuple[float, int]:
