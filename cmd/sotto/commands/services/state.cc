@@ -89,7 +89,7 @@ absl::StatusOr<api::Response<std::vector<api::MemberDocument>>> FetchState(
   return CallStateRoute(context, api::kGetState, request);
 }
 
-int ListState(Context& context, const StateFlags& flags) {
+int PrintStateKeys(Context& context, const StateFlags& flags) {
   const auto response = FetchState(context, flags);
   if (!response.ok()) return context.Fail(response.status());
   if (context.format() == Format::kJson) return PrintList(context, response->json, {});
@@ -285,7 +285,7 @@ void AddStateWrites(Verb& verb, const std::shared_ptr<StateFlags>& flags) {
 void AddState(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<StateFlags>();
-  const auto list = [&context, flags] { return ListState(context, *flags); };
+  const auto list = [&context, flags] { return PrintStateKeys(context, *flags); };
   Verb verb = root.Sub("state", "Read the members' key-value state, or change this node's");
   verb.Details(
           "Each member owns one set of keys, at most 64 KiB in total. All members can read it, and "
