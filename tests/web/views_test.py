@@ -22,16 +22,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 NAMES = ["gw-1", "gw-2", "web-1", "web-2", "web-10"]
-VIEWS = ["", "members", "members/web-2", "services", "services/web", "keys", "network", "events",
-         "locks"]
-
-
-def leases(state, name, holder, confirmed, voter_state):
-    return {"state": state, "voters": [
-        {"name": "gw-1", "state": "voting", "wait_s": 0},
-        {"name": holder, "state": voter_state, "wait_s": 30 if voter_state == "waiting" else 0}],
-        "leases": [{"name": name, "member": holder, "token": 7, "ttl_s": 10, "remaining_s": 8.6,
-                    "confirmed": confirmed}]}
+VIEWS = ["", "members", "members/web-2", "services", "services/web", "keys", "network", "events"]
 
 
 def troubled(node):
@@ -47,7 +38,6 @@ def troubled(node):
     data["/v1/reach"]["rows"]["gw-2"]["web-1"] = "tcp"
     data["/v1/reach"]["findings"] = [{"from": "gw-2", "to": "web-1", "what": "tcp_only",
                                       "text": "UDP gets no reply", "fix": "allow UDP port 7950"}]
-    data["/v1/leases"] = leases("ok", "vip", "gw-2", True, "waiting")
     keys = data["/v1/keys/status"]
     keys["next"] = {"generation": 5, "id": NEW_KEY}
     keys["security"]["unmet"] = [{"code": "KEY_EXPOSED", "message": "old-1 has the active key"}]
@@ -59,7 +49,6 @@ def minority(node):
     for name in NAMES[2:]:
         node.kill(name, 60)
     node.responses["/v1/status"]["standing"]["minority"] = True
-    node.responses["/v1/leases"] = leases("no_majority", "vip", "web-1", False, "unreachable")
     node.errors["/v1/services"] = (503, "STATE_NOT_READY", "the node has not synchronized yet")
     node.errors["/v1/keys/status"] = (500, "DB_UNAVAILABLE", "the database does not answer")
 
@@ -96,7 +85,6 @@ def hostile(node):
     data["/v1/certs/members"][1]["issuer"] = html("issuer")
     data["/v1/reach"]["findings"] = [{"from": name, "to": "gw-1", "what": "nothing",
                                       "text": html("finding"), "fix": html("fix")}]
-    data["/v1/leases"] = leases("ok", html("lock"), name, True, "voting")
     node.cases[name] = [{"began": utc(), "ended": None, "end": "open", "accusers": [
         {"name": html("accuser"), "said": "suspect", "text": html("evidence")}]}]
     node.add_event("suspected", name, by=[html("by")], detail=html("detail"))
@@ -217,9 +205,6 @@ class ViewsTest(SiteTest):
         page.go("members/gw-2")
         page.expect("#state", "Not supported by this daemon")
         page.expect("#suspicions", "No recent suspicions")
-        self.assertNotIn("Locks", page.text("nav"))
-        page.go("locks")
-        page.expect("#locks", "Not supported by this daemon")
         page.go("keys")
         page.expect("#evictions", "Not supported by this daemon")
         page.go("")
@@ -237,14 +222,6 @@ class ViewsTest(SiteTest):
         node.responses["/v1/status"]["boot_id"] = "02"
         node.add_event("announced", "gw-1")
         wait_for("the upgraded daemon is asked", lambda: node.requests["/v1/services"] > 1)
-
-    def test_locks_and_their_voters(self):
-        page = self.open("troubled")
-        page.click("nav a", "Locks")
-        page.expect("#locks tr", "vip gw-2 held 7 8 s of 10 s")
-        page.expect("#voters", "1 of 2 voting", "gw-2 waiting grants no new lock for 30 s")
-        page = self.open("minority", "locks")
-        page.expect("main", "No lock can be acquired", "vip web-1 may be held", "web-1 unreachable")
 
     def test_keys_and_certificates(self):
         page = self.open("troubled", "keys")
@@ -288,7 +265,6 @@ class ViewsTest(SiteTest):
                 "members": "name tag value version address",
                 f"members/{name}": "name tag address issuer accuser evidence key state id label",
                 "services": "service name", f"services/{service}": "id reason label text",
-                "locks": "lock name",
                 "keys": "name blocked trouble actor issuer", "network": "name finding fix",
                 "events": "name by detail event payload", f"events?member={name}&q=%3Cimg": "name",
                 f"members?tag={name}": "name", f"members/x{name}": "xname"}.items():
@@ -345,7 +321,6 @@ class ViewsAtScaleTest(SiteTest):
             page.go(view)
             self.wait_until_loaded()
             self.assertLess(page.run("return document.querySelectorAll('*').length"), 1500, view)
-        page.go("events")
         page.expect(".pager", "1–50 of 10,000")
         page.click(".pager a", "Older")
         page.expect("#events", "51–100 of 10,000", "number 1950.")

@@ -56,8 +56,6 @@ const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
       {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, true, 2},
       {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, true, {}},
       {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, true, 5},
-      // The voters answer this request.
-      {"leases", "/v1/leases", 5, 0, true, {}, true},
       // Every member answers this request.
       {"reach", api::TargetOf(api::kGetReach, {.timeout_s = 2}), 10, 0, true, {}},
   };

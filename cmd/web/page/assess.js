@@ -139,15 +139,6 @@ export function unmetRequirements() {
     ...[keys?.blocked].filter(Boolean).map(problem("warning"))];
 }
 
-export function lockProblems() {
-  const [code, detail] = {
-    no_majority: ["LOCK_NO_MAJORITY", "A majority of the voters is unavailable."],
-    needs_reset: ["LOCK_RESET_NEEDED", "The voters must be reset."],
-  }[part("leases")?.state] ?? [];
-  return code && !partError("leases") ? [{level: "critical", code, detail, link: href("locks"),
-    title: "No lock can be acquired", command: `sotto explain ${code}`}] : [];
-}
-
 // The problems of the cluster other than dead and suspect members, the worst first.
 function clusterProblems() {
   const problems = (services() ?? []).filter((service) => service.failed).map((service) => ({
@@ -166,7 +157,7 @@ function clusterProblems() {
       title: `The certificate of ${first.name} ` +
         (first.level === "critical" ? "has expired" : `expires in ${first.text}`)});
   }
-  return [...problems, ...lockProblems(), ...unmetRequirements()].sort(byLevel);
+  return [...problems, ...unmetRequirements()].sort(byLevel);
 }
 
 // Everything that needs attention, the worst first: {level, title, detail, link, command}.

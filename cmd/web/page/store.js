@@ -3,7 +3,7 @@
 import {compareText} from "./format.js";
 
 const PARTS = ["status", "trouble", "errors", "members", "services", "keys", "key_history",
-  "certificates", "reach_summary", "last_event", "leases"];
+  "certificates", "reach_summary", "last_event"];
 const SILENT_MS = 10000;
 const RETRY_MS = 3000;
 const REFETCH_MS = 1000;
