@@ -69,6 +69,23 @@ TEST(EventHistory, DropsTheOldestAndPagesInBothDirections) {
             EventHistory::kPageMax);
 }
 
+TEST(EventHistory, OtherEventsDoNotDisplaceTheTimeline) {
+  EventHistory history;
+  history.Add({.event = "died", .member = "a"}, "{}");
+  for (size_t i = 0; i < EventHistory::kChangesMax; ++i) {
+    history.Add({.event = "user_event", .member = "a"}, "{}");
+    history.Add({.event = "updated", .member = "a"}, "{}");
+  }
+  EXPECT_EQ(FeedField(history.PageJson({.severity = "critical"}), "/matches"), "0");
+  EXPECT_EQ(FeedField(history.TimelineJson("a"), "/changes"), R"([["","a","died"]])");
+  for (size_t i = 0; i < EventHistory::kChangesMax; ++i) {
+    history.Add({.event = "joined", .member = "b"}, "{}");
+  }
+  EXPECT_EQ(FeedField(history.TimelineJson("a"), "/changes"), "[]");
+  EXPECT_EQ(ParsedFeedJson(history.TimelineJson("")).at("changes").as_array().size(),
+            EventHistory::kChangesMax);
+}
+
 TEST(EventHistory, AUserEventCannotPoseAsAnEviction) {
   EventHistory history;
   history.Add({.event = "user_event", .message = {.name = "sotto:evicted"}}, "{}");

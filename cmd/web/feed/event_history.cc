@@ -55,11 +55,13 @@ void EventHistory::Add(const api::Event& event, std::string json) {
           event.member, " ", event.event, " ", absl::StrJoin(event.by, " "), " ", event.detail, " ",
           event.message.name, " ", event.message.content.payload.value_or(""))),
       .json = std::make_shared<const std::string>(std::move(json))};
-  if (entry.type == "membership") {
-    entry.timeline_json =
-        boost::json::serialize(boost::json::array{event.t, event.member, event.event});
-  }
   const std::lock_guard lock(mutex_);
+  // An update, such as a new tag, does not change the member's state.
+  if (entry.type == "membership" && event.event != "updated") {
+    changes_.push_back({event.member, boost::json::serialize(
+                                          boost::json::array{event.t, event.member, event.event})});
+    if (changes_.size() > kChangesMax) changes_.pop_front();
+  }
   entry.id = entries_.empty() ? 1 : entries_.back().id + 1;
   entries_.push_back(std::move(entry));
   if (entries_.size() > kEventsMax) entries_.pop_front();
@@ -114,9 +116,9 @@ std::string EventHistory::PageJson(const EventFilter& filter) const {
 std::string EventHistory::TimelineJson(std::string_view member) const {
   const std::lock_guard lock(mutex_);
   std::string rows;
-  for (const Entry& entry : entries_) {
-    if (entry.timeline_json.empty() || (!member.empty() && entry.member != member)) continue;
-    absl::StrAppend(&rows, rows.empty() ? "" : ",", entry.timeline_json);
+  for (const Change& change : changes_) {
+    if (!member.empty() && change.member != member) continue;
+    absl::StrAppend(&rows, rows.empty() ? "" : ",", change.json);
   }
   return absl::StrCat(R"({"changes":[)", rows, "]}\n");
 }

@@ -34,6 +34,7 @@ struct EventFilter {
 class EventHistory {
  public:
   static constexpr size_t kEventsMax = 10'000;
+  static constexpr size_t kChangesMax = 10'000;
   static constexpr size_t kPageMax = 200;
 
   // `json` is `event` as the daemon wrote it.
@@ -54,12 +55,17 @@ class EventHistory {
     std::string_view severity, type;  // constants
     std::string member;
     std::string search_text;
-    std::string timeline_json;  // empty unless this is a membership event
     SharedText json;
+  };
+  struct Change {
+    std::string member;
+    std::string json;
   };
 
   mutable std::mutex mutex_;
   std::deque<Entry> entries_;  // consecutive ids
+  // The timeline has its own limit, so that other events cannot displace an outage.
+  std::deque<Change> changes_;
 };
 
 }  // namespace sotto
