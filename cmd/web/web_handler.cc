@@ -141,17 +141,17 @@ std::optional<EventFilter> EventFilterOf(std::string_view query) {
   return filter;
 }
 
-// All that is news for one browser, as long as it may look.
+// The updates for one client. The stream ends when the client is no longer authorized.
 class FeedStream final : public HttpStream {
  public:
-  FeedStream(FeedReader reader, std::function<bool()> may_look)
-      : reader_(std::move(reader)), may_look_(std::move(may_look)) {}
+  FeedStream(FeedReader reader, std::function<bool()> is_authorized)
+      : reader_(std::move(reader)), is_authorized_(std::move(is_authorized)) {}
   std::string Take() override { return reader_.Take(); }
-  State state() const override { return may_look_() ? State::kOpen : State::kBroken; }
+  State state() const override { return is_authorized_() ? State::kOpen : State::kBroken; }
 
  private:
   FeedReader reader_;
-  const std::function<bool()> may_look_;
+  const std::function<bool()> is_authorized_;
 };
 
 }  // namespace
@@ -253,9 +253,9 @@ void WebHandler::ServeStream(const HttpRequest& request, const std::string& quer
     return call->Answer(Say(503, "Too many browser tabs are connected. Close one and retry."));
   }
   std::set<std::string> parts = absl::StrSplit(FormValue(query, "parts"), ',', absl::SkipEmpty());
-  call->Stream(std::make_shared<FeedStream>(FeedReader(feed_, std::move(parts)), [this, request] {
-    return UserOf(request).has_value();
-  }));
+  FeedReader reader(feed_, std::move(parts), FormValue(query, "background") == "1");
+  call->Stream(std::make_shared<FeedStream>(
+      std::move(reader), [this, request] { return UserOf(request).has_value(); }));
 }
 
 void WebHandler::ServeMember(const std::string& name, const Call& call) {

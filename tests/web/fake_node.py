@@ -80,6 +80,7 @@ class FakeNode(socketserver.ThreadingUnixStreamServer):
         super().__init__(path, _Handler)
         self.responses = healthy_cluster(names)
         self.errors: dict[str, tuple[int, str, str]] = {}  # by path: HTTP status, code, detail
+        self.ages_s: dict[str, float] = {}  # by path: how old `as_of` is
         self.cases: dict[str, list[Json]] = {}  # by member
         self.events: list[Json] = []
         self.requests: collections.Counter[str] = collections.Counter()
@@ -159,8 +160,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def respond(self, path: str, data: Any) -> None:
         status = 200
-        body = {"schema": "sotto.fake/1", "as_of": utc(), "data": data,
-                "observer": self.server.responses["/v1/status"]["node"]}
+        body = {"schema": "sotto.fake/1", "as_of": utc(-self.server.ages_s.get(path, 0)),
+                "data": data, "observer": self.server.responses["/v1/status"]["node"]}
         if path == "/v1/events":
             body["next"] = data[-1]["seq"] + 1 if data else 1
         if data is None or path in self.server.errors:

@@ -27,7 +27,7 @@ import urllib.request
 from page_support import (HOSTILE, ROOT, SOTTO, SOTTOD, WEB, Browser, free_port, listens,
                           shared_browser, wait_for)
 from selenium.webdriver.common.by import By
-from views_test import ViewsAtScaleTest, ViewsTest  # noqa: F401 (unittest runs them)
+from views_test import LiveUpdatesTest, ViewsAtScaleTest, ViewsTest  # noqa: F401 (unittest runs)
 
 PASSWORD = "correct horse"
 VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "network", "events"]
@@ -144,7 +144,7 @@ class PageTest(unittest.TestCase):
             self.state_of(f"gw-{number}") == "alive" for number in (1, 2, 3)))
         self.page.expect("#health", "Healthy")
         self.page.go("network")
-        wait_for("all paths work", lambda: self.page.text(".matrix").count("●") == 6)
+        wait_for("all paths work", lambda: self.page.text(".matrix").count("●") == 6, 45)
         self.page.go("keys")
         wait_for("keys", lambda: self.page.text("#keys").count("gw-") == 3)
         self.page.expect("#certificates tr", "gw-1 alive issuer")
@@ -165,11 +165,14 @@ class PageTest(unittest.TestCase):
         self.cluster.sotto("services", "rm", "web")
 
     def test_3_the_cli_accepts_every_command_on_the_page(self):
-        commands = set()
+        commands, headings = set(), set()
         for view in VIEWS:
             self.page.go(view)
+            own = wait_for(f"#/{view} shows its own command",
+                           lambda: set(self.page.texts(".heading code.command")) - headings)
+            headings.update(own)
             commands.update(self.page.texts("code.command"))
-        self.assertGreaterEqual(len(commands), 6)
+        self.assertGreaterEqual(len(commands), 8)
         for command in commands:
             # -f would follow events until it is stopped.
             words = [word for word in command.split()[1:] if word != "-f"]

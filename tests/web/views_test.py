@@ -149,6 +149,9 @@ class ViewsTest(SiteTest):
         page.expect("#attention .command", "sotto members show web-2", "sotto services web",
                     "sotto reach", "sotto certs", "sotto explain KEY_EXPOSED")
         self.assertEqual(page.driver.title, "edge: degraded, 1 dead")
+        page.expect("#health .critical", "Degraded")  # KEY_EXPOSED is critical
+        self.assertEqual(page.texts(".split"), [])
+        page.expect("#node", "Members that agree on the list 4 of 4")
 
     def test_a_minority_shows_both_sides(self):
         page = self.open("minority")
@@ -299,6 +302,16 @@ class ViewsTest(SiteTest):
         page.click("#theme")
         self.assertEqual(page.run(colour), before)
 
+    def test_the_keyboard_scrolls_a_table(self):
+        self.addCleanup(self.browser.set_width, 1280)
+        self.browser.set_width(320)
+        page = self.open("hostile", "members")
+        page.expect("#members", "gw-1")
+        region = page.driver.find_element(By.CSS_SELECTOR, "#members .scroll")
+        self.assertEqual(region.get_dom_attribute("tabindex"), "0")
+        region.send_keys(Keys.ARROW_RIGHT)
+        wait_for("the table scrolls", lambda: region.get_property("scrollLeft"))
+
     def test_invalid_parameters_are_refused(self):
         for path in ("events?before=x", "events?limit=-1", "events?severity=red", "events?type=x",
                      "member", "member?member=" + "x" * 256):
@@ -306,6 +319,124 @@ class ViewsTest(SiteTest):
                 self.fetch("troubled", "api/" + path)
             self.assertEqual(refused.exception.code, http.client.BAD_REQUEST, path)
             refused.exception.close()
+
+
+class LiveUpdatesTest(unittest.TestCase):
+    """Each test changes a healthy cluster of its own."""
+
+    def start(self, prepare=lambda node: None):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.site = self.enterContext(FakeSite(folder / "node", NAMES, prepare))
+        return self.site.node
+
+    def open(self, view=""):
+        page = shared_browser()
+        self.addCleanup(page.driver.get, "about:blank")
+        page.driver.get(f"{self.site.url}#/{view}")
+        return page
+
+    def test_unreadable_data_is_not_healthy(self):
+        node, page = self.start(), self.open()
+        page.expect("#health", "Healthy")
+        for path, verdict, subject in (("services", "Needs attention", "the services"),
+                                       ("members", "Unknown", "the member list")):
+            node.errors[f"/v1/{path}"] = (500, "INTERNAL", "db-2 did not answer")
+            node.add_event("announced", "gw-1")  # makes sotto-web poll at once
+            page.expect("#cluster", verdict, f"Cannot read {subject}")
+            page.expect("#attention", f"Cannot read {subject} db-2 did not answer")
+        page.expect("main .banner", "This data is out of date")
+        self.assertNotIn("Alive", page.text("#cluster"))
+        node.errors.clear()
+        node.add_event("announced", "gw-1")
+        page.expect("#health", "Healthy")
+
+    def test_the_verdict_has_the_level_of_the_worst_problem(self):
+        node, page = self.start(), self.open()
+        for one, level in zip(node.responses["/v1/services"], ("warning", "critical")):
+            one.update(status="failing", served=False)
+            node.add_event("announced", "gw-1")
+            page.expect(f"#health .{level}", "Needs attention")
+        page.expect("#cluster.critical", "Service gw is down")
+        for one in node.responses["/v1/services"][2:]:
+            one.update(status="draining", served=False)
+        node.add_event("announced", "gw-1")
+        page.go("services")
+        page.expect("#services tr", "web no healthy instances")
+
+    def test_an_old_reachability_result_is_ignored(self):
+        def prepare(node):
+            node.ages_s["/v1/reach"] = 3600
+            node.responses["/v1/reach"]["findings"] = [
+                {"from": "gw-2", "to": "web-1", "what": "nothing", "text": "no reply", "fix": ""}]
+        self.start(prepare)
+        page = self.open()
+        wait_for("the page has the result", lambda: page.run(
+            "return import('./store.js').then((store) => 'reach_summary' in store.nodes[0])"))
+        page.go("network")
+        page.expect("#reach", "Loading…")
+        self.assertEqual(page.texts("nav .count"), [])
+        page.go("")
+        page.expect("#cluster", "Healthy", "The network paths are not tested yet")
+
+    def test_the_focus_stays_on_its_row(self):
+        node = self.start(lambda node: node.add_event("joined", "web-1"))
+        page = self.open()
+        # The first two deaths add rows above the focus. The last one moves its row to the top.
+        for view, selector, name, victim, row in (
+                ("events", "#events li a", "web-1", "web-2", "web-2 was declared dead"),
+                ("", "#attention li a", "web-2 is dead", "gw-2", "gw-2 is dead"),
+                ("members", "#members tbody a.name", "web-10", "web-10", "web-10 dead")):
+            page.go(view)
+            page.expect(selector, name)
+            page.run("[...document.querySelectorAll(arguments[0])]"
+                     ".find((one) => one.textContent === arguments[1]).focus()", selector, name)
+            node.kill(victim)
+            page.expect(selector.split()[0], row)
+            self.assertEqual(page.texts(":focus"), [name])
+        self.assertEqual(page.texts("tbody a.name"), ["gw-2", "web-2", "web-10", "gw-1", "web-1"])
+
+    def test_events_that_cannot_be_refreshed_have_a_warning(self):
+        node = self.start(lambda node: node.add_event("joined", "web-1"))
+        page = self.open("events")
+        page.expect("#events", "web-1 joined")
+        page.run("window.fetch = async () => new Response('Bad gateway', {status: 502})")
+        node.add_event("left", "web-1")
+        page.expect("#events", "This data is out of date. Bad gateway", "web-1 joined")
+
+    def test_a_hidden_tab_uses_a_background_stream(self):
+        self.start()
+        page = self.open()
+        page.expect("#health", "Healthy")
+        streams = page.run("""
+            const urls = [];
+            window.EventSource = class extends EventSource {
+              constructor(url) { super(url); urls.push(url); }
+            };
+            const setHidden = (value) => {
+              Object.defineProperty(document, "hidden", {value, configurable: true});
+              document.dispatchEvent(new Event("visibilitychange"));
+            };
+            const close = EventSource.prototype.__proto__.close;
+            return new Promise((resolve) => {
+              // The hidden tab closes its stream. The next event makes it connect again.
+              EventSource.prototype.__proto__.close = function () {
+                close.call(this);
+                if (document.hidden) queueMicrotask(() => {
+                  [true, false].forEach(setHidden);
+                  resolve(urls);
+                });
+              };
+              setHidden(true);
+            });""")
+        self.assertEqual([url.endswith("&background=1") for url in streams], [True, False])
+
+    def test_a_background_stream_does_not_start_the_reachability_test(self):
+        node = self.start()
+        with urllib.request.urlopen(self.site.url + "api/stream?background=1", timeout=20):
+            wait_for("the status was polled again", lambda: node.requests["/v1/status"] > 1)
+            self.assertEqual(node.requests["/v1/reach"], 0)
+        with urllib.request.urlopen(self.site.url + "api/stream", timeout=20):
+            wait_for("the test starts", lambda: node.requests["/v1/reach"])
 
 
 class ViewsAtScaleTest(SiteTest):

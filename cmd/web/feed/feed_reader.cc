@@ -8,8 +8,8 @@
 
 namespace sotto {
 
-FeedReader::FeedReader(const NodeFeed* feed, std::set<std::string> parts)
-    : feed_(feed), parts_(std::move(parts)) {}
+FeedReader::FeedReader(const NodeFeed* feed, std::set<std::string> parts, bool is_background)
+    : feed_(feed), parts_(std::move(parts)), is_background_(is_background) {}
 
 std::string FeedReader::Take() {
   if (pending_.empty()) Refill();
@@ -30,6 +30,7 @@ void FeedReader::Refill() {
   const auto is_wanted = [this](const std::string& part) {
     return parts_.empty() || parts_.contains(part);
   };
+  if (!is_background_) feed_->MarkWatched();
   for (NodeFeed::Part& part : feed_->PartsAfter(&part_version_)) {
     if (is_wanted(part.name)) Enqueue("part", part.node, part.name, std::move(part.json));
   }

@@ -21,7 +21,8 @@ class FeedReader {
   static constexpr size_t kPieceBytes = size_t{64} * 1024;
 
   // `parts` names the parts to send, and "event" selects the events. Empty: everything.
-  FeedReader(const NodeFeed* feed, std::set<std::string> parts);
+  // A background reader does not make the feed poll more often.
+  FeedReader(const NodeFeed* feed, std::set<std::string> parts, bool is_background);
 
   // The next kPieceBytes at most, or nothing if the client is up to date. A piece can end inside
   // a message.
@@ -33,6 +34,7 @@ class FeedReader {
 
   const NodeFeed* const feed_;
   const std::set<std::string> parts_;
+  const bool is_background_;
   uint64_t part_version_ = 0;
   uint64_t event_id_ = 0;
   std::deque<SharedText> pending_;

@@ -57,13 +57,13 @@ const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
       {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, true, {}},
       {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, true, 5},
       // Every member answers this request.
-      {"reach", api::TargetOf(api::kGetReach, {.timeout_s = 2}), 10, 0, true, {}},
+      {"reach", api::TargetOf(api::kGetReach, {.timeout_s = 2}), 20, 0, true, {}},
   };
   return *sources;
 }
 
-NodeFeed::NodeFeed(const std::vector<std::string>& sockets, std::function<void()> on_news)
-    : on_news_(std::move(on_news)) {
+NodeFeed::NodeFeed(const std::vector<std::string>& sockets, std::function<void()> on_update)
+    : on_update_(std::move(on_update)) {
   for (const std::string& socket : sockets) {
     Node& node = nodes_.emplace_back();
     node.number = nodes_.size() - 1;
@@ -139,35 +139,35 @@ bool NodeFeed::IsEarlierRelease(const Node& node) const {
 
 void NodeFeed::Fetch(Node* node, const Source& source) {
   if (source.is_new && IsEarlierRelease(*node)) {
-    return KeepResult(node, source.part,
-                      CodedError(absl::StatusCode::kUnimplemented, "API_UNKNOWN_CALL",
-                                 "version 0.1 of sottod does not have this route"));
+    return StoreResult(node, source.part,
+                       CodedError(absl::StatusCode::kUnimplemented, "API_UNKNOWN_CALL",
+                                  "version 0.1 of sottod does not have this route"));
   }
   const auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);
   if (answer.ok()) {
     const json::value& data = api::DataOf(*answer);
-    if (source.part == "status") KeepStatus(node, api::FromJson<api::Status>(data));
-    Keep(node, source.part, json::serialize(*answer));
+    if (source.part == "status") StoreStatus(node, api::FromJson<api::Status>(data));
+    StorePart(node, source.part, json::serialize(*answer));
     if (source.part == "members" && node->number == 0) {
       // Only this thread writes the status.
       charts_.Add(UnixMillis(), node->status, api::FromJson<std::vector<api::Member>>(data));
     } else if (source.part == "reach" && node->number == 0) {
-      Keep(node, "reach_summary",
-           ReachSummaryJson(api::FromJson<api::Reach>(data),
-                            api::FromJson<api::Envelope>(*answer).as_of));
+      StorePart(node, "reach_summary",
+                ReachSummaryJson(api::FromJson<api::Reach>(data),
+                                 api::FromJson<api::Envelope>(*answer).as_of));
     }
   }
-  KeepResult(node, source.part, answer.status());
+  StoreResult(node, source.part, answer.status());
 }
 
-void NodeFeed::KeepStatus(Node* node, api::Status status) {
+void NodeFeed::StoreStatus(Node* node, api::Status status) {
   const std::lock_guard lock(mutex_);
   if (status.boot_id != node->status.boot_id) node->unsupported.clear();
   node->status = std::move(status);
 }
 
-void NodeFeed::KeepResult(Node* node, const std::string& part, const absl::Status& result) {
-  if (part == "status") Keep(node, "trouble", json::serialize(ErrorJson(result)));
+void NodeFeed::StoreResult(Node* node, const std::string& part, const absl::Status& result) {
+  if (part == "status") StorePart(node, "trouble", json::serialize(ErrorJson(result)));
   {
     const std::lock_guard lock(mutex_);
     if (node->errors[part] == result && node->parts.contains("errors") && !IsUnknownRoute(result)) {
@@ -185,32 +185,32 @@ void NodeFeed::KeepResult(Node* node, const std::string& part, const absl::Statu
     node->parts["errors"] = {node->number, "errors", ++version_,
                              std::make_shared<const std::string>(json::serialize(errors))};
   }
-  on_news_();
+  on_update_();
 }
 
-void NodeFeed::Keep(Node* node, const std::string& part, std::string json) {
+void NodeFeed::StorePart(Node* node, const std::string& part, std::string json) {
   {
     const std::lock_guard lock(mutex_);
-    Part& kept = node->parts[part];
-    if (kept.json != nullptr && *kept.json == json) return;
-    kept = {node->number, part, ++version_, std::make_shared<const std::string>(std::move(json))};
+    Part& stored = node->parts[part];
+    if (stored.json != nullptr && *stored.json == json) return;
+    stored = {node->number, part, ++version_, std::make_shared<const std::string>(std::move(json))};
   }
-  on_news_();
+  on_update_();
 }
 
 // ---- events -------------------------------------------------------------------------------------
 
-void NodeFeed::KeepEvent(Node* node, const api::Event& event, std::string json) {
+void NodeFeed::StoreEvent(Node* node, const api::Event& event, std::string json) {
   if (node->number == 0) events_.Add(event, std::move(json));
   const std::lock_guard lock(mutex_);
   if (event.message.name.empty()) ++node->membership_changes;
 }
 
 void NodeFeed::AnnounceEvents(Node* node) {
-  if (node->number == 0) Keep(node, "last_event", absl::StrCat(events_.last_id()));
+  if (node->number == 0) StorePart(node, "last_event", absl::StrCat(events_.last_id()));
 }
 
-uint64_t NodeFeed::ReadHistory(Node* node, api::ToldEvents* told) {
+uint64_t NodeFeed::ReadHistory(Node* node, api::ToldEvents* seen_events) {
   const uint64_t limit = node->number == 0 ? EventHistory::kEventsMax : 1;
   const auto events =
       api::ApiClient(node->socket, kRequestTimeoutS).Call(api::kGetEvents, {.limit = limit});
@@ -218,8 +218,8 @@ uint64_t NodeFeed::ReadHistory(Node* node, api::ToldEvents* told) {
   for (size_t i = 0; i < events->data.size(); ++i) {
     std::string text = json::serialize(api::DataOf(events->json).at(i));
     const api::Event& event = events->data[i];
-    if (event.message.name.empty() || !told->IsRepeated(text)) {
-      KeepEvent(node, event, std::move(text));
+    if (event.message.name.empty() || !seen_events->IsRepeated(text)) {
+      StoreEvent(node, event, std::move(text));
     }
   }
   AnnounceEvents(node);
@@ -231,13 +231,13 @@ uint64_t NodeFeed::ReadHistory(Node* node, api::ToldEvents* told) {
 void NodeFeed::Listen(Node* node) {
   NameThread("sotto-listens");
   const api::ApiClient client(node->socket, kRequestTimeoutS);
-  api::ToldEvents told;
+  api::ToldEvents seen_events;
   uint64_t next = 0;  // of the node's events; 0: none was read yet
   api::ApiClient::StreamHandler handler;
   handler.on_event = [&](const api::StreamEvent& event) {
-    if (event.event == "event" && !told.IsRepeated(event.data)) {
-      KeepEvent(node, api::FromJson<api::Event>(api::ParseJson(event.data).value_or(nullptr)),
-                event.data);
+    if (event.event == "event" && !seen_events.IsRepeated(event.data)) {
+      StoreEvent(node, api::FromJson<api::Event>(api::ParseJson(event.data).value_or(nullptr)),
+                 event.data);
       AnnounceEvents(node);
     }
     uint64_t number = 0;
@@ -247,7 +247,7 @@ void NodeFeed::Listen(Node* node) {
   };
   handler.on_tick = [this] { return IsRunning(); };
   do {
-    if (next == 0) next = ReadHistory(node, &told);
+    if (next == 0) next = ReadHistory(node, &seen_events);
     if (next == 0) continue;  // the daemon does not answer
     client.Stream({.since = next}, handler).IgnoreError();
   } while (Sleep(kAfterFailure));
@@ -255,9 +255,13 @@ void NodeFeed::Listen(Node* node) {
 
 // ---- readers ------------------------------------------------------------------------------------
 
-std::vector<NodeFeed::Part> NodeFeed::PartsAfter(uint64_t* version) const {
+void NodeFeed::MarkWatched() const {
   const std::lock_guard lock(mutex_);
   watched_until_ = steady_clock::now() + kWatchedFor;
+}
+
+std::vector<NodeFeed::Part> NodeFeed::PartsAfter(uint64_t* version) const {
+  const std::lock_guard lock(mutex_);
   std::vector<Part> out;
   for (const Node& node : nodes_) {
     for (const auto& [name, part] : node.parts) {
@@ -269,6 +273,7 @@ std::vector<NodeFeed::Part> NodeFeed::PartsAfter(uint64_t* version) const {
 }
 
 std::string NodeFeed::Json() const {
+  MarkWatched();
   uint64_t version = 0;
   const std::vector<Part> parts = PartsAfter(&version);
   std::string out = R"({"schema":"sotto.web/1","nodes":[)";

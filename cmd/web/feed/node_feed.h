@@ -36,16 +36,18 @@ class NodeFeed {
     SharedText json;
   };
 
-  // `on_news` is called on the feed's threads, also before this returns.
-  NodeFeed(const std::vector<std::string>& sockets, std::function<void()> on_news);
+  // `on_update` is called on the feed's threads, also before this returns.
+  NodeFeed(const std::vector<std::string>& sockets, std::function<void()> on_update);
   // Waits for the requests in progress, for a few seconds at most.
   ~NodeFeed();
   NodeFeed(const NodeFeed&) = delete;
   NodeFeed& operator=(const NodeFeed&) = delete;
 
+  // Polls at the faster rates, and tests reachability, for the next minute.
+  void MarkWatched() const;
   // The parts that are newer than `*version`, which this advances. 0 selects all parts.
   std::vector<Part> PartsAfter(uint64_t* version) const;
-  // All parts of all nodes as one object.
+  // All parts of all nodes as one object. This calls MarkWatched().
   std::string Json() const;
   // Asks the first node for a member's suspicions and state document. This blocks.
   std::string FetchMemberJson(const std::string& name) const;
@@ -71,19 +73,19 @@ class NodeFeed {
   void Poll(Node* node, bool slow_sources);
   bool IsEarlierRelease(const Node& node) const;
   void Fetch(Node* node, const Source& source);
-  void KeepStatus(Node* node, api::Status status);
-  void KeepResult(Node* node, const std::string& part, const absl::Status& result);
-  void Keep(Node* node, const std::string& part, std::string json);
+  void StoreStatus(Node* node, api::Status status);
+  void StoreResult(Node* node, const std::string& part, const absl::Status& result);
+  void StorePart(Node* node, const std::string& part, std::string json);
   void Listen(Node* node);
   // Returns the number of the node's next event, or 0 if it did not answer.
-  uint64_t ReadHistory(Node* node, api::ToldEvents* told);
-  void KeepEvent(Node* node, const api::Event& event, std::string json);
+  uint64_t ReadHistory(Node* node, api::ToldEvents* seen_events);
+  void StoreEvent(Node* node, const api::Event& event, std::string json);
   void AnnounceEvents(Node* node);
   // Returns false when the feed stops.
   bool Sleep(std::chrono::milliseconds span);
   bool IsRunning() const;
 
-  const std::function<void()> on_news_;
+  const std::function<void()> on_update_;
   EventHistory events_;
   ChartHistory charts_;
   mutable std::mutex mutex_;  // for the members below, and the contents of each Node

@@ -5,7 +5,7 @@ import {attention, clusterVerdict, inState, nodeLevel, services, unmetRequiremen
 import {h, render} from "./dom.js";
 import {count, dateTime, sentence} from "./format.js";
 import {href, route} from "./router.js";
-import {nodes, outage, part, resource, start} from "./store.js";
+import {nodes, outage, part, reachSummary, resource, start} from "./store.js";
 import {eventsView} from "./view-events.js";
 import {keysView} from "./view-keys.js";
 import {memberView} from "./view-member.js";
@@ -25,7 +25,7 @@ const VIEWS = [
     alerts: () => services()?.filter((service) => service.failed).length},
   {path: "keys", title: "Keys", list: keysView, alerts: () => unmetRequirements().length},
   {path: "network", title: "Network", list: networkView,
-    alerts: () => nodes[0].reach_summary?.findings},
+    alerts: () => reachSummary()?.findings},
   {path: "events", title: "Events", list: eventsView},
 ];
 const REDRAW_DELAY_MS = 30;

@@ -3,11 +3,18 @@
 
 import {compareText, duration, nameList, plural, sentence, shellWord} from "./format.js";
 import {href} from "./router.js";
-import {isLiving, members, nodes, now, outage, part, partError} from "./store.js";
+import {isLiving, members, nodes, now, outage, part, partError, reachSummary} from "./store.js";
 
 const RANKS = {critical: 0, warning: 1, unknown: 2, info: 3, ok: 4};
 const NOTE_LEVELS = {red: "critical", yellow: "warning", note: "info"};
 const HEALTH_LEVELS = {healthy: "ok", warning: "warning", critical: "critical"};
+// The parts that the verdict depends on: their subject, their view and their command.
+const VERDICT_PARTS = {
+  members: ["the member list", "members", "sotto members --all"],
+  services: ["the services", "services", "sotto services"],
+  keys: ["the key status", "keys", "sotto keys status"],
+  reach: ["the reachability test", "network", "sotto reach"],
+};
 const TOGETHER_MS = 30000;
 const CERTIFICATE_WARNING_S = 60 * 86400;
 
@@ -20,7 +27,7 @@ export const nodeLevel = () => (outage() ? "unknown" : HEALTH_LEVELS[part("statu
 export function membershipViews() {
   const views = new Map();
   for (const node of nodes) {
-    if (!node?.status || !node.members || outage(node)) continue;
+    if (!node?.status || !node.members || node.errors?.members || outage(node)) continue;
     const alive = namesOf(node.members.data.filter((member) => member.state === "alive"));
     const key = JSON.stringify(alive);
     if (!views.has(key)) views.set(key, {observers: [], alive});
@@ -54,7 +61,7 @@ export function services() {
   return [...byName].sort(([a], [b]) => compareText(a, b)).map(([name, instances]) => {
     const served = instances.filter((instance) => instance.served).length;
     const failed = instances.filter((one) => instanceState(one).level === "critical").length;
-    let [level, label] = served ? ["ok", "healthy"] : ["unknown", "not served"];
+    let [level, label] = served ? ["ok", "healthy"] : ["unknown", "no healthy instances"];
     if (failed) [level, label] = served ? ["warning", "degraded"] : ["critical", "down"];
     return {name, instances, served, failed, level, label};
   });
@@ -88,7 +95,8 @@ function membershipVerdict(status) {
   const lost = [dead.length && `${dead.length} dead`, suspect.length && `${suspect.length} suspect`]
     .filter(Boolean).join(", ");
   const reaches = `${status.node} sees ${alive.length} of ${plural(total, "member")} as alive.`;
-  const verdict = (level, title, detail) => ({level, title, detail, lost});
+  const verdict = (level, title, detail) =>
+    ({level, title, detail, lost, isSplit: level === "critical"});
   if (isPartitioned()) {
     return verdict("critical", "Partitioned", "Running members cannot reach each other.");
   }
@@ -105,16 +113,22 @@ function membershipVerdict(status) {
     `All ${plural(total, "member")} are alive.`);
 }
 
-// The state of the whole cluster: {level, title, detail, lost}.
+// The state of the whole cluster: {level, title, detail, lost, isSplit}.
 export function clusterVerdict() {
   const status = part("status");
   if (outage()) return {level: "unknown", title: "Unknown", detail: `${outage().title}.`};
+  if (partError("members")) {
+    return {level: "unknown", title: "Unknown", detail: "Cannot read the member list."};
+  }
   if (!status || !part("members")) return {level: "unknown", title: "Connecting…", detail: ""};
   const verdict = membershipVerdict(status);
-  const others = clusterProblems();
-  if (verdict.level !== "ok" || !others.length) return verdict;
-  return {level: "warning", title: "Needs attention",
-    detail: `${verdict.detail} ${others[0].title}.`};
+  const [worst] = clusterProblems();
+  if (worst && byLevel(worst, verdict) < 0) {
+    return {...verdict, level: worst.level, detail: `${verdict.detail} ${worst.title}.`,
+      title: verdict.level === "ok" ? "Needs attention" : verdict.title};
+  }
+  if (verdict.level !== "ok" || reachSummary()) return verdict;
+  return {...verdict, detail: `${verdict.detail} The network paths are not tested yet.`};
 }
 
 function memberProblems(state, level) {
@@ -139,13 +153,21 @@ export function unmetRequirements() {
     ...[keys?.blocked].filter(Boolean).map(problem("warning"))];
 }
 
+// A failed request can hide a problem, so it is a problem itself.
+function readProblems() {
+  return Object.entries(VERDICT_PARTS)
+    .filter(([name]) => partError(name) && !partError(name).unsupported)
+    .map(([name, [subject, view, command]]) => ({level: "warning", title: `Cannot read ${subject}`,
+      detail: sentence(partError(name).message), link: href(view), command}));
+}
+
 // The problems of the cluster other than dead and suspect members, the worst first.
 function clusterProblems() {
   const problems = (services() ?? []).filter((service) => service.failed).map((service) => ({
     level: service.level, title: `Service ${service.name} is ${service.label}`,
     detail: `${service.served} of ${plural(service.instances.length, "instance")} served.`,
     link: href("services", service.name), command: `sotto services ${shellWord(service.name)}`}));
-  const reach = nodes[0].reach_summary;
+  const reach = reachSummary();
   if (reach?.findings && !partError("reach")) {
     problems.push({level: "warning", link: href("network"), command: "sotto reach",
       title: `Faults on ${plural(reach.tcp + reach.nothing, "network path")}`,
@@ -157,7 +179,7 @@ function clusterProblems() {
       title: `The certificate of ${first.name} ` +
         (first.level === "critical" ? "has expired" : `expires in ${first.text}`)});
   }
-  return [...problems, ...unmetRequirements()].sort(byLevel);
+  return [...problems, ...unmetRequirements(), ...readProblems()].sort(byLevel);
 }
 
 // Everything that needs attention, the worst first: {level, title, detail, link, command}.

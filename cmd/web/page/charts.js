@@ -167,7 +167,7 @@ export function timeline(members, changes) {
         gaps.length > 0 && key("gap", "no data")),
       shown.map(({member, own}) => {
         const text = `${member.state} for ${duration((span.end - member.since) / 1000)}`;
-        return h("div.lane", {}, memberLink(member.name),
+        return h("div.lane", {key: member.name}, memberLink(member.name),
           drawing({"aria-label": `${member.name}: ${text}`},
             h("path.grid", {d: verticalLines(span)}),
             bars([...periodsOf(member, own, span.end), ...gaps], span)),

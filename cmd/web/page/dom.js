@@ -4,12 +4,13 @@
 const SVG = "http://www.w3.org/2000/svg";
 
 // h("a.chip.small", {href, onclick}, ...children). A child that is false or null keeps its position
-// as empty text, so that its siblings keep their elements when it appears.
+// as empty text, so that its siblings keep their elements when it appears. The attribute `key`
+// identifies an item of a list, which then keeps its element when its position changes.
 export function h(selector, attributes, ...children) {
   const [tag, ...classes] = selector.split(".");
-  const all = {...attributes};
+  const {key, ...all} = attributes ?? {};
   all.class = [...classes, all.class].filter(Boolean).join(" ") || null;
-  return {tag, attributes: all, children: normalize(children)};
+  return {tag, key, attributes: all, children: normalize(children)};
 }
 
 function normalize(children) {
@@ -37,16 +38,33 @@ function setAttributes(element, attributes) {
   }
 }
 
+// The element for each node. Nodes with the same key, or with none, are matched in their order.
+function match(parent, nodes) {
+  const existing = Map.groupBy(parent.childNodes, (element) => element.rendered?.key);
+  return nodes.map((node) => {
+    const element = existing.get(node.key)?.shift();
+    return element && element.rendered?.tag === node.tag ? element : create(node, parent);
+  });
+}
+
+// Makes `elements` the children of `parent`. The focused one stays, because a move would blur it.
+function arrange(parent, elements) {
+  const wanted = new Set(elements);
+  for (const child of [...parent.childNodes]) if (!wanted.has(child)) child.remove();
+  elements.forEach((element, index) => {
+    while (parent.childNodes[index] !== element) {
+      if (element.contains(document.activeElement)) parent.childNodes[index].remove();
+      else parent.insertBefore(element, parent.childNodes[index] ?? null);
+    }
+  });
+}
+
 export function render(parent, ...children) {
   const nodes = normalize(children);
+  const elements = match(parent, nodes);
+  arrange(parent, elements);
   nodes.forEach((node, index) => {
-    let element = parent.childNodes[index];
-    if (!element || element.rendered?.tag !== node.tag) {
-      const fresh = create(node, parent);
-      if (element) element.replaceWith(fresh);
-      else parent.append(fresh);
-      element = fresh;
-    }
+    const element = elements[index];
     if (typeof node === "string") {
       if (element.data !== node) element.data = node;
       return;
@@ -55,5 +73,4 @@ export function render(parent, ...children) {
     element.rendered = node;
     render(element, node.children);
   });
-  while (parent.childNodes.length > nodes.length) parent.lastChild.remove();
 }

@@ -8,12 +8,14 @@ const SILENT_MS = 10000;
 const RETRY_MS = 3000;
 const REFETCH_MS = 1000;
 const HIDDEN_POLL_MS = 30000;
+const REACH_AGE_MAX_MS = 60000;
 
 // For each monitored node, its parts by name. The views show the first node.
 export const nodes = [{}];
 const resources = new Map();
 let stream = null;
 let openedAt = 0;
+let hiddenAt = null;  // by the daemon's clock; null while the tab is visible
 let isLost = false;
 let onChange = () => {};
 
@@ -27,6 +29,13 @@ export const lastEvent = () => `${openedAt}:${nodes[0].last_event}`;
 export function now() {
   const {status, trouble, heardAt} = nodes[0];
   return status && !trouble ? Date.parse(status.as_of) + Date.now() - heardAt : Date.now();
+}
+
+// The result of the reachability test, or null if it is old. The test runs only for visible tabs,
+// so a hidden tab keeps the result that it had.
+export function reachSummary() {
+  const reach = nodes[0].reach_summary;
+  return reach && (hiddenAt ?? now()) - Date.parse(reach.as_of) < REACH_AGE_MAX_MS ? reach : null;
 }
 
 // Why a node's data is out of date, or null if it is current.
@@ -90,7 +99,7 @@ async function onStreamError() {
 
 function connect() {
   if (stream) return;
-  stream = new EventSource(`api/stream?parts=${PARTS}`);
+  stream = new EventSource(`api/stream?parts=${PARTS}${document.hidden ? "&background=1" : ""}`);
   openedAt = Date.now();
   stream.addEventListener("open", () => { isLost = false; });
   stream.addEventListener("part", onPart);
@@ -104,7 +113,6 @@ function disconnect() {
 
 export function start(listener) {
   onChange = listener;
-  connect();
   // A browser opens six connections to a server at most. A hidden tab therefore connects only
   // briefly, to keep its title up to date.
   const releaseSoon = () => setTimeout(() => document.hidden && disconnect(), 2000);
@@ -112,7 +120,12 @@ export function start(listener) {
     connect();
     releaseSoon();
   };
-  releaseSoon();
-  document.addEventListener("visibilitychange", refresh);
+  const onVisibilityChange = () => {
+    hiddenAt = document.hidden ? now() : null;
+    if (!document.hidden) disconnect();  // a background stream does not start the test
+    refresh();
+  };
+  onVisibilityChange();
+  document.addEventListener("visibilitychange", onVisibilityChange);
   setInterval(() => document.hidden && refresh(), HIDDEN_POLL_MS);
 }

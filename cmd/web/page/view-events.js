@@ -4,7 +4,7 @@ import {h} from "./dom.js";
 import {clock, date, nameList, sentence, words} from "./format.js";
 import {hrefWith} from "./router.js";
 import {lastEvent, now, resource} from "./store.js";
-import {card, choice, empty, levelIcon, memberLink, muted, page, pager, search}
+import {card, choice, empty, levelIcon, memberLink, muted, outdatedBanner, page, pager, search}
   from "./widgets.js";
 
 const PHRASES = {
@@ -37,16 +37,17 @@ export function fetchEvents(slot, filter) {
 // `result` comes from fetchEvents(). A brief list shortens each event to two lines.
 export function eventList({data, error}, whenEmpty, isBrief = true) {
   if (!data) return error ? empty("Cannot read the events", sentence(error)) : empty("Loading…");
-  if (!data.events.length) return empty(whenEmpty);
-  return h("ol.events", {class: isBrief && "brief"}, data.events.map((entry) => {
+  const warning = Boolean(error) && outdatedBanner(error);
+  if (!data.events.length) return [warning, empty(whenEmpty)];
+  return [warning, h("ol.events", {class: isBrief && "brief"}, data.events.map((entry) => {
     const {t, member, event} = entry.value;
     const [text, detail] = describe(entry);
-    return h("li", {"data-severity": entry.severity}, levelIcon(entry.severity),
+    return h("li", {key: entry.id, "data-severity": entry.severity}, levelIcon(entry.severity),
       h("time", {datetime: t, title: t}, date(t) !== date(now()) && `${date(t)} `, clock(t)),
       h("div.text", {}, h("div", {}, member && memberLink(member), " ", text),
         detail && h("p", {}, detail)),
       !isBrief && h("span.chip.wide", {}, event));
-  }));
+  }))];
 }
 
 export function eventsView({parameters: {q, severity, type, member, before}}) {

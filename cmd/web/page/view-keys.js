@@ -94,9 +94,10 @@ function keyTiles(keys) {
 function certificatesCard() {
   const rows = part("certificates")?.toSorted((a, b) => a.not_after.localeCompare(b.not_after));
   const roles = {yes: "issuer", pending: "issuer (pending)"};
+  const keyOf = (row) => row.member;
   return card({id: "certificates", title: "Certificates"}, outdated("certificates"),
     missing("certificates", "certificates") ??
-    table({label: "Certificates", rows, prefix: "certificate_", size: ROWS_MAX, columns: [
+    table({label: "Certificates", rows, keyOf, prefix: "certificate_", size: ROWS_MAX, columns: [
       {title: "Member", sort: (row) => row.member, cell: (row) => memberLink(row.member)},
       {title: "State", class: "wide", sort: (row) => row.state,
         cell: (row) => stateBadge(row.state)},
@@ -112,8 +113,9 @@ function certificatesCard() {
 
 function historyCard() {
   const rows = part("key_history");
+  const keyOf = (row) => `${row.at} ${row.action} ${row.id}`;
   return card({id: "key-history", title: "Key changes"}, missing("key_history", "key changes") ??
-    (rows.length ? table({label: "Key changes", rows, prefix: "history_", size: 6, columns: [
+    (rows.length ? table({label: "Key changes", rows, keyOf, prefix: "history_", size: 6, columns: [
       {title: "Time", cell: (row) => dateTime(row.at)},
       {title: "Key", cell: (row) => mono(row.id)},
       {title: "Change", cell: (row) => words(row.action)},

@@ -44,7 +44,7 @@ function securityCard(member) {
 function suspicion({began, ended, end, accusers}) {
   const [level, outcome] = OUTCOMES[end] ?? ["unknown", end];
   const length = ended && ` after ${duration((Date.parse(ended) - Date.parse(began)) / 1000)}`;
-  return h("li", {}, levelIcon(level), h("div.text", {},
+  return h("li", {key: began}, levelIcon(level), h("div.text", {},
     h("div", {}, h("strong", {}, outcome), length, muted(` · ${dateTime(began)}`)),
     accusers.slice(0, 8).map(({name, said, text}) =>
       h("p", {}, memberLink(name), ` reported ${said}${text && `: ${text}`}`))));
@@ -69,7 +69,8 @@ function stateDocument(member, {data, error}) {
   const rows = [...Object.entries(values),
     ...Object.entries(binary).map(([key, value]) => [key, `base64: ${value}`])];
   if (!rows.length) return empty("No keys");
-  return table({label: "State document", rows, prefix: "state_", size: 10, columns: [
+  const keyOf = ([key]) => key;
+  return table({label: "State document", rows, keyOf, prefix: "state_", size: 10, columns: [
     {title: "Key", class: "wrap", sort: ([key]) => key, cell: ([key]) => mono(key)},
     {title: "Value", class: "wrap fill",
       cell: ([, text]) => h("div.mono.long", {}, text || NONE)}]});

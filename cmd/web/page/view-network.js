@@ -4,7 +4,8 @@ import {history, lineChart, rangeChoice, timeline} from "./charts.js";
 import {inState, namesOf} from "./assess.js";
 import {h} from "./dom.js";
 import {clock, compareText, count, nameList, plural, sentence, words} from "./format.js";
-import {lastEvent, members, nodes, part, resource} from "./store.js";
+import {lastEvent, members, nodes, outage, part, partError, reachSummary, resource}
+  from "./store.js";
 import {card, columns, memberLink, missing, muted, note, outdated, page, problemList}
   from "./widgets.js";
 
@@ -35,7 +36,7 @@ function matrix({members: tested, rows}) {
     h("table.matrix", {class: isDense && "dense"},
       h("tr", {}, h("td.corner", {}, "from ↓ to →"),
         names.map((name) => h("th", {scope: "col"}, h("span", {}, name)))),
-      names.map((from) => h("tr", {}, h("th", {scope: "row"}, memberLink(from)),
+      names.map((from) => h("tr", {key: from}, h("th", {scope: "row"}, memberLink(from)),
         names.map((to) => cell(from, to))))));
 }
 
@@ -61,7 +62,8 @@ function reachFindings(reach) {
 }
 
 function reachCard() {
-  const reach = nodes[0].reach_summary;
+  // An old result is shown only below a banner that says so.
+  const reach = outage() || partError("reach") ? nodes[0].reach_summary : reachSummary();
   const absent = missing("reach", "reachability", Boolean(reach));
   if (absent) return card({id: "reach", title: "Reachability"}, absent);
   const shown = reach.data.members.length;

@@ -9,16 +9,17 @@ import {href} from "./router.js";
 import {members, nodes, now, outage, part, partError} from "./store.js";
 import {eventList, fetchEvents} from "./view-events.js";
 import {rotationState} from "./view-keys.js";
-import {badge, card, columns, facts, icon, memberLink, mono, moreLink, muted, note, page,
-  problemList, stateLevel, tile} from "./widgets.js";
+import {badge, card, columns, facts, icon, memberLink, mono, moreLink, muted, note, outdated,
+  page, problemList, stateLevel, tile} from "./widgets.js";
 
 const GROUP_NAMES_MAX = 16;
 
-function group({title, names, levelOf, link}) {
+function group({key, title, names, levelOf, link}) {
   const more = names.length - GROUP_NAMES_MAX;
-  return h("div.group", {}, h("h3", {}, title),
+  return h("div.group", {key}, h("h3", {}, title),
     h("div.chips", {}, names.slice(0, GROUP_NAMES_MAX).map((name) =>
-      h("a.badge", {class: levelOf(name), href: href("members", name)}, icon(levelOf(name)), name)),
+      h("a.badge", {key: name, class: levelOf(name), href: href("members", name)},
+        icon(levelOf(name)), name)),
     more > 0 && h("a.badge.unknown", {href: link}, `+${count(more)}`)));
 }
 
@@ -27,13 +28,15 @@ function memberMap() {
   const sides = isPartitioned();
   const groups = sides ?
     membershipViews().map(({observers, alive}) => group({
+      key: observers[0],
       title: `${nameList(observers)} ${observers.length > 1 ? "see" : "sees"}`,
       names: alive, levelOf: () => "ok", link: href("members")})) :
     [["alive", "Alive"], ["suspect", "Suspect"], ["dead", "Dead"]]
       .filter(([state]) => inState(state).length).map(([state, title]) => group({
+        key: state,
         title: `${title} · ${count(inState(state).length)}`, names: namesOf(inState(state)),
         levelOf: () => stateLevel(state), link: href("members", "", {state})}));
-  const isSplit = sides || clusterVerdict().level === "critical";
+  const isSplit = sides || clusterVerdict().isSplit;
   return h("div.map", {class: isSplit && "split"}, groups);
 }
 
@@ -43,7 +46,7 @@ function hero() {
   return h("section.card.hero", {id: "cluster", class: level},
     h("div.verdict", {}, icon(level),
       h("div", {}, h("span.label", {}, "Cluster"), h("h2", {}, title), h("p", {}, detail))),
-    members().length > 0 && !outage() && memberMap(),
+    members().length > 0 && !outage() && !partError("members") && memberMap(),
     silent.length > 0 && note(`${plural(silent.length, "other monitored node")} did not answer.`));
 }
 
@@ -97,14 +100,15 @@ function nodeCard() {
     ["Version", status.version],
     ["Uptime", duration(status.up_s)],
     ["Database", status.store.ok ? "available" : badge("warning", status.store.code)],
-    ["Same member list", status.views.known ?
-      `${count(status.views.agree)} of ${count(status.views.known)} reporting` : NONE]]));
+    ["Members that agree on the list", status.views.known ?
+      `${count(status.views.agree)} of ${count(status.views.known)}` : NONE]]));
 }
 
 export function overviewView() {
   const problems = attention();
   const urgent = problems.filter((problem) => problem.level !== "info");
   return page({title: "Overview", cli: "sotto status"},
+    outdated("members") || outdated("keys"),
     hero(),
     h("div.tiles", {}, membersTile(), servicesTile(), keyTile(), expiryTile()),
     problems.length > 0 && card(

@@ -31,7 +31,9 @@ export function missingServices() {
 // `first` is the field that the first column shows: "service" or "member".
 export function instanceTable(instances, first) {
   const rows = instances.map((one) => ({...one, ...instanceState(one)})).sort(byLevel);
-  return table({label: "Instances", rows, attributes: (row) => ({"data-id": row.id}), columns: [
+  const keyOf = (row) => JSON.stringify([row.member, row.service, row.id]);
+  const attributes = (row) => ({"data-id": row.id});
+  return table({label: "Instances", rows, keyOf, attributes, columns: [
     {title: capitalize(first), sort: (row) => row[first],
       cell: (row) => (first === "member" ? memberLink : serviceLink)(row[first])},
     {title: "Instance", class: "wide", sort: (row) => row.id, cell: (row) => row.id},

@@ -46,7 +46,7 @@ export function chips(pairs, linkOf, limit = Infinity) {
   if (!texts.length) return muted(NONE);
   return h("span.chips", {},
     texts.slice(0, limit).map((text) =>
-      h(linkOf ? "a.chip" : "span.chip", {href: linkOf?.(text), title: text}, text)),
+      h(linkOf ? "a.chip" : "span.chip", {key: text, href: linkOf?.(text), title: text}, text)),
     texts.length > limit && muted(`+${texts.length - limit}`));
 }
 
@@ -101,7 +101,7 @@ export function meter(done, total) {
 export function problemList(problems, limit = 12) {
   return h("ul.problems", {},
     problems.slice(0, limit).map(({level, title, detail, link, command: cli}) =>
-      h("li", {}, levelIcon(level),
+      h("li", {key: `${link} ${cli ?? title}`}, levelIcon(level),
         h("div.text", {}, h(link ? "a.name" : "strong", {href: link}, title),
           detail && h("p", {}, detail)),
         cli && command(cli))),
@@ -126,11 +126,13 @@ export function missing(name, subject, hasData = Boolean(part(name))) {
   return outage() ? empty("No data", `${outage().title}.`) : empty("Loading…");
 }
 
+export const outdatedBanner = (message) => h("p.banner.warning", {}, icon("warning"),
+  `This data is out of date. ${sentence(message)}`);
+
 // A warning above data whose last refresh failed.
 export function outdated(name, hasData = Boolean(part(name))) {
   const error = partError(name);
-  return error && hasData && !error.unsupported && h("p.banner.warning", {}, icon("warning"),
-    `This data is out of date. ${sentence(error.message)}`);
+  return error && hasData && !error.unsupported && outdatedBanner(error.message);
 }
 
 export function search(label, reset = "page") {
@@ -184,8 +186,10 @@ function sorted(rows, key, isDescending) {
 }
 
 // A sortable, paged table. A column is {title, cell, sort, class}: `cell` and `sort` map a row to
-// its content and to its sort key. `prefix` separates the URL parameters of two tables in a view.
-export function table({label, columns: all, rows, prefix = "", size = PAGE_ROWS, attributes}) {
+// its content and to its sort key. `keyOf` identifies a row across updates. `prefix` separates the
+// URL parameters of two tables in a view.
+export function table({label, columns: all, rows, keyOf = (row) => row.name, prefix = "",
+  size = PAGE_ROWS, attributes}) {
   const order = route().parameters[`${prefix}sort`] ?? "";
   const idOf = (column) => column.title.toLowerCase().replace(/\W+/g, "_");
   const active = all.find((column) => column.sort && idOf(column) === order.replace(/^-/, ""));
@@ -201,9 +205,9 @@ export function table({label, columns: all, rows, prefix = "", size = PAGE_ROWS,
       column.title) : column.title);
   };
   return [
-    h("div.scroll", {role: "region", "aria-label": label}, h("table", {},
+    h("div.scroll", {role: "region", "aria-label": label, tabindex: 0}, h("table", {},
       h("thead", {}, h("tr", {}, all.map(head))),
-      h("tbody", {}, shown.map((row) => h("tr", attributes?.(row),
+      h("tbody", {}, shown.map((row) => h("tr", {key: keyOf(row), ...attributes?.(row)},
         all.map((column) => h("td", {class: column.class}, column.cell(row)))))))),
     links];
 }
