@@ -27,7 +27,8 @@ import urllib.request
 from page_support import (HOSTILE, ROOT, SOTTO, SOTTOD, WEB, Browser, free_port, listens,
                           shared_browser, wait_for)
 from selenium.webdriver.common.by import By
-from views_test import LiveUpdatesTest, ViewsAtScaleTest, ViewsTest  # noqa: F401 (unittest runs)
+# unittest runs the imported classes too.
+from views_test import LiveUpdatesTest, ViewsAtScaleTest, ViewsTest  # noqa: F401
 
 PASSWORD = "correct horse"
 VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "network", "events"]
@@ -109,6 +110,8 @@ class PageTest(unittest.TestCase):
         cls.cluster = Cluster(cls.folder)
         cls.page = shared_browser()
         cls.driver = cls.page.driver
+        for log in ("browser", "performance"):
+            cls.driver.get_log(log)  # discards the messages of earlier tests
 
     @classmethod
     def tearDownClass(cls):
