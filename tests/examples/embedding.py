@@ -65,9 +65,9 @@ def wait_until(what: str, condition: Callable[[], bool]) -> None:
 class Bazel:
     """A workspace of its own, with a server that ends with it."""
 
-    def __init__(self, folder: str, *command: str) -> None:
-        """`command` runs another Bazel than the system's."""
-        self.folder, self.base = folder, f"{folder}.base"
+    def __init__(self, folder: str, *command: str, limit: float = LIMIT_S * 20) -> None:
+        """`command` runs another Bazel than the system's. `limit` applies to each call."""
+        self.folder, self.base, self.limit = folder, f"{folder}.base", limit
         self.command = command or ("bazel", *shlex.split(os.environ.get("SOTTO_BAZEL_STARTUP", "")))
         # The settings of this machine, its caches among them.
         write(f"{folder}/.bazelrc", f"try-import {ROOT}/.user.bazelrc\n{NO_DOWNLOADS}")
@@ -85,7 +85,7 @@ class Bazel:
 
     def __call__(self, *arguments: str) -> str:
         return run(*self.command, f"--output_base={self.base}", *arguments, cwd=self.folder,
-                   limit=LIMIT_S * 60)
+                   limit=self.limit)
 
     def build(self, target: str) -> str:
         """Builds :target; where it lies."""

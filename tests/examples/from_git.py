@@ -100,7 +100,8 @@ def build_with_bzlmod(folder: str, url: str, commit: str) -> str:
     prefix = f"{folder}.conda"
     conda.install(prefix, "bazel=7")
     print(conda.versions(prefix, "bazel"), flush=True)
-    with Bazel(folder, "env", f"JAVA_HOME={prefix}/lib/jvm", f"{prefix}/bin/bazel") as bazel:
+    with Bazel(folder, "env", f"JAVA_HOME={prefix}/lib/jvm", f"{prefix}/bin/bazel",
+               limit=3600) as bazel:
         write(f"{folder}/MODULE.bazel",
               from_the_page("python", "git_override(", url=url, commit=commit))
         bazel.set(from_the_page("", "--host_cxxopt"))

@@ -7,18 +7,35 @@ qemu-user, and podman. Needs root, micromamba, an amd64 machine and the packages
 
 import argparse
 import os
+import re
 import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 import portable_hosts
 import portable_image
 import portable_nodes
-from debian_host import Failure
+from debian_host import Failure, expect
 from portable_release import Release
 
-STEPS = {"cluster": portable_nodes.check_cluster,
+
+def check_paths(release: Release) -> None:
+    """The units and their settings name only files that the tarball installs."""
+    top = Path(release.work, "amd64")
+    settings = list(top.glob("share/sotto/render/*.env"))
+    expect("the tarball has the settings of the render unit", len(settings) == 2)
+    for file in [*top.glob("lib/systemd/system/*.service"), *settings]:
+        text = file.read_text(encoding="utf-8")
+        paths = re.findall(r"/usr/(?:local/)?(?:bin|share)/sotto[\w./-]*(?![\w./%-])", text)
+        expect(f"{file.name} names the tarball's files: {paths}",
+               bool(paths) and all((top / os.path.relpath(path, "/usr/local")).exists()
+                                   for path in paths))
+
+
+STEPS = {"paths": check_paths,
+         "cluster": portable_nodes.check_cluster,
          "databases": portable_nodes.check_databases,
          "hosts": portable_hosts.check_hosts,
          "image": portable_image.check_image,

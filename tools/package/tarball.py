@@ -20,19 +20,28 @@ _MOVED = {"lib/python3/dist-packages": "share/sotto/python",
           "lib/systemd/system/sottod.service.d": "share/doc/sotto-web/examples"}
 
 
+def _below_usr_local(path: str) -> bytes:
+    """Reads a unit or its settings, and changes the package's paths to the tarball's."""
+    return re.sub(rb"/usr/(bin|share)/", rb"/usr/local/\1/", build.read(path))
+
+
 def _staged(machine: Machine, usr: str) -> list[Entry]:
     entries = []
     for directory, _, names in os.walk(usr):
         place = os.path.relpath(directory, usr)
         for name in names:
             source, path = f"{directory}/{name}", f"{_MOVED.get(place, place)}/{name}"
-            entries.append(Entry(path, image.stripped(machine, source), 0o755) if place == "bin"
-                           else Entry(path, build.read(source)))
+            if place == "bin":
+                entries.append(Entry(path, image.stripped(machine, source), 0o755))
+            elif name.endswith(".env"):
+                entries.append(Entry(path, _below_usr_local(source)))
+            else:
+                entries.append(Entry(path, build.read(source)))
     return entries
 
 
 def _unit(path: str) -> bytes:
-    return re.sub(rb"/usr/(bin|share)/", rb"/usr/local/\1/", build.read(f"{build.ROOT}/{path}"))
+    return _below_usr_local(f"{build.ROOT}/{path}")
 
 
 def _service_files() -> list[Entry]:

@@ -55,7 +55,8 @@ bool IsNodeEntry(const fs::path& path) {
   constexpr std::string_view kNames[] = {"admin.sock",  "conf.d", "creating-cluster",
                                          "kek",         "pki",    "run.lock",
                                          "sottod.toml", "state",  "store.password"};
-  return std::ranges::find(kNames, path.filename().string()) != std::end(kNames);
+  return path.extension() == ".recovery" ||
+         std::ranges::find(kNames, path.filename().string()) != std::end(kNames);
 }
 
 // Errors are ignored, because sottod names any file that stays open.
