@@ -369,8 +369,7 @@ void BuildTree(CLI::App& app, Context& context) {
   app.set_help_flag();
   Verb root(&app, &context);
   root.Example("sotto init edge", "Create a cluster named edge on this host")
-      .Example("sotto status", "Show the health of this node")
-      .Example("sotto explain CERT_UNTRUSTED", "Look up an error code");
+      .Example("sotto status", "Show the health of this node");
   AddGlobalFlags(root, &context.flags());
   AddVerbs(root, context);
 }
