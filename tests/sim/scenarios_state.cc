@@ -24,7 +24,9 @@ class StateAudit {
   explicit StateAudit(World& world) : world_(world), owners_(world.size()), seen_(world.size()) {
     world.WatchState([this](uint32_t node, const Action& action) {
       const auto* changed = std::get_if<StateChanged>(&action);
-      if (changed && changed->document.entries) Check(node, changed->document);
+      if (!changed) return;
+      if (changed->document.entries) Check(node, changed->document);
+      seen_[node].last[changed->document.member] = changed->document;
     });
   }
   ~StateAudit() { world_.WatchState(nullptr); }
@@ -89,12 +91,14 @@ class StateAudit {
     BootId process;
     std::map<std::string, uint64_t> versions;  // by host
     std::map<std::string, Lineage> lineages;
+    World::Documents last;
   };
 
   void Store(uint32_t node, StateEntries entries) {
     entries["host"] = world_.name(node) + "/" + std::to_string(owners_[node].host);
     entries["lineage"] = world_.name(node) + "/" + std::to_string(owners_[node].lineage);
     entries["serial"] = std::to_string(++serial_);
+    last_serials_[world_.name(node)] = entries["serial"];
     written_[entries["serial"]] = {world_.name(node), entries};
     world_.SetState(node, std::move(entries));
   }
@@ -115,7 +119,12 @@ class StateAudit {
       return fail("visibility", "the document of a member that is gone is visible");
     }
     Seen& seen = seen_[node];
-    if (seen.process != world_.boot_id(node)) seen = Seen{world_.boot_id(node), {}, {}};
+    if (seen.process != world_.boot_id(node)) seen = Seen{world_.boot_id(node), {}, {}, {}};
+    const StateDocument& last = seen.last[document.member];
+    if (document.visible && last.entries == document.entries && !IsLiving(last.member_state) &&
+        serial->second != last_serials_[document.member]) {
+      return fail("stale return", "an outdated document became visible when its owner returned");
+    }
     const uint64_t before = std::exchange(seen.versions[entries.at("host")], document.version);
     if (document.version < before) {
       return fail("falling version",
@@ -137,6 +146,7 @@ class StateAudit {
   std::vector<Seen> seen_;
   std::map<std::string, std::pair<std::string, StateEntries>> written_;  // by serial
   std::set<std::string> lost_documents_;                                 // by owner
+  std::map<std::string, std::string> last_serials_;                      // by owner
   uint64_t serial_ = 0;
 };
 

@@ -303,6 +303,69 @@ TEST(StateSpread, AChangeDuringAPartitionArrivesRightAfterItsOwnerReturns) {
   }
 }
 
+// Isolates n3 until it is dead everywhere. With `udp_only`, every node then refuses syncs.
+void IsolateOwner(World& world, bool udp_only) {
+  world.SetState(3, {{"k", "old"}});
+  StartCluster(world);
+  world.network().Isolate(3);
+  TimeUntilDead(world, 3);
+  for (uint32_t node = 0; node < world.size() && udp_only; ++node) world.SetBusy(node, 100);
+}
+
+void ExpectNoMoreSyncs(World& world) {
+  world.RunFor(kSecond * 10);
+  world.counters() = {};
+  world.RunFor(kSecond * 60);
+  EXPECT_EQ(world.counters().state_syncs + world.counters().state_bytes, 0u);
+}
+
+TEST(StateReturn, AKeyThatWasDeletedDuringAPartitionNeverReappears) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    const bool udp_only = seed % 2 == 0, needs_tls = seed > 4;
+    World world({.seed = seed, .nodes = 5});
+    IsolateOwner(world, udp_only);
+    world.SetState(3, {{"other", std::string(needs_tls ? 2'000 : 10, 'v')}});
+    world.RunFor(kSecond * 5);
+    world.WatchState(
+        [&](uint32_t node, const Action&) { EXPECT_NE(ValueAt(world, node, 3, "k"), "old"); });
+    world.network().MendAll();
+    ASSERT_TRUE(world.ExpectAgreement(world.HealBound(), "heal")) << world.Report();
+    if (udp_only && needs_tls) {
+      world.RunFor(kSecond * 20);
+      EXPECT_EQ(ValueAt(world, 0, 3, "k"), "hidden");
+      for (uint32_t node = 0; node < world.size(); ++node) world.SetBusy(node, 0);
+      world.RunFor(kSecond * 10);
+    }
+    EXPECT_TRUE(world.RunUntil([&] { return AllSee(world, 3, "k", "unset"); }, kSecond)) << seed;
+    ExpectNoMoreSyncs(world);
+  }
+}
+
+TEST(StateReturn, AnUnchangedDocumentReturnsQuicklyWithOnlyUdpAndABusyWriter) {
+  for (const uint32_t nodes : {5u, 30u}) {
+    World world({.nodes = nodes});
+    IsolateOwner(world, true);
+    WriteFlatOut(world, 1, 10);
+    world.RunFor(kSecond * 5);
+    world.network().MendAll();
+    ASSERT_TRUE(world.ExpectAgreement(world.HealBound(), "heal")) << world.Report();
+    EXPECT_TRUE(world.RunUntil([&] { return AllSee(world, 3, "k", "old"); }, kSecond)) << nodes;
+  }
+}
+
+TEST(StateReturn, OtherMembersConfirmADocumentIfItsOwnerIsUnreachable) {
+  for (const bool udp_only : {false, true}) {
+    World world({.nodes = 5});
+    IsolateOwner(world, udp_only);
+    world.network().MendAll();
+    world.network().CutBoth(0, 3);
+    ASSERT_TRUE(world.RunUntil([&] { return world.StateAt(0, "n3") == MemberState::kAlive; },
+                               world.HealBound()));
+    EXPECT_TRUE(world.RunUntil([&] { return AllSee(world, 3, "k", "old"); }, kSecond * 10));
+    ExpectNoMoreSyncs(world);
+  }
+}
+
 TEST(StateJoin, ALoneNodeIsNotReadyDuringItsFirstJoin) {
   World world({.nodes = 2});
   world.SetState(0, {{"k", "v"}});

@@ -8,6 +8,15 @@ namespace {
 
 // Four times the rate at which an honest owner signs.
 constexpr RateLimit kWorkPerOwner = RateLimit::PerSecond(20, 20);
+// For this long after its return, only the owner can confirm a document.
+constexpr int kOwnerOnlyProbes = 5;
+// A healed partition can return hundreds of owners at once.
+constexpr int kAsksPerRound = 16;
+constexpr Duration kAskRound = Duration::Millis(50);
+constexpr Duration kAskPauseMin = Duration::Millis(200);
+constexpr Duration kAskPauseMax = Duration::Seconds(5);
+
+uint64_t DigestPartOf(const Statement& head) { return PrefixOf(head.hash) | 1; }
 
 }  // namespace
 
@@ -33,6 +42,7 @@ void DocumentStore::Put(StatementRef head, StateEntriesRef entries) {
   auto& [name, record] = *records_.try_emplace(head->subject).first;
   record.head = std::move(head);
   record.entries = std::move(entries);
+  record.is_unconfirmed = record.is_outdated = false;
   Refresh(name, record);
   KeepBounds();
 }
@@ -47,6 +57,55 @@ const DocumentStore::Record* DocumentStore::Find(std::string_view name) const {
   return found == records_.end() ? nullptr : &found->second;
 }
 
+bool DocumentStore::Confirm(std::string_view name, const StateSummaryEntry& offered,
+                            bool from_owner) {
+  const auto found = records_.find(name);
+  if (found == records_.end() || found->second.returned_at == Instant::Never()) return false;
+  Record& record = found->second;
+  const StateSummaryEntry held = SummaryEntryOf(*record.head);
+  record.is_outdated |= offered.boot_id == held.boot_id && IsNewer(offered, held);
+  const bool may_trust_others =
+      !record.is_outdated &&
+      host_.now() >= record.returned_at + host_.options().probe_interval * kOwnerOnlyProbes;
+  if (offered != held || !(from_owner || may_trust_others)) return false;
+  record.is_unconfirmed = record.is_outdated = false;
+  Refresh(found->first, record);
+  return true;
+}
+
+void DocumentStore::ConfirmByDigest(const MemberEntry& from, uint64_t digest) {
+  uint64_t expected = digest_;
+  for (const auto& [at, name] : unconfirmed_) expected += DigestPartOf(*Find(name)->head);
+  if (digest != expected) return;
+  const Schedule matching = unconfirmed_;  // Confirm changes the original
+  for (const auto& [at, name] : matching) {
+    Confirm(name, SummaryEntryOf(*Find(name)->head), name == from.name);
+  }
+}
+
+void DocumentStore::AskOwners() {
+  const Instant now = host_.now();
+  for (int i = 0; i < kAsksPerRound && !unconfirmed_.empty(); ++i) {
+    if (unconfirmed_.begin()->first > now) break;
+    const std::string name = unconfirmed_.begin()->second;
+    unconfirmed_.erase(unconfirmed_.begin());
+    Record& record = records_.at(name);
+    record.ask_at = now + DoublingPause(kAskPauseMin, kAskPauseMax, record.asks);
+    record.asks = std::min(record.asks + 1, 64);
+    unconfirmed_.emplace(record.ask_at, name);
+    MemberEntry* owner = host_.members().FindLiving(name);
+    if (owner && SupportsState(*owner) && host_.self().IsParticipating()) {
+      host_.Send(*owner, record.head);
+    }
+  }
+  next_asks_ = now + kAskRound;
+  ArmConfirmTimer();
+}
+
+bool DocumentStore::AwaitsReturnedMember() const {
+  return !unconfirmed_.empty() && host_.now() < awaits_until_;
+}
+
 bool DocumentStore::OnMemberChanged(std::string_view name, const MemberEntry* member) {
   const auto found = records_.find(name);
   if (found == records_.end()) return false;
@@ -56,9 +115,9 @@ bool DocumentStore::OnMemberChanged(std::string_view name, const MemberEntry* me
     return false;
   }
   if (!member) removed_.emplace_back(name);
-  const bool was_visible = found->second.shown.visible;
+  const bool had_returned = found->second.returned_at != Instant::Never();
   Refresh(found->first, found->second);
-  const bool has_returned = !was_visible && found->second.shown.visible;
+  const bool has_returned = !had_returned && found->second.returned_at != Instant::Never();
   KeepBounds();
   return has_returned;
 }
@@ -85,9 +144,12 @@ void DocumentStore::Refresh(const std::string& name, Record& record) {
   const bool is_current = has_row && member->Runs(record.head->state->boot_id);
   if (!has_row) record.entries = nullptr;
   const bool is_living = record.entries && (is_own || member->IsLiving());
+  record.is_unconfirmed |= !is_own && !is_living;
+  const bool is_usable = is_living && !record.is_unconfirmed;
+  ScheduleConfirmation(name, record, is_current && is_living && record.is_unconfirmed);
 
   digest_ -= record.in_digest;
-  record.in_digest = is_current && is_living ? PrefixOf(record.head->hash) | 1 : 0;
+  record.in_digest = is_current && is_usable ? DigestPartOf(*record.head) : 0;
   digest_ += record.in_digest;
   if (is_own) return;  // OwnDocument shows the newest version, signed or not
 
@@ -99,12 +161,30 @@ void DocumentStore::Refresh(const std::string& name, Record& record) {
             expiring_.empty() ? Instant::Never() : expiring_.begin()->first + kRestartGrace);
 
   // A replaced process's document bridges a quick restart. Once hidden, it stays hidden.
-  const bool visible = is_living && (is_current || record.shown.visible);
+  const bool visible = is_usable && (is_current || record.shown.visible);
   hidden_.erase({record.hidden_at, name});
   const bool is_hidden = record.entries && !visible;
   record.hidden_at = is_hidden ? std::min(record.hidden_at, now) : Instant::Never();
   if (is_hidden) hidden_.emplace(record.hidden_at, name);
   Show(name, record, member, visible);
+}
+
+void DocumentStore::ScheduleConfirmation(const std::string& name, Record& record, bool is_needed) {
+  if (is_needed == (record.returned_at != Instant::Never())) return;
+  unconfirmed_.erase({record.ask_at, name});
+  record.returned_at = record.ask_at = is_needed ? host_.now() : Instant::Never();
+  record.asks = 0;
+  if (is_needed) {
+    unconfirmed_.emplace(record.ask_at, name);
+    awaits_until_ = host_.now() + host_.options().probe_interval * kOwnerOnlyProbes;
+  }
+  ArmConfirmTimer();
+}
+
+void DocumentStore::ArmConfirmTimer() {
+  host_.Arm(kStateConfirmTimer, unconfirmed_.empty()
+                                    ? Instant::Never()
+                                    : std::max(unconfirmed_.begin()->first, next_asks_));
 }
 
 void DocumentStore::Show(const std::string& name, Record& record, const MemberEntry* member,

@@ -4,6 +4,8 @@
 // A head counts only while the process that signed it is the member's current one, so a document
 // can neither revive a member nor be replayed into a later run. A head outlives its document and
 // even its member entry, so that an older version is still recognized.
+// The owner may write while this node considers it dead. After it returns, the held copy is
+// therefore unconfirmed: hidden, left out of the digest and not passed on.
 // Ownership: it refers to the host. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_STATE_DOCUMENT_STORE_H_
 #define SOTTO_GOSSIP_PROTOCOL_STATE_DOCUMENT_STORE_H_
@@ -41,6 +43,11 @@ class DocumentStore {
     Instant replaced_at = Instant::Never();  // when another process of the member appeared
     Instant hidden_at = Instant::Never();
     TokenBucket work;
+    bool is_unconfirmed = false;             // the owner was dead since this copy was stored
+    bool is_outdated = false;                // a member has offered a newer version
+    Instant returned_at = Instant::Never();  // set while the record is in `unconfirmed_`
+    Instant ask_at = Instant::Never();       // likewise
+    int asks = 0;
   };
   using Records = std::map<std::string, Record, std::less<>>;
 
@@ -62,7 +69,17 @@ class DocumentStore {
   // Limits the work that one owner's heads can cause. False if the limit is reached.
   bool TakeWorkToken(std::string_view name);
 
-  // True if a hidden document has become visible again. It may be outdated.
+  // A member passes on this version. True if that confirms the held copy. Members other than the
+  // owner count only after a delay, in which they can repair their own copy.
+  bool Confirm(std::string_view name, const StateSummaryEntry& offered, bool from_owner);
+  // Confirms the held copies if the digest of `from` includes all of them.
+  void ConfirmByDigest(const MemberEntry& from, uint64_t digest);
+  // Sends unconfirmed heads to their owners, which reply with their current heads.
+  void AskOwners();
+  // Whether a member has just returned and its document is still unconfirmed.
+  bool AwaitsReturnedMember() const;
+
+  // True if the owner of a hidden document has returned.
   bool OnMemberChanged(std::string_view name, const MemberEntry* member);
   void OnTimer();
   void DropSignedBy(std::span<const Hash256> certificates);
@@ -79,6 +96,8 @@ class DocumentStore {
 
   // Derives everything else in the record from its head and the member's row.
   void Refresh(const std::string& name, Record& record);
+  void ScheduleConfirmation(const std::string& name, Record& record, bool is_needed);
+  void ArmConfirmTimer();
   void Show(const std::string& name, Record& record, const MemberEntry* member, bool visible);
   void DropEntries(const std::string& name);
   void Erase(const std::string& name);
@@ -87,8 +106,11 @@ class DocumentStore {
   ExtensionHost& host_;
   Records records_;
   uint64_t digest_ = 0;
-  Schedule expiring_;                // documents of replaced processes, by replaced_at
-  Schedule hidden_;                  // by hidden_at
+  Schedule expiring_;     // documents of replaced processes, by replaced_at
+  Schedule hidden_;       // by hidden_at
+  Schedule unconfirmed_;  // documents of living owners, by ask_at
+  Instant next_asks_;
+  Instant awaits_until_;
   std::deque<std::string> removed_;  // names without a member entry, the oldest first
 };
 

@@ -32,6 +32,8 @@ class OwnDocument {
   void Sign();
   // Returns nothing if a newer version is being signed.
   std::optional<StateRevision> OnSigned(const StatementRef& head);
+  // Whether `head` covers the last write.
+  bool IsCurrent(const Statement& head) const { return head.state->version == document_.version; }
 
  private:
   // The keys that changed after version `base`, up to the next signed version.

@@ -24,6 +24,7 @@ enum StateTimer : uint32_t {
   kStateExpiryTimer,
   kStateSyncTimer,
   kStateReadyTimer,
+  kStateConfirmTimer,
 };
 
 // One version of a document, with the delta that gossip carries for it.

@@ -11,6 +11,7 @@ namespace {
 
 // Each sync costs both ends a TLS handshake.
 constexpr RateLimit kStateSyncs = RateLimit::PerSecond(4, 2);
+constexpr RateLimit kHeadReplies = RateLimit::PerSecond(200, 200);
 constexpr int kBusyPeriodProbes = 15;
 // After a member returns, about this many nodes sync with it, and gossip what they learn.
 constexpr uint64_t kSyncsPerReturn = 8;
@@ -48,11 +49,25 @@ bool StateReplicator::OnStatement(const StatementRef& statement, const MemberEnt
   if (!IsEnabled() || !IsStateHead(statement)) return false;
   if (statement->subject == host_.self().name()) {
     own_.OnOwnHead(*statement->state);
+    if (source && statement->state->boot_id == host_.self().identity.boot_id) SendOwnHead(*source);
   } else {
+    store_.Confirm(statement->subject, SummaryEntryOf(*statement),
+                   source && source->name == statement->subject);
     receiver_.OnHead(statement, source);
   }
   Settle();
   return true;
+}
+
+void StateReplicator::SendOwnHead(const MemberEntry& to) {
+  MemberEntry* member = host_.members().FindLiving(to.number);
+  if (!member || !SupportsState(*member) || !host_.self().IsParticipating()) return;
+  if (!own_revision_ || !own_.IsCurrent(*own_revision_->head)) return;
+  if (!head_replies_.Take(host_.now(), kHeadReplies)) return;
+  Packet packet;
+  packet.statements.push_back(own_revision_->head);
+  if (own_revision_->delta) packet.messages.emplace_back(*own_revision_->delta);
+  host_.Send(*member, std::move(packet));
 }
 
 bool StateReplicator::OnSigned(const StatementRef& statement) {
@@ -60,6 +75,7 @@ bool StateReplicator::OnSigned(const StatementRef& statement) {
   if (const std::optional<StateRevision> revision = own_.OnSigned(statement)) {
     store_.Put(revision->head, revision->entries);
     gossip_.Push(*revision);
+    own_revision_ = revision;
   }
   Settle();
   return true;
@@ -110,6 +126,7 @@ void StateReplicator::OnTimer(uint32_t timer) {
   if (timer == kStateSignTimer) own_.Sign();
   if (timer == kStateGossipTimer) gossip_.OnTimer();
   if (timer == kStateExpiryTimer) store_.OnTimer();
+  if (timer == kStateConfirmTimer) store_.AskOwners();
   if (timer == kStateSyncTimer) StartSync();
   if (timer == kStateReadyTimer) readiness_.OnTimer();
   Settle();
@@ -117,9 +134,10 @@ void StateReplicator::OnTimer(uint32_t timer) {
 
 // ---- repair -------------------------------------------------------------------------------------
 
-// The digest and the summary leave out the previous document of a restarted member.
+// The digest and the summary leave out the held document of a restarted or returned member.
 bool StateReplicator::MayLackDocuments() const {
-  return readiness_.IsCatchingUp() || store_.AwaitsRestartedMember();
+  return readiness_.IsCatchingUp() || store_.AwaitsRestartedMember() ||
+         store_.AwaitsReturnedMember();
 }
 
 void StateReplicator::AddDigest(Ack& ack) const {
@@ -131,6 +149,7 @@ void StateReplicator::OnAck(const MemberEntry& from, const Ack& ack) {
   if (!IsEnabled()) return;
   if (SupportsState(from)) {
     receiver_.OnAck(from);
+    store_.ConfirmByDigest(from, ack.state);
     const bool differs = ack.state != store_.digest();
     if (!differs) readiness_.NoteCompared(from, !ack.state_starting);
     if (differs && readiness_.IsCatchingUp()) {
@@ -202,6 +221,11 @@ StateExchange StateReplicator::Answer(const Source& from, const StateExchange& r
 std::optional<StateExchange> StateReplicator::Continue(const Source& from,
                                                        const StateExchange& answer) {
   if (!sync_) return std::nullopt;
+  for (const StateSummaryEntry& offered : answer.control.summary) {
+    if (const MemberEntry* owner = host_.members().FindOther(offered.boot_id)) {
+      sync_->learned |= store_.Confirm(owner->name, offered, owner->name == from.name);
+    }
+  }
   sync_->learned |= TakeDocuments(from, answer);
   return sync_->client.Next(answer.control);
 }
@@ -211,6 +235,8 @@ bool StateReplicator::TakeDocuments(const Source& from, const StateExchange& mes
   bool learned = false;
   for (const EncodedDocument& document : message.documents) {
     if (IsStateHead(document.head)) {
+      const Statement& head = *document.head;
+      learned |= store_.Confirm(head.subject, SummaryEntryOf(head), head.subject == from.name);
       learned |= receiver_.OnDocument(from, document, relay);
     } else {
       ++host_.counters().ignored;

@@ -63,6 +63,8 @@ class StateReplicator : public Extension {
   // Whether a starting node must not take this node's documents as complete.
   bool MayLackDocuments() const;
   void OnDocumentReturned(const MemberEntry& owner);
+  // Answers a member that has sent this process one of its own heads.
+  void SendOwnHead(const MemberEntry& to);
   const MemberEntry* TakeFetchPeer();
   // True if any document was new.
   bool TakeDocuments(const Source& from, const StateExchange& message);
@@ -80,6 +82,8 @@ class StateReplicator : public Extension {
   StateReadiness readiness_;
   std::optional<RunningSync> sync_;
   TokenBucket sync_starts_;
+  std::optional<StateRevision> own_revision_;  // the last one signed
+  TokenBucket head_replies_;
   std::optional<uint32_t> returned_owner_;  // to sync with next
   Instant urgent_until_;
 };
