@@ -333,9 +333,10 @@ constexpr CodeInfo kKeysPages[] = {
      "Check `ls -l /var/lib/sotto`. Fix the owner with `chown -R sotto: /var/lib/sotto`, and set "
      "the file's mode to 0600."},
     {"STATE_UNWRITABLE", "sottod cannot save the node's state.",
-     "The disk is full, or the state directory is missing, read-only or owned by another user.",
-     "Check `df -h /var/lib/sotto`. Create or repair the directory with `install -d -m 0700 -o "
-     "sotto /var/lib/sotto`."},
+     "The disk is full or stalled, or the state directory or a file in it is missing, read-only or "
+     "owned by another user.",
+     "If the message names a file, check its type, owner and mode. Check `df -h /var/lib/sotto`. "
+     "Create or repair the directory with `install -d -m 0700 -o sotto /var/lib/sotto`."},
     {"STORE_COPY_DIFFERS",
      "The data in the destination database does not match the source after the copy.",
      "Another process is writing to the destination, or a column there is too short. The source "

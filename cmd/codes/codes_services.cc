@@ -21,7 +21,7 @@ constexpr CodeInfo kServicePages[] = {
      "Run `sotto services local` to see the result of the last check."},
     {"SERVICE_INVALID", "The definition or the name of a service is invalid.",
      "Names, labels and ports appear in DNS and in other hosts' configuration files, so they are "
-     "restricted.",
+     "restricted. The settings of a check have limits too.",
      "Correct the field. docs/services.md lists the allowed values."},
     {"SERVICE_IN_CONFIG", "The API cannot replace or remove an instance of the configuration.",
      "A [[service]] section defines an instance with this id.",
@@ -59,6 +59,11 @@ constexpr CodeInfo kServicePages[] = {
      "After a start, the node refuses to answer rather than return an incomplete list.",
      "Try again in a few seconds. If the error persists, check the connections with `sotto "
      "reach`."},
+    {"STATE_SYNC_FAILING", "This node cannot synchronize state and services with other members.",
+     "Large changes and the repair of lost ones need TCP on the gossip port. While it fails, this "
+     "node can serve old keys and instances that were drained or removed.",
+     "Run `sotto doctor`, and allow TCP on the gossip port between all members. The warning ends "
+     "with the next successful state sync, or 60 seconds after the last failure."},
     {"STATE_TOO_LARGE", "The change would exceed a limit of this member's state.",
      "A value has at most 16 KiB. A member has at most 64 service instances, and at most 512 "
      "entries and 64 KiB in total, its services included.",

@@ -34,6 +34,8 @@
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/check_address.h"
 #include "cmd/sottod/services/service_registry.h"
+#include "cmd/sottod/services/state_access.h"
+#include "cmd/sottod/services/state_sync_watch.h"
 #include "cmd/sottod/start_guard.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
@@ -146,6 +148,7 @@ class Daemon {
 
   // Destroyed from the last to the first.
   EventOutput output_{loaded_.config, log_};
+  StateSyncWatch state_syncs_;
   std::unique_ptr<Agent> agent_;
   std::unique_ptr<ServiceRegistry> services_;
   std::unique_ptr<dns::Server> dns_;  // null if dns.bind is not set
@@ -177,14 +180,17 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   }
   BeginServices();
   if (dns_ != nullptr) {
-    const auto state = [node = &agent_->node()] { return node->State(); };
+    // A state that is not ready makes DNS answer SERVFAIL.
+    const auto state = [node = &agent_->node(), access = StateAccessOf(agent_->parts())] {
+      return access().ok() ? node->State() : std::make_shared<const ClusterState>();
+    };
     dns_->Start(dns::Responder(config.dns.domain, dns::FollowState(state, config.node.name)));
   }
   NodeBackend::Hooks hooks;
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.before_reload = [this] { RestoreSocketGroups(); };
   backend_ = std::make_unique<NodeBackend>(
-      agent_.get(), &output_.handlers(), services_.get(), log_, sources_, loaded_,
+      agent_.get(), &output_.handlers(), services_.get(), &state_syncs_, log_, sources_, loaded_,
       StartNotes((*socket)->group_note(), secrets_locked), std::move(hooks));
   server_ = std::make_unique<AdminServer>(std::move(serving), *std::move(socket), backend_.get(),
                                           &output_.history());
@@ -232,7 +238,10 @@ void Daemon::RestoreSocketGroups() const {
 AgentOptions Daemon::OptionsOfAgent() {
   AgentOptions options;
   static_cast<AgentConfig&>(options) = loaded_.config;
-  options.log = [log = log_](const LogRecord& record) { log->Write(record); };
+  options.log = [this](const LogRecord& record) {
+    state_syncs_.OnRecord(record, StateSyncWatch::Clock::now());
+    log_->Write(record);
+  };
   options.configure_node = [this, log = options.log](NodeOptions& node) {
     node.software = BuildVersion();
     output_.LoadHandled(loaded_.config.node.state_dir);  // the directory is locked now

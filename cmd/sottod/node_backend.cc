@@ -49,6 +49,7 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   constexpr double kReadyTimeoutS = 60;
   out->services = state.services->Summary();
   for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
+  out->state_access = state.access();
   if (out->up_s < kReadyTimeoutS || state.node->State()->ready()) return;
   out->lasting_notes.push_back({"STATE_NOT_READY", NoteLevel::kYellow,
                                 "this node has not fetched the other members' state, so it cannot "
@@ -58,11 +59,12 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
 }  // namespace
 
 NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
-                         DaemonLog* log, ConfigSources sources, ConfigResult started,
-                         std::vector<HealthNote> start_notes, Hooks hooks)
+                         const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
+                         ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks)
     : parts_(agent->parts()),
       handlers_(handlers),
-      state_{parts_.node.get(), services, parts_.config.node.name},
+      state_{parts_.node.get(), services, parts_.config.node.name, StateAccessOf(parts_)},
+      syncs_(syncs),
       log_(log),
       start_notes_(std::move(start_notes)),
       hooks_(std::move(hooks)),
@@ -110,6 +112,7 @@ DaemonSnapshot NodeBackend::Look() const {
              " log lines were dropped because the log reader was too slow or the disk was full")});
   }
   AddServiceFacts(state_, &out);
+  syncs_->AddNotes(StateSyncWatch::Clock::now(), &out.lasting_notes);
   out.flapping = parts_.events->Flapping();
   out.handlers = handlers_->Stats();
   out.show_dead = parts_.config.gossip.protocol.show_dead;

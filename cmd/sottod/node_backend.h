@@ -1,7 +1,7 @@
 // The admin API's backend over the agent: views, commands, and what a reload changes.
 //
 // Threads: every method from any thread; reloads and changes of tags run one at a time.
-// Ownership: the agent, handlers, services and log are borrowed and outlive the backend.
+// Ownership: the agent, handlers, services, sync watch and log are borrowed and outlive the backend.
 #ifndef SOTTO_CMD_SOTTOD_NODE_BACKEND_H_
 #define SOTTO_CMD_SOTTOD_NODE_BACKEND_H_
 
@@ -17,6 +17,7 @@
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/log/log.h"
 #include "cmd/sottod/reload.h"
+#include "cmd/sottod/services/state_sync_watch.h"
 #include "store/agent/agent.h"
 #include "store/agent/agent_parts.h"
 
@@ -30,9 +31,9 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   };
 
   // `start_notes` are the problems that were found at the start.
-  NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services, DaemonLog* log,
-              ConfigSources sources, ConfigResult started, std::vector<HealthNote> start_notes,
-              Hooks hooks);
+  NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
+              const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
+              ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks);
   ~NodeBackend() override;
 
   // AdminBackend
@@ -81,6 +82,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   AgentParts& parts_;
   HandlerRunner* const handlers_;
   const StateAdmin state_;
+  const StateSyncWatch* const syncs_;
   DaemonLog* const log_;
   const std::vector<HealthNote> start_notes_;
   const Hooks hooks_;

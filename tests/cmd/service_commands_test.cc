@@ -149,6 +149,30 @@ TEST_F(ServiceDaemons, ServicesFollowReportsDrainsReloadsAndRestarts) {
   EXPECT_THAT(sizes, ::testing::ElementsAre(1, 0));
 }
 
+TEST_F(ServiceDaemons, ExplainAnUnknownMemberAndALinkLocalAddress) {
+  const testing::RunResult listed = Sotto(0, {"state", "ls", "--member", "nope"});
+  EXPECT_THAT(listed.out + listed.err, HasSubstr("No live member named \"nope\""));
+  EXPECT_THAT(Sotto(0, {"services", "add", "web", "80", "--address", "fe80::1"}).err,
+              HasSubstr("link-local"));
+}
+
+TEST_F(ServiceDaemons, ANodeInANameConflictRefusesReadsAndWrites) {
+  const auto twin = lab_->AddNode({.name = lab_->name(1)});
+  SOTTO_ASSERT_OK(twin);
+  SOTTO_ASSERT_OK(lab_->Start(*twin));
+  ASSERT_TRUE(Shows(*twin, {"status"}, "NAME_CONFLICT"));
+  for (const char* path : {"/v1/state", "/v1/state/stream", "/v1/services", "/v1/services/stream",
+                           "/v1/owner?service=web&key=k"}) {
+    const absl::Status status = lab_->Get(*twin, path).status();
+    EXPECT_THAT(status, HasCode("NAME_CONFLICT")) << path;
+    EXPECT_THAT(status, HasKind(absl::StatusCode::kUnavailable)) << path;
+  }
+  for (const Words& words : {Words{"state", "set", "a", "b"}, Words{"services", "add", "a", "1"}}) {
+    EXPECT_THAT(Sotto(*twin, words).err, HasSubstr("NAME_CONFLICT"));
+  }
+  EXPECT_EQ(Sotto(*twin, {"services", "local"}).exit, 0);
+}
+
 TEST_F(ServiceDaemons, ANodeThatHasNotFetchedTheStateRefusesToAnswer) {
   lab_->Kill(0);
   lab_->Kill(1);

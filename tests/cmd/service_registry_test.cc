@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include <array>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <functional>
@@ -19,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/sottod/services/state_sync_watch.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
 #include "store/agent/document/document_file.h"
@@ -300,6 +302,46 @@ TEST_F(Registry, ADrainDoesNotWaitForAStalledSave) {
   drainer.join();
 }
 
+TEST_F(Registry, ADrainReturnsOnAHungDiskAndOverridesAWaitingUndrain) {
+  std::promise<void> entered, release;
+  const auto uptime = [&]() -> int64_t {
+    entered.set_value();
+    release.get_future().wait();
+    return 0;
+  };
+  registry_ = std::make_unique<ServiceRegistry>(Dir(), std::vector{Configured(Named("web"))},
+                                                IgnoreLog, HostBoot{"a", uptime});
+  registry_->Begin([this](const StateUpdate& update) { return Publish(update); }, Loopback());
+  std::thread saver([&] { registry_->Stop(/*for_restart=*/true); });
+  entered.get_future().wait();
+  std::thread undrainer(
+      [&] { EXPECT_THAT(registry_->SetDraining("web", false), HasCode("SERVICE_DRAINING")); });
+  // The undrain starts at the latest while the first drain waits, so the second one follows it.
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_THAT(registry_->SetDraining("web", true), HasCode("STATE_UNWRITABLE"));
+  }
+  EXPECT_THAT(Findings(), ElementsAre("SERVICE_DRAINING", "STATE_UNWRITABLE"));
+  release.set_value();
+  saver.join();
+  undrainer.join();
+  EXPECT_EQ(Seen("web"), "draining");
+  registry_.reset();
+  EXPECT_THAT(ReadFile(Dir() + "/services"), HasSubstr("config draining"));
+}
+
+TEST_F(Registry, ANewConfiguredInstanceDoesNotDisplacePublishedOnes) {
+  StateEntries keys;
+  for (size_t i = 2; i < kStateKeysMax; ++i) keys[std::to_string(i)] = "";
+  Start({Configured(Named("old"))}, "a", keys);
+  SOTTO_ASSERT_OK(registry_->Add(Named("web")));
+  for (int start = 0; start < 2; ++start) {
+    Start({Configured(Named("cfg")), Configured(Named("old"))}, "a", keys);
+    EXPECT_THAT((std::vector{Seen("cfg"), Seen("old"), Seen("web")}),
+                ElementsAre("absent", "passing", "passing"));
+    EXPECT_THAT(Findings(), ElementsAre("SERVICE_NOT_PUBLISHED"));
+  }
+}
+
 TEST_F(Registry, RefusesBadChangesAndKeepsTheFile) {
   Start({Configured(Named("web"))});
   for (size_t i = 1; i < kServicesMax; ++i) {
@@ -363,6 +405,32 @@ TEST_F(Registry, ADamagedFileIsKeptAndReportedUntilItsCopyIsDeleted) {
   }
   EXPECT_TRUE(std::filesystem::remove(Dir() + "/services.corrupt"));
   EXPECT_THAT(Findings(), IsEmpty());
+}
+
+TEST(StateSyncWatch, WarnsWhileStateSyncsKeepFailing) {
+  StateSyncWatch watch;
+  const auto at = [](int s) { return StateSyncWatch::Clock::time_point(std::chrono::seconds(s)); };
+  const auto log = [&](int s, const char* event, const char* reason = "state") {
+    watch.OnRecord({LogLevel::kInfo, event, {{"peer", "n2"}, {"reason", reason}}}, at(s));
+  };
+  const auto warning = [&](int s) {
+    std::vector<HealthNote> notes;
+    watch.AddNotes(at(s), &notes);
+    return notes.empty() ? "" : notes[0].text;
+  };
+  log(0, "sync_failed");
+  log(30, "sync_failed", "retry");
+  EXPECT_EQ(warning(31), "");
+  log(32, "sync_failed");
+  log(33, "sync", "routine");
+  EXPECT_THAT(warning(34), HasSubstr("TCP to n2"));
+  EXPECT_EQ(warning(100), "");
+  log(100, "sync_failed");
+  EXPECT_EQ(warning(100), "");
+  log(130, "sync_refused");
+  EXPECT_THAT(warning(130), HasSubstr("30 s"));
+  log(131, "sync");
+  EXPECT_EQ(warning(131), "");
 }
 
 TEST(DocumentFile, KeepsAnyBytesAndReportsDamage) {

@@ -55,7 +55,8 @@ void AddDemo(CLI::App& root, Context& context) {
   Verb(&root, &context)
       .Sub("demo", "Run a five-node demo cluster on this machine")
       .Details(
-          "The demo shows how the cluster handles a crash and a network partition. It is "
+          "The demo shows how the cluster handles a crash and a network partition, and how a "
+          "service keeps answering when one of its three web servers is killed. It is "
           "interactive when run in a terminal.")
       .Switch("--once", &flags->once, "Run all steps without interaction, then exit")
       .Switch("--keep", &flags->keep,

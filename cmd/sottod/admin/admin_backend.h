@@ -20,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/services/service_summary.h"
+#include "cmd/sottod/services/state_access.h"
 #include "crypto/keyring.h"
 #include "gossip/base/time.h"
 #include "gossip/node.h"
@@ -64,6 +65,7 @@ struct DaemonSnapshot {
   Instant now;  // on the clock of the view's instants
   std::shared_ptr<const NodeView> view;
   ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
+  absl::Status state_access;  // why cluster_state must not be served
   NodeStats stats;
   std::vector<Refusal> refusals;
   StoreSummary store;
@@ -103,6 +105,7 @@ struct StateAdmin {
   Node* node = nullptr;
   ServiceRegistry* services = nullptr;
   std::string self;  // this node's name
+  StateAccess access;
 };
 
 class AdminBackend {

@@ -362,10 +362,14 @@ Answer PostServiceReport(const StateAdmin& state, const api::ServiceIdRequest& r
   return ServiceAnswer(state, state.services->Report(request.id, kPassing));
 }
 
-// Turns one of the handlers above into a handler of a Call.
-template <auto kHandler>
+// Turns one of the handlers above into a handler of a Call. A route with `kIsLocal` also works on
+// a node that has no access to the cluster's state.
+template <auto kHandler, bool kIsLocal = false>
 constexpr auto kOnState = [](const Call& call, const auto& request) -> Answer {
-  if (const StateAdmin* state = call.backend.state()) return kHandler(*state, request);
+  if (const StateAdmin* state = call.backend.state()) {
+    if (!kIsLocal) SOTTO_RETURN_IF_ERROR(state->access());
+    return kHandler(*state, request);
+  }
   return CodedError(absl::StatusCode::kNotFound, "API_UNKNOWN_CALL", "this daemon has no state");
 };
 
@@ -425,10 +429,10 @@ constexpr Binding kBindings[] = {
     kBind<api::kPostState, kOnState<PostState>>,
     kBind<api::kGetServices, kOnState<GetServices>>,
     kBind<api::kGetOwner, kOnState<GetOwner>>,
-    kBind<api::kGetLocalServices, kOnState<GetLocalServices>>,
+    kBind<api::kGetLocalServices, kOnState<GetLocalServices, /*kIsLocal=*/true>>,
     kBind<api::kPostService, kOnState<PostService>>,
     kBind<api::kPostServiceRemove, kOnState<PostServiceRemove>>,
-    kBind<api::kPostServiceDrain, kOnState<PostServiceDrain<true>>>,
+    kBind<api::kPostServiceDrain, kOnState<PostServiceDrain<true>, /*kIsLocal=*/true>>,
     kBind<api::kPostServiceUndrain, kOnState<PostServiceDrain<false>>>,
     kBind<api::kPostServicePass, kOnState<PostServiceReport<true>>>,
     kBind<api::kPostServiceFail, kOnState<PostServiceReport<false>>>,

@@ -296,7 +296,7 @@ void AdminServer::Impl::StreamState(const StateAdmin& state, const api::Target& 
   }
   ++running_;
   const bool is_taken = state_reads_.Post([this, &state, target, call]() mutable {
-    auto stream = OpenStateStream(target, *state.node, state.self);
+    auto stream = OpenStateStream(target, *state.node, state.self, state.access);
     --running_;
     http_.loop()->Post([call = std::move(call), stream = std::move(stream)] {
       if (stream.ok()) return call->Stream(*stream);

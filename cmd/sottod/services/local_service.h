@@ -18,8 +18,9 @@ struct LocalService {
   ServiceConfig config;
   ServiceReason failure = ServiceReason::kStarting;  // kNone: the check passes
   bool draining = false;
-  int64_t streak = 0;  // consecutive results that contradict the present health
-  std::string detail;  // of the last check
+  uint64_t drains = 0;  // counts the drain requests, so that an undrain can notice a later one
+  int64_t streak = 0;   // consecutive results that contradict the present health
+  std::string detail;   // of the last check
   // The health comes from before a restart, so the first failure ends it.
   bool is_restored = false;
   Duration ttl_left;  // carries a TTL over a restart; zero otherwise

@@ -1,6 +1,7 @@
 #include "cmd/sottod/services/service_registry.h"
 
 #include <algorithm>
+#include <future>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -13,6 +14,8 @@
 
 namespace sotto {
 namespace {
+
+constexpr std::chrono::seconds kDrainSaveTimeout{2};
 
 // An instance of the configuration replaces one from the API with the same id.
 void DefineConfigured(const std::vector<ServiceConfig>& configured, LocalServices& services) {
@@ -83,17 +86,18 @@ ServiceRegistry::ServiceRegistry(const std::string& state_dir,
                                  const std::vector<ServiceConfig>& configured, LogSink log,
                                  HostBoot boot)
     : log_(std::move(log)), file_(state_dir, std::move(boot)), services_(file_.Load(log_)) {
+  for (const auto& entry : services_) stored_ids_.insert(entry.first);
   DefineConfigured(configured, services_);
-  save_status_ = file_.Save(services_);
 }
 
 std::vector<Service> ServiceRegistry::FirstOffers(const StateEntries& keys) {
+  const std::lock_guard change(change_mutex_);
   const std::lock_guard lock(mutex_);
   std::vector<Service> offers;
   StateEntries document = keys;
-  for (const bool from_config : {true, false}) {
+  for (const bool is_stored : {true, false}) {
     for (const auto& [id, service] : services_) {
-      if (service.IsFromConfig() != from_config) continue;
+      if (stored_ids_.contains(id) != is_stored) continue;
       absl::StatusOr<StateEntries> next = ApplyStateUpdate(document, {.offer = {service.Record()}});
       if (!next.ok()) {
         unpublished_[id] = next.status();
@@ -103,6 +107,7 @@ std::vector<Service> ServiceRegistry::FirstOffers(const StateEntries& keys) {
       offers.push_back(service.Record());
     }
   }
+  save_status_ = file_.Save(ServicesToStore());
   return offers;
 }
 
@@ -190,24 +195,43 @@ absl::StatusOr<LocalService> ServiceRegistry::Remove(const std::string& id) {
 }
 
 absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id, bool draining) {
-  SOTTO_RETURN_IF_ERROR(Find(id).status());
-  const Edit edit = [&id, draining](LocalServices& next) {
-    if (const auto found = next.find(id); found != next.end()) found->second.draining = draining;
-  };
-  // The operator needs to drain a host whose disk has failed, so a drain does not wait for it.
-  if (draining) {
+  SOTTO_ASSIGN_OR_RETURN(const LocalService service, Find(id));
+  return draining ? Drain(id) : Undrain(service);
+}
+
+// The operator needs to drain a host whose disk has failed, so a drain is published first.
+absl::StatusOr<LocalService> ServiceRegistry::Drain(const std::string& id) {
+  {
     const std::lock_guard lock(mutex_);
-    SOTTO_RETURN_IF_ERROR(Commit(edit));
+    SOTTO_RETURN_IF_ERROR(Commit([&id](LocalServices& next) {
+      const auto found = next.find(id);
+      if (found == next.end()) return;
+      found->second.draining = true;
+      ++found->second.drains;
+    }));
   }
-  const std::lock_guard change(change_mutex_);
-  if (!draining) {
-    SOTTO_RETURN_IF_ERROR(StoreAndCommit(edit));
-    return Find(id);
-  }
-  const absl::Status saved = SaveNow();
+  const absl::Status saved = SaveWithTimeout();
   if (saved.ok()) return Find(id);
-  return WithContext(saved,
-                     id + " is drained, but a restart would undo that until the flag is stored");
+  // UNAVAILABLE, because the request was not refused and a repetition can complete it.
+  return CodedError(
+      absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+      absl::StrCat(id, " is drained, but a restart would undo that until the flag is stored: ",
+                   saved.message()));
+}
+
+// `service` is the instance as it was when the request arrived.
+absl::StatusOr<LocalService> ServiceRegistry::Undrain(const LocalService& service) {
+  const std::string& id = service.config.id;
+  const std::lock_guard change(change_mutex_);
+  SOTTO_RETURN_IF_ERROR(StoreAndCommit([&](LocalServices& next) {
+    const auto found = next.find(id);
+    if (found == next.end() || found->second.drains != service.drains) return;
+    found->second.draining = false;
+  }));
+  SOTTO_ASSIGN_OR_RETURN(LocalService result, Find(id));
+  if (!result.draining) return result;
+  return CodedError(absl::StatusCode::kFailedPrecondition, "SERVICE_DRAINING",
+                    id + " was drained again while this request waited for the disk");
 }
 
 absl::StatusOr<LocalService> ServiceRegistry::Report(const std::string& id, bool passing) {
@@ -245,11 +269,13 @@ ServiceSummary ServiceRegistry::Summary() const {
 }
 
 absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
-  LocalServices next = List();
+  std::unique_lock lock(mutex_);
+  LocalServices next = ServicesToStore();
+  lock.unlock();
   edit(next);
   const absl::Status saved = file_.Save(next);
   if (!saved.ok()) return WithContext(saved, "the service was not changed");
-  std::unique_lock lock(mutex_);
+  lock.lock();
   absl::Status committed = Commit(edit);
   lock.unlock();
   SaveNow().IgnoreError();  // takes a refused change back; otherwise it usually writes nothing
@@ -257,8 +283,11 @@ absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
 }
 
 absl::Status ServiceRegistry::SaveNow(bool with_health) {
-  absl::Status saved = file_.Save(List(), with_health);
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
+  const LocalServices services = ServicesToStore();
+  lock.unlock();
+  absl::Status saved = file_.Save(services, with_health);
+  lock.lock();
   if (!saved.ok() && save_status_.ok()) {
     log_({LogLevel::kWarn,
           "services_not_stored",
@@ -277,6 +306,25 @@ void ServiceRegistry::SaveInBackground() {
     SaveNow().IgnoreError();  // it becomes a finding, and Tick retries
   });
   if (!is_posted) is_save_queued_ = false;
+}
+
+// The save continues after the timeout, and the caller's thread is free for other commands.
+absl::Status ServiceRegistry::SaveWithTimeout() {
+  const auto promise = std::make_shared<std::promise<absl::Status>>();
+  std::future<absl::Status> saved = promise->get_future();
+  const bool is_posted = drain_saver_.Post([this, promise] {
+    const std::lock_guard change(change_mutex_);
+    promise->set_value(SaveNow());
+  });
+  if (is_posted && saved.wait_for(kDrainSaveTimeout) == std::future_status::ready) {
+    return saved.get();
+  }
+  const std::lock_guard lock(mutex_);
+  save_status_ = CodedError(absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+                            is_posted ? "the disk did not complete the write in time"
+                                      : "sottod cannot start a thread for the write");
+  UpdateSummary();  // the next successful save clears the finding, and Tick starts one
+  return save_status_;
 }
 
 absl::StatusOr<LocalService> ServiceRegistry::Find(const std::string& id) const {
@@ -334,6 +382,17 @@ absl::Status ServiceRegistry::Commit(const Edit& edit) {
   SyncChecks();
   UpdateSummary();
   return absl::OkStatus();
+}
+
+// A configured instance that did not fit is left out, so that it has no priority at the next start.
+LocalServices ServiceRegistry::ServicesToStore() const {
+  LocalServices services = services_;
+  std::erase_if(services, [this](const auto& entry) {
+    const auto& [id, service] = entry;
+    return service.IsFromConfig() && !service.draining && unpublished_.contains(id) &&
+           !stored_ids_.contains(id);
+  });
+  return services;
 }
 
 void ServiceRegistry::CountResult(LocalService& service, const CheckResult& result) {

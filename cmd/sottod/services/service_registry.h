@@ -6,7 +6,7 @@
 // Threads: every method from any thread. Summary() waits for neither the disk nor the node.
 // Ownership: call Stop() or destroy the registry before the node that `publish` uses.
 // Errors: SERVICE_INVALID, SERVICE_UNKNOWN, SERVICE_IN_CONFIG, SERVICE_NO_TTL, CHECK_NOT_LOCAL,
-// STATE_UNWRITABLE, and those of `publish`.
+// SERVICE_DRAINING, STATE_UNWRITABLE, and those of `publish`.
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_SERVICE_REGISTRY_H_
 #define SOTTO_CMD_SOTTOD_SERVICES_SERVICE_REGISTRY_H_
 
@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,7 @@ class ServiceRegistry {
   ServiceRegistry& operator=(const ServiceRegistry&) = delete;
 
   // The records for NodeOptions::services. One that does not fit beside `keys` becomes a finding.
+  // The instances that the file lists have priority over those that are new in the configuration.
   std::vector<Service> FirstOffers(const StateEntries& keys);
   // Starts the checks. `own_address` is as for RunProbe. Call it before any of the changes below.
   void Begin(Publish publish, const Endpoint& own_address);
@@ -56,7 +58,8 @@ class ServiceRegistry {
   absl::Status Configure(const std::vector<ServiceConfig>& configured);
   absl::StatusOr<LocalService> Add(const ServiceConfig& service);
   absl::StatusOr<LocalService> Remove(const std::string& id);
-  // If the flag cannot be stored, a drain still takes effect, and the error says so.
+  // A drain waits at most 2 s for the disk. If the flag is not stored by then, the drain still takes
+  // effect, and the error says so. An undrain fails if a drain arrives while it waits for the disk.
   absl::StatusOr<LocalService> SetDraining(const std::string& id, bool draining);
   // For an instance with a TTL check.
   absl::StatusOr<LocalService> Report(const std::string& id, bool passing);
@@ -78,6 +81,9 @@ class ServiceRegistry {
   absl::Status StoreAndCommit(const Edit& edit);
   absl::Status SaveNow(bool with_health = false);
   void SaveInBackground();
+  absl::Status SaveWithTimeout();
+  absl::StatusOr<LocalService> Drain(const std::string& id);
+  absl::StatusOr<LocalService> Undrain(const LocalService& service);
   absl::StatusOr<LocalService> Find(const std::string& id) const;
   // The steps of the check threads.
   Clock::time_point Probe(const ServiceConfig& service, const CheckThread& thread);
@@ -85,6 +91,7 @@ class ServiceRegistry {
 
   // These need mutex_.
   absl::Status Commit(const Edit& edit);
+  LocalServices ServicesToStore() const;
   void CountResult(LocalService& service, const CheckResult& result);
   void Offer(const LocalService& service);
   void SyncChecks();
@@ -99,6 +106,7 @@ class ServiceRegistry {
 
   mutable std::mutex mutex_;  // taken after change_mutex_; guards what follows
   LocalServices services_;
+  std::set<std::string> stored_ids_;                 // in the file at the start
   std::map<std::string, absl::Status> unpublished_;  // by id, with the reason
   std::map<std::string, RunningCheck> checks_;
   std::vector<std::unique_ptr<CheckThread>> stopped_checks_;  // until their threads end
@@ -112,6 +120,7 @@ class ServiceRegistry {
   std::atomic<bool> is_save_queued_{false};
   std::atomic<bool> is_retry_queued_{false};
   WorkerPool saver_{"sotto-services", 1};
+  WorkerPool drain_saver_{"sotto-drains", 1};  // outlasts Stop(), as a request can
 };
 
 }  // namespace sotto

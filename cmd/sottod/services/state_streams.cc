@@ -75,38 +75,46 @@ class InstanceStream final : public HttpStream {
   std::optional<std::vector<ServiceInstance>> sent_;
 };
 
-// Builds the first event, which can be large, on the thread that creates the stream.
+// Builds the first event, which can be large, on the thread that creates the stream. It ends
+// the stream when the node loses access, so that the client reconnects and learns the reason.
 class PreparedStream final : public HttpStream {
  public:
-  explicit PreparedStream(std::unique_ptr<HttpStream> stream)
-      : stream_(std::move(stream)), first_(stream_->Take()) {}
+  PreparedStream(std::unique_ptr<HttpStream> stream, StateAccess access)
+      : stream_(std::move(stream)), access_(std::move(access)), first_(stream_->Take()) {}
 
   std::string Take() override {
-    return first_.empty() ? stream_->Take() : std::exchange(first_, {});
+    std::string events = first_.empty() ? stream_->Take() : std::exchange(first_, {});
+    is_over_ = is_over_ || !access_().ok();
+    if (is_over_) events.clear();
+    return events;
   }
-  State state() const override { return stream_->state(); }
+  State state() const override { return is_over_ ? State::kOver : stream_->state(); }
 
  private:
   const std::unique_ptr<HttpStream> stream_;
+  const StateAccess access_;
   std::string first_;
+  bool is_over_ = false;
 };
 
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& target,
-                                                            const Node& node, std::string self) {
+                                                            const Node& node, std::string self,
+                                                            const StateAccess& access) {
+  SOTTO_RETURN_IF_ERROR(access());
   if (target.route == &api::kGetStateStream) {
     api::StateRequest request;
     SOTTO_RETURN_IF_ERROR(api::ParseRequest(target, "", &request));
     SOTTO_RETURN_IF_ERROR(node.State()->CheckReady());
     return std::make_shared<PreparedStream>(
-        std::make_unique<DocumentStream>(node, std::move(self), std::move(request)));
+        std::make_unique<DocumentStream>(node, std::move(self), std::move(request)), access);
   }
   api::ServicesRequest request;
   SOTTO_RETURN_IF_ERROR(api::ParseRequest(target, "", &request));
   SOTTO_RETURN_IF_ERROR(ListInstances(*node.State(), request).status());
   return std::make_shared<PreparedStream>(
-      std::make_unique<InstanceStream>(node, std::move(self), std::move(request)));
+      std::make_unique<InstanceStream>(node, std::move(self), std::move(request)), access);
 }
 
 }  // namespace sotto

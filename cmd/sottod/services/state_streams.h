@@ -3,7 +3,7 @@
 // A stream compares the newest snapshot with the last one that it sent. A slow client therefore
 // skips intermediate values, and nothing queues up for it.
 // Ownership: the node outlives the stream. Threads: open it on any, then read it on one.
-// Errors: API_BAD_REQUEST, SERVICE_INVALID, STATE_NOT_READY.
+// Errors: API_BAD_REQUEST, SERVICE_INVALID, STATE_NOT_READY, and those of `access`.
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_STATE_STREAMS_H_
 #define SOTTO_CMD_SOTTOD_SERVICES_STATE_STREAMS_H_
 
@@ -13,13 +13,15 @@
 #include "absl/status/statusor.h"
 #include "cmd/api/request_parser.h"
 #include "cmd/http/http_handler.h"
+#include "cmd/sottod/services/state_access.h"
 #include "gossip/node.h"
 
 namespace sotto {
 
-// `target.route` must be one of the two routes.
+// `target.route` must be one of the two routes. The stream ends when `access` fails.
 absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& target,
-                                                            const Node& node, std::string self);
+                                                            const Node& node, std::string self,
+                                                            const StateAccess& access);
 
 }  // namespace sotto
 

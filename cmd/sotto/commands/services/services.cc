@@ -185,6 +185,10 @@ int AddService(Context& context, const ServiceFlags& flags) {
   if (const auto address = ParseIp(added.address); address && IsLoopback(*address)) {
     context.Note("warning: " + added.address +
                  " is a loopback address, so other hosts cannot reach this instance");
+  } else if (added.address.starts_with("fe80:") || added.address.starts_with("169.254.")) {
+    context.Note("warning: " + added.address +
+                 " is a link-local address, so other nodes ignore this instance unless this node "
+                 "advertises a link-local address too");
   }
   return PrintDone(
       context, *response,
@@ -221,6 +225,10 @@ void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
 
 void WarnIfNoneIsServed(Context& context, const std::string& service) {
   const auto served = CallStateRoute(context, api::kGetServices, {.name = service});
+  if (const std::string code = ErrorCode(served.status());
+      code == "EVICTED" || code == "NAME_CONFLICT") {
+    context.Note("warning: " + std::string(served.status().message()));
+  }
   if (!served.ok() || !served->data.empty()) return;
   context.Note("warning: no instance of " + service +
                " is served now. Load balancers that keep their last list, as `sotto render` does "

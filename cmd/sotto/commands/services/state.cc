@@ -106,6 +106,10 @@ int PrintStateKeys(Context& context, const StateFlags& flags) {
       {.name = "VALUE", .text = [&values](size_t row) { return values[row]; }, .cut = true}};
   view.empty = flags.key.empty() ? "No keys. Add one with `sotto state set KEY VALUE`."
                                  : "No key starts with \"" + Escape(flags.key) + "\".";
+  if (!flags.member.empty() && flags.member.front() != response->observer) {
+    view.empty = "No live member named \"" + Escape(flags.member.front()) + "\" has " +
+                 (flags.key.empty() ? "keys." : "such a key.");
+  }
   for (const api::MemberDocument& document : response->data) {
     if (!document.self || context.format() != Format::kWide) continue;
     view.footer.push_back(absl::StrCat("This node's state has version ", document.version, "."));
