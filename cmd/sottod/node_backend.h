@@ -1,7 +1,7 @@
 // The admin API's backend over the agent: views, commands, and what a reload changes.
 //
 // Threads: every method from any thread; reloads and changes of tags run one at a time.
-// Ownership: the agent, handlers, services, sync watch and log are borrowed and outlive the backend.
+// Ownership: the agent, handlers, services, sync watch and log are borrowed and outlive it.
 #ifndef SOTTO_CMD_SOTTOD_NODE_BACKEND_H_
 #define SOTTO_CMD_SOTTOD_NODE_BACKEND_H_
 

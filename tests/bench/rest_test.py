@@ -29,10 +29,10 @@ INSTRUCTIONS_PER_NODE_S = 350_000
 class Bench:
     """A cluster that has come to rest, for as long as the block lasts."""
 
-    def __init__(self, nodes, *prefix):
+    def __init__(self, nodes, *prefix, spare_s=5):
         self.nodes = nodes
         command = [*prefix, CLUSTER, "--nodes", str(nodes), "--rest", "5s", "--kill", "0",
-                   "--steady", f"{MEASURED_S + 5}s", "--phases", "--json"]
+                   "--steady", f"{MEASURED_S + spare_s}s", "--phases", "--json"]
         self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, text=True,
                                         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
@@ -86,15 +86,19 @@ class Rest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             valgrind = ("valgrind", "--tool=callgrind", "--instr-atstart=no",
                         f"--callgrind-out-file={folder}/out")
-            with Bench(20, *valgrind) as bench:
+            # On a busy machine, callgrind_control takes seconds. The count must end before the
+            # nodes shut down, and is divided by the real length of the window.
+            with Bench(20, *valgrind, spare_s=20) as bench:
                 control = ["callgrind_control", str(bench.process.pid)]
                 subprocess.run([*control, "--instr=on"], check=True, stdout=subprocess.DEVNULL)
+                began = time.monotonic()
                 time.sleep(MEASURED_S)
                 subprocess.run([*control, "--instr=off"], check=True, stdout=subprocess.DEVNULL)
+                window_s = time.monotonic() - began
                 bench.result()
             with open(f"{folder}/out", encoding="utf-8") as file:
                 counted = int(re.search(r"^totals: (\d+)", file.read(), re.M).group(1))
-        self.at_most(counted / (20 * MEASURED_S), INSTRUCTIONS_PER_NODE_S,
+        self.at_most(counted / (20 * window_s), INSTRUCTIONS_PER_NODE_S,
                      "instructions of a node in a second")
 
 

@@ -58,7 +58,7 @@ class ServiceRegistry {
   absl::Status Configure(const std::vector<ServiceConfig>& configured);
   absl::StatusOr<LocalService> Add(const ServiceConfig& service);
   absl::StatusOr<LocalService> Remove(const std::string& id);
-  // A drain waits at most 2 s for the disk. If the flag is not stored by then, the drain still takes
+  // A drain waits at most 2 s for the disk. If the flag is not stored by then, it still takes
   // effect, and the error says so. An undrain fails if a drain arrives while it waits for the disk.
   absl::StatusOr<LocalService> SetDraining(const std::string& id, bool draining);
   // For an instance with a TTL check.
