@@ -335,7 +335,8 @@ constexpr CodeInfo kKeysPages[] = {
     {"STATE_UNWRITABLE", "sottod cannot save the node's state.",
      "The disk is full or stalled, or the state directory or a file in it is missing, read-only or "
      "owned by another user.",
-     "If the message names a file, check its type, owner and mode. Check `df -h /var/lib/sotto`. "
+     "Check the type, owner and mode of the files in the state directory. Check `df -h "
+     "/var/lib/sotto`. "
      "Create or repair the directory with `install -d -m 0700 -o sotto /var/lib/sotto`."},
     {"STORE_COPY_DIFFERS",
      "The data in the destination database does not match the source after the copy.",

@@ -17,7 +17,8 @@ from pathlib import Path
 import portable_hosts
 import portable_image
 import portable_nodes
-from debian_host import Failure, expect
+from debian_host import Failure
+from fresh_debian import expect
 from portable_release import Release
 
 
