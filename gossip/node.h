@@ -296,7 +296,7 @@ class Node {
 
   // Adds contacts and waits until each has answered or failed once, or `timeout` has passed; gives
   // how many answered. UNAVAILABLE JOIN_FAILED: none did, with the reason of each; they are tried
-  // on for ever all the same. Begun only: 0. The first call on a node that has always been alone
+  // again indefinitely. 0: only started. The first call on a node that has never had a peer
   // makes State() not ready until the node has fetched the cluster's state.
   absl::StatusOr<int> Join(const std::vector<std::string>& contacts,
                            std::chrono::milliseconds timeout);

@@ -32,7 +32,7 @@ BootId FakeBootId(std::string_view name, uint32_t life = 1);
 // The hash of the name's certificate with this number.
 Hash256 FakeCertificate(std::string_view name, uint32_t number);
 
-// Stands in for SHA-256.
+// Replaces SHA-256 in simulations.
 Hash256 FakeHash(std::string_view bytes);
 
 // 10.x.y.z, made from `index`, port 7950.

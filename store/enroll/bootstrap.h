@@ -2,7 +2,7 @@
 //
 // An issuer without state waits on its gossip port and says so. If all issuers say so, the one with
 // the smallest name gets the bootstrap request. Silence never counts as "no state".
-// Threads: WaitingIssuer has threads of its own. The functions block on DNS and the network.
+// Threads: WaitingIssuer starts background threads. The functions block on DNS and the network.
 #ifndef SOTTO_STORE_ENROLL_BOOTSTRAP_H_
 #define SOTTO_STORE_ENROLL_BOOTSTRAP_H_
 

@@ -16,7 +16,7 @@
 
 namespace sotto {
 
-// SHA-256 in production. The core has no cryptography of its own.
+// SHA-256 in production. The driver supplies it, because the core links no cryptography.
 using StateHasher = std::function<Hash256(std::string_view)>;
 
 // Limits of one message. A batch ends with the document that reaches the byte limit.
