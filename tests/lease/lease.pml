@@ -1,0 +1,276 @@
+/* A model of the lease protocol in gossip/protocol/lease/ (docs/decisions/0035-leases.md).
+ * model_test.py runs it, and passes the scenario and a planted fault in the environment.
+ *
+ * Checked: no two holders at once, rising tokens, and one successor for each voter list.
+ *
+ * Network: a request that was sent can arrive at any later time, any number of times, or never.
+ * Time: there is no clock. `expired[c]` is the last round of holder c whose deadline has passed.
+ *   A voter may drop a grant from that moment on. The drift margin guarantees this order.
+ *   A release has the same effect as an early deadline.
+ * Restarts: a voter stores its state before it replies, and a restart only lengthens its timers.
+ *   A correct restart therefore changes nothing here. A crashed holder or proposer takes no step.
+ * Tokens: a holder picks any token, which covers every possible answer to its query.
+ */
+#define HOSTS 4
+#define BIT(h) (1 << (h))
+#define HAS(set, h) (((set) >> (h)) & 1)
+#define COUNT(set) (HAS(set, 0) + HAS(set, 1) + HAS(set, 2) + HAS(set, 3))
+#define MAX(a, b) ((a) > (b) -> (a) : (b))
+
+/* Planted faults. */
+#define RESTART_FORGETS_GRANT 1
+#define NO_TOKEN_CHECK 2
+#define LATE_RENEWAL 3
+#define ANY_RENEWAL_WINS 4
+#define NO_VOTER_ID 5
+#define NO_FREEZE 6
+#define NO_WAIT 7
+#define NO_FLOOR 8
+#define IGNORE_ACCEPTED 9
+#define WAIT_NOT_PASSED_ON 10
+#define NO_FENCE 11
+#define NO_CONFIRMATION 12
+#define RESET_WITHOUT_WAIT 13
+#define NO_HANDOVER 14
+
+/* What a proposer does. */
+#define CHANGE 1
+#define FIRST 2
+#define RESET 3
+
+/* The scenario. Sets of hosts are bit masks. */
+hidden byte fault, members, may_lose, renewals;
+hidden byte task[2], wanted[2];
+hidden byte i;
+
+/* List 0 is "none", list 1 exists at the start, and proposer p creates list 2 + p. */
+typedef List {
+  byte voters;
+  byte ids;      /* each voter's `disk` at the time when it was named */
+  byte generation, epoch, floor;
+  byte wait[2];  /* no new grant until these rounds of the two holders have expired */
+  byte successor;
+  bit chosen
+}
+List list[4];
+#define RANK(l) (list[l].generation * 4 + list[l].epoch)
+#define MAJORITY(set, l) (2 * COUNT(set) > COUNT(list[l].voters))
+
+typedef Host {
+  bit disk;      /* stands for the voter ID: it changes when the disk is lost */
+  byte known, fence, promised, accepted_ballot, accepted;
+  byte holder, round, highest  /* the grant; round 0 means none */
+}
+Host host[HOSTS];
+byte losses;
+
+byte token[2], sent[2], won[2], expired[2], acks[2];
+byte asked_under[4];  /* the list of holder c's round r, at 2 * c + r - 1 */
+byte cleared[2];       /* old voters that agreed to holder c's handover */
+byte last_token;
+
+byte phase[2], base[2], value[2], replies[2], best[2], seen_ids[2];
+bit saw_list[2];
+
+#define HOLDS(c) (won[c] > expired[c])
+#define LIVE(h) (host[h].round > expired[host[h].holder])
+#define WAITS(l) (list[l].wait[0] > expired[0] || list[l].wait[1] > expired[1])
+#define IS_VOTER(h, l) (HAS(list[l].voters, h) && RANK(l) >= RANK(host[h].known) && \
+    (HAS(list[l].ids, h) == host[h].disk || fault == NO_VOTER_ID) && \
+    (host[h].fence <= list[l].generation || fault == NO_FENCE))
+#define FROZEN(h, l) (host[h].known == l && host[h].promised > 0 && fault != NO_FREEZE)
+#define MINE (2 + p)
+#define BALLOT (1 + p)
+
+inline adopt(h, l) {
+  if
+  :: RANK(l) > RANK(host[h].known) ->
+     host[h].known = l; host[h].promised = 0; host[h].accepted_ballot = 0; host[h].accepted = 0
+  :: else
+  fi
+}
+
+/* ---- holders and voters ---- */
+
+#define UNDER(r) asked_under[2 * c + r - 1]
+#define MAY_RENEW (sent[c] == 1 && HOLDS(c) && HAS(renewals, c))
+#define RETIRED(h, l) (HAS(list[l].voters, h) && HAS(list[l].ids, h) == host[h].disk && \
+    (FROZEN(h, l) || RANK(host[h].known) > RANK(l)))
+#define MAY_VOTE(h, r) (sent[c] >= r && IS_VOTER(h, UNDER(r)) && !FROZEN(h, UNDER(r)))
+
+inline grant(h, r) {
+  adopt(h, UNDER(r));
+  host[h].round = (host[h].holder == c -> MAX(host[h].round, r) : r);
+  host[h].holder = c;
+  host[h].highest = MAX(host[h].highest, token[c]);
+  acks[c] = (sent[c] == r && won[c] < r && expired[c] < r -> acks[c] | BIT(h) : acks[c])
+}
+
+#define VOTER_STEPS(h) \
+  :: d_step { MAY_VOTE(h, 1) && !expired[c] && !LIVE(h) && !WAITS(UNDER(1)) && \
+       (token[c] > MAX(host[h].highest, list[UNDER(1)].floor) || fault == NO_TOKEN_CHECK) -> \
+       grant(h, 1) } \
+  :: d_step { MAY_VOTE(h, 2) && \
+       (!LIVE(h) || token[c] >= token[host[h].holder] || fault == ANY_RENEWAL_WINS) -> \
+       grant(h, 2) } \
+  :: d_step { MAY_RENEW && list[UNDER(1)].successor && !HAS(cleared[c], h) && \
+       RETIRED(h, UNDER(1)) && (!LIVE(h) || token[c] >= token[host[h].holder]) -> \
+       cleared[c] = cleared[c] | BIT(h) }
+
+#define HOLDER_STEPS(l) \
+  :: d_step { sent[c] == 0 && list[l].chosen -> sent[c] = 1; UNDER(1) = l } \
+  :: d_step { MAY_RENEW && (l == UNDER(1) || l == list[UNDER(1)].successor && \
+        (MAJORITY(cleared[c], UNDER(1)) || fault == NO_HANDOVER)) -> \
+       sent[c] = 2; UNDER(2) = l; cleared[c] = 0 }
+
+proctype Holder(byte c) {
+end:
+  do
+  HOLDER_STEPS(1) HOLDER_STEPS(2) HOLDER_STEPS(3)
+  VOTER_STEPS(0) VOTER_STEPS(1) VOTER_STEPS(2) VOTER_STEPS(3)
+  :: d_step { sent[c] == 1 && MAJORITY(acks[c], UNDER(1)) && acks[c] ->
+       assert(!HOLDS(1 - c));
+       assert(token[c] > last_token);
+       last_token = token[c]; won[c] = 1; acks[c] = 0 }
+  :: d_step { sent[c] == 2 && MAJORITY(acks[c], UNDER(2)) && acks[c] &&
+       (HOLDS(c) || fault == LATE_RENEWAL) ->
+       assert(!HOLDS(1 - c));
+       won[c] = 2; acks[c] = 0 }
+  :: d_step { expired[c] < sent[c] ->
+       expired[c]++; cleared[c] = 0;
+       acks[c] = (expired[c] == sent[c] -> 0 : acks[c]);
+       for (i : 0 .. HOSTS - 1) {
+         if :: !LIVE(i) -> host[i].round = 0; host[i].holder = 0 :: else fi
+       };
+       skip }
+  od
+}
+
+/* ---- proposers ---- */
+
+#define PREPARE 1
+#define ACCEPT 2
+#define FENCE 3
+#define CONFIRM 4
+#define DONE 5
+
+inline name_voters() {
+  list[MINE].voters = wanted[p];
+  for (i : 0 .. HOSTS - 1) { list[MINE].ids = list[MINE].ids | (host[i].disk << i) & wanted[p] }
+}
+
+/* A host reports its highest token, and how long its grants may last. */
+inline report(h) {
+  if
+  :: fault != NO_FLOOR ->
+     list[MINE].floor = MAX(list[MINE].floor, MAX(host[h].highest, list[host[h].known].floor))
+  :: else
+  fi;
+  if
+  :: LIVE(h) && fault != NO_WAIT && task[p] == CHANGE ->
+     list[MINE].wait[host[h].holder] = MAX(list[MINE].wait[host[h].holder], host[h].round)
+  :: else
+  fi;
+  if
+  :: fault != WAIT_NOT_PASSED_ON && task[p] == CHANGE ->
+     for (i : 0 .. 1) { list[MINE].wait[i] = MAX(list[MINE].wait[i], list[base[p]].wait[i]) }
+  :: else
+  fi;
+  replies[p] = replies[p] | BIT(h)
+}
+
+#define MAY_DECIDE(h) (IS_VOTER(h, base[p]) && \
+    (host[h].known != base[p] || host[h].promised <= BALLOT))
+
+#define ACCEPTOR_STEPS(h) \
+  :: d_step { phase[p] == PREPARE && !HAS(replies[p], h) && MAY_DECIDE(h) -> \
+       adopt(h, base[p]); host[h].promised = BALLOT; report(h); \
+       if \
+       :: host[h].accepted_ballot > best[p] && fault != IGNORE_ACCEPTED -> \
+          best[p] = host[h].accepted_ballot; value[p] = host[h].accepted \
+       :: else \
+       fi } \
+  :: d_step { phase[p] == ACCEPT && !HAS(replies[p], h) && MAY_DECIDE(h) -> \
+       adopt(h, base[p]); host[h].promised = BALLOT; host[h].accepted_ballot = BALLOT; \
+       host[h].accepted = value[p]; replies[p] = replies[p] | BIT(h) } \
+  :: d_step { (phase[p] == FENCE || \
+        phase[p] == CONFIRM && HAS(seen_ids[p], h) == host[h].disk) && \
+       HAS(members & ~replies[p], h) && host[h].fence <= list[MINE].generation -> \
+       host[h].fence = list[MINE].generation; \
+       seen_ids[p] = seen_ids[p] | (host[h].disk << h); \
+       saw_list[p] = saw_list[p] || host[h].known != 0; \
+       report(h) }
+
+#define CHANGE_STEP(l) \
+  :: d_step { phase[p] == 0 && task[p] == CHANGE && list[l].chosen -> \
+       name_voters(); base[p] = l; value[p] = MINE; phase[p] = PREPARE; \
+       list[MINE].generation = list[l].generation; list[MINE].epoch = list[l].epoch + 1 }
+
+/* Proposer p runs on host p. */
+proctype Proposer(byte p) {
+end:
+  do
+  CHANGE_STEP(1) CHANGE_STEP(2) CHANGE_STEP(3)
+  ACCEPTOR_STEPS(0) ACCEPTOR_STEPS(1) ACCEPTOR_STEPS(2) ACCEPTOR_STEPS(3)
+  :: d_step { phase[p] == PREPARE && MAJORITY(replies[p], base[p]) ->
+       phase[p] = ACCEPT; replies[p] = 0; best[p] = 0 }
+  :: d_step { phase[p] == ACCEPT && MAJORITY(replies[p], base[p]) ->
+       assert(list[base[p]].successor == 0 || list[base[p]].successor == value[p]);
+       list[base[p]].successor = value[p]; list[value[p]].chosen = 1;
+       phase[p] = DONE; replies[p] = 0 }
+  :: d_step { phase[p] == 0 && task[p] >= FIRST ->
+       name_voters(); list[MINE].generation = 2 + p; phase[p] = FENCE }
+  :: d_step { phase[p] == FENCE && replies[p] == members && fault != NO_CONFIRMATION ->
+       phase[p] = CONFIRM; replies[p] = 0 }
+  :: d_step { (phase[p] == CONFIRM || phase[p] == FENCE && fault == NO_CONFIRMATION) &&
+       replies[p] == members && host[p].fence <= list[MINE].generation ->
+       if
+       :: (task[p] == RESET || saw_list[p]) && fault != RESET_WITHOUT_WAIT ->
+          /* The longest TTL outlasts every request that was sent so far. */
+          list[MINE].wait[0] = sent[0]; list[MINE].wait[1] = sent[1]
+       :: else
+       fi;
+       if
+       :: task[p] == RESET && losses > 0 ->
+          /* The operator's floor is at least every token that was in use. */
+          for (i : 0 .. 1) { list[MINE].floor = MAX(list[MINE].floor, (sent[i] -> token[i] : 0)) }
+       :: else
+       fi;
+       list[MINE].chosen = 1; adopt(p, MINE);
+       phase[p] = DONE; replies[p] = 0; seen_ids[p] = 0; saw_list[p] = 0 }
+  od
+}
+
+/* ---- faults of the environment ---- */
+
+#define DISK_STEPS(h) \
+  :: d_step { HAS(may_lose, h) && !host[h].disk -> \
+       losses++; host[h].disk = 1; host[h].known = 0; host[h].fence = 0; host[h].promised = 0; \
+       host[h].accepted_ballot = 0; host[h].accepted = 0; \
+       host[h].holder = 0; host[h].round = 0; host[h].highest = 0 } \
+  :: d_step { fault == RESTART_FORGETS_GRANT && LIVE(h) -> host[h].round = 0 }
+
+proctype Disks() {
+end:
+  do
+  DISK_STEPS(0) DISK_STEPS(1) DISK_STEPS(2) DISK_STEPS(3)
+  od
+}
+
+init {
+  atomic {
+    c_code {
+      fault = atoi(getenv("FAULT")); members = atoi(getenv("MEMBERS"));
+      may_lose = atoi(getenv("MAY_LOSE")); renewals = atoi(getenv("RENEWALS"));
+      task[0] = atoi(getenv("TASK0")); wanted[0] = atoi(getenv("WANTED0"));
+      task[1] = atoi(getenv("TASK1")); wanted[1] = atoi(getenv("WANTED1"));
+      now.list[1].voters = atoi(getenv("VOTERS"));
+    };
+    list[1].generation = 1;
+    list[1].chosen = (list[1].voters != 0);
+    /* The holders are interchangeable, except for who may renew. */
+    token[0] = 1;
+    if :: token[1] = 1 :: token[1] = 2 fi;
+    run Holder(0); run Holder(1); run Proposer(0); run Proposer(1); run Disks()
+  }
+}

@@ -1,0 +1,117 @@
+#!/usr/bin/env python3
+"""Checks the lease model (lease.pml) with spin, and checks that planted faults are found.
+
+  tests/lease/model_test.py               the small scenarios and all planted faults
+  SOTTO_LONG=1 tests/lease/model_test.py  also the large scenarios
+"""
+
+import dataclasses
+import os
+import pathlib
+import re
+import subprocess
+import tempfile
+import unittest
+
+MODEL = pathlib.Path(__file__).resolve().with_name("lease.pml")
+LONG = bool(os.environ.get("SOTTO_LONG"))
+CONSTANTS = dict(re.findall(r"^#define (\w+) (\d+)$", MODEL.read_text(), re.MULTILINE))
+
+
+@dataclasses.dataclass(frozen=True)
+class Scenario:
+    """Hosts are the letters a to d. A task is CHANGE, FIRST or RESET, and the wanted voters."""
+
+    voters: str
+    tasks: tuple[str, ...] = ()
+    may_lose: str = ""  # these hosts may lose their disks
+    renewals: str = ""  # which of the holders a and b may renew
+
+    def environment(self) -> dict[str, str]:
+        def mask(hosts: str) -> str:
+            return str(sum(1 << "abcd".index(host) for host in set(hosts)))
+
+        values = {"VOTERS": mask(self.voters), "MAY_LOSE": mask(self.may_lose),
+                  "RENEWALS": mask(self.renewals)}
+        members = self.voters + self.may_lose + "ab"
+        for index, task in enumerate((*self.tasks, "", "")[:2]):
+            kind, _, wanted = task.partition(" ")
+            values[f"TASK{index}"] = CONSTANTS[kind] if kind else "0"
+            values[f"WANTED{index}"] = mask(wanted)
+            members += wanted
+        return {**values, "MEMBERS": mask(members)}
+
+
+SMALL = {
+    "lost disk": Scenario("abc", may_lose="a", renewals="ab"),
+    "replacement": Scenario("abc", ("CHANGE d",), renewals="a"),
+    "rival changes": Scenario("a", ("CHANGE b", "CHANGE c"), renewals="ab"),
+    "rival first lists": Scenario("", ("FIRST a", "FIRST b"), renewals="ab"),
+    "reset during a change": Scenario("a", ("CHANGE c", "RESET b"), may_lose="c"),
+    "reset after a lost disk": Scenario("a", ("RESET b",), may_lose="a", renewals="ab"),
+}
+LARGE = {
+    "one of three is replaced": Scenario("abc", ("CHANGE bcd",), may_lose="a", renewals="ab"),
+    "a lost disk is named again": Scenario("abc", ("CHANGE abc",), may_lose="a", renewals="ab"),
+    "rival changes of three": Scenario("abc", ("CHANGE d", "CHANGE a"), may_lose="b"),
+    "rival first lists of three": Scenario("", ("FIRST abc", "FIRST d"), may_lose="c"),
+    "reset after a lost majority": Scenario("abc", ("RESET abc",), may_lose="ab", renewals="a"),
+}
+FAULTS = {
+    "RESTART_FORGETS_GRANT": "lost disk",
+    "NO_TOKEN_CHECK": "lost disk",
+    "LATE_RENEWAL": "lost disk",
+    "ANY_RENEWAL_WINS": "lost disk",
+    "NO_VOTER_ID": "lost disk",
+    "NO_FREEZE": "replacement",
+    "NO_WAIT": "replacement",
+    "NO_FLOOR": "replacement",
+    "NO_HANDOVER": "replacement",
+    "IGNORE_ACCEPTED": "rival changes",
+    "WAIT_NOT_PASSED_ON": "rival changes",
+    "NO_FENCE": "rival first lists",
+    "NO_CONFIRMATION": "reset during a change",
+    "RESET_WITHOUT_WAIT": "reset after a lost disk",
+}
+
+
+class ModelTest(unittest.TestCase):
+    work: str
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        directory = tempfile.TemporaryDirectory(prefix="sotto-model-")
+        cls.addClassCleanup(directory.cleanup)
+        cls.work = directory.name
+        subprocess.run(["spin", "-o2", "-a", MODEL], cwd=cls.work, check=True)
+        subprocess.run(["gcc", "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DMEMLIM=6000",
+                        "-o", "pan", "pan.c"], cwd=cls.work, check=True)
+
+    def search(self, scenario: Scenario, fault: str = "0", hash_bits: int = 20) -> str:
+        return subprocess.run(["./pan", "-n", f"-w{hash_bits}"], cwd=self.work, text=True,
+                              env={**scenario.environment(), "FAULT": fault}, check=False,
+                              stdout=subprocess.PIPE).stdout
+
+    def expect_safe(self, scenarios: dict[str, Scenario], hash_bits: int) -> None:
+        for name, scenario in scenarios.items():
+            with self.subTest(name):
+                output = self.search(scenario, hash_bits=hash_bits)
+                self.assertIn("errors: 0", output)
+                self.assertNotRegex(output, "not completed|too small|MEMLIM|out of memory")
+                print(f"{name}: {re.findall(r'([0-9.e+]+) states, stored', output)[0]} states")
+
+    def test_small_scenarios_are_safe(self) -> None:
+        self.expect_safe(SMALL, 20)
+
+    def test_each_planted_fault_is_found(self) -> None:
+        for fault, scenario in FAULTS.items():
+            with self.subTest(fault):
+                self.assertIn("assertion violated", self.search(SMALL[scenario], CONSTANTS[fault]))
+
+    if LONG:
+        def test_large_scenarios_are_safe(self) -> None:
+            self.expect_safe(LARGE, 25)
+
+
+if __name__ == "__main__":
+    unittest.main()
