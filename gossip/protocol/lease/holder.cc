@@ -1,0 +1,263 @@
+#include "gossip/protocol/lease/holder.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace sotto::lease {
+namespace {
+
+constexpr size_t kSessionsMax = 1'024;
+constexpr Duration kRoundLength = Duration::Seconds(1);
+constexpr Duration kReleaseLength = Duration::Millis(300);
+constexpr Duration kCollisionTimeout = Duration::Millis(200);
+constexpr Duration kPollInterval = Duration::Seconds(1);
+constexpr Duration kJitter = Duration::Millis(40);  // keeps waiters from splitting the votes
+
+// A clock that is 1 % slow counts this before a clock that is 1 % fast has counted the TTL.
+Duration ValidFor(Duration ttl) { return ttl * 98 / 100; }
+
+Outcome OutcomeOf(const Round& round, const VoterList& list) {
+  if (list.voters.empty()) return list.exists() ? Outcome::kNeedsReset : Outcome::kNoVoters;
+  const size_t held = round.Count(Verdict::kHeld);
+  const size_t waiting = round.Count(Verdict::kWaiting);
+  const size_t full = round.Count(Verdict::kFull);
+  if (round.Count(Verdict::kYes) + held + waiting + full < list.majority()) {
+    return Outcome::kNoMajority;
+  }
+  return held > 0 ? Outcome::kHeld : waiting > 0 ? Outcome::kWaiting : Outcome::kFull;
+}
+
+}  // namespace
+
+// ---- operations ---------------------------------------------------------------------------------
+
+Holder::Session* Holder::Add(uint64_t operation, const Tenure& tenure) {
+  if (sessions_.size() < kSessionsMax) {
+    return &(sessions_[operation] = {.operation = operation, .tenure = tenure});
+  }
+  ctx_.results.push_back({operation, Outcome::kFull});
+  return nullptr;
+}
+
+void Holder::Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait) {
+  Session* session = Add(operation, {.name = name, .ttl = ttl});
+  if (session == nullptr) return;
+  session->give_up = ctx_.now + wait;
+  Attempt(*session);
+}
+
+void Holder::Keep(uint64_t operation, const std::string& name, Duration ttl) {
+  Session* session = Add(operation, {.name = name, .ttl = ttl});
+  if (session == nullptr) return;
+  session->keeps = true;
+  session->give_up = Instant::Never();
+  Attempt(*session);
+}
+
+void Holder::Renew(uint64_t operation, const Tenure& tenure) {
+  Session* session = Add(operation, tenure);
+  if (session == nullptr) return;
+  session->is_held = true;
+  session->give_up = ctx_.now;
+  if (!LoseIfLate(*session)) Attempt(*session);
+}
+
+void Holder::Release(uint64_t operation, const Tenure& tenure) {
+  std::erase_if(released_, [this](const auto& entry) { return entry.second <= ctx_.now; });
+  released_[tenure.holder] = ctx_.now + tenure.ttl;
+  Session* session = Add(operation, tenure);
+  if (session == nullptr) return;
+  session->give_up = ctx_.now;
+  Ask(*session, Kind::kRelease, voter_.list());
+  session->round.set_end(ctx_.now + kReleaseLength);
+}
+
+void Holder::Drop(uint64_t operation) {
+  auto entry = sessions_.extract(operation);
+  if (entry.empty()) return;
+  if (entry.mapped().is_held) return Release(operation, entry.mapped().tenure);
+  Withdraw(entry.mapped());
+}
+
+// ---- rounds -------------------------------------------------------------------------------------
+
+void Holder::Attempt(Session& session) {
+  const VoterList& list = voter_.list();
+  const ListRank granted = session.tenure.rank;
+  if (!session.is_held && !list.voters.empty()) {
+    session.tenure.token = 0;
+    return Ask(session, Kind::kQuery, list);
+  }
+  if (session.is_held && granted == list.rank) return Ask(session, Kind::kRenew, list);
+  if (session.is_held && granted == voter_.previous_list().rank &&
+      list.rank == ListRank{granted.generation, granted.epoch + 1}) {
+    return Ask(session, Kind::kHandOver, voter_.previous_list());
+  }
+  session.is_resting = false;
+  session.round.Discover(ctx_, list);
+}
+
+void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
+  const Tenure& tenure = session.tenure;
+  session.is_resting = false;
+  session.round.Begin(ctx_,
+                      {.kind = kind,
+                       .rank = list.rank,
+                       .name = tenure.name,
+                       .holder = tenure.holder,
+                       .token = tenure.token,
+                       .time = tenure.ttl},
+                      list.Names(),
+                      kind == Kind::kAcquire ? tenure.ttl / 2 : kRoundLength);  // it needs the disk
+}
+
+void Holder::Rest(Session& session, Duration length) {
+  session.is_resting = true;
+  session.round.Rest(ctx_, length);
+}
+
+void Holder::OnReply(const std::string& from, const Message& reply) {
+  for (auto& [operation, session] : sessions_) {
+    if (session.is_done || session.tenure.name != reply.name || LoseIfLate(session)) continue;
+    if (session.round.request().kind == Kind::kHandOver) {
+      const NamedVoter* voter = voter_.previous_list().Find(from);
+      if (voter == nullptr || voter->id != reply.voter_id) continue;
+    }
+    if (ctx_.now < session.round.end() && session.round.Take(from, reply)) OnVote(session, reply);
+  }
+}
+
+void Holder::OnVote(Session& session, const Message& reply) {
+  Round& round = session.round;
+  const Kind kind = round.request().kind;
+  if (kind == Kind::kQuery) {
+    session.tenure.token = std::max(session.tenure.token, reply.token);
+    if (!reply.grants.empty()) session.held_by = reply.grants[0].member;
+  }
+  const size_t majority = round.size() / 2 + 1;
+  if (round.Count(Verdict::kYes) >= majority) return OnMajority(session);
+  if (kind != Kind::kQuery && kind != Kind::kAcquire) return;
+  const size_t refusals =
+      round.Count(Verdict::kHeld) + round.Count(Verdict::kWaiting) + round.Count(Verdict::kFull);
+  if (refusals >= majority) return OnFailedRound(session);
+  // If a voter is down, two rivals can each hold half of the other votes.
+  if (kind == Kind::kAcquire && reply.verdict == Verdict::kHeld) {
+    round.set_end(std::min(round.end(), ctx_.now + kCollisionTimeout * (session.collisions + 1)));
+  }
+}
+
+void Holder::OnMajority(Session& session) {
+  Tenure& tenure = session.tenure;
+  switch (session.round.request().kind) {
+    case Kind::kQuery:
+      // A new holder ID, so that the release of an earlier attempt cannot free this one.
+      tenure.holder = ctx_.NewId();
+      ++tenure.token;
+      return Ask(session, Kind::kAcquire, voter_.list());
+    case Kind::kHandOver:
+      return Ask(session, Kind::kRenew, voter_.list());
+    case Kind::kRelease:
+      return Report(session, {}, true);
+    default:
+      break;
+  }
+  // No voter can have started its TTL before the request was sent.
+  tenure.deadline = session.round.started() + ValidFor(tenure.ttl);
+  tenure.rank = session.round.request().rank;
+  session.is_held = true;
+  session.collisions = 0;
+  Report(session, {.tenure = tenure}, !session.keeps);
+  Rest(session, session.round.started() + tenure.ttl / 5 - ctx_.now);
+}
+
+void Holder::OnFailedRound(Session& session) {
+  Result result{.outcome = OutcomeOf(session.round, voter_.list()),
+                .held_by = std::exchange(session.held_by, {}),
+                .voters = session.round.Missing()};
+  if (session.round.request().kind == Kind::kList) result.voters.clear();
+  for (const VoterStatus& voter : result.voters) result.wait = std::max(result.wait, voter.wait);
+  Duration pause = std::min(result.wait, kPollInterval);
+  if (result.outcome == Outcome::kNoMajority) {
+    for (const std::string& peer : ctx_.NextPeers(3)) {  // the list may be out of date
+      ctx_.Send(peer, {.kind = Kind::kList, .list = voter_.list()});
+    }
+  }
+  if (result.outcome != Outcome::kHeld && result.outcome != Outcome::kWaiting) {
+    pause = session.is_held || result.outcome == Outcome::kNoMajority ? Duration() : kPollInterval;
+  }
+  Withdraw(session);
+  const bool is_last = ctx_.now >= session.give_up;
+  if (is_last || session.keeps) Report(session, std::move(result), is_last);
+  Rest(session, std::min(pause, session.give_up - ctx_.now) +
+                    ctx_.rng.Between(Duration(), kJitter * (session.collisions + 1)));
+}
+
+// Frees the votes of an attempt that will never count.
+void Holder::Withdraw(Session& session) {
+  if (session.round.request().kind != Kind::kAcquire) return;
+  session.collisions = std::min(session.collisions + 1, 10);
+  Message release = session.round.request();
+  release.kind = Kind::kRelease;
+  release.round = 0;
+  for (const NamedVoter& voter : voter_.list().voters) ctx_.Send(voter.name, release);
+}
+
+bool Holder::LoseIfLate(Session& session) {
+  if (!session.is_held) return false;
+  const bool is_late = ctx_.now >= session.tenure.deadline;
+  if (!is_late && !released_.contains(session.tenure.holder)) return false;
+  session.is_held = false;
+  Report(session, {.outcome = Outcome::kLost}, !session.keeps);
+  Rest(session, Duration());
+  return true;
+}
+
+void Holder::Report(Session& session, Result result, bool is_last) {
+  result.operation = session.operation;
+  ctx_.results.push_back(std::move(result));
+  session.is_done = is_last;
+}
+
+// ---- other inputs -------------------------------------------------------------------------------
+
+void Holder::OnFreed(const std::string& name) {
+  for (auto& [operation, session] : sessions_) {
+    if (session.is_held || !session.is_resting || session.tenure.name != name) continue;
+    session.round.set_end(
+        std::min(session.round.end(), ctx_.now + ctx_.rng.Between(Duration(), kJitter)));
+  }
+}
+
+void Holder::OnNewList() {
+  for (auto& [operation, session] : sessions_) {
+    if (session.is_done || session.round.request().kind == Kind::kRelease) continue;
+    Withdraw(session);
+    Rest(session, Duration());
+  }
+}
+
+void Holder::OnTime() {
+  for (auto& [operation, session] : sessions_) {
+    if (session.is_done || LoseIfLate(session)) continue;
+    if (ctx_.now < session.round.end()) {
+      session.round.ResendIfDue(ctx_);
+    } else if (session.is_resting) {
+      Attempt(session);
+    } else {
+      OnFailedRound(session);
+    }
+  }
+  std::erase_if(sessions_, [](const auto& entry) { return entry.second.is_done; });
+}
+
+Instant Holder::NextWake() const {
+  Instant wake = Instant::Never();
+  for (const auto& [operation, session] : sessions_) {
+    wake = std::min(wake, session.round.NextWake());
+    if (session.is_held) wake = std::min(wake, session.tenure.deadline);
+  }
+  return wake;
+}
+
+}  // namespace sotto::lease

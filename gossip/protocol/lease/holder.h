@@ -1,0 +1,74 @@
+// Acquires, renews and releases leases for this host. It stores nothing: a Tenure has all that a
+// renewal needs, so a holder outside the process can keep its lease while the process restarts.
+//
+// Ownership: the Machine owns it. Threads: none. Errors: outcomes in Context::results.
+#ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_HOLDER_H_
+#define SOTTO_GOSSIP_PROTOCOL_LEASE_HOLDER_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "gossip/base/time.h"
+#include "gossip/protocol/lease/round.h"
+#include "gossip/protocol/lease/values.h"
+#include "gossip/protocol/lease/voter.h"
+
+namespace sotto::lease {
+
+class Holder {
+ public:
+  Holder(Context& ctx, const Voter& voter) : ctx_(ctx), voter_(voter) {}
+
+  // These three have one result each. `wait` is how long Acquire retries after its first attempt.
+  void Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait);
+  void Renew(uint64_t operation, const Tenure& tenure);
+  void Release(uint64_t operation, const Tenure& tenure);
+  // Acquires the lease, renews it, and acquires it again after a loss. Each grant, renewal, loss
+  // and failed attempt is a result.
+  void Keep(uint64_t operation, const std::string& name, Duration ttl);
+  // Ends a Keep and releases its lease.
+  void Drop(uint64_t operation);
+
+  bool is_idle() const { return sessions_.empty(); }
+  void OnReply(const std::string& from, const Message& reply);
+  void OnFreed(const std::string& name);
+  void OnNewList();
+  void OnTime();
+  Instant NextWake() const;
+
+ private:
+  struct Session {
+    uint64_t operation = 0;
+    Tenure tenure;
+    bool is_held = false;
+    bool keeps = false;
+    bool is_done = false;
+    Instant give_up;  // a failed attempt from then on is the result
+    Round round;
+    bool is_resting = false;
+    std::string held_by;
+    int collisions = 0;  // failed kAcquire rounds in a row
+  };
+
+  Session* Add(uint64_t operation, const Tenure& tenure);
+  void Attempt(Session& session);
+  void Ask(Session& session, Kind kind, const VoterList& list);
+  void Rest(Session& session, Duration length);
+  void OnVote(Session& session, const Message& reply);
+  void OnMajority(Session& session);
+  void OnFailedRound(Session& session);
+  void Withdraw(Session& session);
+  bool LoseIfLate(Session& session);
+  void Report(Session& session, Result result, bool is_last);
+
+  Context& ctx_;
+  const Voter& voter_;
+  std::map<uint64_t, Session> sessions_;
+  // By holder ID, until the lease would have expired. Their renewals must not succeed any more.
+  std::map<uint64_t, Instant> released_;
+};
+
+}  // namespace sotto::lease
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_LEASE_HOLDER_H_

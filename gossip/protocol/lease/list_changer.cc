@@ -1,0 +1,222 @@
+#include "gossip/protocol/lease/list_changer.h"
+
+#include <algorithm>
+#include <set>
+
+namespace sotto::lease {
+namespace {
+
+constexpr Duration kPhaseTimeout = Duration::Seconds(3);  // since the last useful reply
+constexpr Duration kRepairAfter = Duration::Seconds(1);
+constexpr int kRetriesMax = 10;
+
+}  // namespace
+
+void ListChanger::Begin(uint64_t operation, ListChange change) {
+  if (phase_ != Phase::kIdle && operation_ != 0) {
+    return ctx_.results.push_back({operation, Outcome::kBusy});
+  }
+  operation_ = operation;
+  change_ = std::move(change);
+  std::sort(change_.voters.begin(), change_.voters.end());
+  retries_ = 0;
+  Identify();
+}
+
+// A voter that has left may come back and vote, so it counts until it is forgotten.
+std::vector<std::string> ListChanger::AllMembers() const {
+  std::set<std::string> names(change_.voters.begin(), change_.voters.end());
+  names.insert(ctx_.self);
+  for (const Peer& peer : ctx_.peers()) {
+    if (!peer.has_left || voter_.list().Find(peer.name)) names.insert(peer.name);
+  }
+  return {names.begin(), names.end()};
+}
+
+std::vector<NamedVoter> ListChanger::WantedVoters() const {
+  if (operation_ == 0) return voter_.list().voters;
+  std::vector<NamedVoter> voters;
+  voters.reserve(change_.voters.size());
+  for (const std::string& name : change_.voters) voters.push_back({name, ids_.at(name)});
+  return voters;
+}
+
+// A counter, and 32 random bits that tell the proposers apart.
+uint64_t ListChanger::NextBallot() {
+  highest_ballot_ = ((highest_ballot_ >> 32) + 1) << 32 | ctx_.rng.Next() >> 32;
+  return highest_ballot_;
+}
+
+void ListChanger::Ask(Phase phase, Message request, const std::vector<std::string>& targets) {
+  phase_ = phase;
+  request.rank = voter_.list().rank;
+  round_.Begin(ctx_, std::move(request), targets, kPhaseTimeout);
+}
+
+void ListChanger::Identify() {
+  if (operation_ == 0) return Prepare();
+  ids_.clear();
+  highest_fence_ = 0;
+  had_voters_ = false;
+  Ask(Phase::kIdentify, {.kind = Kind::kIdentify},
+      IsBootstrapping() ? AllMembers() : change_.voters);
+}
+
+void ListChanger::OnIdentified() {
+  const VoterList& list = voter_.list();
+  // Another host may be in the middle of the same work, so it gets time to finish.
+  const bool is_fenced = highest_fence_ > list.rank.generation;
+  if (is_fenced && retries_ == 0) return Retry();
+  if (IsBootstrapping()) {
+    // Every copy of the list is lost. A first list would start the tokens again, without a wait.
+    if (had_voters_ && !change_.reset_floor) return Finish(Outcome::kNeedsReset);
+    highest_ballot_ = std::max({highest_ballot_, highest_fence_, list.rank.generation});
+    next_ = {.rank = {NextBallot(), 0},
+             .voters = WantedVoters(),
+             .floor = change_.reset_floor.value_or(0)};
+    return Ask(Phase::kFence, {.kind = Kind::kFence, .ballot = next_.rank.generation},
+               AllMembers());
+  }
+  if (is_fenced || list.voters.empty()) return Finish(Outcome::kNeedsReset);
+  if (WantedVoters() == list.voters) return Install();
+  Prepare();
+}
+
+void ListChanger::Prepare() {
+  const VoterList& list = voter_.list();
+  next_ = {.rank = {list.rank.generation, list.rank.epoch + 1},
+           .voters = WantedVoters(),
+           .lineages = list.lineages};
+  accepted_ballot_ = 0;
+  accepted_.reset();
+  highest_ballot_ = std::max(highest_ballot_, voter_.state().promised);
+  Ask(Phase::kPrepare, {.kind = Kind::kPrepare, .ballot = NextBallot()}, list.Names());
+}
+
+void ListChanger::OnReply(const std::string& from, const Message& reply) {
+  if (phase_ == Phase::kIdle || !round_.Take(from, reply)) return;
+  if (reply.verdict == Verdict::kOutbid) {
+    highest_ballot_ = std::max(highest_ballot_, reply.ballot);
+    return Retry();
+  }
+  if (reply.verdict != Verdict::kYes) return;
+  // A member that has lost its disk since it was fenced has also lost the fence.
+  const bool is_fencing = phase_ == Phase::kFence || phase_ == Phase::kConfirm;
+  if (is_fencing && ids_.try_emplace(from, reply.voter_id).first->second != reply.voter_id) {
+    return Retry();
+  }
+  OnYes(from, reply);
+  round_.set_end(ctx_.now + kPhaseTimeout);
+  const bool is_paxos = phase_ == Phase::kPrepare || phase_ == Phase::kAccept;
+  if (round_.Count(Verdict::kYes) >= (is_paxos ? round_.size() / 2 + 1 : round_.size())) {
+    OnEnoughReplies();
+  }
+}
+
+void ListChanger::OnYes(const std::string& from, const Message& reply) {
+  if (phase_ == Phase::kIdentify) {
+    ids_[from] = reply.voter_id;
+    had_voters_ = had_voters_ || reply.had_voters;
+    highest_fence_ = std::max(highest_fence_, reply.ballot);
+    return;
+  }
+  next_.floor = std::max(next_.floor, reply.token);
+  next_.wait = std::max(next_.wait, reply.time);
+  if (phase_ == Phase::kPrepare && reply.ballot > accepted_ballot_) {
+    accepted_ballot_ = reply.ballot;
+    accepted_ = reply.proposal;
+  }
+}
+
+void ListChanger::OnEnoughReplies() {
+  switch (phase_) {
+    case Phase::kIdentify:
+      return OnIdentified();
+    case Phase::kPrepare:
+      if (accepted_) next_ = *accepted_;
+      return Ask(Phase::kAccept,
+                 {.kind = Kind::kAccept, .ballot = round_.request().ballot, .proposal = next_},
+                 voter_.list().Names());
+    case Phase::kFence:
+      return Ask(Phase::kConfirm, round_.request(), AllMembers());
+    case Phase::kConfirm:
+      if (std::max(voter_.state().fence, voter_.list().rank.generation) > next_.rank.generation) {
+        return Retry();
+      }
+      // The voters that knew the leases of an earlier list may be gone.
+      next_.wait = change_.reset_floor || voter_.list().exists() ? kTtlMax : Duration();
+      next_.lineages = voter_.list().exists() ? voter_.list().lineages : std::vector{ctx_.NewId()};
+      return OnChosen();
+    case Phase::kAccept:
+      return OnChosen();
+    default:
+      return Finish(Outcome::kOk);
+  }
+}
+
+void ListChanger::OnChosen() {
+  const bool is_wanted = next_.voters == WantedVoters();
+  const std::vector<std::string> others =
+      phase_ == Phase::kConfirm ? AllMembers() : voter_.list().Names();
+  phase_ = Phase::kRest;
+  change_.reset_floor.reset();
+  adopt_(next_);
+  for (const std::string& name : others) ctx_.Send(name, {.kind = Kind::kList, .list = next_});
+  Install();
+  // Paxos has finished an earlier proposal. Its voters have just been told, so try again.
+  if (!is_wanted) Retry();
+}
+
+void ListChanger::Install() {
+  Ask(Phase::kInstall, {.kind = Kind::kInstall, .list = voter_.list()}, voter_.list().Names());
+}
+
+// A fence goes on, because the fenced members can only vote again under its generation.
+void ListChanger::OnNewList() {
+  if (phase_ == Phase::kIdle || phase_ == Phase::kRest || phase_ == Phase::kFence ||
+      phase_ == Phase::kConfirm) {
+    return;
+  }
+  Retry();
+}
+
+void ListChanger::Retry() {
+  if (operation_ == 0 || ++retries_ > kRetriesMax) return Finish(Outcome::kBusy);
+  phase_ = Phase::kRest;
+  round_.Rest(ctx_, ctx_.rng.Between(Duration::Millis(200), Duration::Millis(600)));
+}
+
+void ListChanger::Finish(Outcome outcome) {
+  phase_ = Phase::kIdle;
+  last_finished_ = ctx_.now + ctx_.rng.Between(Duration(), kRepairAfter);
+  if (operation_ == 0) return;
+  ctx_.results.push_back({.operation = operation_,
+                          .outcome = outcome,
+                          .wait = voter_.WaitLeft(),
+                          .voters = round_.Missing(),
+                          .list = voter_.list()});
+}
+
+Instant ListChanger::RepairAt() const {
+  return std::max(voter_.changing_since(), last_finished_) + kRepairAfter;
+}
+
+void ListChanger::OnTime() {
+  if (phase_ == Phase::kIdle) {
+    if (ctx_.now < RepairAt()) return;
+    operation_ = 0;
+    change_ = {};
+    return Prepare();
+  }
+  if (ctx_.now < round_.end()) return round_.ResendIfDue(ctx_);
+  if (phase_ == Phase::kRest) return Identify();
+  if (phase_ == Phase::kInstall) return Finish(Outcome::kUnfinished);
+  if (phase_ != Phase::kPrepare && phase_ != Phase::kAccept) return Finish(Outcome::kNoAnswer);
+  Finish(round_.Count(Verdict::kFenced) > 0 ? Outcome::kNeedsReset : Outcome::kNoMajority);
+}
+
+Instant ListChanger::NextWake() const {
+  return phase_ == Phase::kIdle ? RepairAt() : round_.NextWake();
+}
+
+}  // namespace sotto::lease

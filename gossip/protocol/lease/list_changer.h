@@ -1,0 +1,92 @@
+// Names the voters. It runs one change at a time.
+//
+// A change:  identify the new voters, prepare and accept at a majority of the old ones, install.
+// A first list or a reset:  identify all members, fence them, confirm the fence, install.
+//
+// Ownership: the Machine owns it. Threads: none. Errors: outcomes in Context::results.
+#ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_LIST_CHANGER_H_
+#define SOTTO_GOSSIP_PROTOCOL_LEASE_LIST_CHANGER_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gossip/base/time.h"
+#include "gossip/protocol/lease/round.h"
+#include "gossip/protocol/lease/values.h"
+#include "gossip/protocol/lease/voter.h"
+
+namespace sotto::lease {
+
+struct ListChange {
+  std::vector<std::string> voters;      // 1, 3 or 5 different members
+  std::optional<uint64_t> reset_floor;  // set: a reset, which does not need the old voters
+};
+
+class ListChanger {
+ public:
+  // `adopt` is called with each list that this part has got chosen.
+  ListChanger(Context& ctx, const Voter& voter, std::function<void(const VoterList&)> adopt)
+      : ctx_(ctx), voter_(voter), adopt_(std::move(adopt)) {}
+
+  // `operation` must not be 0.
+  void Begin(uint64_t operation, ListChange change);
+  void OnReply(const std::string& from, const Message& reply);
+  void OnNewList();
+  void OnTime();
+  Instant NextWake() const;
+
+ private:
+  enum class Phase : uint8_t {
+    kIdle,
+    kRest,
+    kIdentify,
+    kPrepare,
+    kAccept,
+    kFence,
+    kConfirm,
+    kInstall
+  };
+
+  bool IsBootstrapping() const { return change_.reset_floor || !voter_.list().exists(); }
+  std::vector<std::string> AllMembers() const;
+  std::vector<NamedVoter> WantedVoters() const;
+  Instant RepairAt() const;
+  uint64_t NextBallot();
+  void Ask(Phase phase, Message request, const std::vector<std::string>& targets);
+  void Identify();
+  void OnIdentified();
+  void Prepare();
+  void OnYes(const std::string& from, const Message& reply);
+  void OnEnoughReplies();
+  void OnChosen();
+  void Install();
+  void Retry();
+  void Finish(Outcome outcome);
+
+  Context& ctx_;
+  const Voter& voter_;
+  const std::function<void(const VoterList&)> adopt_;
+
+  Phase phase_ = Phase::kIdle;
+  uint64_t operation_ = 0;  // 0: this voter finishes a change that another host abandoned
+  ListChange change_;
+  int retries_ = 0;
+  Instant last_finished_;
+  Round round_;
+  std::map<std::string, uint64_t> ids_;
+  uint64_t highest_fence_ = 0;
+  bool had_voters_ = false;
+  uint64_t highest_ballot_ = 0;  // seen or used
+  VoterList next_;
+  uint64_t accepted_ballot_ = 0;
+  std::optional<VoterList> accepted_;
+};
+
+}  // namespace sotto::lease
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_LEASE_LIST_CHANGER_H_

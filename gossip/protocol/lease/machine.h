@@ -1,0 +1,68 @@
+// The lease protocol of one host as a pure state machine (decision 0035).
+//
+//   machine.At(now).holder().Acquire(…);      // or another input
+//   Machine::Output output = machine.Run();   // send, store, report, and call again at `wake`
+//
+// It uses the member list only to find hosts. Whether a member is alive never affects a lease.
+// Ownership: it owns its parts. Threads: none. Errors: outcomes in the results. Messages must have
+// passed the checks of gossip/wire/lease_codec.h.
+#ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_MACHINE_H_
+#define SOTTO_GOSSIP_PROTOCOL_LEASE_MACHINE_H_
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gossip/base/time.h"
+#include "gossip/protocol/lease/holder.h"
+#include "gossip/protocol/lease/list_changer.h"
+#include "gossip/protocol/lease/monitor.h"
+#include "gossip/protocol/lease/round.h"
+#include "gossip/protocol/lease/values.h"
+#include "gossip/protocol/lease/voter.h"
+
+namespace sotto::lease {
+
+class Machine {
+ public:
+  struct Output {
+    std::vector<Outgoing> sends;       // best effort
+    std::optional<StoredState> store;  // store it durably, then call OnStored
+    std::vector<Result> results;
+    Instant wake;
+  };
+
+  // `seed` must differ at each start, because IDs are drawn from it.
+  Machine(std::string self, std::function<std::vector<Peer>()> peers, StoredState state,
+          uint64_t seed, Instant now);
+  Machine(const Machine&) = delete;
+  Machine& operator=(const Machine&) = delete;
+
+  // Sets the time for the next inputs. It must not go back.
+  Machine& At(Instant now);
+  void OnMessage(const std::string& from, const Message& message);
+  void OnStored(bool ok) { voter_.OnStored(ok); }
+  // Fires the timers, delivers this host's messages to itself, and returns the rest.
+  Output Run();
+
+  const VoterList& list() const { return voter_.list(); }
+  Holder& holder() { return holder_; }
+  ListChanger& changer() { return changer_; }
+  Monitor& monitor() { return monitor_; }
+
+ private:
+  void Learn(const VoterList& list);
+  void Adopt(const VoterList& list);
+
+  Context ctx_;
+  Voter voter_;
+  Holder holder_;
+  ListChanger changer_;
+  Monitor monitor_;
+};
+
+}  // namespace sotto::lease
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_LEASE_MACHINE_H_

@@ -1,0 +1,135 @@
+#include "gossip/protocol/lease/monitor.h"
+
+#include <algorithm>
+
+namespace sotto::lease {
+namespace {
+
+constexpr Duration kStatusInterval = Duration::Seconds(1);
+constexpr int kUnansweredMax = 4;
+constexpr Duration kUseLasts = Duration::Seconds(60);
+constexpr Duration kPageTimeout = Duration::Millis(500);
+
+}  // namespace
+
+// ---- polls --------------------------------------------------------------------------------------
+
+void Monitor::NoteUse() { used_until_ = ctx_.now + kUseLasts; }
+
+bool Monitor::IsPolling() const {
+  return !voter_.list().voters.empty() && (ctx_.now < used_until_ || voter_.list().Find(ctx_.self));
+}
+
+void Monitor::Poll() {
+  next_poll_ = ctx_.now + kStatusInterval;
+  poll_round_ = ctx_.NewId();
+  const VoterList& list = voter_.list();
+  for (const NamedVoter& voter : list.voters) {
+    Polled& polled =
+        polled_.try_emplace(voter.name, Polled{{voter.name, Verdict::kYes}}).first->second;
+    polled.unanswered = std::min(polled.unanswered + 1, kUnansweredMax);
+    if (polled.unanswered == kUnansweredMax) polled.status = {voter.name, Verdict::kSilent};
+    ctx_.Send(voter.name, {.kind = Kind::kStatus, .round = poll_round_, .rank = list.rank});
+  }
+  if (!list.Find(ctx_.self)) return;
+  for (const std::string& peer : ctx_.NextPeers(1)) {
+    if (!list.Find(peer)) ctx_.Send(peer, {.kind = Kind::kList, .list = list});
+  }
+}
+
+std::vector<VoterStatus> Monitor::Statuses() const {
+  std::vector<VoterStatus> statuses;
+  if (!IsPolling()) return statuses;
+  for (const auto& [name, polled] : polled_) statuses.push_back(polled.status);
+  return statuses;
+}
+
+// ---- surveys ------------------------------------------------------------------------------------
+
+void Monitor::Survey(uint64_t operation) {
+  surveys_.push_back(operation);
+  if (surveys_.size() == 1) BeginSurvey();
+}
+
+void Monitor::BeginSurvey() {
+  leases_.clear();
+  readings_.clear();
+  for (const NamedVoter& voter : voter_.list().voters) {
+    AskPage(readings_.emplace_back(Reading{{voter.name}}), "");
+  }
+  if (readings_.empty()) readings_.emplace_back().page.Discover(ctx_, voter_.list());
+}
+
+void Monitor::AskPage(Reading& reading, const std::string& after) {
+  reading.page.Begin(ctx_, {.kind = Kind::kGrants, .rank = voter_.list().rank, .name = after},
+                     {reading.status.name}, kPageTimeout);
+}
+
+void Monitor::EndSurvey() {
+  Result result{.list = voter_.list()};
+  size_t unknown = 0;
+  for (const Reading& reading : std::exchange(readings_, {})) {
+    if (reading.status.name.empty()) continue;
+    result.voters.push_back(reading.status);
+    const Verdict verdict = reading.status.verdict;
+    if (verdict == Verdict::kSilent || verdict == Verdict::kNotVoter) ++unknown;
+  }
+  for (const auto& [key, lease] : std::exchange(leases_, {})) {
+    if (lease.votes + unknown < result.list.majority()) continue;
+    // Of two tokens under one name, the higher one comes last.
+    if (!result.leases.empty() && result.leases.back().name == lease.name) result.leases.pop_back();
+    result.leases.push_back(lease);
+  }
+  for (const uint64_t operation : std::exchange(surveys_, {})) {
+    result.operation = operation;
+    ctx_.results.push_back(result);
+  }
+}
+
+// ---- inputs -------------------------------------------------------------------------------------
+
+void Monitor::OnReply(const std::string& from, const Message& reply) {
+  const VoterStatus status{from, reply.verdict, reply.time};
+  if (reply.round == poll_round_ && polled_.contains(from)) polled_[from] = {status};
+  for (Reading& reading : readings_) {
+    if (!reading.page.Take(from, reply)) continue;
+    reading.status = status;
+    for (const GrantInfo& grant : reply.grants) {
+      HeldLease& lease =
+          leases_.try_emplace({grant.name, grant.token}, HeldLease{grant}).first->second;
+      if (lease.member == grant.member) ++lease.votes;
+    }
+    if (reply.grants.size() == kGrantsPerPage && leases_.size() <= kNamesMax * kVotersMax) {
+      AskPage(reading, reply.grants.back().name);
+    } else {
+      reading.page.Rest(ctx_, Duration());
+    }
+  }
+}
+
+void Monitor::OnNewList() {
+  polled_.clear();
+  next_poll_ = ctx_.now;
+  if (!surveys_.empty()) BeginSurvey();
+}
+
+void Monitor::OnTime() {
+  if (IsPolling() && ctx_.now >= next_poll_) Poll();
+  bool is_reading = false;
+  for (Reading& reading : readings_) {
+    if (ctx_.now >= reading.page.end()) continue;
+    is_reading = true;
+    reading.page.ResendIfDue(ctx_);
+  }
+  if (!surveys_.empty() && !is_reading) EndSurvey();
+}
+
+Instant Monitor::NextWake() const {
+  Instant wake = IsPolling() ? next_poll_ : Instant::Never();
+  for (const Reading& reading : readings_) {
+    if (ctx_.now < reading.page.end()) wake = std::min(wake, reading.page.NextWake());
+  }
+  return wake;
+}
+
+}  // namespace sotto::lease

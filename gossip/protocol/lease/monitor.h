@@ -1,0 +1,68 @@
+// Asks the voters how they are and what they have granted, for health and for listings.
+// Voters and hosts that use leases poll regularly. The polls also spread the current list.
+//
+// Ownership: the Machine owns it. Threads: none. Errors: none; a voter may be reported as silent.
+#ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_MONITOR_H_
+#define SOTTO_GOSSIP_PROTOCOL_LEASE_MONITOR_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gossip/base/time.h"
+#include "gossip/protocol/lease/round.h"
+#include "gossip/protocol/lease/values.h"
+#include "gossip/protocol/lease/voter.h"
+
+namespace sotto::lease {
+
+class Monitor {
+ public:
+  Monitor(Context& ctx, const Voter& voter) : ctx_(ctx), voter_(voter), next_poll_(ctx.now) {}
+
+  // Its result has the list, each voter's status, and the leases that may have a majority.
+  void Survey(uint64_t operation);
+  // This host uses leases, so it polls for a while even if it is not a voter.
+  void NoteUse();
+  // As of the last polls. Empty if this host does not poll.
+  std::vector<VoterStatus> Statuses() const;
+
+  void OnReply(const std::string& from, const Message& reply);
+  void OnNewList();
+  void OnTime();
+  Instant NextWake() const;
+
+ private:
+  struct Polled {
+    VoterStatus status;
+    int unanswered = 0;
+  };
+  struct Reading {
+    VoterStatus status;
+    Round page;
+  };
+
+  bool IsPolling() const;
+  void Poll();
+  void BeginSurvey();
+  void AskPage(Reading& reading, const std::string& after);
+  void EndSurvey();
+
+  Context& ctx_;
+  const Voter& voter_;
+
+  Instant used_until_;
+  Instant next_poll_;
+  uint64_t poll_round_ = 0;
+  std::map<std::string, Polled> polled_;
+
+  std::vector<uint64_t> surveys_;  // they share one set of replies
+  std::vector<Reading> readings_;
+  std::map<std::pair<std::string, uint64_t>, HeldLease> leases_;  // by name and token
+};
+
+}  // namespace sotto::lease
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_LEASE_MONITOR_H_

@@ -1,0 +1,77 @@
+#include "gossip/protocol/lease/round.h"
+
+#include <algorithm>
+
+namespace sotto::lease {
+namespace {
+
+constexpr Duration kResendInterval = Duration::Millis(100);
+constexpr size_t kSendsAtOnce = 100;  // more replies could overflow the socket's buffer
+constexpr size_t kDiscoveryPeers = 32;
+constexpr Duration kDiscoveryLength = Duration::Millis(500);
+
+}  // namespace
+
+std::vector<std::string> Context::NextPeers(size_t count) {
+  const std::vector<Peer> all = peers();
+  std::vector<std::string> names;
+  for (size_t tried = 0; tried < all.size() && names.size() < count; ++tried) {
+    const Peer& peer = all[next_peer++ % all.size()];
+    if (!peer.has_left) names.push_back(peer.name);
+  }
+  return names;
+}
+
+void Round::Begin(Context& ctx, Message request, const std::vector<std::string>& targets,
+                  Duration length) {
+  request_ = std::move(request);
+  request_.round = ctx.NewId();
+  targets_.clear();
+  for (const std::string& name : targets) targets_.push_back({name});
+  started_ = ctx.now;
+  end_ = ctx.now + length;
+  next_send_ = targets.empty() ? Instant::Never() : ctx.now;
+  ResendIfDue(ctx);
+}
+
+void Round::Discover(Context& ctx, const VoterList& known) {
+  Begin(ctx, {.kind = Kind::kList, .list = known}, ctx.NextPeers(kDiscoveryPeers),
+        kDiscoveryLength);
+}
+
+void Round::ResendIfDue(Context& ctx) {
+  if (ctx.now < next_send_) return;
+  next_send_ = ctx.now + kResendInterval;
+  for (size_t tried = 0, sent = 0; tried < targets_.size() && sent < kSendsAtOnce; ++tried) {
+    const VoterStatus& target = targets_[next_target_++ % targets_.size()];
+    if (target.verdict == Verdict::kYes) continue;
+    ctx.Send(target.name, request_);
+    ++sent;
+  }
+}
+
+bool Round::Take(const std::string& from, const Message& reply) {
+  if (reply.round != request_.round) return false;
+  for (VoterStatus& target : targets_) {
+    if (target.name != from || target.verdict == Verdict::kYes) continue;
+    target.verdict = reply.verdict;
+    target.wait = reply.time;
+    return true;
+  }
+  return false;
+}
+
+size_t Round::Count(Verdict verdict) const {
+  return static_cast<size_t>(std::count_if(targets_.begin(), targets_.end(),
+                                           [&](const auto& t) { return t.verdict == verdict; }));
+}
+
+std::vector<VoterStatus> Round::Missing() const {
+  std::vector<VoterStatus> missing;
+  for (const VoterStatus& target : targets_) {
+    if (target.verdict != Verdict::kYes) missing.push_back(target);
+  }
+  return missing;
+}
+
+}  // namespace sotto::lease

@@ -1,0 +1,201 @@
+// The values of the lease protocol (decision 0035): voter lists, messages, stored state, results.
+//
+// Plain data. An Instant here is on a clock that keeps counting while the host is suspended.
+#ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_VALUES_H_
+#define SOTTO_GOSSIP_PROTOCOL_LEASE_VALUES_H_
+
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gossip/base/time.h"
+
+namespace sotto::lease {
+
+inline constexpr Duration kTtlMin = Duration::Seconds(2);
+inline constexpr Duration kTtlMax = Duration::Seconds(60);
+inline constexpr size_t kNameBytesMax = 64;
+inline constexpr size_t kNamesMax = 256;  // held at one time
+inline constexpr size_t kVotersMax = 5;
+inline constexpr size_t kLineagesMax = 8;
+inline constexpr size_t kGrantsPerPage = 4;  // so many fit into one datagram
+
+// Orders all voter lists. A reset starts a higher generation, and a change raises the epoch.
+struct ListRank {
+  uint64_t generation = 0;  // 0: no list
+  uint64_t epoch = 0;
+  friend auto operator<=>(const ListRank&, const ListRank&) = default;
+};
+
+struct NamedVoter {
+  std::string name;
+  uint64_t id = 0;  // stored with the voter's grants, so it is lost with them
+  friend bool operator==(const NamedVoter&, const NamedVoter&) = default;
+};
+
+struct VoterList {
+  ListRank rank;
+  std::vector<NamedVoter> voters;  // sorted by name; empty after a conflict between two lists
+  uint64_t floor = 0;              // new tokens are higher
+  Duration wait;  // a voter grants no new lease for so long after it learns of the list
+  // Random IDs of the first lists that this one descends from. Two lists must share one.
+  std::vector<uint64_t> lineages;
+
+  bool exists() const { return rank.generation != 0; }
+  size_t majority() const { return voters.size() / 2 + 1; }
+  const NamedVoter* Find(const std::string& name) const {
+    for (const NamedVoter& voter : voters) {
+      if (voter.name == name) return &voter;
+    }
+    return nullptr;
+  }
+  std::vector<std::string> Names() const {
+    std::vector<std::string> names;
+    names.reserve(voters.size());
+    for (const NamedVoter& voter : voters) names.push_back(voter.name);
+    return names;
+  }
+};
+
+// The numbers of Kind and Verdict are sent on the wire.
+enum class Kind : uint8_t {
+  kReply = 1,
+  kList = 2,       // the sender's list; a receiver with a later list sends that back
+  kFreed = 3,      // to a waiter: the lease was released
+  kQuery = 4,      // is the lease free, and what is its highest token?
+  kAcquire = 5,    // grant it with this token
+  kRenew = 6,      // extend it; only sent while the lease is valid
+  kRelease = 7,    // its holder has stopped working
+  kHandOver = 8,   // to a voter of the previous list: can a rival still win under that list?
+  kStatus = 9,     // do you vote?
+  kGrants = 10,    // the same, with the grants whose names follow `name`
+  kIdentify = 11,  // what is your voter ID?
+  kPrepare = 12,   // Paxos phase 1 for the next list; the voter stops granting
+  kAccept = 13,    // Paxos phase 2
+  kFence = 14,     // never vote under a generation below `ballot`
+  kInstall = 15,   // store this list
+};
+
+enum class Verdict : uint8_t {
+  kSilent = 0,  // no reply
+  kYes = 1,
+  kHeld = 2,        // another holder has the lease, or has had this token
+  kWaiting = 3,     // leases of an earlier list may still be valid
+  kFull = 4,        // kNamesMax leases are held
+  kNotVoter = 5,    // the list does not have this host's name and ID
+  kChanging = 6,    // a change of the list is in progress
+  kFenced = 7,      // a reset is in progress, or was interrupted
+  kDiskFailed = 8,  // the voter cannot store its state
+  kOutbid = 9,      // the voter has promised a higher ballot
+};
+
+struct GrantInfo {
+  std::string name;
+  std::string member;
+  uint64_t token = 0;
+  Duration ttl;
+  Duration remaining;
+};
+
+// Each kind uses a few of the fields.
+struct Message {
+  Kind kind = Kind::kList;
+  uint64_t round = 0;  // random; a reply repeats it
+  ListRank rank;       // of the list that the request is for
+  std::string name;    // of the lease
+  uint64_t holder = 0;
+  uint64_t token = 0;  // in a reply: the highest that the voter knows
+  Duration time;       // the TTL; in a reply: how long until the voter can grant
+  uint64_t ballot = 0;
+  Verdict verdict = Verdict::kSilent;
+  uint64_t voter_id = 0;
+  std::vector<GrantInfo> grants;
+  std::optional<VoterList> list;      // a list that is in force
+  std::optional<VoterList> proposal;  // a list that may never be chosen
+  bool had_voters = false;
+};
+
+struct StoredGrant {
+  uint64_t highest = 0;  // of all tokens under this name
+  uint64_t holder = 0;   // 0: free
+  std::string member;
+  uint64_t token = 0;
+  Duration ttl;
+};
+
+// What a host keeps on its disk. It must be stored whole or not at all, and never be restored.
+struct StoredState {
+  uint64_t id = 0;  // 0 until the host is first asked for it
+  VoterList list;
+  bool has_waited = false;  // for list.wait
+  uint64_t floor = 0;       // no token at or below it is granted
+  uint64_t fence = 0;
+  // Paxos for the successor of `list`.
+  uint64_t promised = 0;
+  uint64_t accepted_ballot = 0;
+  std::optional<VoterList> accepted;
+  std::map<std::string, StoredGrant> grants;
+  // The cluster had voters before this start. The driver keeps this apart from the rest, so that
+  // it survives their loss and is part of a backup.
+  bool had_voters = false;
+};
+
+// One holding of a lease, from its grant to its release or deadline.
+struct Tenure {
+  std::string name;
+  uint64_t holder = 0;  // random, and new for each attempt
+  uint64_t token = 0;
+  Duration ttl;
+  ListRank rank;  // of the list that last granted or renewed it
+  Instant deadline;
+};
+
+// A member that speaks the lease protocol.
+struct Peer {
+  std::string name;
+  bool has_left = false;
+};
+
+struct VoterStatus {
+  std::string name;
+  Verdict verdict = Verdict::kSilent;
+  Duration wait;  // for kWaiting
+};
+
+struct HeldLease : GrantInfo {
+  size_t votes = 0;
+};
+
+enum class Outcome : uint8_t {
+  kOk,
+  kHeld,        // by `held_by`, if that is known
+  kWaiting,     // for `wait`
+  kFull,        // too many leases or requests
+  kNoVoters,    // no member knows a list
+  kNoMajority,  // `voters` has those that did not vote
+  kLost,        // the deadline has passed
+  kNoAnswer,    // `voters` has the members that a change needs and did not get
+  kNeedsReset,  // two lists conflict, or a reset was interrupted
+  kBusy,        // another change is in progress
+  kUnfinished,  // the list is chosen, but `voters` have not stored it
+};
+
+// The outcome of an operation. The fields that an outcome does not mention are empty.
+struct Result {
+  uint64_t operation = 0;
+  Outcome outcome = Outcome::kOk;
+  Tenure tenure;
+  std::string held_by;
+  Duration wait;
+  std::vector<VoterStatus> voters;
+  std::vector<HeldLease> leases;
+  VoterList list;
+};
+
+}  // namespace sotto::lease
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_LEASE_VALUES_H_

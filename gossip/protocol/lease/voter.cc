@@ -1,0 +1,313 @@
+#include "gossip/protocol/lease/voter.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sotto::lease {
+namespace {
+
+constexpr size_t kWaitersMax = 16;  // other waiters find a released lease by polling
+constexpr size_t kHeldBackMax = 4'096;
+constexpr Duration kSweepInterval = Duration::Seconds(1);
+constexpr Duration kStoreRetry = Duration::Millis(500);
+
+bool IsPromise(Kind kind) {
+  return kind != Kind::kQuery && kind != Kind::kRelease && kind != Kind::kStatus &&
+         kind != Kind::kGrants;
+}
+
+}  // namespace
+
+// Renewals are not stored, so each stored grant may have been renewed just before the restart.
+Voter::Voter(Context& ctx, StoredState state)
+    : ctx_(ctx),
+      state_(std::move(state)),
+      wait_ends_(ctx.now + (state_.has_waited ? Duration() : state_.list.wait)),
+      changing_since_(ctx.now) {
+  for (auto& [name, grant] : state_.grants) running_[name].expires = ctx.now + grant.ttl;
+  if (state_.list.exists()) ArmSweep();
+}
+
+Instant Voter::changing_since() const {
+  return VotingState() == Verdict::kChanging ? changing_since_ : Instant::Never();
+}
+
+void Voter::Adopt(const VoterList& list) {
+  previous_list_ = std::exchange(state_.list, list);
+  state_.floor = std::max(state_.floor, list.floor);
+  state_.has_waited = false;
+  state_.promised = state_.accepted_ballot = 0;
+  state_.accepted.reset();
+  wait_ends_ = ctx_.now + list.wait;
+  NotePromise();
+  ArmSweep();
+}
+
+// ---- requests -----------------------------------------------------------------------------------
+
+void Voter::OnRequest(const std::string& from, const Message& request) {
+  Message reply{.kind = Kind::kReply, .round = request.round, .name = request.name};
+  reply.verdict = Decide(from, request, &reply);
+  if (reply.verdict == Verdict::kSilent) return SendList(from);
+  reply.voter_id = state_.id;
+  uint64_t needed = 0;
+  if (reply.verdict == Verdict::kYes && IsPromise(request.kind)) {
+    const auto grant = running_.find(request.name);
+    needed = std::max(promise_version_, grant == running_.end() ? 0 : grant->second.version);
+  }
+  if (needed <= stored_version_) return ctx_.Send(from, std::move(reply));
+  if (held_back_.size() < kHeldBackMax) held_back_.push_back({needed, {from, std::move(reply)}});
+}
+
+// kSilent: the two hosts have different lists, and must exchange them first.
+Verdict Voter::Decide(const std::string& from, const Message& request, Message* reply) {
+  const bool is_same_list = request.rank == list().rank;
+  switch (request.kind) {
+    case Kind::kQuery:
+      return is_same_list ? OnQuery(from, request, reply) : Verdict::kSilent;
+    case Kind::kAcquire:
+      return is_same_list ? OnAcquire(from, request) : Verdict::kSilent;
+    case Kind::kRenew:
+      return is_same_list ? OnRenew(from, request) : Verdict::kSilent;
+    case Kind::kRelease:
+      return OnRelease(request);
+    case Kind::kHandOver:
+      if (list().rank <= request.rank) return Verdict::kSilent;
+      return HasLaterRival(request) ? Verdict::kHeld : Verdict::kYes;
+    case Kind::kStatus:
+    case Kind::kGrants:
+      return is_same_list ? OnStatus(request, reply) : Verdict::kSilent;
+    case Kind::kIdentify:
+      MakeId();
+      reply->ballot = state_.fence;
+      reply->had_voters = state_.had_voters;
+      reply->list = list();
+      return Verdict::kYes;
+    case Kind::kPrepare:
+    case Kind::kAccept:
+      return is_same_list ? OnBallot(request, reply) : Verdict::kSilent;
+    case Kind::kFence:
+      return OnFence(request, reply);
+    case Kind::kInstall:
+      return is_same_list ? Verdict::kYes : Verdict::kSilent;
+    default:
+      return Verdict::kSilent;
+  }
+}
+
+Verdict Voter::OnQuery(const std::string& from, const Message& request, Message* reply) {
+  if (VotingState() != Verdict::kYes) return VotingState();
+  const bool has_room = MakeRoom(request.name);  // it may raise the floor
+  reply->token = HighestToken(request.name);
+  reply->time = WaitLeft();
+  if (const StoredGrant* grant = FindLive(request.name)) {
+    reply->grants = {Describe(request.name, *grant)};
+    reply->time = std::max(reply->time, reply->grants[0].remaining);
+    std::vector<std::string>& waiters = running_[request.name].waiters;
+    if (waiters.size() < kWaitersMax && std::count(waiters.begin(), waiters.end(), from) == 0) {
+      waiters.push_back(from);
+    }
+    return Verdict::kHeld;
+  }
+  if (WaitLeft() > Duration()) return Verdict::kWaiting;
+  return has_room ? Verdict::kYes : Verdict::kFull;
+}
+
+Verdict Voter::OnAcquire(const std::string& from, const Message& request) {
+  if (VotingState() != Verdict::kYes) return VotingState();
+  if (WaitLeft() > Duration()) return Verdict::kWaiting;
+  if (const StoredGrant* grant = FindLive(request.name)) {
+    return grant->holder == request.holder ? Grant(from, request) : Verdict::kHeld;
+  }
+  if (request.token <= HighestToken(request.name)) return Verdict::kHeld;
+  return Grant(from, request);
+}
+
+// The sender held the lease when it sent this, so a rival with a token up to its own cannot win.
+// A voter that missed the grant, or is new, can therefore accept the renewal.
+Verdict Voter::OnRenew(const std::string& from, const Message& request) {
+  if (VotingState() != Verdict::kYes) return VotingState();
+  return HasLaterRival(request) ? Verdict::kHeld : Grant(from, request);
+}
+
+Verdict Voter::Grant(const std::string& member, const Message& request) {
+  if (!MakeRoom(request.name)) return Verdict::kFull;
+  StoredGrant& grant = state_.grants[request.name];
+  Running& running = running_[request.name];
+  if (running.released == request.holder) return Verdict::kHeld;
+  if (grant.holder != request.holder) {
+    grant = {std::max(grant.highest, request.token), request.holder, member, request.token,
+             request.time};
+    running.version = ++version_;
+  }
+  running.expires = ctx_.now + grant.ttl;
+  ArmSweep();
+  return Verdict::kYes;
+}
+
+Verdict Voter::OnRelease(const Message& request) {
+  const auto found = state_.grants.find(request.name);
+  if (found == state_.grants.end()) return Verdict::kYes;
+  if (found->second.holder != request.holder) return Verdict::kYes;
+  found->second = {.highest = found->second.highest};
+  ++version_;
+  Running& running = running_[request.name];
+  running.released = request.holder;
+  for (const std::string& waiter : std::exchange(running.waiters, {})) {
+    ctx_.Send(waiter, {.kind = Kind::kFreed, .name = request.name});
+  }
+  return Verdict::kYes;
+}
+
+Verdict Voter::OnStatus(const Message& request, Message* reply) {
+  for (auto it = state_.grants.upper_bound(request.name);
+       request.kind == Kind::kGrants && it != state_.grants.end() &&
+       reply->grants.size() < kGrantsPerPage;
+       ++it) {
+    if (FindLive(it->first)) reply->grants.push_back(Describe(it->first, it->second));
+  }
+  reply->time = WaitLeft();
+  if (VotingState() != Verdict::kYes) return VotingState();
+  if (retry_store_at_) return Verdict::kDiskFailed;
+  return WaitLeft() > Duration() ? Verdict::kWaiting : Verdict::kYes;
+}
+
+// The first promise freezes the voter, so the token and the wait in its reply are final.
+Verdict Voter::OnBallot(const Message& request, Message* reply) {
+  if (VotingState() != Verdict::kYes && VotingState() != Verdict::kChanging) return VotingState();
+  if (request.ballot < state_.promised) {
+    reply->ballot = state_.promised;
+    return Verdict::kOutbid;
+  }
+  changing_since_ = ctx_.now;
+  if (request.ballot > std::exchange(state_.promised, request.ballot)) NotePromise();
+  if (request.kind == Kind::kAccept) {
+    if (request.ballot > std::exchange(state_.accepted_ballot, request.ballot)) NotePromise();
+    state_.accepted = request.proposal;
+    return Verdict::kYes;
+  }
+  reply->ballot = state_.accepted_ballot;
+  reply->proposal = state_.accepted;
+  reply->token = HighestOfAll();
+  reply->time = WaitLeft();
+  for (const auto& [name, running] : running_) {
+    if (FindLive(name)) reply->time = std::max(reply->time, running.expires - ctx_.now);
+  }
+  return Verdict::kYes;
+}
+
+Verdict Voter::OnFence(const Message& request, Message* reply) {
+  reply->list = list();
+  reply->ballot = std::max(state_.fence, list().rank.generation);
+  if (request.ballot < reply->ballot) return Verdict::kOutbid;
+  MakeId();
+  if (request.ballot > std::exchange(state_.fence, request.ballot)) NotePromise();
+  reply->token = HighestOfAll();
+  return Verdict::kYes;
+}
+
+// ---- state --------------------------------------------------------------------------------------
+
+Verdict Voter::VotingState() const {
+  const NamedVoter* named = list().Find(ctx_.self);
+  if (named == nullptr || named->id != state_.id) return Verdict::kNotVoter;
+  if (state_.fence > list().rank.generation) return Verdict::kFenced;
+  return state_.promised != 0 ? Verdict::kChanging : Verdict::kYes;
+}
+
+const StoredGrant* Voter::FindLive(const std::string& name) const {
+  const auto found = state_.grants.find(name);
+  if (found == state_.grants.end() || found->second.holder == 0) return nullptr;
+  return ctx_.now < running_.at(name).expires ? &found->second : nullptr;
+}
+
+bool Voter::HasLaterRival(const Message& request) const {
+  const StoredGrant* grant = FindLive(request.name);
+  return grant != nullptr && grant->token > request.token;
+}
+
+uint64_t Voter::HighestToken(const std::string& name) const {
+  const auto found = state_.grants.find(name);
+  return std::max(state_.floor, found == state_.grants.end() ? 0 : found->second.highest);
+}
+
+uint64_t Voter::HighestOfAll() const {
+  uint64_t highest = state_.floor;
+  for (const auto& [name, grant] : state_.grants) highest = std::max(highest, grant.highest);
+  return highest;
+}
+
+Duration Voter::WaitLeft() const { return std::max(Duration(), wait_ends_ - ctx_.now); }
+
+GrantInfo Voter::Describe(const std::string& name, const StoredGrant& grant) const {
+  return {name, grant.member, grant.token, grant.ttl, running_.at(name).expires - ctx_.now};
+}
+
+// A full table drops its free names. The floor keeps their tokens from being used again.
+bool Voter::MakeRoom(const std::string& name) {
+  if (state_.grants.size() < kNamesMax || state_.grants.contains(name)) return true;
+  for (auto it = state_.grants.begin(); it != state_.grants.end();) {
+    if (FindLive(it->first)) {
+      ++it;
+      continue;
+    }
+    state_.floor = std::max(state_.floor, it->second.highest);
+    running_.erase(it->first);
+    it = state_.grants.erase(it);
+  }
+  return state_.grants.size() < kNamesMax;
+}
+
+void Voter::MakeId() {
+  if (state_.id != 0) return;
+  state_.id = ctx_.NewId();
+  NotePromise();
+}
+
+// ---- time and disk ------------------------------------------------------------------------------
+
+void Voter::ArmSweep() { sweep_at_ = std::min(sweep_at_, ctx_.now + kSweepInterval); }
+
+// Stores what has expired, so that a restart does not wait for it again.
+void Voter::OnTime() {
+  if (ctx_.now < sweep_at_) return;
+  sweep_at_ = Instant::Never();
+  for (auto& [name, grant] : state_.grants) {
+    if (FindLive(name)) {
+      ArmSweep();
+    } else if (grant.holder != 0) {
+      grant = {.highest = grant.highest};
+      running_[name].waiters.clear();
+      ++version_;
+    }
+  }
+  if (WaitLeft() > Duration()) return ArmSweep();
+  if (!std::exchange(state_.has_waited, true)) ++version_;
+}
+
+Instant Voter::NextWake() const {
+  return retry_store_at_ && !storing_version_ ? std::min(sweep_at_, *retry_store_at_) : sweep_at_;
+}
+
+const StoredState* Voter::TakeStore() {
+  if (storing_version_ || version_ == stored_version_) return nullptr;
+  if (retry_store_at_ && ctx_.now < *retry_store_at_) return nullptr;
+  storing_version_ = version_;
+  return &state_;
+}
+
+void Voter::OnStored(bool ok) {
+  if (ok) stored_version_ = storing_version_.value_or(stored_version_);
+  storing_version_.reset();
+  retry_store_at_ = ok ? std::nullopt : std::optional(ctx_.now + kStoreRetry);
+  for (HeldBack& held : std::exchange(held_back_, {})) {
+    if (!ok) held.reply.message.verdict = Verdict::kDiskFailed;
+    if (ok && held.version > stored_version_) {
+      held_back_.push_back(std::move(held));
+    } else {
+      ctx_.sends.push_back(std::move(held.reply));
+    }
+  }
+}
+
+}  // namespace sotto::lease

@@ -1,0 +1,97 @@
+// Answers all lease requests, and owns the stored state. Every host has one, voter or not.
+// A reply that promises something is held back until the state behind it is on the disk.
+//
+// Ownership: the Machine owns it. Threads: none. Errors: verdicts in the replies.
+#ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_VOTER_H_
+#define SOTTO_GOSSIP_PROTOCOL_LEASE_VOTER_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gossip/base/time.h"
+#include "gossip/protocol/lease/round.h"
+#include "gossip/protocol/lease/values.h"
+
+namespace sotto::lease {
+
+class Voter {
+ public:
+  Voter(Context& ctx, StoredState state);
+
+  const StoredState& state() const { return state_; }
+  const VoterList& list() const { return state_.list; }
+  // The list before the current one. It is not stored.
+  const VoterList& previous_list() const { return previous_list_; }
+  // When this voter last took part in a change that has not finished. Otherwise Never.
+  Instant changing_since() const;
+  // Until this host may grant new leases under its list.
+  Duration WaitLeft() const;
+
+  // `list` must rank above the current one.
+  void Adopt(const VoterList& list);
+  void SendList(const std::string& to) { ctx_.Send(to, {.kind = Kind::kList, .list = list()}); }
+  void OnRequest(const std::string& from, const Message& request);
+  void OnTime();
+  Instant NextWake() const;
+
+  // The state to store now, or null. OnStored must follow before there is another.
+  const StoredState* TakeStore();
+  void OnStored(bool ok);
+
+ private:
+  // The part of a grant that a restart loses.
+  struct Running {
+    Instant expires;
+    uint64_t version = 0;   // at which the grant last changed
+    uint64_t released = 0;  // this holder's delayed requests are refused
+    std::vector<std::string> waiters;
+  };
+  struct HeldBack {
+    uint64_t version = 0;
+    Outgoing reply;
+  };
+
+  Verdict Decide(const std::string& from, const Message& request, Message* reply);
+  Verdict OnQuery(const std::string& from, const Message& request, Message* reply);
+  Verdict OnAcquire(const std::string& from, const Message& request);
+  Verdict OnRenew(const std::string& from, const Message& request);
+  Verdict OnRelease(const Message& request);
+  Verdict OnStatus(const Message& request, Message* reply);
+  Verdict OnBallot(const Message& request, Message* reply);
+  Verdict OnFence(const Message& request, Message* reply);
+  Verdict Grant(const std::string& member, const Message& request);
+
+  // kYes if this host may vote under its list.
+  Verdict VotingState() const;
+  const StoredGrant* FindLive(const std::string& name) const;
+  bool HasLaterRival(const Message& request) const;
+  uint64_t HighestToken(const std::string& name) const;
+  uint64_t HighestOfAll() const;
+  GrantInfo Describe(const std::string& name, const StoredGrant& grant) const;
+  bool MakeRoom(const std::string& name);
+  void MakeId();
+  void NotePromise() { promise_version_ = ++version_; }
+  void ArmSweep();
+
+  Context& ctx_;
+  StoredState state_;
+  VoterList previous_list_;
+  std::map<std::string, Running> running_;  // has the keys of state_.grants
+  Instant wait_ends_;
+  Instant changing_since_;
+  Instant sweep_at_ = Instant::Never();
+
+  uint64_t version_ = 0;          // rises with each change of state_
+  uint64_t promise_version_ = 0;  // of the last change of the ID, list, fence or ballots
+  uint64_t stored_version_ = 0;
+  std::optional<uint64_t> storing_version_;
+  std::optional<Instant> retry_store_at_;  // set while the disk fails
+  std::vector<HeldBack> held_back_;
+};
+
+}  // namespace sotto::lease
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_LEASE_VOTER_H_

@@ -1,0 +1,196 @@
+// Random lease runs: `explore FIRST_SEED COUNT`. It stops at the first violation, with exit code 1.
+//
+// In each run, clients compete for one lease while faults and voter changes happen. Then all faults
+// end, and the lease must become available again.
+#include <algorithm>
+#include <cinttypes>
+#include <cstdio>
+#include <cstdlib>
+#include <deque>
+#include <span>
+
+#include "tests/lease/world.h"
+
+namespace sotto::lease {
+namespace {
+
+constexpr char kLease[] = "job";
+constexpr size_t kHosts = 5;
+
+Duration Millis(Rng& rng, int64_t most) { return rng.Between({}, Duration::Millis(most)); }
+
+// Works like `sotto lock`, which outlives its daemon, or like the library, which does not.
+class Client {
+ public:
+  Client(World& world, size_t host, Duration longest_work)
+      : world_(world), host_(host), longest_work_(longest_work) {}
+
+  void Stop() { is_stopped_ = true; }
+  void Tick() {
+    if (is_stopped_) return;
+    Rng& rng = world_.rng();
+    // Now and then the client freezes, and later sends a renewal that is out of date.
+    world_.After(Millis(rng, rng.Chance(1, 40) ? 5'000 : 500), [this] { Tick(); });
+    if (boots_ != world_.host(host_).boots) operation_ = kept_ = 0;
+    boots_ = world_.host(host_).boots;
+    if (tenure_.token != 0 && world_.now() >= work_ends_) return EndWork();
+    if (operation_ != 0 || kept_ != 0) return;
+    if (tenure_.token != 0) {
+      operation_ = Do([this](Machine& m, uint64_t op) { m.holder().Renew(op, tenure_); });
+      return;
+    }
+    const Duration ttl = Duration::Seconds(rng.Chance(1, 6) ? 8 : 2);
+    if (rng.Chance(1, 4)) {
+      kept_ = Do([=](Machine& m, uint64_t op) { m.holder().Keep(op, kLease, ttl); });
+    } else {
+      operation_ = Do([=](Machine& m, uint64_t op) { m.holder().Acquire(op, kLease, ttl, ttl); });
+    }
+  }
+
+ private:
+  uint64_t Do(const World::Operation& operation) {
+    return world_.Do(host_, operation, [this](const Result& result) {
+      if (result.operation != operation_ && result.operation != kept_) return;
+      operation_ = 0;
+      if (result.outcome == Outcome::kLost) tenure_ = {};
+      if (result.outcome != Outcome::kOk) return;
+      if (result.tenure.holder != tenure_.holder) {
+        work_ends_ = world_.now() + world_.rng().Between({}, longest_work_);
+      }
+      tenure_ = result.tenure;
+      if (is_stopped_) EndWork();
+    });
+  }
+
+  void EndWork() {
+    const Tenure tenure = std::exchange(tenure_, {});
+    operation_ = 0;
+    if (const uint64_t kept = std::exchange(kept_, 0); kept != 0) {
+      world_.StopWork(tenure);
+      world_.Do(host_, [=](Machine& m, uint64_t) { m.holder().Drop(kept); });
+    } else if (world_.rng().Chance(3, 4)) {
+      world_.StopWork(tenure);
+      world_.Do(host_, [&](Machine& m, uint64_t op) { m.holder().Release(op, tenure); });
+    }
+  }
+
+  World& world_;
+  const size_t host_;
+  const Duration longest_work_;
+  uint64_t boots_ = 0;
+  uint64_t operation_ = 0;
+  uint64_t kept_ = 0;
+  Tenure tenure_;
+  Instant work_ends_;
+  bool is_stopped_ = false;
+};
+
+World::Operation NameVoters(World& world, bool is_reset) {
+  std::vector<std::string> names = {"a", "b", "c", "d", "e"};
+  world.rng().Shuffle(std::span(names));
+  constexpr size_t kCounts[] = {1, 3, 3, 3, 3, 5};
+  names.resize(kCounts[world.rng().Below(6)]);
+  ListChange change{names};
+  if (is_reset) change.reset_floor = world.highest_token() + 1'000;
+  return [change](Machine& m, uint64_t op) { m.changer().Begin(op, change); };
+}
+
+// Without any copy of the list, a cluster cannot be told from a new one.
+void LoseDiskIfListSurvives(World& world, size_t host) {
+  for (size_t other = 0; other < kHosts; ++other) {
+    if (other != host && world.host(other).disk.list.exists()) return world.LoseDisk(host);
+  }
+}
+
+void Disturb(World& world, bool changes_voters) {
+  Rng& rng = world.rng();
+  World::Network& network = world.network();
+  const size_t host = rng.Below(kHosts);
+  const uint64_t choice = rng.Below(100);
+  if (choice < 25) {
+    world.Crash(host);
+  } else if (choice < 28) {
+    if (changes_voters) LoseDiskIfListSurvives(world, host);
+  } else if (choice < 38) {
+    world.Isolate(host);
+  } else if (choice < 46) {
+    // Its replies come late, and then its requests are lost.
+    network.lags[host] = Millis(rng, 1'500);
+    world.After(Millis(rng, 2'000), [&network, host] {
+      for (size_t to = 0; to < kHosts; ++to) network.cuts.insert({host, to});
+      network.lags.erase(host);
+    });
+  } else if (choice < 55) {
+    for (int i = 0; i < 4; ++i) network.cuts.insert({rng.Below(kHosts), rng.Below(kHosts)});
+  } else if (choice < 75) {
+    network.cuts.clear();
+  } else if (choice < 82) {
+    world.host(host).is_disk_full = true;
+    world.After(Millis(rng, 4'000), [&world, host] { world.host(host).is_disk_full = false; });
+  } else if (changes_voters) {
+    const bool is_reset = rng.Chance(1, 20);
+    world.Do(host, NameVoters(world, is_reset));
+    if (rng.Chance(1, 2)) world.Do(rng.Below(kHosts), NameVoters(world, false));
+  }
+  world.After(Millis(rng, rng.Chance(1, 4) ? 3'000 : 20), [&world, host] { world.Start(host); });
+}
+
+// An operator follows the advice of the errors.
+void ExpectRecovery(World& world) {
+  world.RunFor(Duration::Seconds(2));  // faults that are scheduled
+  world.network() = {};
+  world.RunFor(Duration::Seconds(4));
+  if (world.Await(0, NameVoters(world, false)).outcome != Outcome::kOk &&
+      world.Await(1, NameVoters(world, true)).outcome != Outcome::kOk) {
+    return world.Fail("a reset fails without any fault");
+  }
+  const Result result = world.Await(2, [](Machine& m, uint64_t op) {
+    m.holder().Acquire(op, kLease, kTtlMin, kTtlMax + Duration::Seconds(30));
+  });
+  if (result.outcome != Outcome::kOk) world.Fail("the lease stays unavailable");
+}
+
+void RunOnce(World& world) {
+  Rng& rng = world.rng();
+  std::deque<Client> clients;
+  const Duration longest_work = Duration::Millis(rng.Chance(1, 2) ? 300 : 5'000);
+  for (size_t host = 0; host < kHosts; ++host) {
+    world.host(host).clock_per_mille = rng.Chance(1, 2) ? 990 : 1'010;
+    if (host < 3) clients.emplace_back(world, host, longest_work).Tick();
+  }
+  for (size_t host = 0; host < 2; ++host) {  // rival first lists
+    world.After(Millis(rng, 20), [&world, host] { world.Do(host, NameVoters(world, false)); });
+  }
+  world.RunFor(Duration::Seconds(2));
+  world.network() = {.loss_percent = rng.Below(3) * 10,
+                     .duplicate_percent = rng.Below(2) * 10,
+                     .slow_percent = rng.Below(4) * 15,
+                     .slow_delay = Duration::Millis(rng.Chance(1, 2) ? 900 : 15'000)};
+  const bool changes_voters = rng.Chance(1, 2);
+  for (int i = 0; i < 40 && world.violation().empty(); ++i) {
+    Disturb(world, changes_voters);
+    world.RunFor(Millis(rng, 1'000));
+  }
+  for (Client& client : clients) client.Stop();
+  ExpectRecovery(world);
+}
+
+}  // namespace
+}  // namespace sotto::lease
+
+int main(int argc, char** argv) {
+  if (argc != 3) return std::fputs("usage: explore FIRST_SEED COUNT\n", stderr), 2;
+  const uint64_t first = std::strtoull(argv[1], nullptr, 10);
+  const uint64_t count = std::strtoull(argv[2], nullptr, 10);
+  uint64_t holdings = 0;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    sotto::lease::World world(sotto::lease::kHosts, seed);
+    sotto::lease::RunOnce(world);
+    holdings += world.holdings();
+    if (world.violation().empty()) continue;
+    std::printf("seed %" PRIu64 ": %s\n", seed, world.violation().c_str());
+    return 1;
+  }
+  std::printf("%" PRIu64 " seeds, %" PRIu64 " holdings, no violation\n", count, holdings);
+  return 0;
+}

@@ -1,0 +1,277 @@
+// Directed scenarios for the lease machine. The World checks overlap and token order in each.
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tests/lease/world.h"
+
+namespace sotto::lease {
+namespace {
+
+constexpr Duration kSecond = Duration::Seconds(1);
+
+class LeaseMachineTest : public ::testing::Test {
+ protected:
+  struct Keeper {
+    uint64_t operation = 0;
+    std::optional<Tenure> tenure;
+    Instant since;
+    int losses = 0;
+  };
+
+  void TearDown() override { EXPECT_EQ(world_.violation(), ""); }
+
+  Result Name(size_t host, const std::vector<std::string>& voters,
+              std::optional<uint64_t> floor = std::nullopt) {
+    return world_.Await(host, [&](Machine& m, uint64_t op) {
+      m.changer().Begin(op, {voters, floor});
+    });
+  }
+  void NameThree() { ASSERT_EQ(Name(0, {"a", "b", "c"}).outcome, Outcome::kOk); }
+  Result Acquire(size_t host, const std::string& name = "job", Duration wait = {},
+                 Duration ttl = kTtlMin) {
+    return world_.Await(host,
+                        [&](Machine& m, uint64_t op) { m.holder().Acquire(op, name, ttl, wait); });
+  }
+  Result Survey(size_t host) {
+    return world_.Await(host, [](Machine& m, uint64_t op) { m.monitor().Survey(op); });
+  }
+  // Runs for a second, so that a free lease is granted.
+  std::shared_ptr<Keeper> Keep(size_t host) {
+    auto keeper = std::make_shared<Keeper>();
+    keeper->operation = world_.Do(
+        host, [](Machine& m, uint64_t op) { m.holder().Keep(op, "job", kTtlMin); },
+        [this, keeper](const Result& result) {
+          if (result.outcome == Outcome::kLost) {
+            ++keeper->losses;
+            keeper->tenure.reset();
+          }
+          if (result.outcome != Outcome::kOk) return;
+          if (!keeper->tenure) keeper->since = world_.now();
+          keeper->tenure = result.tenure;
+        });
+    world_.RunFor(kSecond);
+    return keeper;
+  }
+  void Drop(size_t host, const Keeper& keeper) {
+    world_.StopWork(keeper.tenure.value());
+    world_.Do(host, [&](Machine& m, uint64_t) { m.holder().Drop(keeper.operation); });
+  }
+  void ReplaceDisk(size_t host) {
+    world_.LoseDisk(host);
+    world_.Start(host);
+  }
+
+  World world_{6, 1};
+};
+
+TEST_F(LeaseMachineTest, NothingIsSentOrStoredBeforeTheFirstUse) {
+  int sent = 0;
+  world_.network().drops = [&](size_t, size_t, const Message&) { return ++sent < 0; };
+  world_.RunFor(kSecond * 100);
+  EXPECT_EQ(sent, 0);
+  EXPECT_EQ(Acquire(0).outcome, Outcome::kNoVoters);
+  EXPECT_EQ(world_.host(0).disk.id, 0U);
+}
+
+TEST_F(LeaseMachineTest, AWaiterTakesOverAtOnceAfterARelease) {
+  NameThree();
+  const auto first = Keep(3), second = Keep(4);
+  ASSERT_FALSE(second->tenure);
+  EXPECT_EQ(Acquire(5).held_by, "d");
+  const Instant released = world_.now();
+  Drop(3, *first);
+  world_.RunFor(kSecond);
+  ASSERT_TRUE(second->tenure);
+  EXPECT_LT(second->since - released, Duration::Millis(100));
+}
+
+TEST_F(LeaseMachineTest, AWaiterTakesOverSoonAfterTheTtlOfALostHost) {
+  NameThree();
+  const auto first = Keep(0), second = Keep(1);
+  const Instant lost = world_.now();
+  world_.Isolate(0);
+  world_.RunFor(kSecond * 3);
+  EXPECT_EQ(first->losses, 1);
+  ASSERT_TRUE(second->tenure);
+  EXPECT_LT(second->since - lost, kTtlMin + Duration::Millis(300));
+  EXPECT_EQ(Acquire(0).outcome, Outcome::kNoMajority);
+}
+
+TEST_F(LeaseMachineTest, TheLeaseSurvivesARollingRestart) {
+  NameThree();
+  const auto holder = Keep(3), waiter = Keep(4);
+  for (size_t voter = 0; voter < 3; ++voter) {
+    world_.Crash(voter);
+    world_.RunFor(kSecond * 3);
+    world_.Start(voter);
+  }
+  EXPECT_TRUE(holder->tenure);
+  EXPECT_EQ(holder->losses, 0);
+}
+
+TEST_F(LeaseMachineTest, TheLeaseSurvivesTheReplacementOfAllVoters) {
+  NameThree();
+  const auto holder = Keep(0), waiter = Keep(1);
+  ASSERT_EQ(Name(2, {"d", "e", "f"}).outcome, Outcome::kOk);
+  world_.RunFor(kSecond);
+  world_.Crash(2);
+  world_.RunFor(kSecond * 10);
+  EXPECT_EQ(holder->losses, 0);
+  Drop(0, *holder);
+  world_.RunFor(kSecond);
+  EXPECT_TRUE(waiter->tenure);
+}
+
+// The model found this: a rival has one vote of the old list, and gets its second one late.
+TEST_F(LeaseMachineTest, ARivalUnderTheOldListBlocksTheHandOver) {
+  NameThree();
+  bool is_rival_delayed = true;
+  bool is_holder_cut_off = true;
+  world_.network().drops = [&](size_t from, size_t to, const Message& m) {
+    if (from == 2 && m.kind == Kind::kStatus) return true;  // c never learns of the new list
+    if (to == 2 && (m.list || m.kind == Kind::kStatus || m.ballot != 0)) return true;
+    if (from == 4) return m.kind == Kind::kAcquire && (to == 1 || (to == 2 && is_rival_delayed));
+    if (to == 4) return m.verdict != Verdict::kYes;
+    return from == 3 && to == 0 && is_holder_cut_off;
+  };
+  world_.host(0).disk.floor = 5;  // so the rival's token is higher
+  world_.Crash(0);
+  world_.Start(0);
+  world_.network().cuts = {{4, 1}};
+  world_.Do(4, [](Machine& m, uint64_t op) { m.holder().Acquire(op, "job", kTtlMax, {}); });
+  world_.RunFor(Duration::Millis(50));
+  const auto holder = Keep(3);
+  ASSERT_TRUE(holder->tenure);
+  is_holder_cut_off = false;
+  ASSERT_EQ(Name(5, {"f"}).outcome, Outcome::kOk);
+  world_.network().cuts.insert({3, 2});
+  is_rival_delayed = false;
+  world_.RunFor(kSecond * 10);
+  EXPECT_EQ(holder->losses, 1);
+  EXPECT_EQ(world_.holdings(), 2U);
+}
+
+TEST_F(LeaseMachineTest, AReleasedLeaseCannotBeRenewed) {
+  NameThree();
+  const Tenure tenure = Acquire(3).tenure;
+  world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Release(op, tenure); });
+  EXPECT_EQ(world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Renew(op, tenure); }).outcome,
+            Outcome::kLost);
+}
+
+TEST_F(LeaseMachineTest, ALostDiskVotesOnlyAfterItIsNamedAgain) {
+  NameThree();
+  ReplaceDisk(0);
+  EXPECT_EQ(Survey(3).voters.at(0).verdict, Verdict::kNotVoter);
+  world_.Crash(1);
+  EXPECT_EQ(Acquire(3).outcome, Outcome::kNoMajority);
+  world_.Start(1);
+  NameThree();
+  world_.Crash(1);
+  EXPECT_EQ(Acquire(3).outcome, Outcome::kOk);
+}
+
+TEST_F(LeaseMachineTest, ALostMajorityNeedsAResetAndWaitsForTheLongestTtl) {
+  NameThree();
+  ASSERT_EQ(Acquire(3, "job", {}, kTtlMax).outcome, Outcome::kOk);
+  ReplaceDisk(0);
+  ReplaceDisk(1);
+  EXPECT_EQ(Name(0, {"a", "b", "c"}).outcome, Outcome::kNoMajority);
+  ASSERT_EQ(Name(0, {"a", "b", "d"}, 500).outcome, Outcome::kOk);
+  EXPECT_EQ(Acquire(4).outcome, Outcome::kWaiting);
+  EXPECT_EQ(Acquire(4, "job", kTtlMax + kSecond).tenure.token, 501U);
+}
+
+TEST_F(LeaseMachineTest, LosingEveryCopyOfTheListNeedsAReset) {
+  NameThree();
+  ASSERT_EQ(Acquire(3, "job", {}, kTtlMax).outcome, Outcome::kOk);
+  for (size_t host = 0; host < world_.size(); ++host) world_.LoseDisk(host);
+  world_.RunFor(kSecond);
+  world_.host(4).disk.had_voters = true;
+  for (size_t host = 0; host < world_.size(); ++host) world_.Start(host);
+  EXPECT_EQ(Name(0, {"a"}).outcome, Outcome::kNeedsReset);
+  ASSERT_EQ(Name(0, {"a"}, 9).outcome, Outcome::kOk);
+  EXPECT_EQ(Acquire(4, "job", kTtlMax + kSecond).tenure.token, 10U);
+}
+
+TEST_F(LeaseMachineTest, TheFirstListNeedsEveryMember) {
+  world_.Isolate(5);
+  const Result result = Name(0, {"a"});
+  EXPECT_EQ(result.outcome, Outcome::kNoAnswer);
+  ASSERT_EQ(result.voters.size(), 1U);
+  EXPECT_EQ(result.voters[0].name, "f");
+  EXPECT_EQ(Name(5, {"f"}).outcome, Outcome::kNoAnswer);
+}
+
+TEST_F(LeaseMachineTest, AllHostsCanNameTheSameVotersAtOnce) {
+  size_t done = 0;
+  for (size_t host = 0; host < world_.size(); ++host) {
+    world_.Do(
+        host,
+        [](Machine& m, uint64_t op) {
+          m.changer().Begin(op, {{"a", "b", "c"}});
+        },
+        [&](const Result& result) { done += result.outcome == Outcome::kOk ? 1 : 0; });
+  }
+  world_.RunFor(kSecond * 5);
+  EXPECT_EQ(done, world_.size());
+  EXPECT_EQ(Acquire(0).outcome, Outcome::kOk);
+}
+
+TEST_F(LeaseMachineTest, TheListsOfTwoMergedClustersBothStop) {
+  world_.network().groups = {{3, 1}, {4, 1}, {5, 1}};
+  NameThree();
+  ASSERT_EQ(Name(3, {"d"}).outcome, Outcome::kOk);
+  ASSERT_EQ(Name(3, {"d"}, 0).outcome,
+            Outcome::kOk);  // a reset replaces only its own cluster's list
+  world_.network().groups.clear();
+  world_.RunFor(kSecond * 6);
+  for (size_t host = 0; host < 4; ++host) EXPECT_EQ(Acquire(host).outcome, Outcome::kNeedsReset);
+  EXPECT_EQ(Name(0, {"a"}).outcome, Outcome::kNeedsReset);
+  ASSERT_EQ(Name(0, {"a"}, 0).outcome, Outcome::kOk);
+  EXPECT_EQ(Acquire(3, "job", kTtlMax + kSecond).outcome, Outcome::kOk);
+}
+
+TEST_F(LeaseMachineTest, TheVotersFinishAnAbandonedChange) {
+  NameThree();
+  world_.network().drops = [](size_t from, size_t, const Message& m) {
+    return from == 5 && m.kind == Kind::kAccept;
+  };
+  EXPECT_NE(Name(5, {"d"}).outcome, Outcome::kOk);
+  world_.Crash(5);
+  EXPECT_EQ(Acquire(4, "job", kSecond * 5).outcome, Outcome::kOk);
+}
+
+TEST_F(LeaseMachineTest, FullDisksStopNewGrantsButNotRenewals) {
+  NameThree();
+  const auto holder = Keep(3);
+  world_.host(0).is_disk_full = true;
+  EXPECT_EQ(Acquire(4, "second").outcome, Outcome::kOk);
+  world_.host(1).is_disk_full = true;
+  EXPECT_EQ(Acquire(4, "third").outcome, Outcome::kNoMajority);
+  world_.RunFor(kSecond * 5);
+  EXPECT_EQ(holder->losses, 0);
+  EXPECT_EQ(world_.host(2).machine->monitor().Statuses().at(0).verdict, Verdict::kDiskFailed);
+  world_.host(1).is_disk_full = false;
+  EXPECT_EQ(Acquire(4, "third", kSecond).outcome, Outcome::kOk);
+}
+
+TEST_F(LeaseMachineTest, AFullTableRefusesAndLaterKeepsTokensRising) {
+  NameThree();
+  for (size_t i = 0; i < kNamesMax; ++i) {
+    ASSERT_EQ(Acquire(3, "n" + std::to_string(i), {}, kSecond * 10).outcome, Outcome::kOk);
+  }
+  EXPECT_EQ(Acquire(4, "more").outcome, Outcome::kFull);
+  EXPECT_EQ(Survey(5).leases.size(), kNamesMax);
+  world_.RunFor(kSecond * 11);
+  EXPECT_EQ(Acquire(4, "more").outcome, Outcome::kOk);
+  EXPECT_EQ(Acquire(4, "n0").outcome, Outcome::kOk);
+  EXPECT_EQ(Survey(5).leases.size(), 2U);
+}
+
+}  // namespace
+}  // namespace sotto::lease

@@ -1,0 +1,98 @@
+#!/usr/bin/env python3
+"""Runs the lease simulator on the production code, and on copies with one fault each.
+
+  tests/lease/simulation_test.py               300 seeds, and the faults in MUTATIONS
+  SOTTO_LONG=1 tests/lease/simulation_test.py  10,000 seeds, and also those in MORE_MUTATIONS
+"""
+
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+CORE = ROOT / "gossip/protocol/lease"
+LONG = bool(os.environ.get("SOTTO_LONG"))
+SAFETY = "overlap|does not rise|after its deadline|two successors"
+
+# The file, a text that occurs once in it, and the replacement.
+MUTATIONS = {
+    "a restart forgets the grant": ("voter.cc", "running_[name].expires = ctx.now + grant.ttl",
+                                    "running_[name].expires = ctx.now"),
+    "a restart forgets the token": ("voter.cc", "  if (state_.list.exists()) ArmSweep();",
+                                    "for (auto& g : state_.grants) g.second.highest = 0;"),
+    "the deadline starts at the reply": ("holder.cc", "session.round.started() + ValidFor",
+                                         "ctx_.now + ValidFor"),
+    "no margin for drift": ("holder.cc", "ttl * 98 / 100", "ttl"),
+    "anyone can release": ("voter.cc", "found->second.holder != request.holder", "false"),
+    "a late renewal counts": ("holder.cc", "if (!LoseIfLate(*session))",
+                              "session->tenure.deadline = Instant::Never();"),
+    "replies of an old round count": ("round.cc", "reply.round != request_.round",
+                                      "request_.kind == Kind::kRenew ? reply.name.empty() : "
+                                      "reply.round != request_.round"),
+    "no token check": ("voter.cc", "request.token <= HighestToken(request.name)", "false"),
+}
+MORE_MUTATIONS = {
+    "the reply does not wait for the disk": ("voter.cc", "needed <= stored_version_", "true"),
+    "a lost disk still votes": ("voter.cc", " || named->id != state_.id", ""),
+    "a new list does not wait": ("voter.cc", "ctx_.now + list.wait", "ctx_.now"),
+    "a new list has no floor": ("voter.cc", "std::max(state_.floor, list.floor)", "state_.floor"),
+    "Paxos ignores what was accepted": ("list_changer.cc", "if (accepted_) next_ = *accepted_;",
+                                        ""),
+}
+
+
+class SimulationTest(unittest.TestCase):
+    work: pathlib.Path
+    objects: dict[str, pathlib.Path]
+
+    @classmethod
+    def compile(cls, name: str, source: str, level: str) -> pathlib.Path:
+        output = cls.work / f"{name}.o"
+        subprocess.run(["g++", "-std=c++20", level, f"-I{ROOT}", "-c", "-o", output, "-xc++", "-"],
+                       input=source, text=True, check=True)
+        return output
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        directory = tempfile.TemporaryDirectory(prefix="sotto-lease-")
+        cls.addClassCleanup(directory.cleanup)
+        cls.work = pathlib.Path(directory.name)
+        mutated = {file for file, _, _ in (MUTATIONS | MORE_MUTATIONS).values()}
+        cls.objects = {file: cls.compile(file, (CORE / file).read_text(), "-O1")
+                       for file in mutated}
+        rest = [*(path for path in CORE.glob("*.cc") if path.name not in mutated),
+                CORE.parent / "rng.cc", CORE.parent / "fixed_point.cc",
+                ROOT / "tests/lease/world.cc", ROOT / "tests/lease/explore.cc"]
+        cls.objects["rest"] = cls.compile("rest", "".join(f'#include "{path}"\n' for path in rest),
+                                          "-O1")
+
+    def explore(self, seeds: int, replaced: dict[str, pathlib.Path]) -> str:
+        program = self.work / "explore"
+        # Of two copies of an inline function, the linker keeps the first, optimised one.
+        kept = [path for file, path in self.objects.items() if file not in replaced]
+        subprocess.run(["g++", "-o", program, *kept, *replaced.values()], check=True)
+        return subprocess.run([program, "1", str(seeds)], stdout=subprocess.PIPE, text=True,
+                              check=False, timeout=600).stdout.strip()
+
+    def test_production_code_has_no_violation(self) -> None:
+        seeds = 10_000 if LONG else 300
+        output = self.explore(seeds, {})
+        print(output)
+        self.assertRegex(output, "no violation$")
+        self.assertGreater(int(output.split()[2]), 5 * seeds, "too few holdings to prove anything")
+
+    def test_each_mutation_is_caught(self) -> None:
+        for name, (file, old, new) in (MUTATIONS | (MORE_MUTATIONS if LONG else {})).items():
+            with self.subTest(name):
+                source = (CORE / file).read_text()
+                self.assertEqual(source.count(old), 1)
+                mutant = self.compile("mutant", source.replace(old, new), "-O0")
+                output = self.explore(2_000, {file: mutant})
+                print(f"{name}: {output}")
+                self.assertRegex(output, SAFETY)
+
+
+if __name__ == "__main__":
+    unittest.main()
