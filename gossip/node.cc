@@ -315,6 +315,11 @@ absl::Status Node::Send(std::string_view member, std::string_view payload,
                      });
 }
 
+void Node::SendLeaseDatagram(std::string_view member, std::string payload) {
+  impl_->Run(
+      [&](NodeParts& parts) { parts.messaging.SendLeaseDatagram(member, std::move(payload)); });
+}
+
 absl::Status Node::SendDatagram(std::string_view member, std::string_view payload) {
   return impl_->Run(
       [&](NodeParts& parts) { return parts.messaging.SendDatagram(member, payload); });

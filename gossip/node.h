@@ -140,6 +140,9 @@ struct NodeOptions {
   // runs on the caller's thread, one call at a time, and must not change the keys itself. If it
   // fails, the update fails with its status. Null: the keys are kept in memory only.
   std::function<absl::Status(const StateEntries&)> persist_state;
+  // For Agent, which runs the leases. It is called under the node's lock, so it must neither block
+  // nor call the node. Null: this node takes no part in leases.
+  std::function<void(const std::string& from, const std::string& payload)> on_lease_datagram;
 };
 
 // What the node has counted since it started.
@@ -371,6 +374,8 @@ class Node {
   //   INVALID_ARGUMENT DATAGRAM_TOO_LARGE; UNAVAILABLE MEMBER_UNREACHABLE: it is not alive;
   //   RESOURCE_EXHAUSTED DATAGRAM_RATE_LIMITED: more than 256 a second to this member.
   absl::Status SendDatagram(std::string_view member, std::string_view payload);
+  // For Agent: the counterpart of NodeOptions::on_lease_datagram. Best effort.
+  void SendLeaseDatagram(std::string_view member, std::string payload);
   // Asks a member by datagram and over a stream, whatever is concluded of it; returns when both
   // have been answered or `timeout` has passed. Begun only: FAILED_PRECONDITION MUST_NOT_BLOCK.
   // NOT_FOUND MEMBER_UNKNOWN; FAILED_PRECONDITION MEMBER_IS_SELF; RESOURCE_EXHAUSTED

@@ -160,6 +160,23 @@ constinit const decltype(kPostServiceFail) kPostServiceFail(
 constinit const decltype(kGetOwner) kGetOwner({"GET", "/v1/owner", Permission::kRead, Pool::kStatus,
                                                "sotto.owner/1",
                                                "Find the instances that own a key"});
+constinit const decltype(kGetLeases) kGetLeases({"GET", "/v1/leases", Permission::kRead,
+                                                 Pool::kInline, "sotto.leases/1",
+                                                 "List the held leases and the voters"});
+constinit const decltype(kPostLeaseAcquire) kPostLeaseAcquire({"POST", "/v1/leases/acquire",
+                                                               Permission::kAdmin, Pool::kInline,
+                                                               "sotto.lease/1", "Acquire a lease"});
+constinit const decltype(kPostLeaseRenew) kPostLeaseRenew({"POST", "/v1/leases/renew",
+                                                           Permission::kAdmin, Pool::kInline,
+                                                           "sotto.lease/1", "Renew a lease"});
+constinit const decltype(kPostLeaseRelease) kPostLeaseRelease({"POST", "/v1/leases/release",
+                                                               Permission::kAdmin, Pool::kInline,
+                                                               "sotto.lease_released/1",
+                                                               "Release a lease"});
+constinit const decltype(kPostLeaseVoters) kPostLeaseVoters({"POST", "/v1/leases/voters",
+                                                             Permission::kAdmin, Pool::kInline,
+                                                             "sotto.lease_voters/1",
+                                                             "Name or reset the voters"});
 
 std::span<const Route* const> AllRoutes() {
   static constexpr const Route* kAll[] = {&kGetVersion,
@@ -211,7 +228,12 @@ std::span<const Route* const> AllRoutes() {
                                           &kPostServiceUndrain,
                                           &kPostServicePass,
                                           &kPostServiceFail,
-                                          &kGetOwner};
+                                          &kGetOwner,
+                                          &kGetLeases,
+                                          &kPostLeaseAcquire,
+                                          &kPostLeaseRenew,
+                                          &kPostLeaseRelease,
+                                          &kPostLeaseVoters};
   return kAll;
 }
 

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/api/leases/messages.h"
 #include "cmd/api/requests.h"
 #include "cmd/api/responses.h"
 #include "cmd/api/services/messages.h"
@@ -123,6 +124,11 @@ extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceUndrain;
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServicePass;
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceFail;
 extern const TypedRoute<OwnerRequest, KeyOwners> kGetOwner;
+extern const TypedRoute<EmptyRequest, LeaseOverview> kGetLeases;
+extern const TypedRoute<AcquireLeaseRequest, GrantedLease> kPostLeaseAcquire;
+extern const TypedRoute<LeaseHandleRequest, GrantedLease> kPostLeaseRenew;
+extern const TypedRoute<LeaseHandleRequest, ReleasedLease> kPostLeaseRelease;
+extern const TypedRoute<LeaseVotersRequest, LeaseVotersNamed> kPostLeaseVoters;
 
 std::span<const Route* const> AllRoutes();
 

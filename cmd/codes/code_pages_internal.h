@@ -17,6 +17,7 @@ std::span<const CodeInfo> IssuerPages();
 std::span<const CodeInfo> TrustPages();
 std::span<const CodeInfo> DaemonPages();
 std::span<const CodeInfo> HandlerPages();
+std::span<const CodeInfo> LockPages();
 std::span<const CodeInfo> MessagePages();
 std::span<const CodeInfo> ReachPages();
 std::span<const CodeInfo> RejoinPages();

@@ -20,7 +20,7 @@ std::vector<CodeInfo> Collect() {
         internal::IssuerPages(), internal::DaemonPages(), internal::HandlerPages(),
         internal::MessagePages(), internal::ReachPages(), internal::SaidPages(),
         internal::WebPages(), internal::WordsPages(), internal::RejoinPages(), internal::CaPages(),
-        internal::ServicePages()}) {
+        internal::ServicePages(), internal::LockPages()}) {
     all.insert(all.end(), pages.begin(), pages.end());
   }
   std::sort(all.begin(), all.end(),

@@ -17,6 +17,7 @@ import http.client
 import json
 import os
 import socket
+import threading
 import time
 import urllib.parse
 from collections.abc import Iterable, Iterator, Mapping
@@ -133,6 +134,46 @@ class _Connection(http.client.HTTPConnection):
             self.close()
             time.sleep(pause)
             pause = min(pause * 2, 0.25)
+
+
+class Lease:
+    """A held lock. A thread renews it. Use Client.lock() to get one."""
+
+    def __init__(self, client: "Client", granted: Any, sent: float, ttl: float) -> None:
+        self.token: int = granted["token"]  # give it to the resource with each write
+        self._client, self._ttl = client, ttl
+        self._handle: str = granted["handle"]
+        self._deadline: float = sent + granted["valid_s"]
+        self._lock = threading.Lock()
+        self._is_released = threading.Event()
+        threading.Thread(target=self._renew, daemon=True).start()
+
+    def remaining(self) -> float:
+        """Returns for how many seconds the lease is valid. Once it is 0, it stays 0."""
+        with self._lock:
+            return 0.0 if self._is_released.is_set() else max(0.0, self._deadline - _uptime())
+
+    def valid(self) -> bool:
+        """Whether the lease is held at this moment. Call it before each action."""
+        return self.remaining() > 0
+
+    def release(self) -> None:
+        """Lets another holder start. If sottod cannot be reached, the lease expires instead."""
+        self._is_released.set()
+        with contextlib.suppress(SottoError):
+            self._client.call("POST", "/v1/leases/release", {"handle": self._handle})
+
+    def _renew(self) -> None:
+        while not self._is_released.wait(max(0.05, self.remaining() - 0.78 * self._ttl)):
+            sent = _uptime()
+            if not self.valid():
+                return
+            with contextlib.suppress(SottoError):
+                body = {"handle": self._handle}
+                data = self._client.call("POST", "/v1/leases/renew", body)["data"]
+                with self._lock:
+                    if _uptime() < self._deadline:
+                        self._handle, self._deadline = data["handle"], sent + data["valid_s"]
 
 
 class Client:
@@ -299,6 +340,33 @@ class Client:
         target = _target("/v1/owner", service=service, key=key, n=count, min=minimum)
         return cast(list[Instance], self.call("GET", target)["data"]["owners"])
 
+    @contextlib.contextmanager
+    def lock(self, name: str, ttl: float = 10.0, wait: float = float("inf")) -> Iterator[Lease]:
+        """Waits up to `wait` seconds for the lock, and releases it at the end of the block.
+
+        Nothing interrupts the block if the lease is lost: check Lease.valid() before each action.
+        """
+        give_up = _uptime() + wait
+        while True:
+            sent = _uptime()
+            body = {"name": name, "ttl_s": ttl, "wait_s": min(1.0, max(0.0, give_up - sent))}
+            try:
+                with self._open("POST", "/v1/leases/acquire", body, self._timeout + ttl) as answer:
+                    granted = json.load(answer)["data"]
+                break
+            except SottoError as error:
+                if error.code not in ("LOCK_HELD", "LOCK_NO_MAJORITY") or _uptime() >= give_up:
+                    raise
+        lease = Lease(self, granted, sent, ttl)
+        try:
+            yield lease
+        finally:
+            lease.release()
+
+    def leases(self) -> dict[str, Any]:
+        """Returns the "state" of the voters, the "voters" and the held "leases"."""
+        return cast(dict[str, Any], self.call("GET", "/v1/leases")["data"])
+
     def call(self, method: str, path: str, body: Any = None) -> Any:
         """Calls any endpoint in docs/api.md and returns the complete JSON response."""
         with self._open(method, path, body, self._timeout) as answer:
@@ -360,6 +428,11 @@ class Client:
                              "another program is listening on the socket", "ss -xlp") from error
         finally:
             connection.close()
+
+
+def _uptime() -> float:
+    """Unlike time.monotonic(), this clock keeps counting while the host is suspended."""
+    return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def _names(names: str | Iterable[str]) -> list[str]:

@@ -11,6 +11,7 @@
 #include "cmd/sotto/commands/diagnose/check.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lifecycle/commands.h"
+#include "cmd/sotto/lock/command.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/render/command.h"
 #include "cmd/sotto/verb.h"
@@ -62,6 +63,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddEvent(root);
   AddQuery(root);
   AddTags(root);
+  AddLock(root);
   AddState(root);
   AddServices(root);
   AddOwner(root);
@@ -316,6 +318,12 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   if (scan.wants_version() && (verb == &root || verb == root.get_subcommand("check"))) {
     words = {"version"};
     verb = root.get_subcommand("version");
+  }
+  // CLI11 would take a word such as "[ -f x ]" for a list, and drop its brackets.
+  const auto dashes = std::find(words.begin(), words.end(), "--");
+  if (dashes != words.end() && verb->get_option_no_throw("COMMAND") != nullptr) {
+    context.command().assign(dashes + 1, words.end());
+    words.erase(dashes, words.end());
   }
   LimitVariables(&root, verb);
   try {

@@ -94,6 +94,8 @@ class Context {
   std::ostream& out() { return out_; }
   std::ostream& err() { return *streams_.err; }
   const Streams& streams() const { return streams_; }
+  // The words after "--", exactly as given, for a verb that has the argument COMMAND.
+  std::vector<std::string>& command() { return command_; }
   GlobalFlags& flags() { return flags_; }
   const GlobalFlags& flags() const { return flags_; }
 
@@ -163,6 +165,7 @@ class Context {
   AnswerBuffer answer_;
   std::ostream out_;
   GlobalFlags flags_;
+  std::vector<std::string> command_;
   std::map<const CLI::App*, std::function<int()>> runs_;
   std::map<const CLI::App*, std::vector<Example>> examples_;
 };

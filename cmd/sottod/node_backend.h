@@ -64,6 +64,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   absl::StatusOr<std::vector<TokenInfo>> ListTokens() override;
   absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) override;
   KeyAdmin& keys() override { return *parts_.key_operations; }
+  LeaseDriver* leases() override { return &parts_.leases->driver(); }
   CaAdmin* ca() override { return parts_.ca.get(); }
   const StateAdmin* state() override { return &state_; }
   void Audit(std::string_view call, int64_t uid, int64_t pid, const absl::Status& outcome) override;

@@ -67,8 +67,7 @@ struct AppMessaging::PendingPing {
   bool is_tcp_finished = false;
 };
 
-AppMessaging::AppMessaging(const SessionParts& sessions, Dialer& dialer,
-                           DatagramInbox::Callback on_datagram)
+AppMessaging::AppMessaging(const SessionParts& sessions, Dialer& dialer, const NodeOptions& options)
     : context_(sessions.context),
       dialer_(dialer),
       outboxes_(std::make_unique<Outboxes>(sessions,
@@ -76,7 +75,8 @@ AppMessaging::AppMessaging(const SessionParts& sessions, Dialer& dialer,
                                              return LocateMember(context_.protocol(), dialer_,
                                                                  member);
                                            })),
-      datagrams_(context_.runner(), std::move(on_datagram)) {}
+      datagrams_(context_.runner(), options.on_datagram),
+      on_lease_datagram_(options.on_lease_datagram) {}
 
 AppMessaging::~AppMessaging() = default;
 
@@ -104,6 +104,16 @@ absl::Status AppMessaging::SendDatagram(std::string_view member, std::string_vie
 
 void AppMessaging::Perform(const DeliverDatagram& action) {
   context_.stats().datagrams_dropped += !datagrams_.Deliver({action.from, action.payload});
+}
+
+void AppMessaging::SendLeaseDatagram(std::string_view member, std::string payload) {
+  if (context_.stopped()) return;
+  context_.protocol().SendLeaseDatagram(SteadyNow(), member, std::move(payload));
+  context_.RunActions();
+}
+
+void AppMessaging::Perform(const DeliverLeaseDatagram& action) {
+  if (on_lease_datagram_) on_lease_datagram_(action.from, action.payload);
 }
 
 void AppMessaging::Ping(std::string_view member, std::chrono::milliseconds timeout,

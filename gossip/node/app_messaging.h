@@ -29,15 +29,17 @@ class AppMessaging {
  public:
   using PingCallback = std::function<void(absl::StatusOr<PingResult>)>;
 
-  AppMessaging(const SessionParts& sessions, Dialer& dialer, DatagramInbox::Callback on_datagram);
+  AppMessaging(const SessionParts& sessions, Dialer& dialer, const NodeOptions& options);
   ~AppMessaging();
 
   void Send(std::string_view member, std::string payload, std::chrono::milliseconds timeout,
             std::function<void(absl::Status)> done);
   absl::Status SendDatagram(std::string_view member, std::string_view payload);
+  void SendLeaseDatagram(std::string_view member, std::string payload);
   void Ping(std::string_view member, std::chrono::milliseconds timeout, PingCallback done);
 
   void Perform(const DeliverDatagram& action);
+  void Perform(const DeliverLeaseDatagram& action);
   void Perform(const PingAnswered& action);
   // Ends the pending messages and pings with `status`.
   void Stop(const absl::Status& status);
@@ -52,6 +54,7 @@ class AppMessaging {
   Dialer& dialer_;
   const std::unique_ptr<Outboxes> outboxes_;
   DatagramInbox datagrams_;
+  const decltype(NodeOptions::on_lease_datagram) on_lease_datagram_;
   std::vector<std::shared_ptr<PendingPing>> pings_;
 };
 

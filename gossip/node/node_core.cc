@@ -34,6 +34,7 @@ struct ActionRouter {
   void operator()(const MeasuredRtt& action) const { parts.rtt.Perform(action); }
   void operator()(const PingAnswered& action) const { parts.messaging.Perform(action); }
   void operator()(const DeliverDatagram& action) const { parts.messaging.Perform(action); }
+  void operator()(const DeliverLeaseDatagram& action) const { parts.messaging.Perform(action); }
   void operator()(const DeliverUserEvent& action) const { parts.views.Enqueue(action.event); }
   void operator()(const DeliverQuery& action) const { parts.responder.Perform(action); }
   void operator()(const QueryReplied& action) const { parts.events.Perform(action); }

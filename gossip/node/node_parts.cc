@@ -122,7 +122,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       syncs(sessions, dialer, joiner, transport->bound(), signer.advertised()),
       listener(sessions, options),
       datagrams(context, *transport, cipher, signer, keys, rtt, dialer),
-      messaging(sessions, dialer, options.on_datagram) {}
+      messaging(sessions, dialer, options) {}
 
 void NodeParts::Stop() {
   views.Flush();

@@ -133,10 +133,16 @@ struct StateChanged {
 // This node has the cluster's state, or has nobody to ask. It is output once.
 struct StateReady {};
 
-using Action =
-    std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing, EmitEvent,
-                 MeasuredRtt, PingAnswered, DeliverDatagram, DeliverUserEvent, DeliverQuery,
-                 QueryReplied, QueryEnded, LeaveFinished, StateChanged, StateReady>;
+// For the lease machine, which runs outside Protocol.
+struct DeliverLeaseDatagram {
+  std::string from;
+  std::string payload;
+};
+
+using Action = std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing,
+                            EmitEvent, MeasuredRtt, PingAnswered, DeliverDatagram, DeliverUserEvent,
+                            DeliverQuery, QueryReplied, QueryEnded, LeaveFinished, StateChanged,
+                            StateReady, DeliverLeaseDatagram>;
 
 }  // namespace sotto
 

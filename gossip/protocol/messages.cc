@@ -22,6 +22,9 @@ struct SizeOf {
   size_t operator()(const AppDatagram& datagram) const {
     return kFrameBytes + 3 + datagram.payload.size();
   }
+  size_t operator()(const LeaseDatagram& datagram) const {
+    return kFrameBytes + 3 + datagram.payload.size();
+  }
   size_t operator()(const StateDelta& delta) const {
     return kFrameBytes + 2 * kFixed64Bytes + 10 + delta.set.size() + delta.unset.size();
   }

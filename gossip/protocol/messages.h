@@ -72,8 +72,15 @@ struct StateDelta {
   friend bool operator==(const StateDelta&, const StateDelta&) = default;
 };
 
-using Message =
-    std::variant<Ping, Ack, IndirectPing, Nack, WantOwner, AnswerReceipt, AppDatagram, StateDelta>;
+// One encoded message of the lease protocol (lease/values.h). It fits into the smallest packet.
+inline constexpr size_t kLeaseDatagramBytesMax = 1'000;
+struct LeaseDatagram {
+  std::string payload;
+  friend bool operator==(const LeaseDatagram&, const LeaseDatagram&) = default;
+};
+
+using Message = std::variant<Ping, Ack, IndirectPing, Nack, WantOwner, AnswerReceipt, AppDatagram,
+                             StateDelta, LeaseDatagram>;
 
 // One datagram's content. Statements ride behind the messages.
 struct Packet {

@@ -194,6 +194,13 @@ uint64_t Protocol::PingMember(Instant now, std::string_view member) {
   return router_->At(now).detector.prober().PingForApplication(member, kPingsMax);
 }
 
+void Protocol::EnableLeases() { router_->local.AddCapability(kCapabilityLeases); }
+
+void Protocol::SendLeaseDatagram(Instant now, std::string_view member, std::string payload) {
+  ProtocolRouter& router = router_->At(now);
+  router.leases.Send(router.members.FindOther(member), std::move(payload));
+}
+
 SayResult Protocol::SendDatagram(Instant now, std::string_view member, std::string_view payload) {
   return router_->At(now).gossip.SendDatagram(member, payload);
 }

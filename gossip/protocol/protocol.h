@@ -148,6 +148,12 @@ class Protocol {
   std::optional<StateExchange> ContinueStateExchange(Instant now, const Source& from,
                                                      const StateExchange& answer);
 
+  // ---- leases -----------------------------------------------------------------------------------
+  // Call it before Start if the driver runs a lease::Machine. Other members then send to it.
+  void EnableLeases();
+  // Best effort, and only to a member that has enabled leases. The member need not be alive.
+  void SendLeaseDatagram(Instant now, std::string_view member, std::string payload);
+
   // ---- what this member says --------------------------------------------------------------------
   // To all. Its own application hears it as well.
   Say PrepareEvent(Instant now, std::string_view name, std::string_view payload, bool coalesce);

@@ -46,7 +46,8 @@ ProtocolRouter::ProtocolRouter(const ProtocolOptions& options, SelfIdentity iden
       user_messages(ctx, members),
       events(AddExtension<UserEvents>(user_messages)),
       queries(AddExtension<Queries>(user_messages)),
-      state(AddExtension<StateReplicator>()) {}
+      state(AddExtension<StateReplicator>()),
+      leases(AddExtension<LeaseChannel>()) {}
 
 void ProtocolRouter::NotifyExtensions() {
   for (const std::string& name : members.TakeChanged()) {

@@ -18,6 +18,7 @@
 #include "gossip/protocol/events/user_events.h"
 #include "gossip/protocol/events/user_message_gate.h"
 #include "gossip/protocol/extension.h"
+#include "gossip/protocol/lease_channel.h"
 #include "gossip/protocol/lifecycle/local_member.h"
 #include "gossip/protocol/lifecycle/peer_lifecycle.h"
 #include "gossip/protocol/membership/membership.h"
@@ -62,6 +63,7 @@ struct ProtocolRouter {
   UserEvents& events;
   Queries& queries;
   StateReplicator& state;
+  LeaseChannel& leases;
 
  private:
   // Creates an extension with its host, and routes to it from now on.

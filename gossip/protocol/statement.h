@@ -55,6 +55,7 @@ inline constexpr size_t kSoftwareBytesMax = 32;
 
 // Bits of AliveClaims::capabilities. A node sends a feature's messages only to members with its bit.
 inline constexpr uint64_t kCapabilityState = 1;
+inline constexpr uint64_t kCapabilityLeases = 2;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {

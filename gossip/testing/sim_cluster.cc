@@ -9,6 +9,7 @@
 
 #include "gossip/base/check.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/testing/sim_cluster_leases.h"
 #include "gossip/testing/world.h"
 
 namespace sotto::testing {
@@ -54,6 +55,9 @@ class SimCluster::Impl {
     world_.Watch([this](uint32_t node, const Event& event) { Hear(node, event); });
     world_.WatchSaid([this](uint32_t node, const Action& action) {
       if (const auto* datagram = std::get_if<DeliverDatagram>(&action)) Take(node, *datagram);
+      if (const auto* lease = std::get_if<DeliverLeaseDatagram>(&action)) {
+        leases_.Receive(node, *lease);
+      }
       const auto* said = std::get_if<DeliverUserEvent>(&action);
       if (!said) return;
       Say(world_.name(node) + " hears event " + said->event.name + " of " + said->event.from);
@@ -67,6 +71,7 @@ class SimCluster::Impl {
     });
   }
 
+  SimLeases& leases() { return leases_; }
   sim::World& world() { return world_; }
   const sim::World& world() const { return world_; }
 
@@ -91,6 +96,7 @@ class SimCluster::Impl {
     for (const StateDocument* document : ear.state->Documents()) gone.try_emplace(document->member);
     ear.state = ear.state->With(gone, false);
     start();
+    leases_.Start(node);
     Schedule(node);
   }
 
@@ -252,6 +258,7 @@ class SimCluster::Impl {
 
   sim::World world_;
   std::vector<Ear> ears_;
+  SimLeases leases_{world_, [this](uint32_t node) { return View(node); }};
   std::deque<std::string> lines_;
 };
 
@@ -289,6 +296,7 @@ void SimCluster::Crash(uint32_t node) {
   impl_->CheckNode(node);
   impl_->Say("crash " + Name(node));
   impl_->world().Crash(node);
+  impl_->leases().Stop(node);
 }
 
 void SimCluster::Restart(uint32_t node) {
@@ -368,6 +376,13 @@ void SimCluster::WatchState(uint32_t node, StateWatcher watcher) {
   impl_->CheckNode(node);
   SOTTO_CHECK(watcher != nullptr);
   impl_->AddStateWatcher(node, std::move(watcher));
+}
+
+// ---- leases -------------------------------------------------------------------------------------
+
+Leases& SimCluster::leases(uint32_t node) {
+  SOTTO_CHECK(running(node));
+  return impl_->leases().At(node);
 }
 
 // ---- the network --------------------------------------------------------------------------------

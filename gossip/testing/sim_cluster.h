@@ -27,6 +27,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gossip/lease/leases.h"
 #include "gossip/node.h"
 
 namespace sotto::testing {
@@ -82,6 +83,11 @@ class SimCluster {
   ClusterStateRef State(uint32_t node) const;
   // As Node::WatchState. The watcher stays subscribed across restarts. It is called during Run….
   void WatchState(uint32_t node, StateWatcher watcher);
+
+  // ---- leases -----------------------------------------------------------------------------------
+  // As Agent::leases(), for a running node. The reference is valid until the node starts again.
+  // A crash ends the node's requests. A voter's grants survive it. Name the voters first.
+  Leases& leases(uint32_t node);
 
   // ---- the network ------------------------------------------------------------------------------
   // Nothing passes between the groups. What was cut before passes again; a node in no group is cut

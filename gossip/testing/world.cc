@@ -116,6 +116,7 @@ void World::Boot(Node& node) {
   node.is_state_ready = false;
   node.runs_old_release = node.is_old_release;
   if (!node.is_old_release) node.core->EnableState(testing::FakeHash, node.disk_state);
+  if (!node.is_old_release) node.core->EnableLeases();
   Input(node, "start", [](Protocol& core, Instant now) { core.Start(now); });
 }
 

@@ -93,6 +93,7 @@ class World {
   bool Answer(uint32_t node, const Hash256& query, const std::string& payload);
   // A datagram of one application to another; false if it may not be sent now.
   bool SendDatagram(uint32_t node, const std::string& to, const std::string& payload);
+  void SendLeaseDatagram(uint32_t node, const std::string& to, const std::string& payload);
   // With these options its processes start, and not with the world's.
   void UseProtocol(uint32_t node, const ProtocolOptions& options);
   // Somebody answers each stream to this address with a refusal, though its process runs.

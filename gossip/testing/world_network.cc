@@ -23,6 +23,7 @@ struct MessageText {
     return "receipt " + std::to_string(m.answer % 9973);
   }
   std::string operator()(const AppDatagram& m) const { return "say " + m.payload; }
+  std::string operator()(const LeaseDatagram&) const { return "lease"; }
   std::string operator()(const StateDelta& m) const {
     return "delta of " + std::to_string(m.set.size() + m.unset.size()) + " B";
   }

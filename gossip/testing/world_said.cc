@@ -53,6 +53,11 @@ bool World::SendDatagram(uint32_t index, const std::string& to, const std::strin
   return result.verdict == SayVerdict::kOk;
 }
 
+void World::SendLeaseDatagram(uint32_t index, const std::string& to, const std::string& payload) {
+  Input(At(index), "lease",
+        [&](Protocol& core, Instant now) { core.SendLeaseDatagram(now, to, payload); });
+}
+
 void World::TellSaid(Node& node, const Action& action) {
   if (const auto* said = std::get_if<DeliverUserEvent>(&action)) {
     ++counters_.events_told;

@@ -119,6 +119,7 @@ struct MessageEncoder {
   void operator()(const AnswerReceipt& m) const {
     out->mutable_answer_receipt()->set_answer(m.answer);
   }
+  void operator()(const LeaseDatagram& m) const { out->set_lease(m.payload); }
   void operator()(const AppDatagram& m) const {
     out->mutable_app_datagram()->set_payload(m.payload);
   }
@@ -153,6 +154,9 @@ bool DecodeMessage(const wire::Message& in, std::vector<Message>* out) {
     case wire::Message::kAnswerReceipt:
       out->push_back(AnswerReceipt{in.answer_receipt().answer()});
       return true;
+    case wire::Message::kLease:
+      out->push_back(LeaseDatagram{in.lease()});
+      return in.lease().size() <= kLeaseDatagramBytesMax;
     case wire::Message::kAppDatagram:
       out->push_back(AppDatagram{in.app_datagram().payload()});
       return in.app_datagram().payload().size() <= kAppDatagramBytesMax;

@@ -59,6 +59,8 @@ absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const 
 
 Node& Agent::node() { return *parts_->node; }
 
+Leases& Agent::leases() { return parts_->leases->driver(); }
+
 bool Agent::is_evicted() const { return parts_->eviction_guard->is_evicted(); }
 
 bool Agent::MayActOn(const Event& event) {

@@ -23,6 +23,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/lease/leases.h"
 #include "gossip/node.h"
 #include "store/agent/agent_config.h"
 #include "store/agent/health_note.h"
@@ -60,7 +61,8 @@ struct AgentOptions : AgentConfig {
   LogSink log;
   // Sets further node options, such as `on_message` or `protocol`. It runs once, when the state
   // directory is locked. Afterwards the agent sets the names, threads, log, keys, certificates,
-  // boot number, `on_guest` and `on_agent_query`. `state` already holds the stored keys.
+  // boot number, `on_guest`, `on_agent_query` and
+  // `on_lease_datagram`. `state` already holds the stored keys.
   std::function<void(NodeOptions&)> configure_node;
 };
 
@@ -78,6 +80,8 @@ class Agent {
   // certificates. UpdateState returns once the state keys are on disk, or with STATE_UNWRITABLE.
   // Service instances are not stored: pass them in NodeOptions::services at each start.
   Node& node();
+  // For work that at most one member may do at a time.
+  Leases& leases();
 
   // Whether the members reject this node as evicted. It then needs a new token.
   bool is_evicted() const;

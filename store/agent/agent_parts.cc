@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "crypto/secure_random.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -116,7 +117,12 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.io = &parts.protocol_loop->io();
   options.callbacks_io = nullptr;
   options.post_callback = std::bind_front(&CallbackThread::Post, &parts.callbacks);
+  SOTTO_ASSIGN_OR_RETURN(const uint64_t lease_seed, RandomSeed64());
+  parts.leases = std::make_unique<LeaseService>(LeaseService::Options{
+      config.node.name, config.node.state_dir, lease_seed, options.post_callback, parts.log});
+  options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
+  parts.leases->SetNode(parts.node.get());
   return absl::OkStatus();
 }
 
@@ -187,6 +193,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
   started_ns = SteadyNanos();
   events->Subscribe();
   protocol_loop->Release();
+  leases->Begin();
 
   ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
   join_server->Begin(node.get());
@@ -198,6 +205,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
 
 AgentParts::~AgentParts() {
   if (timer_loop) timer_loop->Stop();
+  if (leases) leases->Stop();
   if (events == nullptr) return;  // the start failed before the node ran
   events->Unsubscribe();
   {

@@ -27,6 +27,7 @@
 #include "store/agent/eviction/eviction_guard.h"
 #include "store/agent/keys/key_operations.h"
 #include "store/agent/keys/key_service.h"
+#include "store/agent/lease/lease_service.h"
 #include "store/enroll/join_server.h"
 #include "store/files/node_state.h"
 
@@ -73,6 +74,7 @@ struct AgentParts {
   std::shared_ptr<JoinServer> join_server;
   const std::shared_ptr<AgentQueries> queries = std::make_shared<AgentQueries>();
   CallbackThread callbacks;
+  std::unique_ptr<LeaseService> leases;
   std::unique_ptr<PausedLoop> timer_loop;  // null with AgentHost::io
   std::unique_ptr<PausedLoop> protocol_loop;
 

@@ -165,6 +165,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
     if (!status.ok()) notes.push_back(DiscoveryNote(status));
   }
   for (HealthNote& note : parts.eviction_guard->Notes()) notes.push_back(std::move(note));
+  for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
   for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
   parts.document->AddNotes(&notes);
   return notes;

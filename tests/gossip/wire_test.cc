@@ -58,11 +58,19 @@ TEST(WirePacketTest, GoesThereAndBack) {
 TEST(WirePacketTest, BoundsOfTheCoreHold) {
   const auto size = [](const Packet& packet) { return EncodePacket(packet).size(); };
   const std::string longest(kMemberNameBytesMax, 'n');
-  const std::vector<Message> all = {
-      Ping{~0ull},          Ack{~0ull, ~0ull},        Ack{~0ull, ~0ull, ~0ull},
-      AnswerReceipt{~0ull}, IndirectPing{~0ull, "a"}, IndirectPing{~0ull, longest},
-      Nack{~0ull},          WantOwner{"a"},           WantOwner{longest},
-      AppDatagram{},        AppDatagram{"a"},         AppDatagram{std::string(1'024, 'x')}};
+  const std::vector<Message> all = {Ping{~0ull},
+                                    Ack{~0ull, ~0ull},
+                                    Ack{~0ull, ~0ull, ~0ull},
+                                    AnswerReceipt{~0ull},
+                                    IndirectPing{~0ull, "a"},
+                                    IndirectPing{~0ull, longest},
+                                    Nack{~0ull},
+                                    WantOwner{"a"},
+                                    WantOwner{longest},
+                                    AppDatagram{},
+                                    AppDatagram{"a"},
+                                    AppDatagram{std::string(1'024, 'x')},
+                                    LeaseDatagram{std::string(1'000, 'x')}};
   for (const Message& message : all) {
     Packet packet;
     packet.messages = {message};

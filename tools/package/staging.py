@@ -22,6 +22,7 @@ TARGETS = (*build.LIBRARY_TARGETS, *(target for _, target, _ in build.PROGRAMS),
 TREE = (("*.md", "usr/share/doc/sotto"),
         ("docs/*.md", "usr/share/doc/sotto/docs"),
         ("docs/*.json", "usr/share/doc/sotto/docs"),
+        ("docs/examples/vip/*", "usr/share/doc/sotto/examples/vip"),
         ("docs/examples/haproxy/*", "usr/share/doc/sotto/examples/haproxy"),
         ("cmd/sottod/monitoring/*", "usr/share/sotto/monitoring"),
         ("cmd/python/sotto_client.py", "usr/lib/python3/dist-packages"))

@@ -34,7 +34,9 @@ constexpr std::string_view kDataFiles[] = {
     "document",    "services"};
 constexpr std::string_view kDatabaseFiles[] = {"sotto.db", "sotto.db-journal", "sotto.db-shm",
                                                "sotto.db-wal"};
-constexpr std::string_view kTransientFiles[] = {"left",
+// A lock voter that was restored with old "leases" could grant a lock twice.
+constexpr std::string_view kTransientFiles[] = {"leases",
+                                                "left",
                                                 "lock",
                                                 "node.state.corrupt",
                                                 "peers.corrupt",

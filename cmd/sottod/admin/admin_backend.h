@@ -95,6 +95,7 @@ struct EventParams {
 };
 
 class CaAdmin;
+class LeaseDriver;
 class ServiceRegistry;
 
 // What the routes for state and services act on.
@@ -159,6 +160,8 @@ class AdminBackend {
   virtual CaAdmin* ca() { return nullptr; }
   // Null: this backend has no state.
   virtual const StateAdmin* state() { return nullptr; }
+  // Null: this backend has no leases.
+  virtual LeaseDriver* leases() { return nullptr; }
   // A command that came in over the socket and how it ended, for the log.
   virtual void Audit(std::string_view call, int64_t uid, int64_t pid,
                      const absl::Status& outcome) = 0;

@@ -18,6 +18,7 @@
 #include "cmd/sottod/admin/api_keys_json.h"
 #include "cmd/sottod/admin/api_talk_json.h"
 #include "cmd/sottod/admin/api_tokens.h"
+#include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/services/service_json.h"
 #include "cmd/sottod/services/service_registry.h"
 #include "gossip/base/clock.h"
@@ -535,6 +536,8 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
   const api::Target& target = request.target;
   if (!target.status.ok()) return Problem(target.status);
   if (target.allow.empty()) return Problem(404, "API_UNKNOWN_CALL", "sottod has no such API route");
+  // The server answers these itself if its backend has leases.
+  if (IsLeaseRoute(target.route)) return Problem(404, "API_UNKNOWN_CALL", "sottod has no leases");
   for (const Binding& binding : kBindings) {
     if (binding.route != target.route) continue;
     RealValues advice = own;

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "cmd/sottod/admin/admin_socket.h"
 #include "cmd/sottod/admin/api_json.h"
 #include "cmd/sottod/admin/monitor_handler.h"
+#include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/services/state_streams.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/worker_pool.h"
@@ -159,6 +161,8 @@ class AdminServer::Impl final : public HttpHandler {
 
   bool Stop(std::chrono::milliseconds grace) {
     events_->SetListener(nullptr);
+    // A restart must not wait for clients that wait for a lease.
+    http_.loop()->Post([this] { lease_calls_.clear(); });
     http_.Stop(grace);
     state_watch_.reset();
     socket_.reset();
@@ -179,6 +183,7 @@ class AdminServer::Impl final : public HttpHandler {
 
   void Serve(HttpRequest http, Call call, bool only_looks);
   void StreamState(const StateAdmin& state, const api::Target& target, const Call& call);
+  void ServeLeases(LeaseDriver& leases, const ApiRequest& request, Call call);
   void Show(ApiRequest request, Call call);
   // `after` is called on the server's thread, ahead of the answer; may be null.
   using After = std::function<void(const HttpResponse& reply)>;
@@ -203,6 +208,9 @@ class AdminServer::Impl final : public HttpHandler {
   std::atomic<size_t> watch_clients_{0};
   // Before the pools, which bring their answers here.
   HttpServer http_;
+  // The calls that wait for the voters. They stay on the server's thread, and end before it.
+  std::map<uint64_t, Call> lease_calls_;
+  uint64_t last_lease_call_ = 0;
   WorkerPool pool_{"sotto-commands", kCommandThreads};
   // Of its own: commands that wait must not hide the status.
   WorkerPool looks_{"sotto-looks", 1};
@@ -244,6 +252,9 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
   if (is_state_stream && !http.is_head && backend_->state() != nullptr) {
     return StreamState(*backend_->state(), request.target, call);
   }
+  if (IsLeaseRoute(route) && backend_->leases() != nullptr) {
+    return ServeLeases(*backend_->leases(), request, std::move(call));
+  }
   if (route == &api::kPostQuery) {
     absl::StatusOr<QueryParams> query = QueryParamsOf(request);
     if (!query.ok()) {
@@ -278,6 +289,27 @@ void AdminServer::Impl::StreamState(const StateAdmin& state, const api::Target& 
     state_watch_ = state.node->WatchState([this](const ClusterStateRef&) { http_.WakeStreams(); });
   }
   call->Stream(*stream);
+}
+
+void AdminServer::Impl::ServeLeases(LeaseDriver& leases, const ApiRequest& request, Call call) {
+  const api::Route* const route = request.target.route;
+  // Calls that can wait long count as streams, so that they leave connections for renewals.
+  const bool may_wait = route == &api::kPostLeaseAcquire || route == &api::kGetLeases;
+  if (may_wait && !call->ReserveStream()) return call->Answer(TooManyStreams());
+  const uint64_t number = ++last_lease_call_;
+  lease_calls_[number] = std::move(call);
+  const auto finish = [this, number, route, uid = request.peer_uid,
+                       pid = request.peer_pid](const absl::StatusOr<std::string>& answer) {
+    if (route == &api::kPostLeaseVoters) backend_->Audit(route->path, uid, pid, answer.status());
+    const auto waiting = lease_calls_.extract(number);
+    if (waiting.empty()) return;
+    waiting.mapped()->Answer(answer.ok() ? HttpResponse{.body = *answer}
+                                         : Problem(answer.status(), options_.real_values));
+  };
+  AnswerLeaseRequest(leases, request.target, request.body,
+                     [loop = http_.loop(), finish](const absl::StatusOr<std::string>& answer) {
+                       loop->Post(std::bind_front(finish, answer));
+                     });
 }
 
 // However many look, they take one of the commands' threads at most.

@@ -41,10 +41,11 @@ namespace sotto {
 namespace {
 
 // The state files that belong to the former certificate and the former keys. The tokens in
-// `invitations` must not become valid again when an evicted issuer rejoins.
+// `invitations` must not become valid again when an evicted issuer rejoins. A host that rejoins
+// is not a lock voter until it is named again.
 constexpr const char* kReplacedStateFiles[] = {
-    "renewed.pem", "known-keys", "key-history", "key.cache", "invitations",
-    "revoked",     "roster",     "ca-renew",    "ca-rejoin", "left"};
+    "renewed.pem", "known-keys", "key-history", "key.cache", "invitations", "revoked",
+    "roster",      "ca-renew",   "ca-rejoin",   "left",      "leases"};
 
 absl::Status FileError(const std::string& action, const std::string& path) {
   return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",

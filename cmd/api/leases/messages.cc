@@ -1,0 +1,39 @@
+#include "cmd/api/leases/messages.h"
+
+#include "cmd/api/describe_internal.h"
+
+namespace sotto::api {
+
+SOTTO_MESSAGE(AcquireLeaseRequest, "", SOTTO_FIELD(name),
+              SOTTO_FIELD(ttl_s, kOmitIfEmpty,
+                          {.minimum = 2, .maximum = 60, .complaint = "must be from 2 to 60"}),
+              SOTTO_FIELD(wait_s, kOmitIfEmpty,
+                          {.minimum = 0, .maximum = 60, .complaint = "must be from 0 to 60"}));
+
+SOTTO_MESSAGE(LeaseHandleRequest, "", SOTTO_FIELD(handle));
+
+SOTTO_MESSAGE(GrantedLease, "granted_lease", SOTTO_FIELD(name), SOTTO_FIELD(token),
+              SOTTO_FIELD(handle), SOTTO_FIELD(valid_s));
+
+SOTTO_MESSAGE(ReleasedLease, "", SOTTO_FIELD(name));
+
+SOTTO_MESSAGE(LeaseVotersRequest, "", SOTTO_FIELD(voters, 0, {.bytes_max = 128}),
+              SOTTO_FIELD(reset_token_floor, kOmitIfEmpty,
+                          {.minimum = 0, .complaint = "must be a whole number"}));
+
+SOTTO_MESSAGE(LeaseVotersNamed, "", SOTTO_FIELD(voters), SOTTO_FIELD(wait_s));
+
+SOTTO_MESSAGE(LeaseVoter, "lease_voter", SOTTO_FIELD(name),
+              SOTTO_FIELD(state, 0,
+                          {.values = "voting waiting unreachable lost_state changing resetting "
+                                     "disk_failed"}),
+              SOTTO_FIELD(wait_s));
+
+SOTTO_MESSAGE(HeldLease, "held_lease", SOTTO_FIELD(name), SOTTO_FIELD(member), SOTTO_FIELD(token),
+              SOTTO_FIELD(ttl_s), SOTTO_FIELD(remaining_s), SOTTO_FIELD(confirmed));
+
+SOTTO_MESSAGE(LeaseOverview, "",
+              SOTTO_FIELD(state, 0, {.values = "ok no_voters no_majority needs_reset"}),
+              SOTTO_FIELD(voters), SOTTO_FIELD(leases));
+
+}  // namespace sotto::api

@@ -1,0 +1,79 @@
+// The requests and responses of the admin API for leases. docs/locks.md explains the fields.
+//
+// Threads: plain values. Errors: none.
+#ifndef SOTTO_CMD_API_LEASES_MESSAGES_H_
+#define SOTTO_CMD_API_LEASES_MESSAGES_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cmd/api/type.h"
+
+namespace sotto::api {
+
+struct AcquireLeaseRequest {
+  std::string name;
+  std::optional<double> ttl_s;
+  std::optional<double> wait_s;
+  static const Type& Describe();
+};
+
+struct LeaseHandleRequest {
+  std::string handle;
+  static const Type& Describe();
+};
+
+struct GrantedLease {
+  std::string name;
+  uint64_t token = 0;
+  std::string handle;  // for the next renewal or the release; valid only at this node
+  double valid_s = 0;  // counted from when the client sent its request
+  static const Type& Describe();
+};
+
+struct ReleasedLease {
+  std::string name;
+  static const Type& Describe();
+};
+
+struct LeaseVotersRequest {
+  Strings voters;
+  std::optional<uint64_t> reset_token_floor;
+  static const Type& Describe();
+};
+
+struct LeaseVotersNamed {
+  Strings voters;
+  double wait_s = 0;  // the longest time for which they grant no new lease
+  static const Type& Describe();
+};
+
+struct LeaseVoter {
+  std::string name;
+  std::string state;
+  double wait_s = 0;
+  static const Type& Describe();
+};
+
+struct HeldLease {
+  std::string name;
+  std::string member;
+  uint64_t token = 0;
+  double ttl_s = 0;
+  double remaining_s = 0;
+  bool confirmed = false;  // a majority of the voters reported it
+  static const Type& Describe();
+};
+
+struct LeaseOverview {
+  std::string state;
+  std::vector<LeaseVoter> voters;
+  std::vector<HeldLease> leases;
+  static const Type& Describe();
+};
+
+}  // namespace sotto::api
+
+#endif  // SOTTO_CMD_API_LEASES_MESSAGES_H_

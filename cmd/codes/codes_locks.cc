@@ -1,0 +1,65 @@
+// Pages about locks and their voters. Sorted by code.
+#include "cmd/codes/code_pages_internal.h"
+
+namespace sotto::internal {
+namespace {
+
+constexpr CodeInfo kLockPages[] = {
+    {"LOCK_CHANGE_BUSY", "Another change of the lock voters is in progress.",
+     "Several commands tried to name the voters at the same time.",
+     "Check the result with `sotto lock voters`, and run the command again if it is not the one "
+     "that you want."},
+    {"LOCK_CHANGE_UNFINISHED", "The new voter list is in force, but a voter has not stored it.",
+     "That voter became unreachable during the change, or its disk is full.",
+     "Repair the voter. It then learns the list by itself. Check with `sotto lock voters`."},
+    {"LOCK_COMMAND_FAILED", "`sotto lock` could not start the command.",
+     "The program does not exist or is not executable, or a system limit was reached.",
+     "Check the path and the permissions of the program. The lock has been released."},
+    {"LOCK_COMMAND_SURVIVES", "`sotto lock` could not stop a process of its command.",
+     "The process runs as another user, for example through sudo, or it hangs in the kernel.",
+     "Stop the process now. Run `sotto lock` as a user that may signal all of the command's "
+     "processes."},
+    {"LOCK_HELD", "Another process holds the lock.",
+     "The holder is running, or it has failed and its lease has not expired yet. After a change of "
+     "the voters, the new ones first wait for earlier leases to expire.",
+     "Run `sotto lock ls` to see the holder. Try again later."},
+    {"LOCK_INVALID", "The lock name, the TTL or the voter list is invalid.",
+     "A name has at most 64 characters, and a TTL is from 2 to 60 seconds. The voters must be 1, 3 "
+     "or 5 different members that support locks.",
+     "Correct the value. Two hosts need a third one as a voter, or must rely on a single voter."},
+    {"LOCK_LIMIT", "There are too many locks or lock requests.",
+     "A cluster holds at most 256 locks at a time, and a node has at most 1024 open requests.",
+     "Release locks that are not needed. `sotto lock ls` lists them."},
+    {"LOCK_LOST", "The lease could not be renewed in time, so the holder had to stop.",
+     "The holder could not reach its sottod or a majority of the voters, or it was frozen.",
+     "Check `sotto lock voters` and `sotto status`, then acquire the lock again. Use a longer TTL "
+     "if short outages should not stop the holder."},
+    {"LOCK_MEMBERS_SILENT", "A member did not take part in naming the lock voters.",
+     "Every new voter must answer and write to its disk. The first list and a reset need that from "
+     "every member, because a silent one could be using other voters.",
+     "Start or repair the member. If it is gone for good, remove it with `sotto forget NAME`. Then "
+     "run the command again."},
+    {"LOCK_NO_MAJORITY", "No majority of the lock voters is available.",
+     "Most voters are down, cut off from this node, or cannot write to their disks.",
+     "Run `sotto lock voters` and repair the voters. If most of them are lost for good, see `sotto "
+     "lock voters reset --help`."},
+    {"LOCK_NO_VOTERS", "No lock voters have been named.",
+     "Locks are not set up in this cluster, or this node has not reached the cluster yet.",
+     "Name 1, 3 or 5 members, for example: sotto lock voters set gw-1 gw-2 gw-3"},
+    {"LOCK_RESET_NEEDED", "No lock is granted until the voters are reset.",
+     "Most or all voters have lost their state, a reset was interrupted, or two clusters with "
+     "different "
+     "voters were joined.",
+     "Find the highest fencing token in use, and see `sotto lock voters reset --help`."},
+    {"LOCK_VOTER_DOWN", "A lock voter does not vote. The others still form a majority.",
+     "The voter is down or cut off, or its disk is full. A host that was restored, reset or "
+     "rejoined has lost its voter state.",
+     "Run `sotto lock voters`. Repair the host, or name the voters again with `sotto lock voters "
+     "set NAME...`."},
+};
+
+}  // namespace
+
+std::span<const CodeInfo> LockPages() { return kLockPages; }
+
+}  // namespace sotto::internal

@@ -1,0 +1,195 @@
+#include "cmd/sotto/lock/command.h"
+
+#include <boost/json/value.hpp>
+#include <cmath>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/api/client/api_client.h"
+#include "cmd/sotto/lock/locked_run.h"
+#include "cmd/sotto/output/render.h"
+#include "gossip/protocol/lease/values.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr double kVoterChangeTimeoutS = 60;
+
+struct LockFlags {
+  std::string name;
+  std::vector<std::string> stray_words;  // the command itself is in Context::command()
+  double ttl_s = 10;
+  double grace_s = 0;
+  double wait_s = 0;
+  bool no_wait = false;
+  std::vector<std::string> voters;
+  int64_t token_floor = -1;
+};
+
+int LockUsage(Context& context, const std::string& message, const std::string& example) {
+  return context.Fail(Complaint{kExitUsage, "USAGE", message, {}}.Add("do", example));
+}
+
+int RunLock(Context& context, const LockFlags& flags) {
+  const auto from_seconds = [](double s) { return Duration::Millis(std::llround(s * 1000)); };
+  LockedRun run{flags.name, context.command(), from_seconds(flags.ttl_s)};
+  run.grace = flags.grace_s > 0 ? from_seconds(flags.grace_s) : run.ttl / 5;
+  if (!flags.no_wait) run.wait = flags.wait_s > 0 ? from_seconds(flags.wait_s) : Duration::Max();
+  const char* problem = nullptr;
+  if (run.name.empty() || run.command.empty() || !flags.stray_words.empty()) {
+    problem = "\"sotto lock\" needs the name of a lock, then --, then a command";
+  } else if (run.ttl < lease::kTtlMin || run.ttl > lease::kTtlMax) {
+    problem = "--ttl must be from 2s to 60s";
+  } else if (run.grace > run.ttl / 2) {
+    problem = "--grace must be at most half of --ttl";
+  } else if (flags.no_wait && flags.wait_s > 0) {
+    problem = "give only one of --wait and --no-wait";
+  }
+  if (problem != nullptr) return LockUsage(context, problem, "sotto lock --help");
+  return RunLocked(context, run);
+}
+
+// Why no lock can be acquired. Empty if one can.
+std::string LockTrouble(const std::string& state) {
+  if (state == "no_voters") return "No voters are named. See `sotto explain LOCK_NO_VOTERS`.";
+  if (state == "needs_reset") return "Locks are stopped. See `sotto explain LOCK_RESET_NEEDED`.";
+  if (state == "ok") return "";
+  return "No majority of the voters is available. See `sotto explain LOCK_NO_MAJORITY`.";
+}
+
+ListView HeldLocksView(const api::LeaseOverview& overview) {
+  using Row = api::HeldLease;
+  const std::vector<Row>& rows = overview.leases;
+  ListView view;
+  view.fields = {{"LOCK", Cells(rows, &Row::name)},
+                 {"HOLDER", Cells(rows, &Row::member)},
+                 {"TOKEN", Cells(rows, &Row::token)},
+                 {"TTL", Cells(rows, [](const Row& row) { return absl::StrCat(row.ttl_s, "s"); }),
+                  Cells(rows, &Row::ttl_s)},
+                 {"STATE", Cells(rows, [](const Row& row) {
+                    return std::string(row.confirmed ? "held" : "unconfirmed");
+                  })}};
+  view.empty = overview.state == "ok" ? "No lock is held." : "No lock is known to be held.";
+  return view;
+}
+
+ListView LockVotersView(const api::LeaseOverview& overview) {
+  using Row = api::LeaseVoter;
+  const std::vector<Row>& rows = overview.voters;
+  ListView view;
+  view.fields = {{"VOTER", Cells(rows, &Row::name)},
+                 {"STATE",
+                  Cells(rows,
+                        [](const Row& row) {
+                          if (row.wait_s == 0) return row.state;
+                          return absl::StrCat(row.state, " ", std::ceil(row.wait_s), "s");
+                        }),
+                  Cells(rows, &Row::state)}};
+  view.empty = "There are no voters.";
+  return view;
+}
+
+// `part` is "leases" or "voters". JSON output has both.
+int ListLocks(Context& context, const char* part, ListView (*view_of)(const api::LeaseOverview&)) {
+  const auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  auto response = client->Call(api::kGetLeases);
+  if (!response.ok()) return context.Fail(response.status());
+  if (context.format() != Format::kJson) {
+    boost::json::value rows = api::ToJson(response->data).at(part);
+    response->json.as_object()["data"] = std::move(rows);
+  }
+  const std::string& state = response->data.state;
+  const int exit = PrintList(context, response->json, view_of(response->data));
+  if (state != "ok") context.Note(LockTrouble(state));
+  return exit == kExitOk && state != "ok" && state != "no_voters" ? kExitPartial : exit;
+}
+
+int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  client->set_timeout_s(context.TimeoutOr(kVoterChangeTimeoutS));
+  const auto response = client->Call(api::kPostLeaseVoters, request);
+  if (!response.ok()) {
+    Complaint complaint = ComplaintOf(response.status());
+    if (complaint.code == "LOCK_CHANGE_UNFINISHED") complaint.exit = kExitPartial;
+    return context.Fail(complaint);
+  }
+  std::string text = "The lock voters are " + absl::StrJoin(response->data.voters, ", ") + ".";
+  if (response->data.wait_s > 0) {
+    absl::StrAppend(&text, " They grant no new lease for the next ",
+                    std::ceil(response->data.wait_s), " s.");
+  }
+  return PrintDone(context, *response, text);
+}
+
+int ResetLockVoters(Context& context, const LockFlags& flags) {
+  if (flags.token_floor < 0) {
+    return LockUsage(context, "a reset needs --token-floor, a number above every token used so far",
+                     "sotto lock voters reset --help");
+  }
+  if (!context.Confirm("All locks are lost, and none is granted for 60 s. Reset the voters?")) {
+    return context.Fail(context.NotConfirmed());
+  }
+  return NameLockVoters(context, {flags.voters, static_cast<uint64_t>(flags.token_floor)});
+}
+
+void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
+  Context& context = lock.context();
+  Verb voters = lock.Sub("voters", "Show or name the members that grant locks");
+  voters.Example("sotto lock voters", "Show the state of each voter").Run([&context] {
+    return ListLocks(context, "voters", LockVotersView);
+  });
+  voters.Sub("set", "Name the voters, or replace some of them")
+      .Details(
+          "The first list needs an answer from every member. A later change needs a majority of "
+          "the current voters and all new ones. Holders keep their locks through a change. Run "
+          "the command again after a voter was restored, reset or rejoined.")
+      .Example("sotto lock voters set gw-1 gw-2 gw-3", "Let these three members grant locks")
+      .Words("MEMBER", &flags->voters, 1, 64, "A voter; name 1, 3 or 5")
+      .Run([&context, flags] { return NameLockVoters(context, {flags->voters}); });
+  voters.Sub("reset", "Name new voters after most of the old ones lost their state")
+      .Details(
+          "Every member must answer, so first remove the hosts that are gone with `sotto forget` "
+          "or `sotto evict`. Never remove a voter that still runs behind a partition: it could go "
+          "on granting locks. The new voters wait 60 s, until every earlier lease has expired.")
+      .Example("sotto lock voters reset gw-1 gw-4 gw-5 --token-floor 100000",
+               "Start again with tokens above 100000")
+      .Words("MEMBER", &flags->voters, 1, 64, "A voter; name 1, 3 or 5")
+      .Number("--token-floor", &flags->token_floor, 0, int64_t{1} << 52, "N",
+              "A number above every fencing token used so far (required)")
+      .Run([&context, flags] { return ResetLockVoters(context, *flags); });
+}
+
+}  // namespace
+
+void AddLock(Verb& root) {
+  Context& context = root.context();
+  const auto flags = std::make_shared<LockFlags>();
+  Verb lock = root.Sub("lock", "Run a command on at most one node at a time");
+  lock.Details(
+          "Waits for the lock, runs the command with the fencing token in SOTTO_LOCK_TOKEN, and "
+          "exits with the command's exit code. If the lock cannot be renewed, the command's "
+          "process group gets SIGTERM and then SIGKILL before another node can start, and the exit "
+          "code is 75. A majority of the voters must be reachable.")
+      .Example("sotto lock voters set gw-1 gw-2 gw-3", "Name the voters, once for the cluster")
+      .Example("sotto lock scheduler -- /usr/local/bin/scheduler", "Run one scheduler at a time")
+      .Word("NAME", &flags->name, false, "The name of the lock")
+      .Words("COMMAND", &flags->stray_words, 0, 0, "The command and its arguments, after --")
+      .Seconds("--ttl", &flags->ttl_s, "Takeover time after a failure, 2s to 60s (default: 10s)")
+      .Seconds("--grace", &flags->grace_s,
+               "Time between SIGTERM and SIGKILL (default: a fifth of the TTL)")
+      .Seconds("--wait", &flags->wait_s, "Give up after this time (default: wait without a limit)")
+      .Switch("--no-wait", &flags->no_wait, "Give up at once if the lock is held")
+      .Run([&context, flags] { return RunLock(context, *flags); });
+  lock.Sub("ls", "List the locks and their holders")
+      .Example("sotto lock ls", "Show which node holds each lock")
+      .Run([&context] { return ListLocks(context, "leases", HeldLocksView); });
+  AddLockVoters(lock, flags);
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,62 @@
+// Runs a command under a deadline that the caller keeps extending.
+//
+// A separate process, the watchdog, starts the command in a new process group. It sends the command
+// and all its descendants SIGTERM one grace period before the kill time, and SIGKILL at that time.
+// It does so even if the caller has died or is frozen. If the watchdog dies or is frozen, the
+// caller sends SIGKILL.
+//
+// Threads: one. Start forks, so the caller must block the signals that the watchdog has to survive.
+// Ownership: the destructor reaps the watchdog. Errors: errno values in Ending.
+#ifndef SOTTO_CMD_SOTTO_LOCK_WATCHDOG_H_
+#define SOTTO_CMD_SOTTO_LOCK_WATCHDOG_H_
+
+#include <sys/types.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gossip/base/descriptor.h"
+#include "gossip/base/time.h"
+
+namespace sotto::cli {
+
+class Watchdog {
+ public:
+  struct Ending {
+    int start_error = 0;  // not 0: the command never ran
+    int wait_status = 0;
+    pid_t survivor = 0;       // not 0: this process could not be stopped
+    bool is_expired = false;  // the command was stopped because of its deadline
+    // The command exited, or died of a signal that asked it to stop, and left no process that had
+    // to be killed. Otherwise its effects may last, so the lease must run out.
+    bool is_orderly = false;
+  };
+
+  // `variables` are added to the command's environment, as NAME=value. Times are of BootNow().
+  Watchdog(const std::vector<std::string>& argv, const std::vector<std::string>& variables,
+           Duration grace, Instant kill_at);
+  ~Watchdog();
+  Watchdog(const Watchdog&) = delete;
+  Watchdog& operator=(const Watchdog&) = delete;
+
+  void SetKillTime(Instant kill_at);
+  void Forward(int signal);
+  // Waits until all processes have ended, `other_fd` is readable, or `until` has come.
+  std::optional<Ending> Wait(Instant until, int other_fd);
+
+ private:
+  std::optional<Ending> ReadNotices();
+  Ending KillAll(Ending ending);
+
+  Descriptor socket_;
+  pid_t watchdog_ = -1;
+  pid_t group_ = -1;
+  Instant kill_at_;
+  int start_error_ = 0;
+  std::vector<pid_t> earlier_children_;  // of the caller; they are not the command's
+};
+
+}  // namespace sotto::cli
+
+#endif  // SOTTO_CMD_SOTTO_LOCK_WATCHDOG_H_

@@ -1,0 +1,162 @@
+#include "cmd/sottod/leases/lease_routes.h"
+
+#include <array>
+#include <cmath>
+#include <cstdint>
+#include <fstream>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "cmd/sottod/admin/json_parts.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/crc32.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/lease/lease_driver.h"
+#include "gossip/lease/lease_text.h"
+#include "store/agent/lease/boot_clock.h"
+
+namespace sotto {
+namespace {
+
+constexpr double kDefaultLeaseTtlS = 10;
+
+struct LeaseCall {
+  LeaseDriver& leases;
+  const std::string& self;
+  const api::Target& target;
+  std::string_view body;
+  const LeaseAnswer& answer;
+
+  template <typename R>
+  absl::StatusOr<typename R::Request> Parse(const R& route) const {
+    if (route.HasBody()) SOTTO_RETURN_IF_ERROR(api::CheckParameterNames(target));
+    typename R::Request request;
+    SOTTO_RETURN_IF_ERROR(api::ParseRequest(target, body, &request));
+    return request;
+  }
+
+  // `convert` makes the response's data from a successful result.
+  template <typename R, typename Convert>
+  LeaseDriver::Done Reply(const R& route, Convert convert) const {
+    return [&route, convert, node = self, done = answer](const absl::Status& status,
+                                                         const lease::Result& result) {
+      if (!status.ok()) return done(status);
+      done(Respond(route, {node, UnixMillis()}, convert(result)));
+    };
+  }
+};
+
+// Changes at each boot of the host, when the clock of the deadlines starts again.
+uint64_t KernelBootNumber() {
+  static const uint32_t number = [] {
+    std::string id;
+    std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
+    return Crc32(id);
+  }();
+  return number;
+}
+
+// The checksum covers the node's name, because the deadline is on this host's clock.
+std::string HandleOf(const lease::Tenure& tenure, const std::string& self,
+                     uint64_t boot = KernelBootNumber()) {
+  const std::string text = absl::StrCat(tenure.name, ":", tenure.holder, ":", tenure.token, ":",
+                                        tenure.ttl.millis(), ":", tenure.rank.generation, ":",
+                                        tenure.rank.epoch, ":", tenure.deadline.nanos(), ":", boot);
+  return absl::StrCat(text, ":", Crc32(self + ":" + text));
+}
+
+absl::StatusOr<lease::Tenure> TenureOf(const std::string& handle, const std::string& self) {
+  const std::vector<std::string> parts = absl::StrSplit(handle, ':');
+  std::array<uint64_t, 8> numbers{};
+  bool is_valid = parts.size() == numbers.size() + 1;
+  for (size_t i = 0; is_valid && i < numbers.size(); ++i) {
+    is_valid = absl::SimpleAtoi(parts[i + 1], &numbers[i]);
+  }
+  lease::Tenure tenure{.name = parts[0],
+                       .holder = numbers[0],
+                       .token = numbers[1],
+                       .ttl = Duration::Millis(static_cast<uint32_t>(numbers[2])),
+                       .rank = {numbers[3], numbers[4]},
+                       .deadline = Instant::FromNanos(static_cast<int64_t>(numbers[5]))};
+  if (!is_valid || HandleOf(tenure, self, numbers[6]) != handle) {
+    return api::BadRequest("\"handle\" is not a lease handle of this node");
+  }
+  // The handle is from before a reboot. The second test helps where the boot ID is hidden.
+  if (numbers[6] != KernelBootNumber() || tenure.deadline > BootNow() + tenure.ttl) {
+    tenure.deadline = Instant();
+  }
+  return tenure;
+}
+
+// The client sent its request before now, so its own deadline cannot be later than the real one.
+LeaseDriver::Done ReplyWithLease(const LeaseCall& call) {
+  return call.Reply(api::kPostLeaseAcquire,
+                    [self = call.self, received = BootNow()](const lease::Result& result) {
+                      const lease::Tenure& tenure = result.tenure;
+                      return api::GrantedLease{tenure.name, tenure.token, HandleOf(tenure, self),
+                                               Seconds(tenure.deadline - received)};
+                    });
+}
+
+api::LeaseOverview OverviewOf(const lease::Result& result) {
+  constexpr const char* kStates[] = {"ok", "no_voters", "no_majority", "needs_reset"};
+  api::LeaseOverview overview{
+      kStates[static_cast<size_t>(VotersStateOf(result.list, result.voters))]};
+  for (const lease::VoterStatus& voter : result.voters) {
+    const bool is_waiting = voter.verdict == lease::Verdict::kWaiting;
+    overview.voters.push_back({voter.name, std::string(VoterStateOf(voter.verdict)),
+                               is_waiting ? Seconds(voter.wait) : 0});
+  }
+  for (const lease::HeldLease& held : result.leases) {
+    overview.leases.push_back({held.name, held.member, held.token, Seconds(held.ttl),
+                               Seconds(held.remaining), held.votes >= result.list.majority()});
+  }
+  return overview;
+}
+
+absl::Status BeginLeaseCall(const LeaseCall& call) {
+  const api::Route* const route = call.target.route;
+  if (route == &api::kGetLeases) {
+    SOTTO_RETURN_IF_ERROR(call.Parse(api::kGetLeases).status());
+    call.leases.Survey(call.Reply(api::kGetLeases, OverviewOf));
+  } else if (route == &api::kPostLeaseAcquire) {
+    SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseAcquire));
+    const auto from_seconds = [](double s) { return Duration::Millis(std::llround(s * 1000)); };
+    call.leases.Acquire(request.name, from_seconds(request.ttl_s.value_or(kDefaultLeaseTtlS)),
+                        from_seconds(request.wait_s.value_or(0)), ReplyWithLease(call));
+  } else if (route == &api::kPostLeaseVoters) {
+    SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
+    call.leases.ChangeVoters(
+        {request.voters, request.reset_token_floor},
+        call.Reply(api::kPostLeaseVoters, [](const lease::Result& result) {
+          return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait)};
+        }));
+  } else {
+    SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseRenew));
+    SOTTO_ASSIGN_OR_RETURN(const lease::Tenure tenure, TenureOf(request.handle, call.self));
+    if (route == &api::kPostLeaseRenew) {
+      call.leases.Renew(tenure, ReplyWithLease(call));
+    } else {
+      call.leases.Release(tenure, call.Reply(api::kPostLeaseRelease, [tenure](const auto&) {
+        return api::ReleasedLease{tenure.name};
+      }));
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+bool IsLeaseRoute(const api::Route* route) {
+  return route != nullptr && route->path.starts_with(api::kGetLeases.path);
+}
+
+void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,
+                        const LeaseAnswer& answer) {
+  const absl::Status status = BeginLeaseCall({leases, leases.name(), target, body, answer});
+  if (!status.ok()) answer(status);
+}
+
+}  // namespace sotto

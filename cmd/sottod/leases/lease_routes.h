@@ -1,0 +1,30 @@
+// The admin API's routes for leases. They wait for the voters without occupying a thread, so slow
+// commands cannot delay a renewal. The daemon keeps nothing about a client's lease: the handle has
+// all of it, which lets the lease survive a restart of the daemon.
+//
+// Threads: any. Errors: the statuses of gossip/lease/leases.h, and API_BAD_REQUEST.
+#ifndef SOTTO_CMD_SOTTOD_LEASES_LEASE_ROUTES_H_
+#define SOTTO_CMD_SOTTOD_LEASES_LEASE_ROUTES_H_
+
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "cmd/api/request_parser.h"
+
+namespace sotto {
+
+class LeaseDriver;
+
+bool IsLeaseRoute(const api::Route* route);
+
+// Gets the response's JSON text. It is called at most once, on any thread, and must not block.
+using LeaseAnswer = std::function<void(const absl::StatusOr<std::string>&)>;
+
+void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,
+                        const LeaseAnswer& answer);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_LEASES_LEASE_ROUTES_H_

@@ -1,0 +1,294 @@
+#include "gossip/lease/lease_driver.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/lease/lease_text.h"
+#include "gossip/node.h"
+#include "gossip/node/member_errors.h"
+#include "gossip/protocol/lease/machine.h"
+#include "gossip/wire/lease_codec.h"
+
+namespace sotto {
+namespace {
+
+constexpr size_t kQueuedDatagramsMax = 4'096;
+constexpr uint64_t kTokenFloorMax = uint64_t{1} << 52;  // JSON readers keep 53 bits
+
+absl::Status InvalidLock(std::string_view message) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "LOCK_INVALID", message);
+}
+
+absl::Status CheckLeaseRequest(std::string_view name, Duration ttl) {
+  if (!lease::IsValidLeaseName(name)) {
+    return InvalidLock(
+        "a lock name must be 1 to 64 letters, digits, dots, underscores or hyphens, and start with "
+        "a letter or a digit");
+  }
+  if (ttl >= lease::kTtlMin && ttl <= lease::kTtlMax) return absl::OkStatus();
+  return InvalidLock("the TTL must be from 2 to 60 seconds");
+}
+
+// A member that is known only from an accusation might support leases, so it counts.
+bool MaySpeakLeases(const MemberInfo& member) {
+  return member.claims->addresses.empty() || (member.claims->capabilities & kCapabilityLeases) != 0;
+}
+
+std::vector<lease::Peer> LeasePeersOf(const NodeView& view, const std::string& self) {
+  std::vector<lease::Peer> peers;
+  for (const MemberInfo& member : view.members) {
+    if (member.name != self && member.state != MemberState::kForgotten && MaySpeakLeases(member)) {
+      peers.push_back({member.name, member.state == MemberState::kLeft});
+    }
+  }
+  return peers;
+}
+
+absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
+  const size_t count = change.voters.size();
+  if (count % 2 == 0 || count > lease::kVotersMax) {
+    return InvalidLock(absl::StrCat("name 1, 3 or 5 voters, not ", count));
+  }
+  if (std::set(change.voters.begin(), change.voters.end()).size() != count) {
+    return InvalidLock("a voter is named twice");
+  }
+  if (change.reset_token_floor > kTokenFloorMax) {
+    return InvalidLock(absl::StrCat("the token floor must be at most ", kTokenFloorMax));
+  }
+  // Without the member list, this node could take an existing cluster for a new one.
+  const bool has_seeds = std::ranges::any_of(view.contacts, [](auto& c) { return !c.is_self; });
+  if (has_seeds && view.members.size() <= 1) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
+                      "the voters were not changed: this node has not reached its cluster yet");
+  }
+  for (const std::string& name : change.voters) {
+    const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
+    if (member == view.members.end()) return MemberUnknownError(name);
+    if (!MaySpeakLeases(*member)) {
+      return InvalidLock(name + " cannot vote, because its version of sotto has no locks");
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+// ---- standing requests --------------------------------------------------------------------------
+
+struct LeaseDriver::StandingRequest {
+  std::recursive_mutex callback_mutex;  // guards the options; held during a callback
+  LeaseOptions options;
+
+  std::mutex mutex;  // guards what follows
+  lease::Tenure tenure;
+  absl::Status failure;
+};
+
+class LeaseDriver::Handle final : public Lease {
+ public:
+  Handle(std::shared_ptr<LeaseDriver> driver, std::shared_ptr<StandingRequest> standing,
+         uint64_t operation)
+      : driver_(std::move(driver)), standing_(std::move(standing)), operation_(operation) {}
+
+  ~Handle() override {
+    {
+      const std::lock_guard lock(standing_->callback_mutex);
+      standing_->options = {};
+    }
+    driver_->Enqueue([driver = driver_.get(), operation = operation_] {
+      driver->operations_.erase(operation);
+      driver->machine_->holder().Drop(operation);
+    });
+  }
+
+  std::optional<uint64_t> Token() const override {
+    const std::lock_guard lock(standing_->mutex);
+    if (standing_->tenure.token == 0) return std::nullopt;
+    if (driver_->TimeUntil(standing_->tenure.deadline) == Duration()) return std::nullopt;
+    return standing_->tenure.token;
+  }
+
+  std::chrono::nanoseconds Remaining() const override {
+    const std::lock_guard lock(standing_->mutex);
+    return standing_->tenure.token == 0 ? Duration()
+                                        : driver_->TimeUntil(standing_->tenure.deadline);
+  }
+
+  absl::Status LastFailure() const override {
+    const std::lock_guard lock(standing_->mutex);
+    return standing_->failure;
+  }
+
+ private:
+  const std::shared_ptr<LeaseDriver> driver_;
+  const std::shared_ptr<StandingRequest> standing_;
+  const uint64_t operation_;
+};
+
+absl::StatusOr<std::unique_ptr<Lease>> LeaseDriver::Request(std::string_view name,
+                                                            LeaseOptions options) {
+  const Duration ttl = options.ttl;
+  SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, ttl));
+  auto standing = std::make_shared<StandingRequest>();
+  standing->options = std::move(options);
+  const uint64_t operation =
+      Begin({std::string(name), std::bind_front(&LeaseDriver::OnKept, this, standing), true},
+            [this, own_name = std::string(name), ttl](uint64_t number) {
+              machine_->holder().Keep(number, own_name, ttl);
+              return absl::OkStatus();
+            });
+  return std::make_unique<Handle>(shared_from_this(), std::move(standing), operation);
+}
+
+void LeaseDriver::OnKept(const std::shared_ptr<StandingRequest>& standing,
+                         const absl::Status& status, const lease::Result& result) {
+  {
+    const std::lock_guard lock(standing->mutex);
+    standing->failure = status;
+    if (!status.ok() && result.outcome != lease::Outcome::kLost) return;
+    if (std::exchange(standing->tenure, result.tenure).token == result.tenure.token) return;
+  }
+  host_.post([standing, token = result.tenure.token] {
+    const std::lock_guard lock(standing->callback_mutex);
+    const LeaseOptions options = standing->options;  // the callback may destroy its Lease
+    if (token != 0 && options.on_acquired) options.on_acquired(token);
+    if (token == 0 && options.on_lost) options.on_lost();
+  });
+}
+
+Duration LeaseDriver::TimeUntil(Instant deadline) const {
+  const std::lock_guard lock(mutex_);
+  return is_stopped_ ? Duration() : std::max(Duration(), deadline - host_.now());
+}
+
+// ---- single operations --------------------------------------------------------------------------
+
+void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, Done done) {
+  Begin({name, std::move(done)}, [this, name, ttl, wait](uint64_t number) {
+    const Duration whole_ttl = Duration::Millis(ttl.millis());  // as the voters will get it
+    SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, whole_ttl));
+    machine_->holder().Acquire(number, name, whole_ttl, wait);
+    return absl::OkStatus();
+  });
+}
+
+void LeaseDriver::Renew(const lease::Tenure& tenure, Done done) {
+  Begin({tenure.name, std::move(done)}, [this, tenure](uint64_t number) {
+    SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(tenure.name, tenure.ttl));
+    machine_->holder().Renew(number, tenure);
+    return absl::OkStatus();
+  });
+}
+
+void LeaseDriver::Release(const lease::Tenure& tenure, Done done) {
+  Begin({tenure.name, std::move(done)}, [this, tenure](uint64_t number) {
+    SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(tenure.name, tenure.ttl));
+    machine_->holder().Release(number, tenure);
+    return absl::OkStatus();
+  });
+}
+
+void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
+  Begin({"", std::move(done)}, [this, change = std::move(change)](uint64_t number) {
+    SOTTO_RETURN_IF_ERROR(CheckVoterChange(change, *host_.view()));
+    machine_->changer().Begin(number, {change.voters, change.reset_token_floor});
+    return absl::OkStatus();
+  });
+}
+
+void LeaseDriver::SetVoters(VoterChange change, std::function<void(absl::Status)> done) {
+  ChangeVoters(std::move(change),
+               [this, done = std::move(done)](const absl::Status& status, const lease::Result&) {
+                 if (done) host_.post(std::bind_front(done, status));
+               });
+}
+
+void LeaseDriver::Survey(Done done) {
+  Begin({"", std::move(done)}, [this](uint64_t number) {
+    machine_->monitor().Survey(number);
+    return absl::OkStatus();
+  });
+}
+
+// ---- the loop -----------------------------------------------------------------------------------
+
+LeaseDriver::LeaseDriver(Host host, lease::StoredState state)
+    : host_(std::move(host)),
+      machine_(std::make_unique<lease::Machine>(
+          host_.name, [this] { return LeasePeersOf(*host_.view(), host_.name); }, std::move(state),
+          host_.seed, host_.now())) {}
+
+LeaseDriver::~LeaseDriver() = default;
+
+uint64_t LeaseDriver::Begin(Operation operation, std::function<absl::Status(uint64_t)> begin) {
+  std::unique_lock lock(mutex_);
+  const uint64_t number = ++last_operation_;
+  lock.unlock();
+  Enqueue([this, number, operation = std::move(operation), begin = std::move(begin)] {
+    if (const absl::Status status = begin(number); !status.ok()) return operation.done(status, {});
+    operations_[number] = operation;
+  });
+  return number;
+}
+
+void LeaseDriver::Enqueue(std::function<void()> input, bool may_drop) {
+  const std::lock_guard lock(mutex_);
+  if (is_stopped_ || (may_drop && inputs_.size() >= kQueuedDatagramsMax)) return;
+  inputs_.push_back(std::move(input));
+  host_.wake();
+}
+
+void LeaseDriver::Receive(const std::string& from, const std::string& payload) {
+  Enqueue(
+      [this, from, payload] {
+        if (const auto message = lease::DecodeMessage(payload)) machine_->OnMessage(from, *message);
+      },
+      /*may_drop=*/true);
+}
+
+void LeaseDriver::OnStored(bool ok) {
+  Enqueue([this, ok] { machine_->OnStored(ok); });
+}
+
+Instant LeaseDriver::Step() {
+  std::unique_lock lock(mutex_);
+  if (is_stopped_) return Instant::Never();
+  const std::vector<std::function<void()>> inputs = std::exchange(inputs_, {});
+  lock.unlock();
+  // The clock is read after the inputs were taken, so no voter starts a TTL before its request.
+  machine_->At(host_.now());
+  for (const auto& input : inputs) input();
+  const lease::Machine::Output output = machine_->Run();
+  for (const lease::Outgoing& send : output.sends) {
+    host_.send(send.to, lease::EncodeMessage(send.message));
+  }
+  if (output.store) host_.store(*output.store);
+  for (const lease::Result& result : output.results) {
+    const auto found = operations_.find(result.operation);
+    if (found == operations_.end()) continue;
+    found->second.done(LeaseStatusOf(result, found->second.name), result);
+    if (!found->second.repeats) operations_.erase(found);
+  }
+  lock.lock();
+  health_ = {machine_->list(), machine_->monitor().Statuses()};
+  return output.wake;
+}
+
+void LeaseDriver::Stop() {
+  std::unique_lock lock(mutex_);
+  is_stopped_ = true;
+  const auto dropped = std::exchange(inputs_, {});
+  lock.unlock();
+  operations_.clear();
+}
+
+LeaseDriver::Health LeaseDriver::health() const {
+  const std::lock_guard lock(mutex_);
+  return health_;
+}
+
+}  // namespace sotto

@@ -1,0 +1,103 @@
+// Connects the pure lease machine to a node, real or simulated. It has no thread, clock or file of
+// its own. Inputs wait in a queue, and the owner calls Step to process them.
+//
+// Threads: Step and Stop from one thread at a time; everything else from any thread.
+// Ownership: shared with each Lease. After Stop, it calls no function of its Host.
+// Errors: see leases.h.
+#ifndef SOTTO_GOSSIP_LEASE_LEASE_DRIVER_H_
+#define SOTTO_GOSSIP_LEASE_LEASE_DRIVER_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "gossip/base/time.h"
+#include "gossip/lease/leases.h"
+#include "gossip/protocol/lease/values.h"
+
+namespace sotto {
+
+struct NodeView;
+namespace lease {
+class Machine;
+}
+
+class LeaseDriver final : public Leases, public std::enable_shared_from_this<LeaseDriver> {
+ public:
+  struct Host {
+    std::string name;
+    uint64_t seed = 0;
+    // These two are called from any thread, and must not call the driver.
+    std::function<Instant()> now;
+    std::function<void()> wake;  // have Step called soon
+    // These are called from Step.
+    std::function<std::shared_ptr<const NodeView>()> view;
+    std::function<void(const std::string& member, std::string payload)> send;
+    std::function<void(const lease::StoredState&)> store;  // answer with OnStored
+    std::function<void(std::function<void()>)> post;       // runs an application's callback later
+  };
+  // The voters, as this node last heard from them.
+  struct Health {
+    lease::VoterList list;
+    std::vector<lease::VoterStatus> voters;  // empty if this node neither votes nor uses leases
+  };
+  // Called once from Step, unless the driver stops first. It must not block.
+  using Done = std::function<void(const absl::Status&, const lease::Result&)>;
+
+  LeaseDriver(Host host, lease::StoredState state);
+  ~LeaseDriver() override;
+
+  void Receive(const std::string& from, const std::string& payload);
+  void OnStored(bool ok);
+  // Returns when to call it again.
+  Instant Step();
+  void Stop();
+
+  absl::StatusOr<std::unique_ptr<Lease>> Request(std::string_view name,
+                                                 LeaseOptions options) override;
+  void SetVoters(VoterChange change, std::function<void(absl::Status)> done) override;
+
+  // Single steps, for a holder in another process.
+  void Acquire(const std::string& name, Duration ttl, Duration wait, Done done);
+  void Renew(const lease::Tenure& tenure, Done done);
+  void Release(const lease::Tenure& tenure, Done done);
+  void ChangeVoters(VoterChange change, Done done);
+  void Survey(Done done);
+  Health health() const;
+  const std::string& name() const { return host_.name; }
+
+ private:
+  class Handle;
+  struct StandingRequest;
+  struct Operation {
+    std::string name;
+    Done done;
+    bool repeats = false;
+  };
+  // `begin` starts the operation with this number, or returns why it cannot.
+  uint64_t Begin(Operation operation, std::function<absl::Status(uint64_t)> begin);
+  void Enqueue(std::function<void()> input, bool may_drop = false);
+  void OnKept(const std::shared_ptr<StandingRequest>& standing, const absl::Status& status,
+              const lease::Result& result);
+  Duration TimeUntil(Instant deadline) const;
+
+  const Host host_;
+  const std::unique_ptr<lease::Machine> machine_;  // only Step uses these two
+  std::map<uint64_t, Operation> operations_;
+
+  mutable std::mutex mutex_;  // guards what follows
+  std::vector<std::function<void()>> inputs_;
+  uint64_t last_operation_ = 0;
+  Health health_;
+  bool is_stopped_ = false;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_LEASE_LEASE_DRIVER_H_

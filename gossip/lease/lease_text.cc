@@ -1,0 +1,117 @@
+#include "gossip/lease/lease_text.h"
+
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto {
+namespace {
+
+using lease::Outcome;
+using lease::Verdict;
+
+constexpr size_t kProblemsShown = 8;
+
+struct VoterWords {
+  std::string_view state;
+  const char* problem = nullptr;
+};
+
+VoterWords WordsOf(Verdict verdict) {
+  switch (verdict) {
+    case Verdict::kSilent:
+      return {"unreachable", "does not answer"};
+    case Verdict::kNotVoter:
+      return {"lost_state", "has lost its voter state and must be named again"};
+    case Verdict::kChanging:
+    case Verdict::kOutbid:
+      return {"changing", "is in an unfinished change of the voters"};
+    case Verdict::kFenced:
+      return {"resetting", "is in an unfinished reset"};
+    case Verdict::kDiskFailed:
+      return {"disk_failed", "cannot write to its disk"};
+    case Verdict::kWaiting:
+      return {"waiting"};
+    default:
+      return {"voting"};
+  }
+}
+
+}  // namespace
+
+std::string_view VoterStateOf(Verdict verdict) { return WordsOf(verdict).state; }
+
+std::string DescribeVoterProblems(std::span<const lease::VoterStatus> voters) {
+  std::vector<std::string> problems;
+  for (const lease::VoterStatus& voter : voters) {
+    const char* problem = WordsOf(voter.verdict).problem;
+    if (problem != nullptr) problems.push_back(voter.name + " " + problem);
+  }
+  if (problems.size() > kProblemsShown) {
+    problems[kProblemsShown] = absl::StrCat("and ", problems.size() - kProblemsShown, " more");
+    problems.resize(kProblemsShown + 1);
+  }
+  return absl::StrJoin(problems, ", ");
+}
+
+VotersState VotersStateOf(const lease::VoterList& list,
+                          std::span<const lease::VoterStatus> voters) {
+  if (!list.exists()) return VotersState::kNoVoters;
+  size_t working = 0;
+  size_t need_reset = 0;
+  for (const lease::VoterStatus& voter : voters) {
+    if (WordsOf(voter.verdict).problem == nullptr) ++working;
+    if (voter.verdict == Verdict::kFenced || voter.verdict == Verdict::kNotVoter) ++need_reset;
+  }
+  if (list.voters.empty() || need_reset >= list.majority()) return VotersState::kNeedsReset;
+  return working >= list.majority() ? VotersState::kOk : VotersState::kNoMajority;
+}
+
+absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name) {
+  using Kind = absl::StatusCode;
+  const std::string problems = DescribeVoterProblems(result.voters);
+  switch (result.outcome) {
+    case Outcome::kOk:
+      break;
+    case Outcome::kHeld:
+      return CodedError(Kind::kAborted, "LOCK_HELD",
+                        absl::StrCat("lock ", name, " is held by ",
+                                     result.held_by.empty() ? "another process" : result.held_by));
+    case Outcome::kWaiting:
+      return CodedError(Kind::kAborted, "LOCK_HELD",
+                        absl::StrCat("lock ", name,
+                                     " may still be held under the former voters, "
+                                     "so the new voters wait another ",
+                                     result.wait.seconds() + 1, " s"));
+    case Outcome::kFull:
+      return CodedError(Kind::kResourceExhausted, "LOCK_LIMIT",
+                        "the cluster holds 256 locks, or this node has 1024 open lock requests");
+    case Outcome::kNoVoters:
+      return CodedError(Kind::kFailedPrecondition, "LOCK_NO_VOTERS",
+                        "no reachable member knows of any lock voters");
+    case Outcome::kNoMajority:
+      return CodedError(Kind::kUnavailable, "LOCK_NO_MAJORITY",
+                        absl::StrCat("no majority of the lock voters is available",
+                                     problems.empty() ? "" : ": ", problems));
+    case Outcome::kLost:
+      return CodedError(Kind::kFailedPrecondition, "LOCK_LOST",
+                        "the lease of lock " + name + " has expired or was released");
+    case Outcome::kNoAnswer:
+      return CodedError(Kind::kUnavailable, "LOCK_MEMBERS_SILENT",
+                        "the voters were not named: " + problems);
+    case Outcome::kNeedsReset:
+      return CodedError(Kind::kFailedPrecondition, "LOCK_RESET_NEEDED",
+                        "the voter list was lost, two lists conflict, or a reset was interrupted");
+    case Outcome::kBusy:
+      return CodedError(Kind::kAborted, "LOCK_CHANGE_BUSY",
+                        "another change of the lock voters is in progress");
+    case Outcome::kUnfinished:
+      return CodedError(Kind::kUnavailable, "LOCK_CHANGE_UNFINISHED",
+                        "the new voter list is in force, but not every voter has it: " + problems);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace sotto

@@ -1,0 +1,153 @@
+#include "store/agent/lease/lease_service.h"
+
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/lease/lease_text.h"
+#include "gossip/node.h"
+#include "gossip/wire/lease_codec.h"
+#include "store/agent/lease/boot_clock.h"
+#include "store/files/checked_file.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+constexpr char kLeaseFileHeader[] = "sotto-leases 1";
+constexpr char kVotersMarker[] = "/lock-voters";
+
+}  // namespace
+
+LeaseService::LeaseService(Options options)
+    : options_(std::move(options)), path_(options_.state_dir + "/leases") {
+  LeaseDriver::Host host{
+      .name = options_.name,
+      .seed = options_.seed,
+      .now = BootNow,
+      .wake = [this] { Wake(); },
+      .view = [this] { return node_->View(); },
+      .send = [this](const std::string& member,
+                     std::string payload) { node_->SendLeaseDatagram(member, std::move(payload)); },
+      .store = [this](const lease::StoredState& state) { Store(state); },
+      .post = options_.post_callback};
+  driver_ = std::make_shared<LeaseDriver>(std::move(host), Load());
+}
+
+void LeaseService::Begin() {
+  if (has_file_) Wake();
+}
+
+// ---- the file -----------------------------------------------------------------------------------
+
+lease::StoredState LeaseService::Load() {
+  has_marker_ = !absl::IsNotFound(ReadPlainFile(options_.state_dir + kVotersMarker).status());
+  const absl::StatusOr<std::string> text = ReadPlainFile(path_);
+  if (absl::IsNotFound(text.status())) return {.had_voters = has_marker_};
+  read_failure_ = text.status();
+  const absl::StatusOr<std::string> body = CheckedBody(kLeaseFileHeader, text.value_or(""));
+  std::string bytes;
+  if (body.ok() && absl::Base64Unescape(*body, &bytes)) {
+    if (std::optional<lease::StoredState> state = lease::DecodeState(bytes)) {
+      has_file_ = true;
+      state->had_voters = has_marker_;
+      return *std::move(state);
+    }
+  }
+  const std::string message =
+      text.ok() ? path_ + " is damaged, so this host does not vote. See `sotto lock voters`"
+                : std::string(text.status().message()) + ". Repair the file and restart";
+  options_.log(
+      {LogLevel::kWarn, "lock_state_lost", {{"code", "STATE_CORRUPT"}, {"message", message}}});
+  return {.had_voters = true};
+}
+
+absl::Status LeaseService::Write(const lease::StoredState& state) {
+  SOTTO_RETURN_IF_ERROR(read_failure_);
+  if (!has_marker_ && (state.had_voters || state.list.exists())) {
+    SOTTO_RETURN_IF_ERROR(
+        WriteCheckedFile(options_.state_dir + kVotersMarker, "sotto-lock-voters 1", "", 0600));
+    has_marker_ = true;
+  }
+  return WriteCheckedFile(path_, kLeaseFileHeader,
+                          absl::Base64Escape(lease::EncodeState(state)) + "\n", 0600);
+}
+
+void LeaseService::Store(const lease::StoredState& state) {
+  const bool is_posted = disk_.Post([this, state] {
+    const absl::Status status = Write(state);
+    if (!std::exchange(is_disk_failing_, !status.ok()) && !status.ok()) {
+      options_.log({LogLevel::kWarn,
+                    "lock_state_unwritable",
+                    {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    }
+    driver_->OnStored(status.ok());
+  });
+  if (!is_posted) driver_->OnStored(false);
+}
+
+// ---- the thread ---------------------------------------------------------------------------------
+
+// If the system grants no thread, the next input tries again.
+void LeaseService::Wake() {
+  const std::lock_guard lock(mutex_);
+  is_woken_ = true;
+  changed_.notify_one();
+  if (!is_running_ && !is_stopping_) is_running_ = thread_.Post([this] { Run(); });
+}
+
+void LeaseService::Run() {
+  std::unique_lock lock(mutex_);
+  for (bool is_last = false; !is_last;) {
+    is_last = is_stopping_;
+    is_woken_ = false;
+    lock.unlock();
+    const Instant wake = driver_->Step();
+    lock.lock();
+    if (wake == Instant::Never() && !is_woken_) break;
+    if (wake == Instant::Never()) continue;
+    changed_.wait_for(lock, std::chrono::nanoseconds((wake - BootNow()).nanos()),
+                      [this] { return is_woken_ || is_stopping_; });
+  }
+  is_running_ = false;
+}
+
+void LeaseService::Stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    is_stopping_ = true;
+    changed_.notify_one();
+  }
+  thread_.Join();
+  driver_->Stop();
+  disk_.Join();
+}
+
+// ---- health -------------------------------------------------------------------------------------
+
+std::vector<HealthNote> LeaseService::Notes() const {
+  const LeaseDriver::Health health = driver_->health();
+  const std::string problems = DescribeVoterProblems(health.voters);
+  switch (VotersStateOf(health.list, health.voters)) {
+    case VotersState::kNoVoters:
+      return {};
+    case VotersState::kNeedsReset:
+      return {{"LOCK_RESET_NEEDED", NoteLevel::kYellow,
+               "no lock can be held until the voters are reset: " +
+                   (problems.empty() ? "two voter lists conflict" : problems)}};
+    case VotersState::kNoMajority:
+      if (problems.empty()) return {};  // this node does not poll the voters
+      return {{"LOCK_NO_MAJORITY", NoteLevel::kYellow,
+               "this node cannot acquire a lock, because no majority of the voters is available: " +
+                   problems}};
+    case VotersState::kOk:
+      break;
+  }
+  if (problems.empty()) return {};
+  return {{"LOCK_VOTER_DOWN", NoteLevel::kYellow, "locks still work, but " + problems}};
+}
+
+}  // namespace sotto

@@ -1,0 +1,91 @@
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "gossip/base/member.h"
+#include "gossip/protocol/messages.h"
+#include "gossip/wire/lease_codec.h"
+
+namespace sotto::lease {
+namespace {
+
+constexpr uint64_t kLarge = (uint64_t{1} << 62) - 2;
+
+VoterList LargestList() {
+  VoterList list{{kLarge, kLarge}, {}, kLarge, kTtlMax, std::vector(kLineagesMax, kLarge)};
+  for (const char letter : std::string("abcde")) {
+    list.voters.push_back({std::string(kMemberNameBytesMax, letter), kLarge});
+  }
+  return list;
+}
+
+Message LargestReply() {
+  return {Kind::kReply, kLarge,        {},    std::string(kNameBytesMax, 'n'), 0, kLarge, kTtlMax,
+          kLarge,       Verdict::kYes, kLarge};
+}
+
+TEST(LeaseCodecTest, TheLargestMessagesFitIntoADatagram) {
+  std::vector<Message> messages(3, LargestReply());
+  messages[0].list = LargestList();
+  messages[1].proposal = LargestList();
+  messages[2].ballot = messages[2].token = 0;  // a page of grants has neither
+  messages[2].grants.assign(kGrantsPerPage,
+                            {std::string(kNameBytesMax, 'n'), std::string(kMemberNameBytesMax, 'm'),
+                             kLarge, kTtlMax, kTtlMax});
+  for (const Message& message : messages) {
+    const std::string bytes = EncodeMessage(message);
+    ASSERT_LE(bytes.size(), kLeaseDatagramBytesMax);
+    EXPECT_EQ(EncodeMessage(DecodeMessage(bytes).value()), bytes);
+  }
+}
+
+TEST(LeaseCodecTest, AWaitIsRoundedUp) {
+  const Message reply{.kind = Kind::kReply, .time = Duration::Nanos(1)};
+  EXPECT_EQ(DecodeMessage(EncodeMessage(reply)).value().time, Duration::Millis(1));
+}
+
+TEST(LeaseCodecTest, InvalidMessagesAreRefused) {
+  const Message valid{
+      .kind = Kind::kAcquire, .name = "job", .holder = 1, .time = kTtlMin, .list = LargestList()};
+  ASSERT_TRUE(DecodeMessage(EncodeMessage(valid)));
+  const std::vector<std::function<void(Message&)>> faults = {
+      [](Message& m) { m.kind = static_cast<Kind>(99); },
+      [](Message& m) { m.kind = Kind::kAccept; },
+      [](Message& m) { m.name = "a\nb"; },
+      [](Message& m) { m.holder = 0; },
+      [](Message& m) { m.time = Duration::Seconds(1); },
+      [](Message& m) { m.time = Duration::Seconds(61); },
+      [](Message& m) { m.token = ~uint64_t{0}; },
+      [](Message& m) { m.list->voters.pop_back(); },
+      [](Message& m) { m.list->voters[1] = m.list->voters[0]; },
+      [](Message& m) { m.list->voters[0].id = 0; }};
+  for (size_t i = 0; i < faults.size(); ++i) {
+    Message message = valid;
+    faults[i](message);
+    EXPECT_FALSE(DecodeMessage(EncodeMessage(message))) << i;
+  }
+}
+
+TEST(LeaseCodecTest, TheStateKeepsEveryField) {
+  const StoredState state{
+      1, LargestList(), true, 2, 3, 4, 5, LargestList(), {{"job", {9, 6, "gw-1", 7, kTtlMin}}}};
+  const StoredState back = DecodeState(EncodeState(state)).value();
+  EXPECT_EQ((std::vector{back.id, back.floor, back.fence, back.promised, back.accepted_ballot}),
+            (std::vector<uint64_t>{1, 2, 3, 4, 5}));
+  EXPECT_TRUE(back.has_waited);
+  EXPECT_EQ(back.list.lineages, state.list.lineages);
+  EXPECT_EQ(back.list.rank, state.list.rank);
+  EXPECT_EQ(back.list.floor, kLarge);
+  EXPECT_EQ(back.list.wait, kTtlMax);
+  EXPECT_EQ(back.accepted.value().voters, state.list.voters);
+  const StoredGrant& grant = back.grants.at("job");
+  EXPECT_EQ((std::vector{grant.highest, grant.holder, grant.token}),
+            (std::vector<uint64_t>{9, 6, 7}));
+  EXPECT_EQ(grant.member, "gw-1");
+  EXPECT_EQ(grant.ttl, kTtlMin);
+}
+
+}  // namespace
+}  // namespace sotto::lease

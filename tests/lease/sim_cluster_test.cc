@@ -1,0 +1,98 @@
+// The library's lease interface, through the test kit for embedders.
+#include "gossip/testing/sim_cluster.h"
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gossip/base/coded_error.h"
+
+namespace sotto {
+namespace {
+
+using namespace std::chrono_literals;
+
+class SimClusterLeaseTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    cluster_.StartAll();
+    ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.Agreed(); }, 30s));
+  }
+
+  std::string SetVoters(const std::vector<std::string>& voters) {
+    std::optional<absl::Status> result;
+    cluster_.leases(0).SetVoters({voters}, [&](const absl::Status& status) { result = status; });
+    EXPECT_TRUE(cluster_.RunUntil([&] { return result.has_value(); }, 60s));
+    return ErrorCode(result.value());
+  }
+
+  std::unique_ptr<Lease> Request(uint32_t node) {
+    const std::string name = cluster_.Name(node);
+    auto lease = cluster_.leases(node).Request(
+        "job",
+        {2s,
+         [this, name](uint64_t token) { log_.push_back(name + " has " + std::to_string(token)); },
+         [this, name] { log_.push_back(name + " lost"); }});
+    cluster_.RunFor(1s);
+    return std::move(lease).value();
+  }
+
+  testing::SimCluster cluster_{4, 7};
+  std::vector<std::string> log_;
+};
+
+TEST_F(SimClusterLeaseTest, APartitionMovesTheLeaseAndAReleaseMovesItBack) {
+  ASSERT_EQ(SetVoters({"n0", "n1", "n2"}), "");
+  const auto first = Request(0);
+  auto second = Request(3);
+  EXPECT_EQ(first->Token(), 1U);
+  EXPECT_GT(first->Remaining(), 1s);
+  EXPECT_EQ(ErrorCode(second->LastFailure()), "LOCK_HELD");
+  cluster_.Partition({{0}, {1, 2, 3}});
+  cluster_.RunFor(30s);
+  EXPECT_FALSE(first->Token());
+  EXPECT_EQ(ErrorCode(first->LastFailure()), "LOCK_NO_MAJORITY");
+  cluster_.Heal();
+  ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.Agreed(); }, 60s));
+  second.reset();
+  cluster_.RunFor(2s);
+  EXPECT_EQ(log_, (std::vector<std::string>{"n0 has 1", "n0 lost", "n3 has 2", "n0 has 3"}));
+}
+
+TEST_F(SimClusterLeaseTest, APausedHolderSeesItsLossBeforeAnyCallback) {
+  ASSERT_EQ(SetVoters({"n1"}), "");
+  const auto lease = Request(0);
+  cluster_.Pause(0);
+  cluster_.RunFor(2s);
+  EXPECT_FALSE(lease->Token());
+  EXPECT_EQ(log_, std::vector<std::string>{"n0 has 1"});
+}
+
+TEST_F(SimClusterLeaseTest, TokensRiseAcrossACrashOfTheOnlyVoter) {
+  ASSERT_EQ(SetVoters({"n0"}), "");
+  const auto before = Request(0);
+  cluster_.Restart(0);
+  const auto after = Request(0);
+  EXPECT_FALSE(before->Token());
+  EXPECT_FALSE(after->Token());
+  cluster_.RunFor(2s);
+  EXPECT_EQ(after->Token(), 2U);
+}
+
+TEST_F(SimClusterLeaseTest, InvalidRequestsAreRefused) {
+  EXPECT_EQ(ErrorCode(Request(0)->LastFailure()), "LOCK_NO_VOTERS");
+  EXPECT_EQ(SetVoters({"n0", "n1"}), "LOCK_INVALID");
+  EXPECT_EQ(SetVoters({"n0", "n1", "n1"}), "LOCK_INVALID");
+  EXPECT_EQ(SetVoters({"nobody"}), "MEMBER_UNKNOWN");
+  EXPECT_EQ(ErrorCode(cluster_.leases(0).Request("a b", {}).status()), "LOCK_INVALID");
+  EXPECT_EQ(ErrorCode(cluster_.leases(0).Request("job", {1s}).status()), "LOCK_INVALID");
+  cluster_.Crash(3);
+  EXPECT_EQ(SetVoters({"n0"}), "LOCK_MEMBERS_SILENT");
+}
+
+}  // namespace
+}  // namespace sotto

@@ -1,0 +1,164 @@
+"""The faults, and one measured run of a fault.
+
+A fault is a context manager: it strikes the holder on entry, and repairs the hosts on exit.
+"""
+
+# mypy: allow-untyped-calls
+
+import contextlib
+import dataclasses
+import os
+import random
+import signal
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+
+from locking.systems import HOSTS, AddressSystem, SottoLock, Span, System, children_of
+
+OVERLAP_WATCH_S = 5.0
+
+Fault = Callable[[System, Span], contextlib.AbstractContextManager[None]]
+
+
+@contextlib.contextmanager
+def clean_exit(system: System, holder: Span) -> Iterator[None]:
+    if holder.pid:
+        os.kill(holder.pid, signal.SIGUSR1)
+    else:
+        system.contenders[holder.host].terminate()
+    yield
+
+
+@contextlib.contextmanager
+def partition(system: System, holder: Span) -> Iterator[None]:
+    system.network.partition({holder.host}, set(HOSTS) - {holder.host})
+    system.network.apply()
+    yield
+    system.network.heal()
+
+
+@contextlib.contextmanager
+def killed_wrapper(system: System, holder: Span) -> Iterator[None]:
+    system.contenders[holder.host].kill()
+    yield
+
+
+@contextlib.contextmanager
+def frozen_wrapper(system: System, holder: Span) -> Iterator[None]:
+    system.contenders[holder.host].send_signal(signal.SIGSTOP)
+    yield
+    system.contenders[holder.host].send_signal(signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def all_killed(system: System, holder: Span) -> Iterator[None]:
+    """SIGKILL for the contender and its children: sotto's watchdog, or keepalived's worker."""
+    parent = system.contenders[holder.host].pid
+    children = children_of(parent)
+    for number in (signal.SIGSTOP, signal.SIGKILL):  # so that none of them reacts to the others
+        for pid in (*children, parent):
+            os.kill(pid, number)
+    yield
+
+
+@contextlib.contextmanager
+def killed_daemon(system: System, holder: Span) -> Iterator[None]:
+    os.kill(system.daemon_pid(holder.host), signal.SIGKILL)
+    yield
+    system.restart_daemon(holder.host)
+
+
+@contextlib.contextmanager
+def frozen_daemon(system: System, holder: Span) -> Iterator[None]:
+    os.kill(system.daemon_pid(holder.host), signal.SIGSTOP)
+    yield
+    os.kill(system.daemon_pid(holder.host), signal.SIGCONT)
+
+
+def voter_states(system: System, host: int) -> list[str]:
+    assert isinstance(system, SottoLock)
+    listing = subprocess.run(system.sotto(host, "lock", "voters", "-o", "tsv", "--no-headers"),
+                             capture_output=True, text=True, check=False).stdout
+    return listing.split()[1::2]
+
+
+@contextlib.contextmanager
+def full_disk(system: System, holder: Span) -> Iterator[None]:
+    """A voter's disk fills up. The holder then exits, so that the voters must store a grant."""
+    assert isinstance(system, SottoLock)
+    voter = random.choice(HOSTS)
+    filler = system.state_dir(voter) / "filler"
+    with contextlib.suppress(OSError):
+        filler.write_bytes(bytes(4 << 20))
+    with clean_exit(system, holder):
+        yield
+    if not system.wait(lambda: voter_states(system, 0)[voter:voter + 1] == ["disk_failed"], 10):
+        raise AssertionError("the voter does not report its full disk")
+    filler.unlink()
+
+
+@dataclasses.dataclass
+class Run:
+    takeover_s: float | None  # None: nobody took over
+    overlap_s: float
+    is_overlap_open: bool  # both hosts were still active when the run ended
+
+
+def settle(system: System) -> Span:
+    """Waits until one host is active, and the others have had time to queue up."""
+    if isinstance(system, SottoLock):
+        system.wait(lambda: voter_states(system, 0) == ["voting"] * len(HOSTS))
+    for _ in range(10):
+        system.wait(system.active)
+        before = [span.start for span in system.active()]
+        system.wait(lambda: False, random.uniform(1.2, 1.7))
+        active = system.active()
+        if len(active) == 1 and [active[0].start] == before:
+            return active[0]
+        if len(active) > 1 and not isinstance(system, SottoLock):
+            for span in active:  # left over from the start, or from the last run
+                system.clear(span)
+    raise AssertionError(f"no single holder: {system.active()}")
+
+
+def measure(system: System, fault: Fault) -> Run:
+    holder = settle(system)
+    bystander = (holder.host + 1) % len(HOSTS)
+    if isinstance(system, AddressSystem) and not system.is_reachable_from(bystander):
+        raise AssertionError("a neighbour cannot reach the address")
+
+    def spans() -> tuple[Span, list[Span]]:
+        so_far = system.spans()
+        return (next(span for span in so_far if span.start == holder.start),
+                [span for span in so_far if span.start >= struck])
+
+    system.paused.add(holder.host)
+    struck = time.time()
+    with fault(system, holder):
+        system.wait(lambda: spans()[1], 15)
+        system.wait(lambda: not spans()[0].is_open, OVERLAP_WATCH_S)
+        old, later = spans()
+    if old.is_open and not system.wait(lambda: len(system.active()) == 1, 3):
+        system.clear(old)
+    system.paused.clear()
+    if not later:
+        return Run(None, 0, False)
+    return Run(later[0].start - struck, max(0, old.end - later[0].start), old.is_open)
+
+
+def survives_rolling_restart(system: SottoLock) -> bool:
+    holder = settle(system)
+    for host in HOSTS:
+        system.restart_daemon(host)
+        system.wait(lambda: voter_states(system, host) == ["voting"] * len(HOSTS))
+    system.wait(lambda: False, 2)
+    return [span.start for span in system.active()] == [holder.start]
+
+
+def check_history(system: System) -> None:
+    """Over the whole life of a sotto cluster: no two spans overlap, and the tokens rise."""
+    spans = system.spans()
+    for earlier, later in zip(spans, spans[1:]):
+        if earlier.end >= later.start or (later.token and later.token <= earlier.token):
+            raise AssertionError(f"{earlier} conflicts with {later}")
