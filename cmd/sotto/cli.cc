@@ -12,6 +12,7 @@
 #include "cmd/sotto/container/commands.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lifecycle/commands.h"
+#include "cmd/sotto/lock/command.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/render/command.h"
 #include "cmd/sotto/verb.h"
@@ -65,6 +66,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddEvent(root);
   AddQuery(root);
   AddTags(root);
+  AddLock(root);
   AddState(root);
   AddServices(root);
   AddOwner(root);
@@ -303,19 +305,16 @@ void LimitVariables(CLI::App* app, const CLI::App* verb) {
 }
 
 // After "--", CLI11 returns to the parent of a verb that needs no more words, and it takes a word
-// such as "[x]" for a list. The optional command of `sotto render` therefore bypasses the parser.
-void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> words) {
-  std::vector<std::string> reload;
+// such as "[x]" for a list. The command that a verb runs therefore bypasses the parser.
+void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> words,
+                Context& context) {
   const auto dashes = std::find(words.begin(), words.end(), "--");
-  if (dashes != words.end() && verb.get_option_no_throw("RELOAD") != nullptr) {
-    reload.assign(dashes + 1, words.end());
+  if (dashes != words.end() && verb.get_option_no_throw("COMMAND") != nullptr) {
+    context.command().assign(dashes + 1, words.end());
     words.erase(dashes, words.end());
   }
   std::reverse(words.begin(), words.end());  // CLI11 takes them from the back
   root.parse(std::move(words));
-  if (reload.empty()) return;
-  CLI::Option* option = root.get_subcommand(&verb)->get_option("RELOAD");
-  option->allow_extra_args(false)->add_result(reload)->run_callback();
 }
 
 int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& args) {
@@ -338,7 +337,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   }
   LimitVariables(&root, verb);
   try {
-    ParseWords(root, *verb, std::move(words));
+    ParseWords(root, *verb, std::move(words), context);
   } catch (const CLI::ParseError& error) {
     return fail(UsageOf(error, *verb));
   }

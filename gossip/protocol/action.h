@@ -136,10 +136,16 @@ struct StateReady {
   bool ready = true;
 };
 
-using Action =
-    std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing, EmitEvent,
-                 MeasuredRtt, PingAnswered, DeliverDatagram, DeliverUserEvent, DeliverQuery,
-                 QueryReplied, QueryEnded, LeaveFinished, StateChanged, StateReady>;
+// For the lease machine, which runs outside Protocol.
+struct DeliverLeaseDatagram {
+  std::string from;
+  std::string payload;
+};
+
+using Action = std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing,
+                            EmitEvent, MeasuredRtt, PingAnswered, DeliverDatagram, DeliverUserEvent,
+                            DeliverQuery, QueryReplied, QueryEnded, LeaveFinished, StateChanged,
+                            StateReady, DeliverLeaseDatagram>;
 
 }  // namespace sotto
 

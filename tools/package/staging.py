@@ -27,6 +27,7 @@ _EXACT_VERSIONS = ("libabsl-dev", "libprotobuf-dev")
 TREE = (("*.md", "usr/share/doc/sotto"),
         ("docs/*.md", "usr/share/doc/sotto/docs"),
         ("docs/*.json", "usr/share/doc/sotto/docs"),
+        ("docs/examples/vip/*", "usr/share/doc/sotto/examples/vip"),
         ("docs/examples/haproxy/*", "usr/share/doc/sotto/examples/haproxy"),
         ("docs/examples/render/*", "usr/share/sotto/render"),
         ("cmd/sottod/monitoring/*", "usr/share/sotto/monitoring"),

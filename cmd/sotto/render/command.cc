@@ -214,12 +214,16 @@ void AddRender(Verb& root) {
       .Seconds("--command-timeout", &flags->command_timeout_s,
                "Time limit of the check and of the reload (default: 60s)")
       .Switch("--once", &flags->once, "Update the file once, then exit")
-      .Words("RELOAD", &flags->reload, 0, 0, "The reload command and its arguments, after --")
+      .Words("COMMAND", &flags->reload, 0, 0, "The reload command and its arguments, after --")
       .Example("sotto render --template web.mustache", "Print what the template produces now")
       .Example(
           "sotto render --template web.mustache --to /etc/nginx/conf.d/web.conf -- nginx -s reload",
           "Keep nginx up to date")
-      .Run([&context, flags] { return RunRender(context, *flags); });
+      .Run([&context, flags] {
+        flags->reload.insert(flags->reload.end(), context.command().begin(),
+                             context.command().end());
+        return RunRender(context, *flags);
+      });
 }
 
 }  // namespace sotto::cli
