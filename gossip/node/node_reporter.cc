@@ -1,5 +1,7 @@
 #include "gossip/node/node_reporter.h"
 
+#include <algorithm>
+
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 
@@ -20,7 +22,12 @@ void NodeReporter::Refuse(const absl::Status& status, std::string peer) {
   refusal.peer = std::move(peer);
   refusal.message = std::string(status.message());
   refusals_.push_back(std::move(refusal));
-  if (refusals_.size() > kRefusalsMax) refusals_.pop_front();
+  if (refusals_.size() <= kRefusalsMax) return;
+  // The latest refusal of each code stays, so a stranger's flood cannot hide a key mismatch.
+  const auto repeated = std::ranges::find_if(refusals_, [this](const Refusal& old) {
+    return std::ranges::count(refusals_, old.code, &Refusal::code) > 1;
+  });
+  refusals_.erase(repeated == refusals_.end() ? refusals_.begin() : repeated);
 }
 
 NodeStats NodeReporter::Snapshot() const {

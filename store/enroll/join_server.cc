@@ -24,6 +24,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/member.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
@@ -97,16 +98,22 @@ bool IsIssuerName(const ClusterRecord& record, const std::string& name) {
          std::ranges::any_of(PendingIssuers(record), has_name);
 }
 
-// The node is isolated or has met no member, and a peer has recently shown another key or CA.
+// Anyone can present a foreign certificate or send a TLS alert, so neither is evidence. Keys are
+// compared only after TLS has authenticated the peer. An unauthenticated alert has an address as
+// its peer, not a name.
+bool IsLockoutEvidence(const Refusal& refusal) {
+  return refusal.code == "KEY_MISMATCH" ||
+         (refusal.code == "TLS_REFUSED_REVOKED" && IsValidMemberName(refusal.peer));
+}
+
+// The node is isolated or has met no member, and an authenticated peer has recently rejected it.
 // A node that saw the other members leave was running after them, so it is not the outdated one.
 bool MayBeLockedOut(const Node& node) {
   const std::shared_ptr<const NodeView> view = node.View();
   if (view->members.size() > 1 && !view->standing.isolated) return false;
   const std::vector<Refusal> refusals = node.Refusals();
   return std::ranges::any_of(refusals, [](const Refusal& refusal) {
-    return UnixMillis() - refusal.unix_ms < kLockedOutForMs &&
-           (refusal.code == "KEY_MISMATCH" || refusal.code == "CERT_UNTRUSTED" ||
-            refusal.code.starts_with("TLS_REFUSED"));
+    return UnixMillis() - refusal.unix_ms < kLockedOutForMs && IsLockoutEvidence(refusal);
   });
 }
 

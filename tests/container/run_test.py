@@ -226,6 +226,23 @@ class RunTest(unittest.TestCase):
         self.start("m", self.member("ba"))
         self.wait_for_cluster("a", "a", "m")
 
+    def test_a_stranger_cannot_stop_a_lone_issuer_from_admitting(self) -> None:
+        self.start_single_issuer()
+        self.start("b", self.issuer("a"))
+        self.wait_for_cluster("b", "ab")
+        for name in "ab":
+            self.stop(name, signal.SIGKILL)
+        self.start("a", self.issuer("a"))
+        self.start("n", self.issuer("n"))  # a cluster with another CA
+        self.assertEqual(self.sotto(self.issuer("n"), "bootstrap", "--quiet")[0], 0)
+        self.wait_for_cluster("n", "n")
+        self.wait_for_cluster("a", "a")
+        self.sotto(self.node("n"), "join", self.address("a"), "--timeout", "1s")
+        self.wait_for("a has seen the stranger",
+                      lambda: "TLS_REFUSED_UNKNOWN_CA" in str(self.ask("a", "status")))
+        self.start("m", self.member("a"))
+        self.wait_for_cluster("a", "a", "m")
+
     def test_an_issuer_is_ready_only_with_the_ca_key(self) -> None:
         def probe(path: str) -> int:
             with closing(http.client.HTTPConnection(f"{self.network}.4", self.port + 1)) as client:

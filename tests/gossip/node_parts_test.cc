@@ -90,6 +90,20 @@ TEST(CertificateFetcherTest, ARequestIsOverdueUntilItsCertificateArrivesOrItExpi
   EXPECT_FALSE(fetcher.IsOverdue(later, missing[1]));
 }
 
+TEST(NodeReporterTest, AFloodOfOneCodeDoesNotHideAnother) {
+  NodeReporter reporter(nullptr);
+  const auto refuse = [&](const char* code, const std::string& peer) {
+    reporter.Refuse(CodedError(absl::StatusCode::kUnauthenticated, code, "refused"), peer);
+  };
+  refuse("KEY_MISMATCH", "a");
+  refuse("KEY_MISMATCH", "b");
+  for (int i = 1; i <= 200; ++i) refuse("CERT_UNTRUSTED", std::to_string(i));
+  const std::vector<Refusal> kept = reporter.Refusals();
+  ASSERT_EQ(kept.size(), NodeReporter::kRefusalsMax);
+  EXPECT_EQ(kept.front().peer, "b");
+  EXPECT_EQ(kept.back().peer, "200");
+}
+
 TEST(NodeReporterTest, KeepsTheNewestRefusalsAndALimitedNumberOfCodes) {
   NodeReporter reporter(nullptr);
   const auto refuse = [&](size_t code) {
