@@ -6,6 +6,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <string>
 
 #include "absl/status/status.h"
@@ -92,6 +93,62 @@ TEST_F(UnpackedTarball, RefusesAMissingFileAndASymbolicLink) {
   ExpectRefusal(path + " is missing");
   std::filesystem::create_symlink(program_, path);
   ExpectRefusal(path + " is not a regular file");
+}
+
+// The checks start at the temporary directory, because a sandbox changes the owners above it.
+class TarballParents : public testing::Test {
+ protected:
+  void SetUp() override {
+    std::filesystem::create_directories(prefix_);
+    for (const std::string& path : {dir_.path(), parent_, prefix_}) {
+      ASSERT_EQ(chmod(path.c_str(), 0755), 0);
+    }
+  }
+
+  std::string Problem(const std::set<uid_t>& trusted = {geteuid()}) const {
+    return std::string(CheckTarballParents(prefix_ + "/bin/sotto", trusted, dir_.path()).message());
+  }
+
+  const TempDir dir_;
+  const std::string parent_ = dir_.File("downloads");
+  const std::string prefix_ = parent_ + "/sotto";
+};
+
+TEST_F(TarballParents, ADirectoryThatOthersCanWriteMustBeSticky) {
+  EXPECT_EQ(Problem(), "");
+  for (const std::string& path : {dir_.path(), parent_}) {
+    ASSERT_EQ(chmod(path.c_str(), 0757), 0);
+    EXPECT_NE(Problem().find(path + " is writable by other users"), std::string::npos) << Problem();
+    ASSERT_EQ(chmod(path.c_str(), 01777), 0);
+    EXPECT_EQ(Problem(), "");
+  }
+}
+
+TEST_F(TarballParents, EachDirectoryNeedsATrustedOwner) {
+  ASSERT_EQ(chmod(dir_.path().c_str(), 01777), 0);
+  // Root is always trusted, and a sandbox may map no other user.
+  if (geteuid() != 0 || chown(parent_.c_str(), kOtherUser, kOtherUser) == 0) {
+    const std::string first = geteuid() == 0 ? parent_ : dir_.path();
+    EXPECT_NE(Problem({}).find(first + " belongs to another"), std::string::npos) << Problem({});
+  }
+  EXPECT_EQ(Problem({geteuid(), kOtherUser}), "");
+}
+
+TEST_F(TarballParents, OnlyAPrivateGroupMayWrite) {
+  constexpr uid_t kDaemon = 1;  // on Debian, this user has the private group 1
+  ASSERT_EQ(chmod(parent_.c_str(), 0775), 0);
+  if (geteuid() != 0) return;  // the user's group may or may not be private
+  EXPECT_NE(Problem().find(parent_ + " is writable"), std::string::npos) << Problem();
+  if (chown(parent_.c_str(), kDaemon, kDaemon) != 0) return;  // a sandbox may map no other user
+  EXPECT_EQ(Problem({kDaemon}), "");
+  ASSERT_EQ(chown(parent_.c_str(), kDaemon, kOtherUser), 0);
+  EXPECT_NE(Problem({kDaemon}).find(parent_ + " is writable"), std::string::npos);
+}
+
+TEST_F(TarballParents, ASymbolicLinkIsRefused) {
+  std::filesystem::rename(parent_, dir_.File("moved"));
+  std::filesystem::create_directory_symlink("moved", parent_);
+  EXPECT_NE(Problem().find(parent_ + " is not an accessible"), std::string::npos) << Problem();
 }
 
 }  // namespace

@@ -71,6 +71,18 @@ class Installer(unittest.TestCase):
         self.assertIn("INSTALL_PACKAGE_PRESENT", self.host.run(f"! {INSTALL}"))
         self.host.run("test ! -e /usr/local/bin/sottod")
 
+    def test_it_refuses_below_a_directory_that_another_user_can_change(self) -> None:
+        self.host.run("useradd --user-group ann && mkdir -p /top/sub && mv /unpacked /top/sub")
+        install = "sh /top/sub/unpacked/share/sotto/install"
+        for change in ("chmod 757 /top", "chmod 775 /top", "chmod 1777 /top && chown ann /top"):
+            self.assertRegex(self.host.run(f"{change} && ! {install}"), "NOT_INSTALLED: /top ")
+        self.host.run("test ! -e /usr/local/bin/sottod")
+        self.host.run(f"SUDO_UID=$(id -u ann) {install}")
+        self.host.run(f"chown root /top && chown -R ann: /top/sub && {install}")
+        self.host.run(f"chmod 775 /top/sub && {install}")  # ann's private group
+        self.assertIn("/top/sub is writable",
+                      self.host.run(f"usermod -aG ann nobody && ! {install}"))
+
     def test_if_missing_replaces_only_another_version(self) -> None:
         self.host.run(INSTALL)
         self.assertEqual(self.host.run(f"{INSTALL} --if-missing"), "")

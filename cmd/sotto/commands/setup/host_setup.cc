@@ -74,6 +74,7 @@ absl::Status InstallFromTarball() {
     return CodedError(absl::StatusCode::kFailedPrecondition, "NEEDS_ROOT",
                       "only root can install the sottod service");
   }
+  SOTTO_RETURN_IF_ERROR(CheckTarballParents(program, TrustedTarballUsers()));
   SOTTO_RETURN_IF_ERROR(CheckTarballPermissions(program));
   if (RunProgram({"/bin/sh", script, "--if-missing"}) == 0) return absl::OkStatus();
   return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED",
