@@ -16,8 +16,8 @@ from house import lint_batches  # noqa: E402
 needs_clang_tidy = unittest.skipUnless(shutil.which("clang-tidy-14"), "Debian 13 lacks it")
 
 
-def lint_files(cache: str, *paths: pathlib.Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([f"{TOOLS}/lint", *paths], check=False, text=True,
+def lint_files(cache: str, *words: pathlib.Path | str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([f"{TOOLS}/lint", *words], check=False, text=True,
                           stdout=subprocess.PIPE, env={**os.environ, "XDG_CACHE_HOME": cache})
 
 
@@ -61,6 +61,27 @@ class Together(unittest.TestCase):
         done = lint(a_test=text, b_test=text)
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertNotIn("splitting", done.stdout)
+
+
+class PythonOnly(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+        self.source = pathlib.Path(self.folder, "a.cc")
+        self.source.write_text("this is not C++\n", encoding="utf-8")
+
+    def test_it_runs_flake8_and_mypy_but_not_clang_tidy(self) -> None:
+        script = pathlib.Path(self.folder, "a.py")
+        script.write_text('import os\nONE: int = "one"\n', encoding="utf-8")
+        done = lint_files(self.folder, "--python-only", self.source, script)
+        self.assertEqual(done.returncode, 1)
+        for finding in ("F401", "[assignment]", "findings in 1 files"):
+            self.assertIn(finding, done.stdout)
+
+    def test_a_missing_clang_tidy_is_an_error_without_the_option(self) -> None:
+        done = subprocess.run([sys.executable, f"{TOOLS}/lint", self.source], check=False,
+                              text=True, stdout=subprocess.PIPE, env={"PATH": self.folder})
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("--python-only", done.stdout)
 
 
 class Cache(unittest.TestCase):
