@@ -369,6 +369,23 @@ TEST(Commands, ForgetContinuesAfterAnUnknownName) {
   EXPECT_TRUE(Has(result.out, "gw-4 was removed")) << result.out;
 }
 
+TEST(Commands, ForgetSaysWhenTheOtherNodesWereNotTold) {
+  TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/members?all=1", kMembersJson);
+  daemon.Answer("POST /v1/forget", Envelope("forget", R"({"name":"gw-9"})"));
+  const RunResult alone = RunSotto({"--target", dir.File("s"), "forget", "gw-9"});
+  EXPECT_EQ(alone.exit, 0);
+  EXPECT_TRUE(Has(alone.out, "waits for gw-9. The other nodes were not told")) << alone.out;
+  EXPECT_FALSE(Has(alone.out, "removed from the member list")) << alone.out;
+  const RunResult both = RunSotto({"--target", dir.File("s"), "--yes", "forget", "gw-9", "gw-4"});
+  EXPECT_TRUE(both.out.starts_with("gw-4 was removed from the member list")) << both.out;
+  EXPECT_TRUE(Has(both.out, "waits for gw-9.")) << both.out;
+  const RunResult json = RunSotto({"--target", dir.File("s"), "-o", "json", "forget", "gw-9"});
+  EXPECT_EQ(boost::json::serialize(boost::json::parse(json.out).at("data").at("local_only")),
+            R"(["gw-9"])");
+}
+
 TEST(Commands, APartialForgetPrintsOneJsonDocument) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));

@@ -25,11 +25,29 @@ Complaint FailureOf(const absl::Status& status, const std::string& name,
   return complaint;
 }
 
+// A Forget statement needs the member's incarnation, which only the member list has. A sync sends
+// only live members, so a node that restarted after a member stopped cannot tell the others.
+std::string ForgetOutcome(const std::vector<std::string>& listed,
+                          const std::vector<std::string>& local_only) {
+  std::string text;
+  if (!listed.empty()) {
+    text = JoinWords(listed) +
+           (listed.size() == 1
+                ? " was removed from the member list. It can return while its certificate is valid."
+                : " were removed from the member list. They can return while their certificates "
+                  "are valid.");
+  }
+  if (local_only.empty()) return text;
+  return text + (text.empty() ? "" : " ") + "This node no longer waits for " +
+         JoinWords(local_only) + ". The other nodes were not told, because this node's member " +
+         "list has no such entry. Run the same command on each of them.";
+}
+
 // One unknown name does not stop the others. Only the first thing that is printed becomes the JSON
 // document, so the result comes before the failures, and it decides the exit code.
 int ForgetEach(Context& context, const ApiClient& client, const std::vector<std::string>& names,
                const std::vector<std::string>& known) {
-  std::vector<std::string> done;
+  std::vector<std::string> done, listed, local_only;
   std::vector<Complaint> failures;
   boost::json::array failed;
   boost::json::value result;
@@ -38,6 +56,7 @@ int ForgetEach(Context& context, const ApiClient& client, const std::vector<std:
     if (envelope.ok()) {
       if (done.empty()) result = envelope->json;
       done.push_back(name);
+      (std::ranges::find(known, name) != known.end() ? listed : local_only).push_back(name);
       continue;
     }
     const Complaint failure = FailureOf(envelope.status(), name, known);
@@ -52,13 +71,12 @@ int ForgetEach(Context& context, const ApiClient& client, const std::vector<std:
                            {"names", boost::json::array(done.begin(), done.end())},
                            {"failed", failed}};
   }
-  const char* const outcome =
-      done.size() == 1
-          ? " was removed from the member list. It can return while its certificate is valid."
-          : " were removed from the member list. They can return while their certificates are "
-            "valid.";
-  const int exit =
-      done.empty() ? failures.front().exit : PrintDone(context, result, JoinWords(done) + outcome);
+  if (!local_only.empty()) {
+    result.at("data").as_object()["local_only"] =
+        boost::json::array(local_only.begin(), local_only.end());
+  }
+  const int exit = done.empty() ? failures.front().exit
+                                : PrintDone(context, result, ForgetOutcome(listed, local_only));
   context.out().flush();
   for (const Complaint& failure : failures) context.Fail(failure);
   return done.empty() || failures.empty() ? exit : kExitPartial;
