@@ -20,7 +20,9 @@ constexpr CodeInfo kIssuersPages[] = {
     {"ISSUER_PENDING", "A member was made an issuer and has not received the CA key yet.",
      "The member is down, runs an earlier release, or cannot write its state directory. The "
      "daemons keep trying.",
-     "Start or repair the member. If it is gone for good, run sotto evict NAME"},
+     "Start or repair the member. If it is gone for good, run `sotto evict NAME`. If every "
+     "issuer has lost the CA key, run `sotto issuer add --recovery FILE`. Without a recovery file, "
+     "delete the state of all nodes and create a new cluster."},
     {"ISSUER_UNSUPPORTED", "The key of this CA cannot be transferred between members.",
      "The CA has neither a P-256 nor an Ed25519 key, or it is an intermediate CA that is not "
      "listed in sync.tls.ca.",

@@ -184,9 +184,11 @@ absl::Status AgentParts::Start(const AgentHost& host,
 
   consumers.log = log;
   consumers.on_view = std::bind_front(&PeerKeeper::Note, peers.get());
-  consumers.on_event = [next = std::move(consumers.on_event), ticks = ticker.get()](
-                           const Event& event, const NodeView& view) {
-    if (IsUrgent(event)) ticks->TickSoon();
+  consumers.on_event = [this, next = std::move(consumers.on_event)](const Event& event,
+                                                                    const NodeView& view) {
+    if (IsUrgent(event)) ticker->TickSoon();
+    const bool is_alive = event.kind == EventKind::kJoined || event.kind == EventKind::kReturned;
+    if (is_alive && !eviction_guard->is_evicted()) issuers->OnMemberAlive(event.member);
     if (next) next(event, view);
   };
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));

@@ -142,9 +142,15 @@ std::string ExplainPending(const IssuerFacts& facts, const IssuerEntry& issuer) 
   }
   const auto error = facts.transfer_errors.find(name);
   if (error != facts.transfer_errors.end()) return absl::StrCat(error->second, ". Retrying");
-  return PresenceOf(facts) == Presence::kLive
-             ? "An issuer is sending it. If this lasts, run `sotto status` on the issuer"
-             : "No issuer is running that could send it. Start one";
+  const Presence presence = PresenceOf(facts);
+  if (presence == Presence::kLive) {
+    return "An issuer is sending it. If this lasts, run `sotto status` on the issuer";
+  }
+  if (presence == Presence::kUnknown && facts.up_s < kLearnMembersS) {
+    return "This node has just started and is looking for an issuer";
+  }
+  return "No issuer is running that could send it. Start one. If every copy of the key is lost, "
+         "see `sotto explain ISSUER_PENDING`";
 }
 
 std::vector<IssuerWarning> FindIssuerWarnings(const IssuerFacts& given) {

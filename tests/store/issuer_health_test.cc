@@ -149,6 +149,16 @@ TEST_F(IssuerHealthTest, APendingIssuerIsNamed) {
   EXPECT_THAT(FindIssuerWarnings(facts_)[0].text, HasSubstr("gw-2 is down"));
 }
 
+TEST_F(IssuerHealthTest, APendingIssuerLooksForAnIssuerBeforeItReportsNone) {
+  Announce(ca_.get());
+  const IssuerEntry next{"gw-2", 100, CaKeyId(*ca_->certificate()), IssuerState::kPending};
+  facts_.members.erase("gw-1");
+  facts_.up_s = 1;
+  EXPECT_THAT(ExplainPending(facts_, next), HasSubstr("looking for an issuer"));
+  facts_.up_s = 60;
+  EXPECT_THAT(ExplainPending(facts_, next), HasSubstr("If every copy of the key is lost"));
+}
+
 TEST_F(IssuerHealthTest, ADamagedContactFileCannotDelayTheWarning) {
   const TempDir folder;
   EXPECT_EQ(ReadIssuerContact(folder.path()), IssuerContact());

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -142,6 +143,24 @@ void IssuerService::Work() {
   }
   // A member that misses this gets the record at its next TLS connection.
   if (must_spread) SpreadRecord(*options_.node, "", kSpreadTimeout).status().IgnoreError();
+  SendToReceivers();
+  is_working_ = false;
+}
+
+void IssuerService::OnMemberAlive(const std::string& name) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (!has_ca_key_) return;
+  }
+  // If no thread is available, the next Tick sends the key.
+  std::ignore = worker_.Post([this, name] {
+    if (is_stopping_) return;
+    const std::vector<IssuerEntry> pending = PendingIssuers(options_.node->Trust()->record());
+    if (std::ranges::find(pending, name, &IssuerEntry::name) != pending.end()) SendToReceivers();
+  });
+}
+
+void IssuerService::SendToReceivers() {
   for (const IssuerEntry& receiver : Receivers(Facts())) {
     const auto issuer = Issuer::OpenTrusted(options_.state_dir, options_.node->Tls().ca_pem);
     if (is_stopping_ || !issuer.ok()) break;
@@ -149,7 +168,6 @@ void IssuerService::Work() {
     if (authority == nullptr || CaKeyId(*authority->certificate()) != receiver.ca) continue;
     Transfer(*issuer, receiver).IgnoreError();  // reported as ISSUER_PENDING
   }
-  is_working_ = false;
 }
 
 void IssuerService::Maintain() {

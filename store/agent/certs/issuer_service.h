@@ -44,6 +44,9 @@ class IssuerService {
   void Begin();
   // Starts background work if something has changed or has failed. Call it every few seconds.
   void Tick();
+  // Call it when a member becomes alive. A pending issuer then gets the CA key without waiting for
+  // the next Tick, because this node may have the only copy.
+  void OnMemberAlive(const std::string& name);
   // Makes the next Tick start a round of renewals.
   void WakeRounds() { rounds_.Wake(); }
 
@@ -59,6 +62,7 @@ class IssuerService {
   IssuerFacts Facts() const;
   std::string Fingerprint(const IssuerFacts& facts) const;
   void Work();
+  void SendToReceivers();
   void Maintain();
   absl::Status Announce(const Credentials* authority);
   absl::Status RenewOwn(const Issuer& issuer, const Certificate& authority);
