@@ -52,7 +52,8 @@ absl::Status FromSqlite(int rc, const std::string& path, const char* detail) {
   if (rc == SQLITE_CONSTRAINT_PRIMARYKEY || rc == SQLITE_CONSTRAINT_UNIQUE) {
     return DbError(absl::StatusCode::kAlreadyExists, "DB_DUPLICATE", path, text);
   }
-  switch (rc & 0xff) {
+  // SQLite reports an I/O error when the disk has no room for the WAL index.
+  switch (rc == SQLITE_IOERR_SHMSIZE ? SQLITE_FULL : rc & 0xff) {
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
     case SQLITE_PROTOCOL:
