@@ -90,6 +90,15 @@ class Installer(unittest.TestCase):
         self.host.run(f"{INSTALL} --if-missing")
         self.assertEqual(self.host.run("/usr/local/bin/sottod"), "sottod 0.3.0\n")
 
+    def test_if_missing_restores_a_deleted_file(self) -> None:
+        self.host.run(f"{INSTALL} && rm /usr/local/share/sotto/logrotate && {INSTALL} --if-missing")
+        self.assertEqual(self.host.read("usr/local/share/sotto/logrotate"), "tarball\n")
+
+    def test_simultaneous_runs_all_succeed(self) -> None:
+        self.host.run(f'for i in 1 2 3 4; do {INSTALL} & runs="${{runs:-}} $!"; done;'
+                      " for run in $runs; do wait $run || exit 1; done")
+        self.assertEqual(self.host.run("find /usr/local -name '*.new'"), "")
+
     def test_if_missing_refuses_a_package_of_another_version(self) -> None:
         self.host.run(f"{INSTALL} && rm -r /usr/local/*")
         self.write_sottod("usr", "0.2.0")
