@@ -534,6 +534,8 @@ std::string_view ToString(FindingLevel level) {
 }
 
 std::string ToString(const ConfigFinding& finding) {
+  // Errors about a file already start with its path.
+  if (finding.message.starts_with(finding.where + ": ")) return finding.message;
   return absl::StrCat(finding.where, ": ", finding.message);
 }
 

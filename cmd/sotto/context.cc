@@ -51,6 +51,21 @@ absl::Status MayNotRead(const std::string& path, std::string_view code) {
       "do", "Run the command with sudo, or pass the socket with --target unix:PATH.");
 }
 
+// `sotto run` creates its lock file at once, and the configuration only after the node has joined.
+bool IsAwaitingJoin(const std::string& path) {
+  const std::string lock = path.substr(0, path.rfind('/') + 1) + "run.lock";
+  return access(path.c_str(), F_OK) != 0 && access(lock.c_str(), F_OK) == 0;
+}
+
+absl::Status NotJoinedYet(const std::string& path) {
+  const absl::Status status =
+      CodedError(absl::StatusCode::kFailedPrecondition, "CONFIG_INVALID", path + ": no such file");
+  return WithLine(
+      WithLine(status, "why",
+               "`sotto run` writes this file after it has joined or created a cluster."),
+      "do", "Read the log of `sotto run`. It says what the node is waiting for.");
+}
+
 // Whether an error leaves admin.socket in doubt. sottod may have got a missing setting from its own
 // environment or from --set, and a bad variable for another setting does not matter here.
 bool AffectsSocket(const ConfigFinding& finding, bool is_socket_set) {
@@ -65,6 +80,7 @@ bool AffectsSocket(const ConfigFinding& finding, bool is_socket_set) {
 absl::StatusOr<std::string> SocketOfConfig(const std::string& given) {
   const std::string path = given.empty() ? std::string(kDefaultConfigPath) : given;
   if (!given.empty() && IsClosed(path)) return MayNotRead(path, "CONFIG_INVALID");
+  if (!given.empty() && IsAwaitingJoin(path)) return NotJoinedYet(path);
   const ConfigResult result = LoadConfig({given, SottoEnvironment(), {}});
   const bool is_set = result.OriginOf("admin.socket") != "default";
   const bool is_in_doubt =

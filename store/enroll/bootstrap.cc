@@ -135,6 +135,7 @@ class WaitingListener final : public WaitingIssuer {
     answer.set_code("CLUSTER_NOT_CREATED");
     answer.set_message("no issuer with a cluster has answered, and " + options_.name +
                        " has no state");
+    answer.set_cluster(options_.cluster);
     answer.set_waiting_name(options_.name);
     answer.set_waiting_id(id_);
     const absl::Status sent = channel->Write(answer.SerializeAsString());
@@ -177,7 +178,7 @@ absl::StatusOr<invite::JoinAnswer> ProbeIssuer(const PresharedToken& preshared,
     absl::StatusOr<invite::JoinAnswer> answer =
         internal::Exchange(fd, token, request, key, {.check_only = true}, deadline);
     if (answer.ok()) return answer;
-    why = "it has another issuer secret, is busy, or has state but no CA key";
+    why = "it has another issuer secret, is busy, or has state but no CA key or no sottod.toml";
   }
   return absl::UnavailableError(absl::StrCat(issuer, " (", why, ")"));
 }
@@ -191,7 +192,9 @@ struct IssuerSurvey {
   std::vector<std::string> unconfirmed;    // each with the reason
 };
 
-IssuerSurvey SurveyIssuers(const PresharedToken& token, const std::vector<std::string>& issuers) {
+// If `cluster` is empty, the first answer sets the name that the others must have.
+IssuerSurvey SurveyIssuers(const PresharedToken& token, const std::vector<std::string>& issuers,
+                           std::string cluster) {
   IssuerSurvey out;
   const std::string digest = IssuerListDigest(issuers);
   for (const std::string& issuer : issuers) {
@@ -205,11 +208,15 @@ IssuerSurvey SurveyIssuers(const PresharedToken& token, const std::vector<std::s
       out.has_cluster = true;
       break;
     }
+    if (cluster.empty()) cluster = answer->cluster();
     if (!out.waiting.try_emplace(name, IssuerSurvey::Waiting{issuer, id}).second) {
       out.unconfirmed.push_back(absl::StrCat(issuer, " (", name, " answered twice)"));
     } else if (!id.starts_with(digest)) {
       // With different lists, two issuers could each have the smallest name.
       out.unconfirmed.push_back(absl::StrCat(issuer, " (it has another list of issuers)"));
+    } else if (answer->cluster() != cluster) {
+      out.unconfirmed.push_back(absl::StrCat(issuer, " (its cluster name is ", answer->cluster(),
+                                             ", but another issuer's is ", cluster, ")"));
     }
   }
   return out;
@@ -231,7 +238,7 @@ absl::StatusOr<std::unique_ptr<WaitingIssuer>> WaitingIssuer::Start(Options opti
 absl::StatusOr<BootstrapResult> TryBootstrap(const PresharedToken& issuer_token,
                                              const std::vector<std::string>& issuers) {
   const NoSigpipe no_sigpipe;
-  const IssuerSurvey survey = SurveyIssuers(issuer_token, issuers);
+  const IssuerSurvey survey = SurveyIssuers(issuer_token, issuers, "");
   if (survey.has_cluster) return BootstrapResult::kClusterExists;
   if (!survey.unconfirmed.empty() || survey.waiting.empty()) {
     return Unconfirmed(absl::StrJoin(survey.unconfirmed, ", "));
@@ -243,9 +250,10 @@ absl::StatusOr<BootstrapResult> TryBootstrap(const PresharedToken& issuer_token,
 }
 
 absl::Status CheckOtherIssuersEmpty(const PresharedToken& issuer_token,
-                                    const std::vector<std::string>& issuers) {
+                                    const std::vector<std::string>& issuers,
+                                    const std::string& cluster) {
   const NoSigpipe no_sigpipe;
-  const IssuerSurvey survey = SurveyIssuers(issuer_token, issuers);
+  const IssuerSurvey survey = SurveyIssuers(issuer_token, issuers, cluster);
   if (survey.has_cluster) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "BOOTSTRAP_OBSOLETE",
                       "this node was interrupted while it created a cluster, and another issuer "

@@ -23,7 +23,7 @@ namespace sotto {
 class WaitingIssuer {
  public:
   struct Options {
-    std::string name;
+    std::string cluster, name;
     std::vector<Endpoint> addresses;   // to listen on
     std::vector<std::string> issuers;  // as for TryBootstrap
     std::vector<PresharedToken> tokens;
@@ -41,14 +41,15 @@ enum class BootstrapResult : uint8_t { kClusterExists, kRequested };
 
 // Asks each of `issuers` ("host:port", one for each issuer) once. UNAVAILABLE
 // BOOTSTRAP_UNCONFIRMED: none has a cluster, but one gave no answer, one has another list of
-// issuers, or two are the same node.
+// issuers or another cluster name, or two are the same node.
 absl::StatusOr<BootstrapResult> TryBootstrap(const PresharedToken& issuer_token,
                                              const std::vector<std::string>& issuers);
 
 // For a founder that was interrupted and is not listening: OK if all other issuers still have no
 // state. FAILED_PRECONDITION BOOTSTRAP_OBSOLETE: one has a cluster. BOOTSTRAP_UNCONFIRMED.
 absl::Status CheckOtherIssuersEmpty(const PresharedToken& issuer_token,
-                                    const std::vector<std::string>& issuers);
+                                    const std::vector<std::string>& issuers,
+                                    const std::string& cluster);
 
 // `token` with `issuers` in place of its addresses.
 InviteToken WithAddresses(InviteToken token, const std::vector<std::string>& issuers);

@@ -71,7 +71,8 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
   const int64_t left_s = reserved_s - ago_ms / 1'000;
   if (is_listed || left_s <= 0) return absl::OkStatus();
   return Taken(absl::StrCat("another host has just joined as ", name,
-                            ". If it does not start, the name is free again in ", left_s, " s"));
+                            ". If it does not start, the name is free again in ", left_s,
+                            " s. `sotto forget` does not shorten this wait"));
 }
 
 }  // namespace

@@ -332,6 +332,7 @@ class RunTest(unittest.TestCase):
             code, text = self.sotto(self.node("m") | old, "run")
             self.assertEqual(code, 7, text)
             self.assertIn("TOKEN_ENDED", text)
+            self.assertIn("Give a new join secret", text)
         self.start("m", self.member("a"))
         self.wait_for_cluster("a", "a", "m")
 
@@ -378,6 +379,86 @@ class RunTest(unittest.TestCase):
         os.kill(daemon, signal.SIGKILL)
         self.assertEqual(self.processes.pop("a").wait(LIMIT_S), 128 + signal.SIGKILL)
 
+    def test_a_node_with_another_cluster_name_is_not_admitted(self) -> None:
+        self.start_single_issuer()
+        token = {"SOTTO_TOKEN": self.ask("a", "invite")["token"]}
+        for variables in (self.member("a"), self.issuer("a"), token):
+            code, text = self.sotto(self.node("m") | variables | {"SOTTO_CLUSTER": "egde"}, "run")
+            self.assertEqual(code, 5, text)
+            self.assertIn("JOIN_OTHER_CLUSTER", text)
+            self.assertFalse((self.directory / "m/pki/node.crt").exists())
+        shutil.rmtree(self.directory / "m")
+        self.start("m", token | {"SOTTO_CLUSTER": "edge"})  # the name and the token are unused
+        self.wait_for_cluster("a", "a", "m")
+
+    def test_issuers_with_different_cluster_names_create_no_cluster(self) -> None:
+        self.start("a", self.issuer("ab", SOTTO_CLUSTER="egde"))
+        self.start("b", self.issuer("ab"))
+        self.wait_for("both wait", lambda: all("CLUSTER_NOT_CREATED" in self.log(n) for n in "ab"))
+        code, text = self.sotto(self.issuer("ab"), "bootstrap", "--timeout", "100ms")
+        self.assertEqual(code, 6, text)
+        self.assertIn("its cluster name is edge, but another issuer's is egde", text)
+        code, text = self.sotto(self.node("a"), "status")
+        self.assertEqual(code, 78, text)
+        self.assertIn("Read the log of `sotto run`", text)
+        text = self.sotto(self.node("c"), "status")[1]
+        self.assertIn("sottod.toml: no such file", text)
+        self.assertNotIn("sottod.toml: /", text)
+
+    def test_secret_files_from_windows_work_and_are_not_needed_to_resume(self) -> None:
+        self.start_single_issuer()
+        variables = {"SOTTO_ISSUERS": self.address("a")}
+        for name, encoding in (("m", "utf-8-sig"), ("n", "utf-16")):
+            file = self.directory / f"{name}.secret"
+            file.write_bytes(f"{self.member_secret}\r\n".encode(encoding))
+            self.start(name, variables | {"SOTTO_MEMBER_SECRET_FILE": str(file)})
+        self.wait_for_cluster("a", "a", "mn")
+        self.stop("n")
+        file.unlink()
+        self.start("n", variables | {"SOTTO_MEMBER_SECRET_FILE": str(file)})
+        self.wait_for_cluster("n", "a", "mn")
+        self.assertIn("warning FILE_MISSING", self.log("n"))
+
+    def test_a_wrong_secret_is_named_as_a_possible_cause(self) -> None:
+        self.start_single_issuer()
+        wrong = self.member("a") | {"SOTTO_MEMBER_SECRET": secrets.token_hex(32)}
+        code, text = self.sotto(self.node("m") | wrong, "run", "--timeout", "100ms")
+        self.assertEqual(code, 6, text)
+        self.assertIn("same join secret", text)
+        self.assertNotIn("sotto invite", text)
+
+    def test_a_damaged_directory_gets_advice_that_fits_a_container(self) -> None:
+        self.start_single_issuer()
+        self.stop("a")
+        top, variables = self.directory / "a", self.node("a") | self.issuer("a")
+        (top / "sottod.toml").unlink()
+        code, text = self.sotto(variables, "run", "--timeout", "100ms")
+        self.assertEqual(code, 6, text)
+        self.assertIn("sottod.toml is missing", text)
+        code, text = self.sotto(self.node("a"), "config", "init", "--cluster", "edge", "--name",
+                                "a", "--bind", "auto", "--socket", str(top / "admin.sock"))
+        self.assertEqual(code, 0, text)
+        self.start("a", variables)
+        self.wait_for_cluster("a", "a")
+        self.stop("a")
+
+        # With a file size limit of 16 KiB, SQLite cannot extend its WAL index, as on a full disk.
+        done = subprocess.run(["/bin/sh", "-c", 'trap "" XFSZ; ulimit -f 32; exec "$0" run', SOTTO],
+                              env=variables, text=True, timeout=LIMIT_S, capture_output=True,
+                              check=False)
+        self.assertIn("DB_FULL", done.stdout + done.stderr)
+
+        (top / "state/sotto.db").unlink()
+        code, text = self.sotto(variables, "run")
+        self.assertEqual(code, 78, text)
+        self.assertIn("Repair a node", text)
+
+        (top / "run.lock").unlink()
+        (top / "run.lock").mkdir()  # not even root can open this for writing
+        text = self.sotto(variables, "run")[1]
+        self.assertIn(f"run.lock, which belongs to user {os.geteuid()}", text)
+        self.assertNotIn("Mount a volume", text)
+
     def test_bad_settings_are_refused_without_quoting_a_secret(self) -> None:
         for change, expected in (
                 ({"SOTTO_ISSUER_SECRET": "", "SOTTO_MEMBER_SECRET": ""}, "holds no node"),
@@ -389,12 +470,15 @@ class RunTest(unittest.TestCase):
                 ({"SOTTO_ISSUERS": "a:b:c"}, "ADDRESS_INVALID"),
                 ({"SOTTO_CLUSTER": ""}, "needs the cluster's name"),
                 ({"SOTTO_CLUSTER": "a b"}, "CLUSTER_NAME_INVALID"),
+                ({"SOTTO_NAME": "a b"}, "MEMBER_NAME_INVALID"),
+                ({"SOTTO_NAME": "ca"}, "is reserved"),
                 ({"SOTTO_BOOTSTRAP": "true"}, "at least two addresses"),
                 ({"SOTTO_DIR": "/dev/null/node"}, "Mount a volume")):
             with self.subTest(expected):
                 code, text = self.sotto(self.node("a") | self.issuer("a", **change), "run")
                 self.assertNotEqual(code, 0)
                 self.assertIn(expected, text)
+                self.assertNotIn("option is misspelled", text)
                 self.assert_no_secret(text)
 
     def test_the_chart_and_the_examples_name_this_version(self) -> None:

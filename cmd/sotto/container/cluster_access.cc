@@ -1,8 +1,10 @@
 #include "cmd/sotto/container/cluster_access.h"
 
 #include <cmath>
+#include <cstdint>
 #include <cstdlib>
 #include <optional>
+#include <utility>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
@@ -15,9 +17,36 @@
 #include "gossip/base/status_macros.h"
 #include "store/enroll/group_tokens.h"
 #include "store/files/file_rules.h"
+#include "store/files/secret_text.h"
 
 namespace sotto::cli {
 namespace {
+
+constexpr char kIssuerSecretVariable[] = "SOTTO_ISSUER_SECRET";
+constexpr char kMemberSecretVariable[] = "SOTTO_MEMBER_SECRET";
+
+// Removes a byte order mark and decodes UTF-16. Windows PowerShell writes both.
+absl::StatusOr<std::optional<std::string>> DecodeJoinSecret(std::string text,
+                                                            const std::string& source) {
+  const absl::StatusOr<SecretBytes> decoded = MeantSecret(
+      {reinterpret_cast<const uint8_t*>(text.data()), text.size()}, SecretForm::kPassword);
+  WipeText(&text);
+  if (!decoded.ok()) return WithContext(decoded.status(), source);
+  return std::string(decoded->view().begin(), decoded->view().end());
+}
+
+absl::StatusOr<std::vector<std::string>> ParseIssuers(const AccessFlags& flags) {
+  std::vector<std::string> issuers;
+  for (const std::string& list : flags.issuers) {
+    for (const absl::string_view text : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
+      const absl::StatusOr<ConfigAddress> address =
+          ParseConfigAddress(std::string(absl::StripAsciiWhitespace(text)), kDefaultPort);
+      if (!address.ok()) return WithContext(address.status(), "--issuers");
+      issuers.push_back(ToString(*address));
+    }
+  }
+  return issuers;
+}
 
 // Nothing if the secret is not given. An empty variable counts as not given.
 absl::StatusOr<std::optional<std::string>> ReadJoinSecret(const char* variable,
@@ -26,9 +55,9 @@ absl::StatusOr<std::optional<std::string>> ReadJoinSecret(const char* variable,
   std::optional<std::string> secret;
   if (const char* value = std::getenv(variable); value != nullptr && *value != '\0') secret = value;
   unsetenv(variable);
-  if (file.empty()) return secret;
-  const absl::StatusOr<std::string> text = ReadInputFile(file);
-  if (text.ok()) return *text;
+  if (file.empty()) return secret ? DecodeJoinSecret(*std::move(secret), variable) : secret;
+  absl::StatusOr<std::string> text = ReadInputFile(file);
+  if (text.ok()) return DecodeJoinSecret(*std::move(text), flag);
   // The message would quote the file name, which may be the secret itself by mistake.
   if (file.find('/') != std::string::npos) return WithContext(text.status(), flag);
   return CodedError(text.status().code(), ErrorCode(text.status()),
@@ -50,7 +79,9 @@ absl::Status AddPresharedToken(const std::optional<std::string>& secret, JoinRol
 }  // namespace
 
 absl::Status UsageError(const std::string& message, const std::string& fix) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message), "do", fix);
+  const absl::Status status = CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message);
+  return WithLine(WithLine(status, "why", "An option or its variable is missing or unsuitable."),
+                  "do", fix);
 }
 
 void AddAccessOptions(Verb& verb, AccessFlags* flags, const std::string& issuers_help) {
@@ -61,14 +92,7 @@ void AddAccessOptions(Verb& verb, AccessFlags* flags, const std::string& issuers
 
 absl::StatusOr<ClusterAccess> ReadAccess(const AccessFlags& flags) {
   ClusterAccess out;
-  for (const std::string& list : flags.issuers) {
-    for (const absl::string_view text : absl::StrSplit(list, ',', absl::SkipWhitespace())) {
-      const absl::StatusOr<ConfigAddress> address =
-          ParseConfigAddress(std::string(absl::StripAsciiWhitespace(text)), kDefaultPort);
-      if (!address.ok()) return WithContext(address.status(), "--issuers");
-      out.issuers.push_back(ToString(*address));
-    }
-  }
+  SOTTO_ASSIGN_OR_RETURN(out.issuers, ParseIssuers(flags));
   const auto ephemeral_s = static_cast<int64_t>(std::ceil(flags.ephemeral_s));
   if (ephemeral_s > kEphemeralMaxS) {
     return UsageError("--forget-members-after is longer than 1d",
@@ -79,9 +103,9 @@ absl::StatusOr<ClusterAccess> ReadAccess(const AccessFlags& flags) {
     if (issuer) WipeText(&*issuer);
     if (member) WipeText(&*member);
   };
-  SOTTO_ASSIGN_OR_RETURN(issuer, ReadJoinSecret("SOTTO_ISSUER_SECRET", flags.issuer_secret_file,
+  SOTTO_ASSIGN_OR_RETURN(issuer, ReadJoinSecret(kIssuerSecretVariable, flags.issuer_secret_file,
                                                 "--issuer-secret-file"));
-  SOTTO_ASSIGN_OR_RETURN(member, ReadJoinSecret("SOTTO_MEMBER_SECRET", flags.member_secret_file,
+  SOTTO_ASSIGN_OR_RETURN(member, ReadJoinSecret(kMemberSecretVariable, flags.member_secret_file,
                                                 "--member-secret-file"));
   SOTTO_RETURN_IF_ERROR(AddPresharedToken(issuer, JoinRole::kIssuer, 0, &out.tokens));
   SOTTO_RETURN_IF_ERROR(AddPresharedToken(member, JoinRole::kMember, ephemeral_s, &out.tokens));
@@ -94,6 +118,14 @@ absl::StatusOr<ClusterAccess> ReadAccess(const AccessFlags& flags) {
     return UsageError("a join secret needs the addresses of the issuers",
                       "Set --issuers or SOTTO_ISSUERS, for example to gw-1,gw-2,gw-3.");
   }
+  return out;
+}
+
+absl::StatusOr<ClusterAccess> ReadAccessWithoutSecrets(const AccessFlags& flags) {
+  unsetenv(kIssuerSecretVariable);
+  unsetenv(kMemberSecretVariable);
+  ClusterAccess out;
+  SOTTO_ASSIGN_OR_RETURN(out.issuers, ParseIssuers(flags));
   return out;
 }
 

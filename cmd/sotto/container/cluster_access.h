@@ -30,8 +30,10 @@ struct ClusterAccess {
 };
 
 // Removes the secrets from the environment, which sottod and its handlers would inherit.
-// USAGE, ADDRESS_INVALID, JOIN_SECRET_INVALID; codes of ReadInputFile.
+// USAGE, ADDRESS_INVALID, JOIN_SECRET_INVALID, SECRET_ENCODING; codes of ReadInputFile.
 absl::StatusOr<ClusterAccess> ReadAccess(const AccessFlags& flags);
+// The same, but the result has no tokens. ADDRESS_INVALID.
+absl::StatusOr<ClusterAccess> ReadAccessWithoutSecrets(const AccessFlags& flags);
 
 absl::Status UsageError(const std::string& message, const std::string& fix);
 

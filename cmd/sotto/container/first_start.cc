@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <ostream>
 #include <string_view>
 #include <thread>
 #include <utility>
@@ -19,10 +20,13 @@
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/commands/setup/token_text.h"
 #include "cmd/sotto/container/retry_log.h"
+#include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_lines.h"
+#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "store/certificates/issuer.h"
 #include "store/enroll/bootstrap.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
@@ -50,11 +54,13 @@ bool HasNoState(const HostPlace& place) {
   return is_empty && !error && !FileExists(place.Pki("ca.crt")) && !FileExists(place.config);
 }
 
-absl::StatusOr<std::unique_ptr<WaitingIssuer>> StartWaiting(const HostOptions& host,
+absl::StatusOr<std::unique_ptr<WaitingIssuer>> StartWaiting(const RunFlags& flags,
                                                             const HostPlace& place,
                                                             const ClusterAccess& access) {
+  const HostOptions& host = flags.host;
   WaitingIssuer::Options options{
-      host.name, {}, access.issuers, access.tokens, [place] { return HasNoState(place); }};
+      flags.cluster,  host.name,     {},
+      access.issuers, access.tokens, [place] { return HasNoState(place); }};
   if (options.name.empty()) {
     SOTTO_ASSIGN_OR_RETURN(options.name, OwnName());
   }
@@ -85,18 +91,67 @@ absl::StatusOr<InviteToken> TokenToJoinWith(Context& context, const RunFlags& fl
   return access.issuers.empty() ? *token : WithAddresses(*token, access.issuers);
 }
 
+// The pages of these codes give advice for tokens from `sotto invite`.
+absl::Status WithSecretAdvice(const absl::Status& status) {
+  const std::string code = ErrorCode(status);
+  if (code == "TOKEN_ENDED") {
+    return WithLine(
+        WithLine(status, "why",
+                 "The join secret was revoked, by `sotto invite --revoke`, `--revoke-all` or "
+                 "`sotto evict`."),
+        "do", "Give a new join secret to the issuers and restart them. Then give it to this node.");
+  }
+  if (code != "JOIN_UNREACHABLE") return status;
+  // An issuer closes the connection without a reason if it does not know the secret.
+  const absl::Status unreachable =
+      CodedError(status.code(), code,
+                 std::string(status.message()) +
+                     ". If an issuer is running there, check that it has the same join secret");
+  return WithLine(WithLine(unreachable, "why",
+                           "The issuers are down, unreachable, or have another join secret."),
+                  "do",
+                  "Compare the secret with the issuers' secret. Check --issuers and the firewall.");
+}
+
+// An invalid name must fail before this node can be chosen as the founder.
+absl::Status CheckNames(const RunFlags& flags, const ClusterAccess& access) {
+  if (access.is_issuer() && flags.cluster.empty()) {
+    return UsageError("an issuer needs the cluster's name", "Set --cluster or SOTTO_CLUSTER.");
+  }
+  if (!flags.cluster.empty()) SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
+  std::string name = flags.host.name;
+  if (name.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(name, OwnName());
+  }
+  if (IsValidMemberName(name)) return CheckIssuedName(name);
+  return CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+                    "the value of --name or SOTTO_NAME is not a valid node name");
+}
+
+// Without a marker, the CA key means that a node has run here and has lost its configuration.
+void WarnOfLostConfig(Context& context, const HostPlace& place) {
+  if (!FileExists(AuthorityFolderIn(place.state_dir) + "/ca.key")) return;
+  context.err() << Escape(
+                       "warning: " + place.config +
+                       " is missing, but the directory holds a node's state and the CA key. Do not "
+                       "delete it. The node joins again if another issuer answers. Otherwise "
+                       "restore the file: see \"Repair a node\" in docs/containers.md.")
+                << std::endl;
+}
+
 // Returns false if the node was told to create the cluster instead.
 absl::StatusOr<bool> JoinOrAwaitBootstrap(Context& context, const RunFlags& flags,
                                           const HostPlace& place, const ClusterAccess& access) {
   SOTTO_ASSIGN_OR_RETURN(const InviteToken token, TokenToJoinWith(context, flags, access));
   std::unique_ptr<WaitingIssuer> waiting;
   if (access.is_issuer()) {
-    SOTTO_ASSIGN_OR_RETURN(waiting, StartWaiting(flags.host, place, access));
+    SOTTO_ASSIGN_OR_RETURN(waiting, StartWaiting(flags, place, access));
   }
   RetryLog retries(context);
   while (true) {
-    absl::Status status = JoinNewHost(context, token, flags.host);
+    absl::Status status = JoinNewHost(context, token, flags.host, flags.cluster);
     if (status.ok()) return true;
+    if (!access.tokens.empty()) status = WithSecretAdvice(status);
     if (!IsWorthRetrying(status, token)) return status;
     if (flags.bootstrap && ErrorCode(status) == "CLUSTER_NOT_CREATED") {
       const absl::Status asked = TryBootstrap(access.tokens.front(), access.issuers).status();
@@ -112,11 +167,11 @@ absl::StatusOr<bool> JoinOrAwaitBootstrap(Context& context, const RunFlags& flag
 }
 
 // The other issuers may have created a cluster while an interrupted founder was down.
-absl::Status AwaitOtherIssuersEmpty(Context& context, const HostPlace& place,
-                                    const ClusterAccess& access) {
+absl::Status AwaitOtherIssuersEmpty(Context& context, const std::string& cluster,
+                                    const HostPlace& place, const ClusterAccess& access) {
   RetryLog retries(context);
   while (true) {
-    absl::Status status = CheckOtherIssuersEmpty(access.tokens.front(), access.issuers);
+    absl::Status status = CheckOtherIssuersEmpty(access.tokens.front(), access.issuers, cluster);
     if (status.ok()) return status;
     if (!absl::IsUnavailable(status)) {
       return WithLine(status, "do", "Delete " + place.folder + " and start the node again.");
@@ -130,15 +185,11 @@ absl::Status AwaitOtherIssuersEmpty(Context& context, const HostPlace& place,
 
 absl::Status SetUpNode(Context& context, const RunFlags& flags, const ClusterAccess& access) {
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.host.dir));
-  if (access.is_issuer()) {
-    if (flags.cluster.empty()) {
-      return UsageError("an issuer needs the cluster's name", "Set --cluster or SOTTO_CLUSTER.");
-    }
-    SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
-  }
   const std::string marker = place.folder + kCreatingMarker;
+  if (!FileExists(marker)) WarnOfLostConfig(context, place);
+  SOTTO_RETURN_IF_ERROR(CheckNames(flags, access));
   if (access.is_issuer() && FileExists(marker)) {
-    SOTTO_RETURN_IF_ERROR(AwaitOtherIssuersEmpty(context, place, access));
+    SOTTO_RETURN_IF_ERROR(AwaitOtherIssuersEmpty(context, flags.cluster, place, access));
   } else {
     SOTTO_ASSIGN_OR_RETURN(const bool has_joined,
                            JoinOrAwaitBootstrap(context, flags, place, access));

@@ -25,7 +25,8 @@ struct RunFlags {
 // Exists in the node's directory from the bootstrap request until the files are complete.
 inline constexpr char kCreatingMarker[] = "/creating-cluster";
 
-// USAGE; codes of JoinNewHost, CreateCluster, CheckOtherIssuersEmpty and WaitingIssuer::Start.
+// USAGE, CLUSTER_NAME_INVALID, MEMBER_NAME_INVALID; codes of JoinNewHost, CreateCluster,
+// CheckOtherIssuersEmpty and WaitingIssuer::Start.
 absl::Status SetUpNode(Context& context, const RunFlags& flags, const ClusterAccess& access);
 
 }  // namespace sotto::cli

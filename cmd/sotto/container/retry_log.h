@@ -12,6 +12,7 @@
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_lines.h"
 
 namespace sotto::cli {
 
@@ -26,7 +27,9 @@ class RetryLog {
     const std::string code = ErrorCode(failure), message(failure.message());
     const double timeout_s = context_.flags().timeout_s;
     if (timeout_s > 0 && std::chrono::duration<double>(now - start_).count() >= timeout_s) {
-      return CodedError(absl::StatusCode::kDeadlineExceeded, code, message);
+      absl::Status late = CodedError(absl::StatusCode::kDeadlineExceeded, code, message);
+      for (const auto& [label, text] : LinesOf(failure)) late = WithLine(late, label, text);
+      return late;
     }
     if (code != last_code_ || now - last_printed_ >= kRepeatAfter) {
       context_.Note(Escape("Waiting: " + message + ". See `sotto explain " + code + "`."));

@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <iterator>
 #include <memory>
+#include <ostream>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,8 @@
 #include "cmd/sotto/container/commands.h"
 #include "cmd/sotto/container/first_start.h"
 #include "cmd/sotto/container/supervisor.h"
+#include "cmd/sotto/exit_code.h"
+#include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_lines.h"
@@ -101,13 +104,29 @@ absl::Status DirectoryInUse(const std::string& directory) {
                   "do", "Stop that process, or give each node its own volume.");
 }
 
+absl::Status LockFileUnusable(const std::string& path, uid_t owner, int error) {
+  const absl::Status status = CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
+                                         "user " + std::to_string(geteuid()) + " cannot open " +
+                                             path + ", which belongs to user " +
+                                             std::to_string(owner) + ": " + std::strerror(error));
+  return WithLine(
+      WithLine(status, "why", "`sotto run` was probably started as another user."), "do",
+      "Run the command as the directory's owner. If the node is stopped, you can delete " + path +
+          ".");
+}
+
 absl::StatusOr<Descriptor> LockNodeDirectory(const std::string& directory) {
   absl::Status made = MakeFolders(directory, 0700);
-  Descriptor lock(
-      open((directory + "/run.lock").c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  const std::string path = directory + "/run.lock";
+  Descriptor lock(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (made.ok() && !lock.ok()) {
+    const int error = errno;
+    struct stat info {};
+    if (error != EROFS && lstat(path.c_str(), &info) == 0) {
+      return LockFileUnusable(path, info.st_uid, error);
+    }
     made = CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
-                      "cannot write to " + directory + ": " + std::strerror(errno));
+                      "cannot write to " + directory + ": " + std::strerror(error));
   }
   if (!made.ok()) {
     return WithLine(made, "do",
@@ -167,16 +186,30 @@ absl::StatusOr<std::vector<std::string>> DaemonCommand(const ConfiguredHost& hos
   return words;
 }
 
+// A node with state needs no secret, so an unusable one must not keep it down.
+absl::StatusOr<ClusterAccess> AccessToResume(Context& context, const AccessFlags& flags) {
+  absl::StatusOr<ClusterAccess> access = ReadAccess(flags);
+  if (access.ok()) return access;
+  SOTTO_ASSIGN_OR_RETURN(ClusterAccess addresses, ReadAccessWithoutSecrets(flags));
+  context.err() << Escape("warning " + ErrorCode(access.status()) + ": " +
+                          std::string(access.status().message()) +
+                          ". The node resumes, and ignores the given join secrets.")
+                << std::endl;
+  return addresses;
+}
+
 // Returns only on failure.
 absl::Status SetUpAndExecute(Context& context, const RunFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(const ClusterAccess access, ReadAccess(flags.access));
-  if (flags.bootstrap && (!access.is_issuer() || access.issuers.size() < 2)) {
+  const std::string config_path = flags.host.dir + "/sottod.toml";
+  const bool is_new = !FileExists(config_path);
+  SOTTO_ASSIGN_OR_RETURN(const ClusterAccess access,
+                         is_new ? ReadAccess(flags.access) : AccessToResume(context, flags.access));
+  if (is_new && flags.bootstrap && (!access.is_issuer() || access.issuers.size() < 2)) {
     return UsageError("--bootstrap needs the issuer secret and at least two addresses in --issuers",
                       "A single issuer cannot tell a first start from a lost volume. Omit "
                       "--bootstrap, and run `sotto bootstrap` once.");
   }
-  const std::string config_path = flags.host.dir + "/sottod.toml";
-  if (!FileExists(config_path)) SOTTO_RETURN_IF_ERROR(SetUpNode(context, flags, access));
+  if (is_new) SOTTO_RETURN_IF_ERROR(SetUpNode(context, flags, access));
   unlink((flags.host.dir + kCreatingMarker).c_str());
   unsetenv("SOTTO_TOKEN");
   SOTTO_ASSIGN_OR_RETURN(const ConfiguredHost host, FindConfiguredHost(config_path));
@@ -204,7 +237,16 @@ absl::StatusOr<int> RunNode(Context& context, RunFlags flags) {
   const char* const bind = std::getenv("SOTTO_GOSSIP__BIND");
   if (flags.host.bind.empty() && bind != nullptr) flags.host.bind = {bind};
   SOTTO_ASSIGN_OR_RETURN(const Descriptor lock, LockNodeDirectory(flags.host.dir));
-  return Supervise([&] { return context.Fail(SetUpAndExecute(context, flags)); });
+  SOTTO_ASSIGN_OR_RETURN(const int code,
+                         Supervise([&] { return context.Fail(SetUpAndExecute(context, flags)); }));
+  // The advice in sottod's own errors needs a shell on the node, and the container has exited.
+  if (code == kExitBadConfig && FileExists(flags.host.dir + "/sottod.toml")) {
+    context.Note(
+        "If the error above names a damaged or missing file in " + flags.host.dir +
+        ", see \"Repair a node\" in docs/containers.md. If another issuer has the CA key, you can "
+        "delete that directory and start the node with a join secret or a new token.");
+  }
+  return code;
 }
 
 }  // namespace

@@ -94,6 +94,17 @@ absl::Status CheckFormerNode(const HostPlace& place, const JoinHostFlags& flags,
   return CheckSameCluster(config, offer, flags.new_ca);
 }
 
+absl::Status CheckWantedCluster(const std::string& wanted, const Joined& offer) {
+  if (wanted.empty() || wanted == offer.cluster) return absl::OkStatus();
+  const absl::Status status =
+      CodedError(absl::StatusCode::kFailedPrecondition, "JOIN_OTHER_CLUSTER",
+                 "the issuer at " + ToString(offer.found_at) + " belongs to cluster " +
+                     offer.cluster + ", not " + wanted + ". This node has not joined");
+  return WithLine(WithLine(status, "why", "The cluster name or the issuer's address is wrong."),
+                  "do",
+                  "Correct --cluster (SOTTO_CLUSTER), --issuers (SOTTO_ISSUERS) or the token.");
+}
+
 // The node's key may have been revoked, so a new key is tried first. The node's key helps only if
 // it has used this token before.
 absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
@@ -133,10 +144,12 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   first.params.password_file = password.path();
   PendingKey key(place.Pki("node.key"));
   SOTTO_RETURN_IF_ERROR(key.Open());
-  if (FileExists(place.state_dir + "/node.state")) {
+  const bool has_run = FileExists(place.state_dir + "/node.state");
+  if (has_run || !flags.cluster.empty()) {
     SOTTO_ASSIGN_OR_RETURN(Joined offer, Ask(token, place, name, &key, /*check_only=*/true));
     WipeGift(&offer);
-    SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, first, offer));
+    SOTTO_RETURN_IF_ERROR(CheckWantedCluster(flags.cluster, offer));
+    if (has_run) SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, first, offer));
   }
   SOTTO_ASSIGN_OR_RETURN(Joined joined, Ask(token, place, name, &key, /*check_only=*/false));
   UseAnsweringAddress(&joined);
@@ -208,8 +221,9 @@ std::string DoneLine(const JoinedHost& host) {
 
 }  // namespace
 
-absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostOptions& options) {
-  return Join(context, token, JoinHostFlags{options}).status();
+absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostOptions& options,
+                         const std::string& cluster) {
+  return Join(context, token, JoinHostFlags{options, /*new_ca=*/false, cluster}).status();
 }
 
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags) {

@@ -2,6 +2,8 @@
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_SETUP_JOIN_HOST_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_SETUP_JOIN_HOST_H_
 
+#include <string>
+
 #include "cmd/sotto/commands/setup/host_options.h"
 #include "cmd/sotto/context.h"
 #include "store/enroll/token.h"
@@ -9,13 +11,16 @@
 namespace sotto::cli {
 
 struct JoinHostFlags : HostOptions {
-  bool new_ca = false;  // rejoin even if this host does not know the cluster's CA
+  bool new_ca = false;       // rejoin even if this host does not know the cluster's CA
+  std::string cluster = {};  // if not empty, the host joins only a cluster with this name
 };
 
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags);
 
 // The same for a host without a configuration. It prints no result and waits for no member.
-absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostOptions& options);
+// JOIN_OTHER_CLUSTER: `cluster` is not empty, and the issuer's cluster has another name.
+absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostOptions& options,
+                         const std::string& cluster);
 
 }  // namespace sotto::cli
 
