@@ -70,6 +70,7 @@ def healthy_cluster(names: list[str]) -> Json:
                       "rows": {a: {b: "udp" for b in tested if b != a} for a in tested}},
         "/v1/services": [instance(one["tags"]["role"], one) for one in members],
         "/v1/state": [],
+        "/v1/leases": {"state": "no_voters", "voters": [], "leases": []},
     }
 
 
@@ -81,6 +82,7 @@ class FakeNode(socketserver.ThreadingUnixStreamServer):
         self.responses = healthy_cluster(names)
         self.errors: dict[str, tuple[int, str, str]] = {}  # by path: HTTP status, code, detail
         self.ages_s: dict[str, float] = {}  # by path: how old `as_of` is
+        self.stalled: set[str] = set()  # the paths that get no response
         self.cases: dict[str, list[Json]] = {}  # by member
         self.events: list[Json] = []
         self.requests: collections.Counter[str] = collections.Counter()
@@ -153,6 +155,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         try:
             if target.path == "/v1/stream":
                 self.stream(int(query["since"]))
+            elif target.path in node.stalled:
+                with node.changed:
+                    node.changed.wait_for(lambda: node.is_closed)
             else:
                 self.respond(target.path, node.data_of(target.path, query))
         except ConnectionError:

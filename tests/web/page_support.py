@@ -76,8 +76,11 @@ class Browser:
 
     def expect(self, selector: str, *texts: str) -> None:
         """Waits until the matches of `selector` contain all of `texts`."""
+        def has_all() -> bool:
+            found = self.text(selector)
+            return all(text in found for text in texts)
         try:
-            wait_for(selector, lambda: all(text in self.text(selector) for text in texts))
+            wait_for(selector, has_all)
         except AssertionError:
             raise AssertionError(f"{selector} lacks {texts}: {self.text(selector)!r}") from None
 

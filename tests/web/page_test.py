@@ -31,7 +31,8 @@ from selenium.webdriver.common.by import By
 from views_test import LiveUpdatesTest, ViewsAtScaleTest, ViewsTest  # noqa: F401
 
 PASSWORD = "correct horse"
-VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "network", "events"]
+VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "network", "events",
+         "locks"]
 
 
 class Cluster:
@@ -167,6 +168,21 @@ class PageTest(unittest.TestCase):
         self.page.expect("#state", "note " + HOSTILE)
         self.cluster.sotto("services", "rm", "web")
 
+    def test_2_the_page_then_shows_who_holds_a_lock(self):
+        self.page.go("locks")
+        self.page.expect("#locks", "Locks are not set up")
+        self.cluster.sotto("lock", "voters", "set", "gw-1", "gw-2", "gw-3")
+        self.page.expect("#voters", "3 of 3 voting")
+        self.page.expect("#locks", "No lock is held")
+        # The command prints its token, and holds the lock until its input is closed.
+        with subprocess.Popen([SOTTO, "lock", "--target", f"{self.folder}/gw-2/admin.sock", "--wait",
+                               "20s", "vip", "--", "sh", "-c", "echo $SOTTO_LOCK_TOKEN; cat"],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as holder:
+            token = int(holder.stdout.readline())
+            self.page.expect("#locks tr", f"vip gw-2 held {token} ", "s of 10 s")
+        self.assertEqual(holder.returncode, 0)
+        self.page.expect("#locks", "No lock is held")
+
     def test_3_the_cli_accepts_every_command_on_the_page(self):
         commands, headings = set(), set()
         for view in VIEWS:
@@ -212,6 +228,8 @@ class PageTest(unittest.TestCase):
         self.page.go("members/gw-3")
         self.page.expect("#suspicions", "Declared dead", "reported suspect")
         self.page.expect("#instances", "web member dead")
+        self.page.go("locks")
+        self.page.expect("main", "Lock voter gw-3 is down", "2 of 3 voting", "gw-3 unreachable")
 
     def test_5_a_restart_of_the_node_tells_nothing_twice(self):
         def told():

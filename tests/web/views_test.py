@@ -22,7 +22,20 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 NAMES = ["gw-1", "gw-2", "web-1", "web-2", "web-10"]
-VIEWS = ["", "members", "members/web-2", "services", "services/web", "keys", "network", "events"]
+VIEWS = ["", "members", "members/web-2", "services", "services/web", "keys", "network", "events",
+         "locks"]
+
+
+def leases(state, name, holder, confirmed, voter_state):
+    return {"state": state, "voters": [
+        {"name": "gw-1", "state": "voting", "wait_s": 0},
+        {"name": holder, "state": voter_state, "wait_s": 30 if voter_state == "waiting" else 0}],
+        "leases": [{"name": name, "member": holder, "token": 7, "ttl_s": 10, "remaining_s": 8.6,
+                    "confirmed": confirmed}]}
+
+
+def with_a_lock(node):
+    node.responses["/v1/leases"] = leases("ok", "vip", "gw-2", True, "voting")
 
 
 def troubled(node):
@@ -38,6 +51,7 @@ def troubled(node):
     data["/v1/reach"]["rows"]["gw-2"]["web-1"] = "tcp"
     data["/v1/reach"]["findings"] = [{"from": "gw-2", "to": "web-1", "what": "tcp_only",
                                       "text": "UDP gets no reply", "fix": "allow UDP port 7950"}]
+    data["/v1/leases"] = leases("ok", "vip", "gw-2", True, "waiting")
     keys = data["/v1/keys/status"]
     keys["next"] = {"generation": 5, "id": NEW_KEY}
     keys["security"]["unmet"] = [{"code": "KEY_EXPOSED", "message": "old-1 has the active key"}]
@@ -49,6 +63,7 @@ def minority(node):
     for name in NAMES[2:]:
         node.kill(name, 60)
     node.responses["/v1/status"]["standing"]["minority"] = True
+    node.responses["/v1/leases"] = leases("no_majority", "vip", "web-1", False, "unreachable")
     node.errors["/v1/services"] = (503, "STATE_NOT_READY", "the node has not synchronized yet")
     node.errors["/v1/keys/status"] = (500, "DB_UNAVAILABLE", "the database does not answer")
 
@@ -85,6 +100,7 @@ def hostile(node):
     data["/v1/certs/members"][1]["issuer"] = html("issuer")
     data["/v1/reach"]["findings"] = [{"from": name, "to": "gw-1", "what": "nothing",
                                       "text": html("finding"), "fix": html("fix")}]
+    data["/v1/leases"] = leases("ok", html("lock"), name, True, "voting")
     node.cases[name] = [{"began": utc(), "ended": None, "end": "open", "accusers": [
         {"name": html("accuser"), "said": "suspect", "text": html("evidence")}]}]
     node.add_event("suspected", name, by=[html("by")], detail=html("detail"))
@@ -208,12 +224,16 @@ class ViewsTest(SiteTest):
         page.go("members/gw-2")
         page.expect("#state", "Not supported by this daemon")
         page.expect("#suspicions", "No recent suspicions")
+        self.assertNotIn("Locks", page.text("nav"))
+        page.go("locks")
+        page.expect("#locks", "Not supported by this daemon")
         page.go("keys")
         page.expect("#evictions", "Not supported by this daemon")
         page.go("")
         page.expect("#cluster h2", "Healthy")
         requests = self.sites["earlier_release"].node.requests
-        self.assertEqual((requests["/v1/services"], requests["/v1/state"]), (0, 0))
+        self.assertEqual([requests[f"/v1/{path}"] for path in ("services", "state", "leases")],
+                         [0, 0, 0])
 
     def test_an_unknown_route_is_requested_once_for_each_run_of_the_daemon(self):
         node = self.sites["without_services"].node
@@ -225,6 +245,16 @@ class ViewsTest(SiteTest):
         node.responses["/v1/status"]["boot_id"] = "02"
         node.add_event("announced", "gw-1")
         wait_for("the upgraded daemon is asked", lambda: node.requests["/v1/services"] > 1)
+
+    def test_locks_and_their_voters(self):
+        page = self.open("troubled")
+        page.click("nav a", "Locks")
+        page.expect("#locks tr", "vip gw-2 held 7")
+        self.assertRegex(page.text("#locks td:last-child"), r"\A[0-8] s of 10 s\Z")
+        page.expect("#voters", "1 of 2 voting")
+        self.assertRegex(page.text("#voters"), r"gw-2 waiting grants no new lock for (2\d|30) s")
+        page = self.open("minority", "locks")
+        page.expect("main", "No lock can be acquired", "vip web-1 may be held", "web-1 unreachable")
 
     def test_keys_and_certificates(self):
         page = self.open("troubled", "keys")
@@ -268,6 +298,7 @@ class ViewsTest(SiteTest):
                 "members": "name tag value version address",
                 f"members/{name}": "name tag address issuer accuser evidence key state id label",
                 "services": "service name", f"services/{service}": "id reason label text",
+                "locks": "lock name",
                 "keys": "name blocked trouble actor issuer", "network": "name finding fix",
                 "events": "name by detail event payload", f"events?member={name}&q=%3Cimg": "name",
                 f"members?tag={name}": "name", f"members/x{name}": "xname"}.items():
@@ -338,7 +369,8 @@ class LiveUpdatesTest(unittest.TestCase):
     def test_unreadable_data_is_not_healthy(self):
         node, page = self.start(), self.open()
         page.expect("#health", "Healthy")
-        for path, verdict, subject in (("services", "Needs attention", "the services"),
+        for path, verdict, subject in (("leases", "Needs attention", "the locks"),
+                                       ("services", "Needs attention", "the services"),
                                        ("members", "Unknown", "the member list")):
             node.errors[f"/v1/{path}"] = (500, "INTERNAL", "db-2 did not answer")
             node.add_event("announced", "gw-1")  # makes sotto-web poll at once
@@ -377,6 +409,52 @@ class LiveUpdatesTest(unittest.TestCase):
         self.assertEqual(page.texts("nav .count"), [])
         page.go("")
         page.expect("#cluster", "Healthy", "The network paths are not tested yet")
+
+    def test_the_verdict_includes_the_lock_voters(self):
+        node, page = self.start(), self.open("locks")
+        page.expect("#locks", "Locks are not set up")
+        page.go("")
+        page.expect("#cluster.ok", "Healthy")
+        self.assertNotIn("Locks", page.text("nav"))
+        for state, level, problem, code in (
+                ("ok", "warning", "Lock voter gw-2 is down", "LOCK_VOTER_DOWN"),
+                ("no_majority", "critical", "No lock can be acquired", "LOCK_NO_MAJORITY"),
+                ("needs_reset", "critical", "No lock can be acquired", "LOCK_RESET_NEEDED")):
+            node.responses["/v1/leases"] = leases(state, "vip", "gw-2", False, "disk_failed")
+            page.expect("#attention", f"sotto explain {code}")
+            page.expect(f"#cluster.{level}", "Needs attention", problem)
+            page.expect("nav a", "Locks 1")
+
+    def test_old_lock_holders_are_not_shown(self):
+        node, page = self.start(with_a_lock), self.open("locks")
+        page.expect("#locks tr", "vip gw-2 held")
+        node.responses["/v1/leases"]["leases"][0]["remaining_s"] = 4
+        node.ages_s["/v1/leases"] = 5
+        page.expect("#locks tr", "vip gw-2 may be held 7 0 s of 10 s")
+        node.responses["/v1/leases"]["state"] = "no_majority"
+        node.ages_s["/v1/leases"] = 11
+        page.expect("#locks", "Loading…")
+        self.assertNotIn("gw-2", page.text("main"))
+        self.assertEqual(page.texts("nav .count"), [])
+
+    def test_lock_holders_are_not_shown_while_a_request_fails(self):
+        node, page = self.start(with_a_lock), self.open("locks")
+        for path, selector, text in (("leases", "#locks", "Cannot read locks"),
+                                     ("status", "#banner", "No updates from sottod")):
+            node.errors.clear()
+            page.expect("#locks tr", "vip gw-2 held")
+            node.errors[f"/v1/{path}"] = (500, "INTERNAL", "it failed")
+            node.add_event("announced", "gw-1")
+            page.expect(selector, text)
+            self.assertNotIn("gw-2", page.text("main"))
+
+    def test_a_stalled_database_does_not_delay_the_locks(self):
+        node = self.start(lambda node: node.stalled.update(
+            ("/v1/keys/status", "/v1/keys/history", "/v1/certs/members")))
+        self.addCleanup(node.close)  # releases the stalled requests before sotto-web stops
+        with urllib.request.urlopen(self.site.url + "api/stream", timeout=20):
+            wait_for("the locks are polled twice", lambda: node.requests["/v1/leases"] > 1)
+            self.assertEqual(node.requests["/v1/certs/members"], 0)
 
     def test_the_focus_stays_on_its_row(self):
         node = self.start(lambda node: node.add_event("joined", "web-1"))
@@ -434,7 +512,7 @@ class LiveUpdatesTest(unittest.TestCase):
         node = self.start()
         with urllib.request.urlopen(self.site.url + "api/stream?background=1", timeout=20):
             wait_for("the status was polled again", lambda: node.requests["/v1/status"] > 1)
-            self.assertEqual(node.requests["/v1/reach"], 0)
+            self.assertEqual((node.requests["/v1/reach"], node.requests["/v1/leases"]), (0, 0))
         with urllib.request.urlopen(self.site.url + "api/stream", timeout=20):
             wait_for("the test starts", lambda: node.requests["/v1/reach"])
 
@@ -452,6 +530,7 @@ class ViewsAtScaleTest(SiteTest):
             page.go(view)
             self.wait_until_loaded()
             self.assertLess(page.run("return document.querySelectorAll('*').length"), 1500, view)
+        page.go("events")
         page.expect(".pager", "1–50 of 10,000")
         page.click(".pager a", "Older")
         page.expect("#events", "51–100 of 10,000", "number 1950.")

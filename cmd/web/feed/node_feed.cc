@@ -41,23 +41,24 @@ bool IsUnknownRoute(const absl::Status& status) {
 struct NodeFeed::Source {
   std::string part;
   std::string target;
-  int watched_s = 0;                  // the interval while a client is reading
-  int unwatched_s = 0;                // the interval otherwise; 0: never
-  bool is_slow = false;               // it can wait for the database or for other members
+  int watched_s = 0;    // the interval while a client is reading
+  int unwatched_s = 0;  // the interval otherwise; 0: never
+  Lane lane = Lane::kFast;
   std::optional<int> after_change_s;  // the interval after a membership event
   bool is_new = false;  // version 0.1 lacks the route, and would log the request as a fault
 };
 
 const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
   static const auto* const sources = new std::vector<Source>{
-      {"status", api::TargetOf(api::kGetStatus), 2, 2, false, 0},
-      {"members", api::TargetOf(api::kGetMembers, {.all = true}), 5, 5, false, 0},
-      {"services", api::TargetOf(api::kGetServices, {.all = true}), 2, 30, false, 0, true},
-      {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, true, 2},
-      {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, true, {}},
-      {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, true, 5},
+      {"status", api::TargetOf(api::kGetStatus), 2, 2, Lane::kFast, 0},
+      {"members", api::TargetOf(api::kGetMembers, {.all = true}), 5, 5, Lane::kFast, 0},
+      {"services", api::TargetOf(api::kGetServices, {.all = true}), 2, 30, Lane::kFast, 0, true},
+      {"leases", api::TargetOf(api::kGetLeases), 2, 0, Lane::kLeases, {}, true},
+      {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, Lane::kSlow, 2},
+      {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, Lane::kSlow, {}},
+      {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, Lane::kSlow, 5},
       // Every member answers this request.
-      {"reach", api::TargetOf(api::kGetReach, {.timeout_s = 2}), 20, 0, true, {}},
+      {"reach", api::TargetOf(api::kGetReach, {.timeout_s = 2}), 20, 0, Lane::kSlow, {}},
   };
   return *sources;
 }
@@ -70,8 +71,9 @@ NodeFeed::NodeFeed(const std::vector<std::string>& sockets, std::function<void()
     node.socket = socket.starts_with("unix:") ? socket.substr(5) : socket;
   }
   for (Node& node : nodes_) {
-    node.threads.emplace_back([this, &node] { Poll(&node, false); });
-    node.threads.emplace_back([this, &node] { Poll(&node, true); });
+    for (const Lane lane : {Lane::kFast, Lane::kLeases, Lane::kSlow}) {
+      node.threads.emplace_back([this, &node, lane] { Poll(&node, lane); });
+    }
     node.threads.emplace_back([this, &node] { Listen(&node); });
   }
 }
@@ -100,7 +102,7 @@ bool NodeFeed::IsRunning() const {
 
 // ---- polling ------------------------------------------------------------------------------------
 
-void NodeFeed::Poll(Node* node, bool slow_sources) {
+void NodeFeed::Poll(Node* node, Lane lane) {
   NameThread("sotto-polls");
   struct LastRequest {
     std::optional<steady_clock::time_point> at;
@@ -127,7 +129,7 @@ void NodeFeed::Poll(Node* node, bool slow_sources) {
   };
   do {
     for (const Source& source : Sources()) {
-      if (source.is_slow == slow_sources && take_turn(source)) Fetch(node, source);
+      if (source.lane == lane && take_turn(source)) Fetch(node, source);
     }
   } while (Sleep(kPollTurn));
 }
@@ -181,7 +183,7 @@ void NodeFeed::StoreResult(Node* node, const std::string& part, const absl::Stat
       errors[name] = ErrorJson(error);
       errors[name].as_object()["unsupported"] = IsUnknownRoute(error);
     }
-    // Written under this lock, because both polling threads change this part.
+    // Written under this lock, because each polling thread changes this part.
     node->parts["errors"] = {node->number, "errors", ++version_,
                              std::make_shared<const std::string>(json::serialize(errors))};
   }

@@ -1,7 +1,7 @@
 // The latest responses ("parts") of this machine's nodes, and the first node's history. Each node
 // is polled at the same rate for any number of browsers.
 //
-// Threads: three for each node, which block on its socket. The methods work on any thread.
+// Threads: four for each node, which block on its socket. The methods work on any thread.
 // Errors: a failed request is reported in the parts "trouble" and "errors". The previous response
 // stays.
 #ifndef SOTTO_CMD_WEB_FEED_NODE_FEED_H_
@@ -56,6 +56,12 @@ class NodeFeed {
   const ChartHistory& charts() const { return charts_; }
 
  private:
+  // Each lane has its own thread, so that a slow request delays only its own lane.
+  enum class Lane {
+    kFast,
+    kLeases,  // waits for the voters, and its response is out of date within seconds
+    kSlow,    // can wait for the database or for other members
+  };
   struct Source;
   struct Node {
     size_t number = 0;
@@ -70,7 +76,7 @@ class NodeFeed {
   };
 
   static const std::vector<Source>& Sources();
-  void Poll(Node* node, bool slow_sources);
+  void Poll(Node* node, Lane lane);
   bool IsEarlierRelease(const Node& node) const;
   void Fetch(Node* node, const Source& source);
   void StoreStatus(Node* node, api::Status status);

@@ -1,6 +1,6 @@
 // The frame of the web UI: navigation, connection state and theme. It draws the current view.
 
-import {attention, clusterVerdict, inState, nodeLevel, services, unmetRequirements}
+import {attention, clusterVerdict, inState, lockProblems, nodeLevel, services, unmetRequirements}
   from "./assess.js";
 import {h, render} from "./dom.js";
 import {count, dateTime, sentence} from "./format.js";
@@ -8,6 +8,7 @@ import {href, route} from "./router.js";
 import {nodes, outage, part, reachSummary, resource, start} from "./store.js";
 import {eventsView} from "./view-events.js";
 import {keysView} from "./view-keys.js";
+import {hasLocks, locksView} from "./view-locks.js";
 import {memberView} from "./view-member.js";
 import {membersView} from "./view-members.js";
 import {networkView} from "./view-network.js";
@@ -23,6 +24,8 @@ const VIEWS = [
     alerts: () => inState("dead").length + inState("suspect").length},
   {path: "services", title: "Services", list: servicesView, item: serviceView,
     alerts: () => services()?.filter((service) => service.failed).length},
+  {path: "locks", title: "Locks", list: locksView, isListed: hasLocks,
+    alerts: () => lockProblems().length},
   {path: "keys", title: "Keys", list: keysView, alerts: () => unmetRequirements().length},
   {path: "network", title: "Network", list: networkView,
     alerts: () => reachSummary()?.findings},
@@ -44,6 +47,7 @@ function toggleTheme() {
 }
 
 function navigationLink(view, current) {
+  if (view !== current && view.isListed && !view.isListed()) return null;
   const alerts = !outage() && view.alerts?.();
   return h("a", {href: href(view.path), "aria-current": view === current ? "page" : null},
     icon(view.path || "overview"), h("span", {}, view.title),

@@ -3,7 +3,8 @@
 
 import {compareText, duration, nameList, plural, sentence, shellWord} from "./format.js";
 import {href} from "./router.js";
-import {isLiving, members, nodes, now, outage, part, partError, reachSummary} from "./store.js";
+import {currentLocks, isLiving, members, nodes, now, outage, part, partError, reachSummary}
+  from "./store.js";
 
 const RANKS = {critical: 0, warning: 1, unknown: 2, info: 3, ok: 4};
 const NOTE_LEVELS = {red: "critical", yellow: "warning", note: "info"};
@@ -12,9 +13,15 @@ const HEALTH_LEVELS = {healthy: "ok", warning: "warning", critical: "critical"};
 const VERDICT_PARTS = {
   members: ["the member list", "members", "sotto members --all"],
   services: ["the services", "services", "sotto services"],
+  leases: ["the locks", "locks", "sotto lock ls"],
   keys: ["the key status", "keys", "sotto keys status"],
   reach: ["the reachability test", "network", "sotto reach"],
 };
+const LOCK_FAILURES = {
+  no_majority: ["LOCK_NO_MAJORITY", "No majority of the voters is available to this node."],
+  needs_reset: ["LOCK_RESET_NEEDED", "The voters must be reset."],
+};
+const VOTER_LEVELS = {voting: "ok", waiting: "info", changing: "info", resetting: "warning"};
 const TOGETHER_MS = 30000;
 const CERTIFICATE_WARNING_S = 60 * 86400;
 
@@ -153,6 +160,22 @@ export function unmetRequirements() {
     ...[keys?.blocked].filter(Boolean).map(problem("warning"))];
 }
 
+export const voterLevel = (voter) => VOTER_LEVELS[voter.state] ?? "critical";
+
+export function lockProblems() {
+  const {state, voters = []} = currentLocks() ?? {};
+  const problem = (level, title, code, detail) =>
+    [{level, title, code, detail, link: href("locks"), command: `sotto explain ${code}`}];
+  if (LOCK_FAILURES[state]) {
+    return problem("critical", "No lock can be acquired", ...LOCK_FAILURES[state]);
+  }
+  const down = namesOf(voters.filter((voter) => voterLevel(voter) === "critical"));
+  if (!down.length) return [];
+  return problem("warning",
+    down.length > 1 ? `Lock voters ${nameList(down)} are down` : `Lock voter ${down[0]} is down`,
+    "LOCK_VOTER_DOWN", "The other voters still form a majority.");
+}
+
 // A failed request can hide a problem, so it is a problem itself.
 function readProblems() {
   return Object.entries(VERDICT_PARTS)
@@ -179,7 +202,7 @@ function clusterProblems() {
       title: `The certificate of ${first.name} ` +
         (first.level === "critical" ? "has expired" : `expires in ${first.text}`)});
   }
-  return [...problems, ...unmetRequirements(), ...readProblems()].sort(byLevel);
+  return [...problems, ...lockProblems(), ...unmetRequirements(), ...readProblems()].sort(byLevel);
 }
 
 // Everything that needs attention, the worst first: {level, title, detail, link, command}.

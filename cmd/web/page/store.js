@@ -3,12 +3,13 @@
 import {compareText} from "./format.js";
 
 const PARTS = ["status", "trouble", "errors", "members", "services", "keys", "key_history",
-  "certificates", "reach_summary", "last_event"];
+  "certificates", "reach_summary", "last_event", "leases"];
 const SILENT_MS = 10000;
 const RETRY_MS = 3000;
 const REFETCH_MS = 1000;
 const HIDDEN_POLL_MS = 30000;
-const REACH_AGE_MAX_MS = 60000;
+const REACH_AGE_MAX_S = 60;
+const LEASES_AGE_MAX_S = 10;
 
 // For each monitored node, its parts by name. The views show the first node.
 export const nodes = [{}];
@@ -31,11 +32,22 @@ export function now() {
   return status && !trouble ? Date.parse(status.as_of) + Date.now() - heardAt : Date.now();
 }
 
-// The result of the reachability test, or null if it is old. The test runs only for visible tabs,
-// so a hidden tab keeps the result that it had.
+// The age of a part that is polled only for visible tabs. A hidden tab keeps the result that it had.
+const secondsSince = (asOf) => Math.max(0, (hiddenAt ?? now()) - Date.parse(asOf)) / 1000;
+
+// The result of the reachability test, or null if it is old.
 export function reachSummary() {
   const reach = nodes[0].reach_summary;
-  return reach && (hiddenAt ?? now()) - Date.parse(reach.as_of) < REACH_AGE_MAX_MS ? reach : null;
+  return reach && secondsSince(reach.as_of) < REACH_AGE_MAX_S ? reach : null;
+}
+
+// The locks and their voters, with their age in `age_s`. Null unless the data is current, because
+// a lock can move within seconds.
+export function currentLocks() {
+  const {leases} = nodes[0];
+  if (!leases || outage() || partError("leases")) return null;
+  const age = secondsSince(leases.as_of);
+  return age < LEASES_AGE_MAX_S ? {...leases.data, as_of: leases.as_of, age_s: age} : null;
 }
 
 // Why a node's data is out of date, or null if it is current.
