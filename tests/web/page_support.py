@@ -57,10 +57,15 @@ class Browser:
                      "--window-size=1280,1400", "--ignore-certificate-errors",
                      "--disable-background-networking", "--disable-component-update"):
             options.add_argument(flag)
-        if keep_logs:  # this copies every streamed message, which slows the page down
+        if keep_logs:
             options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         service = Service(shutil.which("chromedriver") or "chromedriver")
         self.driver: Any = WebDriver(service=service, options=options)
+        self.log_requests(False)
+
+    def log_requests(self, is_on: bool) -> None:
+        """Controls the "performance" log. It copies every streamed message, which is slow."""
+        self.driver.execute_cdp_cmd("Network.enable" if is_on else "Network.disable", {})
 
     def run(self, script: str, *arguments: Any) -> Any:
         return self.driver.execute_script(script, *arguments)

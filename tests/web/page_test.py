@@ -6,6 +6,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 import hashlib
 import http.client
 import json
@@ -111,6 +112,8 @@ class PageTest(unittest.TestCase):
         cls.cluster = Cluster(cls.folder)
         cls.page = shared_browser()
         cls.driver = cls.page.driver
+        cls.page.log_requests(True)
+        cls.addClassCleanup(cls.page.log_requests, False)
         for log in ("browser", "performance"):
             cls.driver.get_log(log)  # discards the messages of earlier tests
 
@@ -175,9 +178,10 @@ class PageTest(unittest.TestCase):
         self.page.expect("#voters", "3 of 3 voting")
         self.page.expect("#locks", "No lock is held")
         # The command prints its token, and holds the lock until its input is closed.
-        with subprocess.Popen([SOTTO, "lock", "--target", f"{self.folder}/gw-2/admin.sock", "--wait",
-                               "20s", "vip", "--", "sh", "-c", "echo $SOTTO_LOCK_TOKEN; cat"],
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as holder:
+        command = [SOTTO, "lock", "--target", f"{self.folder}/gw-2/admin.sock", "--wait", "20s",
+                   "vip", "--", "sh", "-c", "echo $SOTTO_LOCK_TOKEN; cat"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              text=True) as holder:
             token = int(holder.stdout.readline())
             self.page.expect("#locks tr", f"vip gw-2 held {token} ", "s of 10 s")
         self.assertEqual(holder.returncode, 0)
@@ -555,15 +559,20 @@ def watch_demo():
             demo.stdout.read()
 
 
-def setUpModule():
+@functools.cache
+def demo_verdict():
     """The demo mostly waits, so it runs beside the other tests."""
-    pool = unittest.enterModuleContext(concurrent.futures.ThreadPoolExecutor(1))
-    WithDemoTest.verdict = pool.submit(watch_demo)
+    return concurrent.futures.ThreadPoolExecutor(1).submit(watch_demo)
+
+
+def setUpModule():
+    """unittest calls this again after the classes from views_test."""
+    demo_verdict()
 
 
 class WithDemoTest(unittest.TestCase):
     def test_a_partition_is_seen_as_two_views(self):
-        self.assertEqual(self.verdict.result(), "Partitioned")
+        self.assertEqual(demo_verdict().result(), "Partitioned")
 
 
 if __name__ == "__main__":
