@@ -6,6 +6,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 import hashlib
 import http.client
 import json
@@ -31,7 +32,8 @@ from selenium.webdriver.common.by import By
 from views_test import LiveUpdatesTest, ViewsAtScaleTest, ViewsTest  # noqa: F401
 
 PASSWORD = "correct horse"
-VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "network", "events"]
+VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "network", "events",
+         "locks"]
 
 
 class Cluster:
@@ -110,6 +112,8 @@ class PageTest(unittest.TestCase):
         cls.cluster = Cluster(cls.folder)
         cls.page = shared_browser()
         cls.driver = cls.page.driver
+        cls.page.log_requests(True)
+        cls.addClassCleanup(cls.page.log_requests, False)
         for log in ("browser", "performance"):
             cls.driver.get_log(log)  # discards the messages of earlier tests
 
@@ -167,6 +171,22 @@ class PageTest(unittest.TestCase):
         self.page.expect("#state", "note " + HOSTILE)
         self.cluster.sotto("services", "rm", "web")
 
+    def test_2_the_page_then_shows_who_holds_a_lock(self):
+        self.page.go("locks")
+        self.page.expect("#locks", "Locks are not set up")
+        self.cluster.sotto("lock", "voters", "set", "gw-1", "gw-2", "gw-3")
+        self.page.expect("#voters", "3 of 3 voting")
+        self.page.expect("#locks", "No lock is held")
+        # The command prints its token, and holds the lock until its input is closed.
+        command = [SOTTO, "lock", "--target", f"{self.folder}/gw-2/admin.sock", "--wait", "20s",
+                   "vip", "--", "sh", "-c", "echo $SOTTO_LOCK_TOKEN; cat"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              text=True) as holder:
+            token = int(holder.stdout.readline())
+            self.page.expect("#locks tr", f"vip gw-2 held {token} ", "s of 10 s")
+        self.assertEqual(holder.returncode, 0)
+        self.page.expect("#locks", "No lock is held")
+
     def test_3_the_cli_accepts_every_command_on_the_page(self):
         commands, headings = set(), set()
         for view in VIEWS:
@@ -212,6 +232,8 @@ class PageTest(unittest.TestCase):
         self.page.go("members/gw-3")
         self.page.expect("#suspicions", "Declared dead", "reported suspect")
         self.page.expect("#instances", "web member dead")
+        self.page.go("locks")
+        self.page.expect("main", "Lock voter gw-3 is down", "2 of 3 voting", "gw-3 unreachable")
 
     def test_5_a_restart_of_the_node_tells_nothing_twice(self):
         def told():
@@ -537,15 +559,20 @@ def watch_demo():
             demo.stdout.read()
 
 
-def setUpModule():
+@functools.cache
+def demo_verdict():
     """The demo mostly waits, so it runs beside the other tests."""
-    pool = unittest.enterModuleContext(concurrent.futures.ThreadPoolExecutor(1))
-    WithDemoTest.verdict = pool.submit(watch_demo)
+    return concurrent.futures.ThreadPoolExecutor(1).submit(watch_demo)
+
+
+def setUpModule():
+    """unittest calls this again after the classes from views_test."""
+    demo_verdict()
 
 
 class WithDemoTest(unittest.TestCase):
     def test_a_partition_is_seen_as_two_views(self):
-        self.assertEqual(self.verdict.result(), "Partitioned")
+        self.assertEqual(demo_verdict().result(), "Partitioned")
 
 
 if __name__ == "__main__":
