@@ -1,6 +1,6 @@
 """The faults, and one measured run of a fault.
 
-A fault is a context manager: it strikes the holder on entry, and repairs the hosts on exit.
+A fault is a context manager: it injects the fault on entry, and repairs the hosts on exit.
 """
 
 # mypy: allow-untyped-calls
@@ -10,7 +10,6 @@ import dataclasses
 import os
 import random
 import signal
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 
@@ -52,8 +51,11 @@ def frozen_wrapper(system: System, holder: Span) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def all_killed(system: System, holder: Span) -> Iterator[None]:
-    """SIGKILL for the contender and its children: sotto's watchdog, or keepalived's worker."""
+def killed_with_children(system: System, holder: Span) -> Iterator[None]:
+    """SIGKILL for the contender and its children: sotto's watchdog, or keepalived's worker.
+
+    The kernel then kills the first process of sotto's command. Its children would keep running.
+    """
     parent = system.contenders[holder.host].pid
     children = children_of(parent)
     for number in (signal.SIGSTOP, signal.SIGKILL):  # so that none of them reacts to the others
@@ -76,13 +78,6 @@ def frozen_daemon(system: System, holder: Span) -> Iterator[None]:
     os.kill(system.daemon_pid(holder.host), signal.SIGCONT)
 
 
-def voter_states(system: System, host: int) -> list[str]:
-    assert isinstance(system, SottoLock)
-    listing = subprocess.run(system.sotto(host, "lock", "voters", "-o", "tsv", "--no-headers"),
-                             capture_output=True, text=True, check=False).stdout
-    return listing.split()[1::2]
-
-
 @contextlib.contextmanager
 def full_disk(system: System, holder: Span) -> Iterator[None]:
     """A voter's disk fills up. The holder then exits, so that the voters must store a grant."""
@@ -93,7 +88,7 @@ def full_disk(system: System, holder: Span) -> Iterator[None]:
         filler.write_bytes(bytes(4 << 20))
     with clean_exit(system, holder):
         yield
-    if not system.wait(lambda: voter_states(system, 0)[voter:voter + 1] == ["disk_failed"], 10):
+    if not system.wait(lambda: system.voter_states(0)[voter:voter + 1] == ["disk_failed"], 10):
         raise AssertionError("the voter does not report its full disk")
     filler.unlink()
 
@@ -108,7 +103,7 @@ class Run:
 def settle(system: System) -> Span:
     """Waits until one host is active, and the others have had time to queue up."""
     if isinstance(system, SottoLock):
-        system.wait(lambda: voter_states(system, 0) == ["voting"] * len(HOSTS))
+        system.wait(lambda: system.voter_states(0) == ["voting"] * len(HOSTS))
     for _ in range(10):
         system.wait(system.active)
         before = [span.start for span in system.active()]
@@ -131,10 +126,10 @@ def measure(system: System, fault: Fault) -> Run:
     def spans() -> tuple[Span, list[Span]]:
         so_far = system.spans()
         return (next(span for span in so_far if span.start == holder.start),
-                [span for span in so_far if span.start >= struck])
+                [span for span in so_far if span.start >= injected])
 
     system.paused.add(holder.host)
-    struck = time.time()
+    injected = time.time()
     with fault(system, holder):
         system.wait(lambda: spans()[1], 15)
         system.wait(lambda: not spans()[0].is_open, OVERLAP_WATCH_S)
@@ -144,21 +139,28 @@ def measure(system: System, fault: Fault) -> Run:
     system.paused.clear()
     if not later:
         return Run(None, 0, False)
-    return Run(later[0].start - struck, max(0, old.end - later[0].start), old.is_open)
+    return Run(later[0].start - injected, max(0, old.end - later[0].start), old.is_open)
 
 
-def survives_rolling_restart(system: SottoLock) -> bool:
+def survives_rolling_restart(system: SottoLock, stop_signal: int) -> bool:
     holder = settle(system)
     for host in HOSTS:
+        os.kill(system.daemon_pid(host), stop_signal)
+        if not system.wait(lambda: has_exited(system.daemon_pid(host))):
+            raise AssertionError("sottod does not stop")
         system.restart_daemon(host)
-        system.wait(lambda: voter_states(system, host) == ["voting"] * len(HOSTS))
-    system.wait(lambda: False, 2)
+        if not system.wait(lambda: system.voter_states(host) == ["voting"] * len(HOSTS)):
+            raise AssertionError("the voters do not recover from a restart")
+    system.wait(lambda: False, system.ttl_s())  # a holder that cannot renew has stopped by then
     return [span.start for span in system.active()] == [holder.start]
 
 
-def check_history(system: System) -> None:
-    """Over the whole life of a sotto cluster: no two spans overlap, and the tokens rise."""
+def has_exited(pid: int) -> bool:
+    return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
+
+
+def conflicts(system: System) -> list[str]:
+    """Over the whole life of a cluster: the spans that overlap, or whose tokens do not rise."""
     spans = system.spans()
-    for earlier, later in zip(spans, spans[1:]):
-        if earlier.end >= later.start or (later.token and later.token <= earlier.token):
-            raise AssertionError(f"{earlier} conflicts with {later}")
+    return [f"{earlier} conflicts with {later}" for earlier, later in zip(spans, spans[1:])
+            if earlier.end >= later.start or (later.token and later.token <= earlier.token)]

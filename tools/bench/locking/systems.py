@@ -13,6 +13,7 @@ import re
 import shlex
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 
@@ -20,6 +21,9 @@ from faulting.clusters import Sotto
 from faulting.hosts import HostNetwork, die_with_us
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
+sys.path.insert(0, str(ROOT / "cmd/python"))
+from sotto_client import Client, SottoError  # noqa: E402
+
 HOSTS = range(3)
 ADDRESS = "10.77.0.100"
 # Logs its running time. It ignores SIGTERM, which is the worst case, and exits on SIGUSR1.
@@ -135,7 +139,7 @@ class System:
 
 
 class SottoLock(System):
-    """`sotto lock` with a TTL of 2 s. Each state directory is a small file system of its own."""
+    """`sotto lock` with a TTL of 2 s."""
 
     def __init__(self, folder: pathlib.Path) -> None:
         super().__init__(folder)
@@ -146,19 +150,34 @@ class SottoLock(System):
     def state_dir(self, host: int) -> pathlib.Path:
         return self.folder / f"n{host + 1}/state"
 
-    def start(self) -> None:
+    def use_small_disks(self) -> None:
+        """Makes each state directory a small tmpfs, which is easy to fill. Call it before start."""
         for host in HOSTS:
             self.state_dir(host).mkdir(parents=True)
             subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2m,mode=700", "state",
                             self.state_dir(host)], check=True)
             self._mounts.append(self.state_dir(host))
+
+    def start(self) -> None:
         self.cluster.start()
         subprocess.run(self.sotto(0, "lock", "voters", "set", *self.cluster.names), check=True,
                        stdout=subprocess.DEVNULL)
 
+    def socket(self, host: int) -> pathlib.Path:
+        return self.folder / f"n{host + 1}/run/admin.sock"
+
     def sotto(self, host: int, *words: str) -> list[str]:
-        socket = self.folder / f"n{host + 1}/run/admin.sock"
-        return [Sotto.programs[1], "--target", f"unix:{socket}", *words]
+        return [Sotto.programs[1], "--target", f"unix:{self.socket(host)}", *words]
+
+    def voter_states(self, host: int) -> list[str]:
+        try:
+            return [voter["state"] for voter in Client(self.socket(host)).leases()["voters"]]
+        except SottoError:
+            return []
+
+    def ttl_s(self) -> float:
+        words = self.contender(0)
+        return float(words[words.index("--ttl") + 1].removesuffix("s"))
 
     def contender(self, host: int) -> list[str]:
         return self.sotto(host, "lock", "job", "--ttl", "2s", "--", *self.job(host))
@@ -251,7 +270,7 @@ class SottoAddress(AddressSystem, SottoLock):
 
     def contender(self, host: int) -> list[str]:
         example = ROOT / "docs/examples/vip"
-        line = re.findall(r"^ExecStart=/usr/bin/sotto (.*)$",
+        line = re.findall(r"^ExecStart=sotto (.*)$",
                           (example / "sotto-vip.service").read_text(), re.MULTILINE)[0]
         values = {"/usr/local/sbin/hold-address": str(example / "hold-address"),
                   "${ADDRESS}": f"{ADDRESS}/24", "${DEVICE}": "eth0"}
