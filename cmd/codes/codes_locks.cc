@@ -13,8 +13,10 @@ constexpr CodeInfo kLockPages[] = {
      "That voter became unreachable during the change, or its disk is full.",
      "Repair the voter. It then learns the list by itself. Check with `sotto lock voters`."},
     {"LOCK_COMMAND_FAILED", "`sotto lock` could not start the command.",
-     "The program does not exist or is not executable, or a system limit was reached.",
-     "Check the path and the permissions of the program. The lock has been released."},
+     "The program does not exist or is not executable, a system limit was reached, or /proc does "
+     "not list child processes.",
+     "Check the path and the permissions of the program. Mount /proc, and use a kernel with "
+     "CONFIG_PROC_CHILDREN. The lock is not held."},
     {"LOCK_COMMAND_SURVIVES", "`sotto lock` could not stop a process of its command.",
      "The process runs as another user, for example through sudo, or it hangs in the kernel.",
      "Stop the process now. Run `sotto lock` as a user that may signal all of the command's "
@@ -34,11 +36,11 @@ constexpr CodeInfo kLockPages[] = {
      "The holder could not reach its sottod or a majority of the voters, or it was frozen.",
      "Check `sotto lock voters` and `sotto status`, then acquire the lock again. Use a longer TTL "
      "if short outages should not stop the holder."},
-    {"LOCK_MEMBERS_SILENT", "A member did not take part in naming the lock voters.",
+    {"LOCK_MEMBER_UNREACHABLE", "A member did not take part in naming the lock voters.",
      "Every new voter must answer and write to its disk. The first list and a reset need that from "
-     "every member, because a silent one could be using other voters.",
-     "Start or repair the member. If it is gone for good, remove it with `sotto forget NAME`. Then "
-     "run the command again."},
+     "every member and every former voter, because an unreachable one could still grant locks.",
+     "Start or repair the member. If it is stopped for good, remove it with `sotto forget NAME`, "
+     "or add `--gone NAME` to a reset. Then run the command again."},
     {"LOCK_NO_MAJORITY", "No majority of the lock voters is available.",
      "Most voters are down, cut off from this node, or cannot write to their disks.",
      "Run `sotto lock voters` and repair the voters. If most of them are lost for good, see `sotto "
@@ -48,9 +50,10 @@ constexpr CodeInfo kLockPages[] = {
      "Name 1, 3 or 5 members, for example: sotto lock voters set gw-1 gw-2 gw-3"},
     {"LOCK_RESET_NEEDED", "No lock is granted until the voters are reset.",
      "Most or all voters have lost their state, a reset was interrupted, or two clusters with "
-     "different "
-     "voters were joined.",
-     "Find the highest fencing token in use, and see `sotto lock voters reset --help`."},
+     "different voters were joined. A restored or rejoined node also reports this until it reaches "
+     "a member that has the voter list.",
+     "Check that this node reaches its cluster. Then find the highest fencing token in use, and "
+     "see `sotto lock voters reset --help`."},
     {"LOCK_VOTER_DOWN", "A lock voter does not vote. The others still form a majority.",
      "The voter is down or cut off, or its disk is full. A host that was restored, reset or "
      "rejoined has lost its voter state.",

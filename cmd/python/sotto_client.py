@@ -26,6 +26,7 @@ from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 SILENCE_S = 35.0  # the longest on a stream; sottod sends a comment every 15 s
 PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
            "STATE_NOT_READY")  # while it restarts
+_LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "API_BUSY", "DAEMON_TIMEOUT", "DAEMON_GONE")
 
 
 class Member(TypedDict):
@@ -146,7 +147,7 @@ class Lease:
         self._deadline: float = sent + granted["valid_s"]
         self._lock = threading.Lock()
         self._is_released = threading.Event()
-        threading.Thread(target=self._renew, daemon=True).start()
+        threading.Thread(target=self._renew, args=(sent,), daemon=True).start()
 
     def remaining(self) -> float:
         """Returns for how many seconds the lease is valid. Once it is 0, it stays 0."""
@@ -163,8 +164,8 @@ class Lease:
         with contextlib.suppress(SottoError):
             self._client.call("POST", "/v1/leases/release", {"handle": self._handle})
 
-    def _renew(self) -> None:
-        while not self._is_released.wait(max(0.05, self.remaining() - 0.78 * self._ttl)):
+    def _renew(self, renewed: float) -> None:
+        while not self._is_released.wait(max(0.05, renewed + self._ttl / 5 - _uptime())):
             sent = _uptime()
             if not self.valid():
                 return
@@ -174,6 +175,7 @@ class Lease:
                 with self._lock:
                     if _uptime() < self._deadline:
                         self._handle, self._deadline = data["handle"], sent + data["valid_s"]
+                        renewed = sent
 
 
 class Client:
@@ -346,7 +348,7 @@ class Client:
 
         Nothing interrupts the block if the lease is lost: check Lease.valid() before each action.
         """
-        give_up = _uptime() + wait
+        give_up, is_waiting = _uptime() + wait, False
         while True:
             sent = _uptime()
             body = {"name": name, "ttl_s": ttl, "wait_s": min(1.0, max(0.0, give_up - sent))}
@@ -355,8 +357,11 @@ class Client:
                     granted = json.load(answer)["data"]
                 break
             except SottoError as error:
-                if error.code not in ("LOCK_HELD", "LOCK_NO_MAJORITY") or _uptime() >= give_up:
+                # Once it waits, it also waits through restarts of sottod and through repairs.
+                is_waiting = is_waiting or error.code in _LOCK_BUSY
+                if not is_waiting or _uptime() >= give_up:
                     raise
+                time.sleep(0 if error.code == "LOCK_HELD" else 0.2)
         lease = Lease(self, granted, sent, ttl)
         try:
             yield lease

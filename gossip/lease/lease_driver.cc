@@ -17,7 +17,6 @@ namespace sotto {
 namespace {
 
 constexpr size_t kQueuedDatagramsMax = 4'096;
-constexpr uint64_t kTokenFloorMax = uint64_t{1} << 52;  // JSON readers keep 53 bits
 
 absl::Status InvalidLock(std::string_view message) {
   return CodedError(absl::StatusCode::kInvalidArgument, "LOCK_INVALID", message);
@@ -34,18 +33,32 @@ absl::Status CheckLeaseRequest(std::string_view name, Duration ttl) {
 }
 
 // A member that is known only from an accusation might support leases, so it counts.
-bool MaySpeakLeases(const MemberInfo& member) {
+bool MaySupportLeases(const MemberInfo& member) {
   return member.claims->addresses.empty() || (member.claims->capabilities & kCapabilityLeases) != 0;
 }
 
 std::vector<lease::Peer> LeasePeersOf(const NodeView& view, const std::string& self) {
   std::vector<lease::Peer> peers;
   for (const MemberInfo& member : view.members) {
-    if (member.name != self && member.state != MemberState::kForgotten && MaySpeakLeases(member)) {
-      peers.push_back({member.name, member.state == MemberState::kLeft});
+    if (member.name != self && MaySupportLeases(member)) {
+      peers.push_back({member.name, member.state == MemberState::kLeft,
+                       member.state == MemberState::kForgotten});
     }
   }
   return peers;
+}
+
+absl::Status CheckGoneVoters(const VoterChange& change, const NodeView& view) {
+  if (!change.gone.empty() && !change.reset_token_floor) {
+    return InvalidLock("only a reset can skip voters that are gone");
+  }
+  for (const std::string& name : change.gone) {
+    const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
+    if (member != view.members.end() && member->state == MemberState::kAlive) {
+      return InvalidLock(name + " is not gone: it is alive");
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
@@ -56,8 +69,8 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
   if (std::set(change.voters.begin(), change.voters.end()).size() != count) {
     return InvalidLock("a voter is named twice");
   }
-  if (change.reset_token_floor > kTokenFloorMax) {
-    return InvalidLock(absl::StrCat("the token floor must be at most ", kTokenFloorMax));
+  if (change.reset_token_floor > lease::kTokenFloorMax) {
+    return InvalidLock(absl::StrCat("the token floor must be at most ", lease::kTokenFloorMax));
   }
   // Without the member list, this node could take an existing cluster for a new one.
   const bool has_seeds = std::ranges::any_of(view.contacts, [](auto& c) { return !c.is_self; });
@@ -68,11 +81,11 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
   for (const std::string& name : change.voters) {
     const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
     if (member == view.members.end()) return MemberUnknownError(name);
-    if (!MaySpeakLeases(*member)) {
+    if (!MaySupportLeases(*member)) {
       return InvalidLock(name + " cannot vote, because its version of sotto has no locks");
     }
   }
-  return absl::OkStatus();
+  return CheckGoneVoters(change, view);
 }
 
 }  // namespace
@@ -84,7 +97,7 @@ struct LeaseDriver::StandingRequest {
   LeaseOptions options;
 
   std::mutex mutex;  // guards what follows
-  lease::Tenure tenure;
+  lease::Grant grant;
   absl::Status failure;
 };
 
@@ -107,15 +120,14 @@ class LeaseDriver::Handle final : public Lease {
 
   std::optional<uint64_t> Token() const override {
     const std::lock_guard lock(standing_->mutex);
-    if (standing_->tenure.token == 0) return std::nullopt;
-    if (driver_->TimeUntil(standing_->tenure.deadline) == Duration()) return std::nullopt;
-    return standing_->tenure.token;
+    if (standing_->grant.token == 0) return std::nullopt;
+    if (driver_->TimeUntil(standing_->grant.deadline) == Duration()) return std::nullopt;
+    return standing_->grant.token;
   }
 
   std::chrono::nanoseconds Remaining() const override {
     const std::lock_guard lock(standing_->mutex);
-    return standing_->tenure.token == 0 ? Duration()
-                                        : driver_->TimeUntil(standing_->tenure.deadline);
+    return standing_->grant.token == 0 ? Duration() : driver_->TimeUntil(standing_->grant.deadline);
   }
 
   absl::Status LastFailure() const override {
@@ -135,24 +147,24 @@ absl::StatusOr<std::unique_ptr<Lease>> LeaseDriver::Request(std::string_view nam
   SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, ttl));
   auto standing = std::make_shared<StandingRequest>();
   standing->options = std::move(options);
-  const uint64_t operation =
-      Begin({std::string(name), std::bind_front(&LeaseDriver::OnKept, this, standing), true},
-            [this, own_name = std::string(name), ttl](uint64_t number) {
-              machine_->holder().Keep(number, own_name, ttl);
-              return absl::OkStatus();
-            });
+  const uint64_t operation = Begin(
+      {std::string(name), std::bind_front(&LeaseDriver::OnStandingResult, this, standing), true},
+      [this, own_name = std::string(name), ttl](uint64_t number) {
+        machine_->holder().AcquireAndRenew(number, own_name, ttl);
+        return absl::OkStatus();
+      });
   return std::make_unique<Handle>(shared_from_this(), std::move(standing), operation);
 }
 
-void LeaseDriver::OnKept(const std::shared_ptr<StandingRequest>& standing,
-                         const absl::Status& status, const lease::Result& result) {
+void LeaseDriver::OnStandingResult(const std::shared_ptr<StandingRequest>& standing,
+                                   const absl::Status& status, const lease::Result& result) {
   {
     const std::lock_guard lock(standing->mutex);
     standing->failure = status;
     if (!status.ok() && result.outcome != lease::Outcome::kLost) return;
-    if (std::exchange(standing->tenure, result.tenure).token == result.tenure.token) return;
+    if (std::exchange(standing->grant, result.grant).token == result.grant.token) return;
   }
-  host_.post([standing, token = result.tenure.token] {
+  host_.post([standing, token = result.grant.token] {
     const std::lock_guard lock(standing->callback_mutex);
     const LeaseOptions options = standing->options;  // the callback may destroy its Lease
     if (token != 0 && options.on_acquired) options.on_acquired(token);
@@ -176,18 +188,18 @@ void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, 
   });
 }
 
-void LeaseDriver::Renew(const lease::Tenure& tenure, Done done) {
-  Begin({tenure.name, std::move(done)}, [this, tenure](uint64_t number) {
-    SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(tenure.name, tenure.ttl));
-    machine_->holder().Renew(number, tenure);
+void LeaseDriver::Renew(const lease::Grant& grant, Done done) {
+  Begin({grant.name, std::move(done)}, [this, grant](uint64_t number) {
+    SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(grant.name, grant.ttl));
+    machine_->holder().Renew(number, grant);
     return absl::OkStatus();
   });
 }
 
-void LeaseDriver::Release(const lease::Tenure& tenure, Done done) {
-  Begin({tenure.name, std::move(done)}, [this, tenure](uint64_t number) {
-    SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(tenure.name, tenure.ttl));
-    machine_->holder().Release(number, tenure);
+void LeaseDriver::Release(const lease::Grant& grant, Done done) {
+  Begin({grant.name, std::move(done)}, [this, grant](uint64_t number) {
+    SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(grant.name, grant.ttl));
+    machine_->holder().Release(number, grant);
     return absl::OkStatus();
   });
 }
@@ -195,7 +207,7 @@ void LeaseDriver::Release(const lease::Tenure& tenure, Done done) {
 void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
   Begin({"", std::move(done)}, [this, change = std::move(change)](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckVoterChange(change, *host_.view()));
-    machine_->changer().Begin(number, {change.voters, change.reset_token_floor});
+    machine_->changer().Begin(number, {change.voters, change.reset_token_floor, change.gone});
     return absl::OkStatus();
   });
 }
@@ -207,9 +219,9 @@ void LeaseDriver::SetVoters(VoterChange change, std::function<void(absl::Status)
                });
 }
 
-void LeaseDriver::Survey(Done done) {
+void LeaseDriver::ListLeases(Done done) {
   Begin({"", std::move(done)}, [this](uint64_t number) {
-    machine_->monitor().Survey(number);
+    machine_->monitor().ListLeases(number);
     return absl::OkStatus();
   });
 }
@@ -218,6 +230,7 @@ void LeaseDriver::Survey(Done done) {
 
 LeaseDriver::LeaseDriver(Host host, lease::StoredState state)
     : host_(std::move(host)),
+      handle_key_(state.handle_key),
       machine_(std::make_unique<lease::Machine>(
           host_.name, [this] { return LeasePeersOf(*host_.view(), host_.name); }, std::move(state),
           host_.seed, host_.now())) {}
@@ -274,7 +287,7 @@ Instant LeaseDriver::Step() {
     if (!found->second.repeats) operations_.erase(found);
   }
   lock.lock();
-  health_ = {machine_->list(), machine_->monitor().Statuses()};
+  health_ = {machine_->list(), machine_->monitor().Statuses(), machine_->monitor().IsListLost()};
   return output.wake;
 }
 

@@ -46,6 +46,7 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   struct Health {
     lease::VoterList list;
     std::vector<lease::VoterStatus> voters;  // empty if this node neither votes nor uses leases
+    bool is_list_lost = false;
   };
   // Called once from Step, unless the driver stops first. It must not block.
   using Done = std::function<void(const absl::Status&, const lease::Result&)>;
@@ -65,12 +66,13 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
 
   // Single steps, for a holder in another process.
   void Acquire(const std::string& name, Duration ttl, Duration wait, Done done);
-  void Renew(const lease::Tenure& tenure, Done done);
-  void Release(const lease::Tenure& tenure, Done done);
+  void Renew(const lease::Grant& grant, Done done);
+  void Release(const lease::Grant& grant, Done done);
   void ChangeVoters(VoterChange change, Done done);
-  void Survey(Done done);
+  void ListLeases(Done done);
   Health health() const;
   const std::string& name() const { return host_.name; }
+  const std::string& handle_key() const { return handle_key_; }
 
  private:
   class Handle;
@@ -83,11 +85,12 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   // `begin` starts the operation with this number, or returns why it cannot.
   uint64_t Begin(Operation operation, std::function<absl::Status(uint64_t)> begin);
   void Enqueue(std::function<void()> input, bool may_drop = false);
-  void OnKept(const std::shared_ptr<StandingRequest>& standing, const absl::Status& status,
-              const lease::Result& result);
+  void OnStandingResult(const std::shared_ptr<StandingRequest>& standing,
+                        const absl::Status& status, const lease::Result& result);
   Duration TimeUntil(Instant deadline) const;
 
   const Host host_;
+  const std::string handle_key_;
   const std::unique_ptr<lease::Machine> machine_;  // only Step uses these two
   std::map<uint64_t, Operation> operations_;
 

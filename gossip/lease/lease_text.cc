@@ -26,9 +26,9 @@ VoterWords WordsOf(Verdict verdict) {
     case Verdict::kNotVoter:
       return {"lost_state", "has lost its voter state and must be named again"};
     case Verdict::kChanging:
-    case Verdict::kOutbid:
+    case Verdict::kStaleBallot:
       return {"changing", "is in an unfinished change of the voters"};
-    case Verdict::kFenced:
+    case Verdict::kResetting:
       return {"resetting", "is in an unfinished reset"};
     case Verdict::kDiskFailed:
       return {"disk_failed", "cannot write to its disk"};
@@ -56,14 +56,14 @@ std::string DescribeVoterProblems(std::span<const lease::VoterStatus> voters) {
   return absl::StrJoin(problems, ", ");
 }
 
-VotersState VotersStateOf(const lease::VoterList& list,
-                          std::span<const lease::VoterStatus> voters) {
-  if (!list.exists()) return VotersState::kNoVoters;
+VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::VoterStatus> voters,
+                          bool had_voters) {
+  if (!list.exists()) return had_voters ? VotersState::kNeedsReset : VotersState::kNoVoters;
   size_t working = 0;
   size_t need_reset = 0;
   for (const lease::VoterStatus& voter : voters) {
     if (WordsOf(voter.verdict).problem == nullptr) ++working;
-    if (voter.verdict == Verdict::kFenced || voter.verdict == Verdict::kNotVoter) ++need_reset;
+    if (voter.verdict == Verdict::kResetting || voter.verdict == Verdict::kNotVoter) ++need_reset;
   }
   if (list.voters.empty() || need_reset >= list.majority()) return VotersState::kNeedsReset;
   return working >= list.majority() ? VotersState::kOk : VotersState::kNoMajority;
@@ -99,11 +99,12 @@ absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name)
       return CodedError(Kind::kFailedPrecondition, "LOCK_LOST",
                         "the lease of lock " + name + " has expired or was released");
     case Outcome::kNoAnswer:
-      return CodedError(Kind::kUnavailable, "LOCK_MEMBERS_SILENT",
+      return CodedError(Kind::kUnavailable, "LOCK_MEMBER_UNREACHABLE",
                         "the voters were not named: " + problems);
     case Outcome::kNeedsReset:
-      return CodedError(Kind::kFailedPrecondition, "LOCK_RESET_NEEDED",
-                        "the voter list was lost, two lists conflict, or a reset was interrupted");
+      return CodedError(
+          Kind::kFailedPrecondition, "LOCK_RESET_NEEDED",
+          "no reachable member has the voter list, two lists conflict, or a reset was interrupted");
     case Outcome::kBusy:
       return CodedError(Kind::kAborted, "LOCK_CHANGE_BUSY",
                         "another change of the lock voters is in progress");

@@ -23,7 +23,8 @@ std::string_view VoterStateOf(lease::Verdict verdict);
 std::string DescribeVoterProblems(std::span<const lease::VoterStatus> voters);
 
 enum class VotersState : uint8_t { kOk, kNoVoters, kNoMajority, kNeedsReset };
-VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::VoterStatus> voters);
+VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::VoterStatus> voters,
+                          bool had_voters);
 
 }  // namespace sotto
 

@@ -26,9 +26,11 @@
 
 namespace sotto {
 
+inline constexpr std::chrono::seconds kDefaultLeaseTtl{10};
+
 struct LeaseOptions {
   // From 2 s to 60 s. Another node can take over this long after the holder's last renewal.
-  std::chrono::milliseconds ttl = std::chrono::seconds(10);
+  std::chrono::milliseconds ttl = kDefaultLeaseTtl;
   // Both may be null, and must not throw. They can be late, so check Token() before each action.
   // When on_lost is called, the next holder may have started: stop work within Remaining().
   std::function<void(uint64_t token)> on_acquired;
@@ -55,6 +57,8 @@ struct VoterChange {
   std::vector<std::string> voters;  // 1, 3 or 5 members
   // Set: a reset, for when most voters have lost their state. New tokens are above this number.
   std::optional<uint64_t> reset_token_floor;
+  // For a reset: former voters that you have stopped for good. They do not have to answer.
+  std::vector<std::string> gone = {};
 };
 
 class Leases {
@@ -66,7 +70,7 @@ class Leases {
                                                          LeaseOptions options) = 0;
   // Names the voters for the whole cluster, as `sotto lock voters set` and `reset` do. `done` may
   // be null, and is not called once the node has stopped. LOCK_INVALID, MEMBER_UNKNOWN,
-  // NODE_NOT_READY, LOCK_MEMBERS_SILENT, LOCK_NO_MAJORITY, LOCK_RESET_NEEDED, LOCK_CHANGE_BUSY,
+  // NODE_NOT_READY, LOCK_MEMBER_UNREACHABLE, LOCK_NO_MAJORITY, LOCK_RESET_NEEDED, LOCK_CHANGE_BUSY,
   // LOCK_CHANGE_UNFINISHED.
   virtual void SetVoters(VoterChange change, std::function<void(absl::Status)> done) = 0;
 };

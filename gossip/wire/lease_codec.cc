@@ -112,7 +112,7 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
   if (bytes.size() > kLeaseDatagramBytesMax ||
       !in.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) || in.kind() == 0 ||
       in.kind() > static_cast<uint32_t>(Kind::kInstall) ||
-      in.verdict() > static_cast<uint32_t>(Verdict::kOutbid)) {
+      in.verdict() > static_cast<uint32_t>(Verdict::kStaleBallot)) {
     return std::nullopt;
   }
   Message message{.kind = static_cast<Kind>(in.kind()),
@@ -141,7 +141,8 @@ std::string EncodeState(const StoredState& state) {
   PutList(state.list, out.mutable_list());
   out.set_has_waited(state.has_waited);
   out.set_floor(state.floor);
-  out.set_fence(state.fence);
+  out.set_min_generation(state.min_generation);
+  out.set_handle_key(state.handle_key);
   out.set_promised(state.promised);
   out.set_accepted_ballot(state.accepted_ballot);
   if (state.accepted) PutList(*state.accepted, out.mutable_accepted());
@@ -166,9 +167,10 @@ std::optional<StoredState> DecodeState(std::string_view bytes) {
   StoredState state{.id = in.id(),
                     .has_waited = in.has_waited(),
                     .floor = in.floor(),
-                    .fence = in.fence(),
+                    .min_generation = in.min_generation(),
                     .promised = in.promised(),
-                    .accepted_ballot = in.accepted_ballot()};
+                    .accepted_ballot = in.accepted_ballot(),
+                    .handle_key = in.handle_key()};
   if (!GetList(in.list(), &state.list)) return std::nullopt;
   if (in.has_accepted() && !GetList(in.accepted(), &state.accepted.emplace())) return std::nullopt;
   for (const wire::LeaseGrant& grant : in.grants()) {

@@ -118,8 +118,10 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.callbacks_io = nullptr;
   options.post_callback = std::bind_front(&CallbackThread::Post, &parts.callbacks);
   SOTTO_ASSIGN_OR_RETURN(const uint64_t lease_seed, RandomSeed64());
-  parts.leases = std::make_unique<LeaseService>(LeaseService::Options{
-      config.node.name, config.node.state_dir, lease_seed, options.post_callback, parts.log});
+  LeaseService::Options lease_options{config.node.name, config.node.state_dir, lease_seed,
+                                      options.post_callback, parts.log};
+  SOTTO_RETURN_IF_ERROR(FillRandom(lease_options.new_handle_key));
+  parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.leases->SetNode(parts.node.get());

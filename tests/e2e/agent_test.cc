@@ -315,6 +315,29 @@ TEST_F(EmbeddedAgent, StoresTheKeyEncryptionKeyOfTheCluster) {
               testing::Not(testing::Contains(testing::Field(&HealthNote::code, "KEY_PLAIN"))));
 }
 
+TEST_F(EmbeddedAgent, HoldsALeaseThatOutlivesTheAgent) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  ASSERT_EQ(Sotto({"lock", "voters", "set", "app"}), 0) << output_;
+  const auto acquired = std::make_shared<std::atomic<uint64_t>>(0);
+  const LeaseOptions options{.ttl = std::chrono::seconds(60),
+                             .on_acquired = [acquired](uint64_t token) { *acquired = token; }};
+  std::unique_ptr<Lease> lease = agent_->leases().Request("job", options).value();
+  ASSERT_TRUE(Eventually([&] { return *acquired != 0; })) << lease->LastFailure();
+  const uint64_t first = *acquired;
+  EXPECT_EQ(lease->Token(), first);
+  EXPECT_EQ(Sotto({"lock", "job", "--no-wait", "--", "true"}), 75) << output_;
+
+  lease.reset();
+  EXPECT_EQ(Sotto({"lock", "job", "--wait", "30s", "--", "true"}), 0) << output_;
+  lease = agent_->leases().Request("job", options).value();
+  ASSERT_TRUE(Eventually([&] { return *acquired > first; })) << lease->LastFailure();
+
+  agent_.reset();
+  EXPECT_EQ(lease->Token(), std::nullopt);
+  EXPECT_EQ(lease->Remaining().count(), 0);
+}
+
 TEST_F(EmbeddedAgent, TheExampleOfTheManualJoinsAndLeaves) {
   int ends[2];
   ASSERT_EQ(pipe2(ends, O_CLOEXEC), 0);

@@ -16,7 +16,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   Machine machine(
       "a", [] { return std::vector<Peer>{{"b"}}; },
       {.id = 1, .list = {{1, 0}, {{"a", 1}}, 0, {}, {1}}}, 1, now);
-  machine.holder().Keep(1, "job", kTtlMin);
+  machine.holder().AcquireAndRenew(1, "job", kTtlMin);
   while (!rest.empty()) {
     const std::string_view bytes = rest.substr(1, static_cast<uint8_t>(rest[0]));
     rest.remove_prefix(bytes.size() + 1);

@@ -69,11 +69,14 @@ TEST(LeaseCodecTest, InvalidMessagesAreRefused) {
 }
 
 TEST(LeaseCodecTest, TheStateKeepsEveryField) {
-  const StoredState state{
+  StoredState state{
       1, LargestList(), true, 2, 3, 4, 5, LargestList(), {{"job", {9, 6, "gw-1", 7, kTtlMin}}}};
+  state.handle_key = "key";
   const StoredState back = DecodeState(EncodeState(state)).value();
-  EXPECT_EQ((std::vector{back.id, back.floor, back.fence, back.promised, back.accepted_ballot}),
-            (std::vector<uint64_t>{1, 2, 3, 4, 5}));
+  EXPECT_EQ(back.handle_key, "key");
+  EXPECT_EQ(
+      (std::vector{back.id, back.floor, back.min_generation, back.promised, back.accepted_ballot}),
+      (std::vector<uint64_t>{1, 2, 3, 4, 5}));
   EXPECT_TRUE(back.has_waited);
   EXPECT_EQ(back.list.lineages, state.list.lineages);
   EXPECT_EQ(back.list.rank, state.list.rank);

@@ -31,17 +31,17 @@ class Client {
     Rng& rng = world_.rng();
     // Now and then the client freezes, and later sends a renewal that is out of date.
     world_.After(Millis(rng, rng.Chance(1, 40) ? 5'000 : 500), [this] { Tick(); });
-    if (boots_ != world_.host(host_).boots) operation_ = kept_ = 0;
+    if (boots_ != world_.host(host_).boots) operation_ = standing_ = 0;
     boots_ = world_.host(host_).boots;
-    if (tenure_.token != 0 && world_.now() >= work_ends_) return EndWork();
-    if (operation_ != 0 || kept_ != 0) return;
-    if (tenure_.token != 0) {
-      operation_ = Do([this](Machine& m, uint64_t op) { m.holder().Renew(op, tenure_); });
+    if (grant_.token != 0 && world_.now() >= work_ends_) return EndWork();
+    if (operation_ != 0 || standing_ != 0) return;
+    if (grant_.token != 0) {
+      operation_ = Do([this](Machine& m, uint64_t op) { m.holder().Renew(op, grant_); });
       return;
     }
     const Duration ttl = Duration::Seconds(rng.Chance(1, 6) ? 8 : 2);
     if (rng.Chance(1, 4)) {
-      kept_ = Do([=](Machine& m, uint64_t op) { m.holder().Keep(op, kLease, ttl); });
+      standing_ = Do([=](Machine& m, uint64_t op) { m.holder().AcquireAndRenew(op, kLease, ttl); });
     } else {
       operation_ = Do([=](Machine& m, uint64_t op) { m.holder().Acquire(op, kLease, ttl, ttl); });
     }
@@ -50,27 +50,27 @@ class Client {
  private:
   uint64_t Do(const World::Operation& operation) {
     return world_.Do(host_, operation, [this](const Result& result) {
-      if (result.operation != operation_ && result.operation != kept_) return;
+      if (result.operation != operation_ && result.operation != standing_) return;
       operation_ = 0;
-      if (result.outcome == Outcome::kLost) tenure_ = {};
+      if (result.outcome == Outcome::kLost) grant_ = {};
       if (result.outcome != Outcome::kOk) return;
-      if (result.tenure.holder != tenure_.holder) {
+      if (result.grant.holder != grant_.holder) {
         work_ends_ = world_.now() + world_.rng().Between({}, longest_work_);
       }
-      tenure_ = result.tenure;
+      grant_ = result.grant;
       if (is_stopped_) EndWork();
     });
   }
 
   void EndWork() {
-    const Tenure tenure = std::exchange(tenure_, {});
+    const Grant grant = std::exchange(grant_, {});
     operation_ = 0;
-    if (const uint64_t kept = std::exchange(kept_, 0); kept != 0) {
-      world_.StopWork(tenure);
-      world_.Do(host_, [=](Machine& m, uint64_t) { m.holder().Drop(kept); });
+    if (const uint64_t standing = std::exchange(standing_, 0); standing != 0) {
+      world_.StopWork(grant);
+      world_.Do(host_, [=](Machine& m, uint64_t) { m.holder().Drop(standing); });
     } else if (world_.rng().Chance(3, 4)) {
-      world_.StopWork(tenure);
-      world_.Do(host_, [&](Machine& m, uint64_t op) { m.holder().Release(op, tenure); });
+      world_.StopWork(grant);
+      world_.Do(host_, [&](Machine& m, uint64_t op) { m.holder().Release(op, grant); });
     }
   }
 
@@ -79,8 +79,8 @@ class Client {
   const Duration longest_work_;
   uint64_t boots_ = 0;
   uint64_t operation_ = 0;
-  uint64_t kept_ = 0;
-  Tenure tenure_;
+  uint64_t standing_ = 0;
+  Grant grant_;
   Instant work_ends_;
   bool is_stopped_ = false;
 };
@@ -95,14 +95,16 @@ World::Operation NameVoters(World& world, bool is_reset) {
   return [change](Machine& m, uint64_t op) { m.changer().Begin(op, change); };
 }
 
-// Without any copy of the list, a cluster cannot be told from a new one.
-void LoseDiskIfListSurvives(World& world, size_t host) {
+// Without any marker, a cluster cannot be told from a new one, so the last marker is kept.
+void LoseDisk(World& world, size_t host) {
+  bool is_last_marker = true;
   for (size_t other = 0; other < kHosts; ++other) {
-    if (other != host && world.host(other).disk.list.exists()) return world.LoseDisk(host);
+    if (other != host && world.host(other).disk.had_voters) is_last_marker = false;
   }
+  world.LoseDisk(host, is_last_marker || world.rng().Chance(1, 2));
 }
 
-void Disturb(World& world, bool changes_voters) {
+void InjectFault(World& world, bool changes_voters) {
   Rng& rng = world.rng();
   World::Network& network = world.network();
   const size_t host = rng.Below(kHosts);
@@ -110,7 +112,13 @@ void Disturb(World& world, bool changes_voters) {
   if (choice < 25) {
     world.Crash(host);
   } else if (choice < 28) {
-    if (changes_voters) LoseDiskIfListSurvives(world, host);
+    if (changes_voters) LoseDisk(world, host);
+    if (changes_voters && rng.Chance(1, 10)) {  // all hosts are restored from backups
+      for (size_t each = 0; each < kHosts; ++each) LoseDisk(world, each);
+      world.After(Duration::Seconds(1), [&world] {
+        for (size_t each = 0; each < kHosts; ++each) world.Start(each);
+      });
+    }
   } else if (choice < 38) {
     world.Isolate(host);
   } else if (choice < 46) {
@@ -168,7 +176,7 @@ void RunOnce(World& world) {
                      .slow_delay = Duration::Millis(rng.Chance(1, 2) ? 900 : 15'000)};
   const bool changes_voters = rng.Chance(1, 2);
   for (int i = 0; i < 40 && world.violation().empty(); ++i) {
-    Disturb(world, changes_voters);
+    InjectFault(world, changes_voters);
     world.RunFor(Millis(rng, 1'000));
   }
   for (Client& client : clients) client.Stop();

@@ -1,5 +1,5 @@
 /* A model of the lease protocol in gossip/protocol/lease/ (docs/decisions/0035-leases.md).
- * model_test.py runs it, and passes the scenario and a planted fault in the environment.
+ * model_test.py runs it, and passes the scenario and a mutation in the environment.
  *
  * Checked: no two holders at once, rising tokens, and one successor for each voter list.
  *
@@ -9,7 +9,7 @@
  *   A release has the same effect as an early deadline.
  * Restarts: a voter stores its state before it replies, and a restart only lengthens its timers.
  *   A correct restart therefore changes nothing here. A crashed holder or proposer takes no step.
- * Tokens: a holder picks any token, which covers every possible answer to its query.
+ * Tokens: the two holders' tokens are equal or in either order, whatever their queries returned.
  */
 #define HOSTS 4
 #define BIT(h) (1 << (h))
@@ -17,7 +17,7 @@
 #define COUNT(set) (HAS(set, 0) + HAS(set, 1) + HAS(set, 2) + HAS(set, 3))
 #define MAX(a, b) ((a) > (b) -> (a) : (b))
 
-/* Planted faults. */
+/* Mutations. */
 #define RESTART_FORGETS_GRANT 1
 #define NO_TOKEN_CHECK 2
 #define LATE_RENEWAL 3
@@ -28,7 +28,7 @@
 #define NO_FLOOR 8
 #define IGNORE_ACCEPTED 9
 #define WAIT_NOT_PASSED_ON 10
-#define NO_FENCE 11
+#define NO_MIN_GENERATION 11
 #define NO_CONFIRMATION 12
 #define RESET_WITHOUT_WAIT 13
 #define NO_HANDOVER 14
@@ -39,7 +39,7 @@
 #define RESET 3
 
 /* The scenario. Sets of hosts are bit masks. */
-hidden byte fault, members, may_lose, renewals;
+hidden byte mutation, members, may_lose, renewals;
 hidden byte task[2], wanted[2];
 hidden byte i;
 
@@ -58,7 +58,7 @@ List list[4];
 
 typedef Host {
   bit disk;      /* stands for the voter ID: it changes when the disk is lost */
-  byte known, fence, promised, accepted_ballot, accepted;
+  byte known, min_generation, promised, accepted_ballot, accepted;
   byte holder, round, highest  /* the grant; round 0 means none */
 }
 Host host[HOSTS];
@@ -76,9 +76,9 @@ bit saw_list[2];
 #define LIVE(h) (host[h].round > expired[host[h].holder])
 #define WAITS(l) (list[l].wait[0] > expired[0] || list[l].wait[1] > expired[1])
 #define IS_VOTER(h, l) (HAS(list[l].voters, h) && RANK(l) >= RANK(host[h].known) && \
-    (HAS(list[l].ids, h) == host[h].disk || fault == NO_VOTER_ID) && \
-    (host[h].fence <= list[l].generation || fault == NO_FENCE))
-#define FROZEN(h, l) (host[h].known == l && host[h].promised > 0 && fault != NO_FREEZE)
+    (HAS(list[l].ids, h) == host[h].disk || mutation == NO_VOTER_ID) && \
+    (host[h].min_generation <= list[l].generation || mutation == NO_MIN_GENERATION))
+#define FROZEN(h, l) (host[h].known == l && host[h].promised > 0 && mutation != NO_FREEZE)
 #define MINE (2 + p)
 #define BALLOT (1 + p)
 
@@ -108,10 +108,10 @@ inline grant(h, r) {
 
 #define VOTER_STEPS(h) \
   :: d_step { MAY_VOTE(h, 1) && !expired[c] && !LIVE(h) && !WAITS(UNDER(1)) && \
-       (token[c] > MAX(host[h].highest, list[UNDER(1)].floor) || fault == NO_TOKEN_CHECK) -> \
+       (token[c] > MAX(host[h].highest, list[UNDER(1)].floor) || mutation == NO_TOKEN_CHECK) -> \
        grant(h, 1) } \
   :: d_step { MAY_VOTE(h, 2) && \
-       (!LIVE(h) || token[c] >= token[host[h].holder] || fault == ANY_RENEWAL_WINS) -> \
+       (!LIVE(h) || token[c] >= token[host[h].holder] || mutation == ANY_RENEWAL_WINS) -> \
        grant(h, 2) } \
   :: d_step { MAY_RENEW && list[UNDER(1)].successor && !HAS(cleared[c], h) && \
        RETIRED(h, UNDER(1)) && (!LIVE(h) || token[c] >= token[host[h].holder]) -> \
@@ -120,7 +120,7 @@ inline grant(h, r) {
 #define HOLDER_STEPS(l) \
   :: d_step { sent[c] == 0 && list[l].chosen -> sent[c] = 1; UNDER(1) = l } \
   :: d_step { MAY_RENEW && (l == UNDER(1) || l == list[UNDER(1)].successor && \
-        (MAJORITY(cleared[c], UNDER(1)) || fault == NO_HANDOVER)) -> \
+        (MAJORITY(cleared[c], UNDER(1)) || mutation == NO_HANDOVER)) -> \
        sent[c] = 2; UNDER(2) = l; cleared[c] = 0 }
 
 proctype Holder(byte c) {
@@ -133,7 +133,7 @@ end:
        assert(token[c] > last_token);
        last_token = token[c]; won[c] = 1; acks[c] = 0 }
   :: d_step { sent[c] == 2 && MAJORITY(acks[c], UNDER(2)) && acks[c] &&
-       (HOLDS(c) || fault == LATE_RENEWAL) ->
+       (HOLDS(c) || mutation == LATE_RENEWAL) ->
        assert(!HOLDS(1 - c));
        won[c] = 2; acks[c] = 0 }
   :: d_step { expired[c] < sent[c] ->
@@ -150,7 +150,7 @@ end:
 
 #define PREPARE 1
 #define ACCEPT 2
-#define FENCE 3
+#define SET_MINIMUM 3
 #define CONFIRM 4
 #define DONE 5
 
@@ -162,17 +162,17 @@ inline name_voters() {
 /* A host reports its highest token, and how long its grants may last. */
 inline report(h) {
   if
-  :: fault != NO_FLOOR ->
+  :: mutation != NO_FLOOR ->
      list[MINE].floor = MAX(list[MINE].floor, MAX(host[h].highest, list[host[h].known].floor))
   :: else
   fi;
   if
-  :: LIVE(h) && fault != NO_WAIT && task[p] == CHANGE ->
+  :: LIVE(h) && mutation != NO_WAIT && task[p] == CHANGE ->
      list[MINE].wait[host[h].holder] = MAX(list[MINE].wait[host[h].holder], host[h].round)
   :: else
   fi;
   if
-  :: fault != WAIT_NOT_PASSED_ON && task[p] == CHANGE ->
+  :: mutation != WAIT_NOT_PASSED_ON && task[p] == CHANGE ->
      for (i : 0 .. 1) { list[MINE].wait[i] = MAX(list[MINE].wait[i], list[base[p]].wait[i]) }
   :: else
   fi;
@@ -186,17 +186,17 @@ inline report(h) {
   :: d_step { phase[p] == PREPARE && !HAS(replies[p], h) && MAY_DECIDE(h) -> \
        adopt(h, base[p]); host[h].promised = BALLOT; report(h); \
        if \
-       :: host[h].accepted_ballot > best[p] && fault != IGNORE_ACCEPTED -> \
+       :: host[h].accepted_ballot > best[p] && mutation != IGNORE_ACCEPTED -> \
           best[p] = host[h].accepted_ballot; value[p] = host[h].accepted \
        :: else \
        fi } \
   :: d_step { phase[p] == ACCEPT && !HAS(replies[p], h) && MAY_DECIDE(h) -> \
        adopt(h, base[p]); host[h].promised = BALLOT; host[h].accepted_ballot = BALLOT; \
        host[h].accepted = value[p]; replies[p] = replies[p] | BIT(h) } \
-  :: d_step { (phase[p] == FENCE || \
+  :: d_step { (phase[p] == SET_MINIMUM || \
         phase[p] == CONFIRM && HAS(seen_ids[p], h) == host[h].disk) && \
-       HAS(members & ~replies[p], h) && host[h].fence <= list[MINE].generation -> \
-       host[h].fence = list[MINE].generation; \
+       HAS(members & ~replies[p], h) && host[h].min_generation <= list[MINE].generation -> \
+       host[h].min_generation = list[MINE].generation; \
        seen_ids[p] = seen_ids[p] | (host[h].disk << h); \
        saw_list[p] = saw_list[p] || host[h].known != 0; \
        report(h) }
@@ -219,13 +219,13 @@ end:
        list[base[p]].successor = value[p]; list[value[p]].chosen = 1;
        phase[p] = DONE; replies[p] = 0 }
   :: d_step { phase[p] == 0 && task[p] >= FIRST ->
-       name_voters(); list[MINE].generation = 2 + p; phase[p] = FENCE }
-  :: d_step { phase[p] == FENCE && replies[p] == members && fault != NO_CONFIRMATION ->
+       name_voters(); list[MINE].generation = 2 + p; phase[p] = SET_MINIMUM }
+  :: d_step { phase[p] == SET_MINIMUM && replies[p] == members && mutation != NO_CONFIRMATION ->
        phase[p] = CONFIRM; replies[p] = 0 }
-  :: d_step { (phase[p] == CONFIRM || phase[p] == FENCE && fault == NO_CONFIRMATION) &&
-       replies[p] == members && host[p].fence <= list[MINE].generation ->
+  :: d_step { (phase[p] == CONFIRM || phase[p] == SET_MINIMUM && mutation == NO_CONFIRMATION) &&
+       replies[p] == members && host[p].min_generation <= list[MINE].generation ->
        if
-       :: (task[p] == RESET || saw_list[p]) && fault != RESET_WITHOUT_WAIT ->
+       :: (task[p] == RESET || saw_list[p]) && mutation != RESET_WITHOUT_WAIT ->
           /* The longest TTL outlasts every request that was sent so far. */
           list[MINE].wait[0] = sent[0]; list[MINE].wait[1] = sent[1]
        :: else
@@ -245,10 +245,10 @@ end:
 
 #define DISK_STEPS(h) \
   :: d_step { HAS(may_lose, h) && !host[h].disk -> \
-       losses++; host[h].disk = 1; host[h].known = 0; host[h].fence = 0; host[h].promised = 0; \
+       losses++; host[h].disk = 1; host[h].known = 0; host[h].min_generation = 0; host[h].promised = 0; \
        host[h].accepted_ballot = 0; host[h].accepted = 0; \
        host[h].holder = 0; host[h].round = 0; host[h].highest = 0 } \
-  :: d_step { fault == RESTART_FORGETS_GRANT && LIVE(h) -> host[h].round = 0 }
+  :: d_step { mutation == RESTART_FORGETS_GRANT && LIVE(h) -> host[h].round = 0 }
 
 proctype Disks() {
 end:
@@ -260,7 +260,7 @@ end:
 init {
   atomic {
     c_code {
-      fault = atoi(getenv("FAULT")); members = atoi(getenv("MEMBERS"));
+      mutation = atoi(getenv("MUTATION")); members = atoi(getenv("MEMBERS"));
       may_lose = atoi(getenv("MAY_LOSE")); renewals = atoi(getenv("RENEWALS"));
       task[0] = atoi(getenv("TASK0")); wanted[0] = atoi(getenv("WANTED0"));
       task[1] = atoi(getenv("TASK1")); wanted[1] = atoi(getenv("WANTED1"));
@@ -270,7 +270,8 @@ init {
     list[1].chosen = (list[1].voters != 0);
     /* The holders are interchangeable, except for who may renew. */
     token[0] = 1;
-    if :: token[1] = 1 :: token[1] = 2 fi;
+    token[1] = 1;
+    if :: skip :: token[1] = 2 :: renewals == 1 || renewals == 2 -> token[0] = 2 fi;
     run Holder(0); run Holder(1); run Proposer(0); run Proposer(1); run Disks()
   }
 }

@@ -15,9 +15,9 @@ constexpr Duration kSecond = Duration::Seconds(1);
 
 class LeaseMachineTest : public ::testing::Test {
  protected:
-  struct Keeper {
+  struct Requester {
     uint64_t operation = 0;
-    std::optional<Tenure> tenure;
+    std::optional<Grant> grant;
     Instant since;
     int losses = 0;
   };
@@ -25,9 +25,10 @@ class LeaseMachineTest : public ::testing::Test {
   void TearDown() override { EXPECT_EQ(world_.violation(), ""); }
 
   Result Name(size_t host, const std::vector<std::string>& voters,
-              std::optional<uint64_t> floor = std::nullopt) {
+              std::optional<uint64_t> floor = std::nullopt,
+              const std::vector<std::string>& gone = {}) {
     return world_.Await(host, [&](Machine& m, uint64_t op) {
-      m.changer().Begin(op, {voters, floor});
+      m.changer().Begin(op, {voters, floor, gone});
     });
   }
   void NameThree() { ASSERT_EQ(Name(0, {"a", "b", "c"}).outcome, Outcome::kOk); }
@@ -36,29 +37,29 @@ class LeaseMachineTest : public ::testing::Test {
     return world_.Await(host,
                         [&](Machine& m, uint64_t op) { m.holder().Acquire(op, name, ttl, wait); });
   }
-  Result Survey(size_t host) {
-    return world_.Await(host, [](Machine& m, uint64_t op) { m.monitor().Survey(op); });
+  Result ListLeases(size_t host) {
+    return world_.Await(host, [](Machine& m, uint64_t op) { m.monitor().ListLeases(op); });
   }
   // Runs for a second, so that a free lease is granted.
-  std::shared_ptr<Keeper> Keep(size_t host) {
-    auto keeper = std::make_shared<Keeper>();
-    keeper->operation = world_.Do(
-        host, [](Machine& m, uint64_t op) { m.holder().Keep(op, "job", kTtlMin); },
-        [this, keeper](const Result& result) {
+  std::shared_ptr<Requester> AcquireAndRenew(size_t host) {
+    auto requester = std::make_shared<Requester>();
+    requester->operation = world_.Do(
+        host, [](Machine& m, uint64_t op) { m.holder().AcquireAndRenew(op, "job", kTtlMin); },
+        [this, requester](const Result& result) {
           if (result.outcome == Outcome::kLost) {
-            ++keeper->losses;
-            keeper->tenure.reset();
+            ++requester->losses;
+            requester->grant.reset();
           }
           if (result.outcome != Outcome::kOk) return;
-          if (!keeper->tenure) keeper->since = world_.now();
-          keeper->tenure = result.tenure;
+          if (!requester->grant) requester->since = world_.now();
+          requester->grant = result.grant;
         });
     world_.RunFor(kSecond);
-    return keeper;
+    return requester;
   }
-  void Drop(size_t host, const Keeper& keeper) {
-    world_.StopWork(keeper.tenure.value());
-    world_.Do(host, [&](Machine& m, uint64_t) { m.holder().Drop(keeper.operation); });
+  void Drop(size_t host, const Requester& requester) {
+    world_.StopWork(requester.grant.value());
+    world_.Do(host, [&](Machine& m, uint64_t) { m.holder().Drop(requester.operation); });
   }
   void ReplaceDisk(size_t host) {
     world_.LoseDisk(host);
@@ -79,43 +80,43 @@ TEST_F(LeaseMachineTest, NothingIsSentOrStoredBeforeTheFirstUse) {
 
 TEST_F(LeaseMachineTest, AWaiterTakesOverAtOnceAfterARelease) {
   NameThree();
-  const auto first = Keep(3), second = Keep(4);
-  ASSERT_FALSE(second->tenure);
+  const auto first = AcquireAndRenew(3), second = AcquireAndRenew(4);
+  ASSERT_FALSE(second->grant);
   EXPECT_EQ(Acquire(5).held_by, "d");
   const Instant released = world_.now();
   Drop(3, *first);
   world_.RunFor(kSecond);
-  ASSERT_TRUE(second->tenure);
+  ASSERT_TRUE(second->grant);
   EXPECT_LT(second->since - released, Duration::Millis(100));
 }
 
 TEST_F(LeaseMachineTest, AWaiterTakesOverSoonAfterTheTtlOfALostHost) {
   NameThree();
-  const auto first = Keep(0), second = Keep(1);
+  const auto first = AcquireAndRenew(0), second = AcquireAndRenew(1);
   const Instant lost = world_.now();
   world_.Isolate(0);
   world_.RunFor(kSecond * 3);
   EXPECT_EQ(first->losses, 1);
-  ASSERT_TRUE(second->tenure);
+  ASSERT_TRUE(second->grant);
   EXPECT_LT(second->since - lost, kTtlMin + Duration::Millis(300));
   EXPECT_EQ(Acquire(0).outcome, Outcome::kNoMajority);
 }
 
 TEST_F(LeaseMachineTest, TheLeaseSurvivesARollingRestart) {
   NameThree();
-  const auto holder = Keep(3), waiter = Keep(4);
+  const auto holder = AcquireAndRenew(3), waiter = AcquireAndRenew(4);
   for (size_t voter = 0; voter < 3; ++voter) {
     world_.Crash(voter);
     world_.RunFor(kSecond * 3);
     world_.Start(voter);
   }
-  EXPECT_TRUE(holder->tenure);
+  EXPECT_TRUE(holder->grant);
   EXPECT_EQ(holder->losses, 0);
 }
 
 TEST_F(LeaseMachineTest, TheLeaseSurvivesTheReplacementOfAllVoters) {
   NameThree();
-  const auto holder = Keep(0), waiter = Keep(1);
+  const auto holder = AcquireAndRenew(0), waiter = AcquireAndRenew(1);
   ASSERT_EQ(Name(2, {"d", "e", "f"}).outcome, Outcome::kOk);
   world_.RunFor(kSecond);
   world_.Crash(2);
@@ -123,7 +124,7 @@ TEST_F(LeaseMachineTest, TheLeaseSurvivesTheReplacementOfAllVoters) {
   EXPECT_EQ(holder->losses, 0);
   Drop(0, *holder);
   world_.RunFor(kSecond);
-  EXPECT_TRUE(waiter->tenure);
+  EXPECT_TRUE(waiter->grant);
 }
 
 // The model found this: a rival has one vote of the old list, and gets its second one late.
@@ -144,8 +145,8 @@ TEST_F(LeaseMachineTest, ARivalUnderTheOldListBlocksTheHandOver) {
   world_.network().cuts = {{4, 1}};
   world_.Do(4, [](Machine& m, uint64_t op) { m.holder().Acquire(op, "job", kTtlMax, {}); });
   world_.RunFor(Duration::Millis(50));
-  const auto holder = Keep(3);
-  ASSERT_TRUE(holder->tenure);
+  const auto holder = AcquireAndRenew(3);
+  ASSERT_TRUE(holder->grant);
   is_holder_cut_off = false;
   ASSERT_EQ(Name(5, {"f"}).outcome, Outcome::kOk);
   world_.network().cuts.insert({3, 2});
@@ -157,16 +158,16 @@ TEST_F(LeaseMachineTest, ARivalUnderTheOldListBlocksTheHandOver) {
 
 TEST_F(LeaseMachineTest, AReleasedLeaseCannotBeRenewed) {
   NameThree();
-  const Tenure tenure = Acquire(3).tenure;
-  world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Release(op, tenure); });
-  EXPECT_EQ(world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Renew(op, tenure); }).outcome,
+  const Grant grant = Acquire(3).grant;
+  world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Release(op, grant); });
+  EXPECT_EQ(world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Renew(op, grant); }).outcome,
             Outcome::kLost);
 }
 
 TEST_F(LeaseMachineTest, ALostDiskVotesOnlyAfterItIsNamedAgain) {
   NameThree();
   ReplaceDisk(0);
-  EXPECT_EQ(Survey(3).voters.at(0).verdict, Verdict::kNotVoter);
+  EXPECT_EQ(ListLeases(3).voters.at(0).verdict, Verdict::kNotVoter);
   world_.Crash(1);
   EXPECT_EQ(Acquire(3).outcome, Outcome::kNoMajority);
   world_.Start(1);
@@ -183,7 +184,7 @@ TEST_F(LeaseMachineTest, ALostMajorityNeedsAResetAndWaitsForTheLongestTtl) {
   EXPECT_EQ(Name(0, {"a", "b", "c"}).outcome, Outcome::kNoMajority);
   ASSERT_EQ(Name(0, {"a", "b", "d"}, 500).outcome, Outcome::kOk);
   EXPECT_EQ(Acquire(4).outcome, Outcome::kWaiting);
-  EXPECT_EQ(Acquire(4, "job", kTtlMax + kSecond).tenure.token, 501U);
+  EXPECT_EQ(Acquire(4, "job", kTtlMax + kSecond).grant.token, 501U);
 }
 
 TEST_F(LeaseMachineTest, LosingEveryCopyOfTheListNeedsAReset) {
@@ -193,9 +194,49 @@ TEST_F(LeaseMachineTest, LosingEveryCopyOfTheListNeedsAReset) {
   world_.RunFor(kSecond);
   world_.host(4).disk.had_voters = true;
   for (size_t host = 0; host < world_.size(); ++host) world_.Start(host);
+  EXPECT_EQ(Acquire(4).outcome, Outcome::kNeedsReset);
+  EXPECT_TRUE(ListLeases(4).had_voters);
+  world_.RunFor(kSecond * 4);
+  EXPECT_TRUE(world_.host(4).machine->monitor().IsListLost());
   EXPECT_EQ(Name(0, {"a"}).outcome, Outcome::kNeedsReset);
   ASSERT_EQ(Name(0, {"a"}, 9).outcome, Outcome::kOk);
-  EXPECT_EQ(Acquire(4, "job", kTtlMax + kSecond).tenure.token, 10U);
+  EXPECT_EQ(Acquire(4, "job", kTtlMax + kSecond).grant.token, 10U);
+}
+
+TEST_F(LeaseMachineTest, ARestoredHostFetchesTheListAndReportsNoLoss) {
+  NameThree();
+  world_.RunFor(kSecond);
+  world_.LoseDisk(4, /*keeps_marker=*/true);
+  world_.Start(4);
+  EXPECT_FALSE(world_.host(4).machine->monitor().IsListLost());
+  world_.RunFor(Duration::Millis(10));
+  EXPECT_TRUE(world_.host(4).machine->list().exists());
+}
+
+TEST_F(LeaseMachineTest, AResetNeedsTheVotersThatThisHostDoesNotList) {
+  NameThree();
+  const auto holder = AcquireAndRenew(0);
+  world_.network().groups = {{3, 1}, {4, 1}};
+  world_.network().drops = [](size_t from, size_t to, const Message&) {
+    return (from == 3 || from == 4) != (to == 3 || to == 4);
+  };
+  const Result result = Name(3, {"d"}, 100);
+  EXPECT_EQ(result.outcome, Outcome::kNoAnswer);
+  EXPECT_EQ(result.voters.size(), 3U);
+  EXPECT_EQ(Acquire(4, "job", kTtlMax + kSecond).outcome, Outcome::kNoMajority);
+  EXPECT_EQ(holder->losses, 0);
+}
+
+TEST_F(LeaseMachineTest, AResetSkipsOnlyVotersThatAreForgottenOrNamedAsGone) {
+  NameThree();
+  world_.Crash(0);
+  world_.Crash(1);
+  world_.network().groups = {{0, 1}};
+  world_.network().forgotten = {1};
+  const Result result = Name(3, {"d"}, 100);
+  ASSERT_EQ(result.voters.size(), 1U);
+  EXPECT_EQ(result.voters[0].name, "a");
+  EXPECT_EQ(Name(3, {"d"}, 100, {"a"}).outcome, Outcome::kOk);
 }
 
 TEST_F(LeaseMachineTest, TheFirstListNeedsEveryMember) {
@@ -248,7 +289,7 @@ TEST_F(LeaseMachineTest, TheVotersFinishAnAbandonedChange) {
 
 TEST_F(LeaseMachineTest, FullDisksStopNewGrantsButNotRenewals) {
   NameThree();
-  const auto holder = Keep(3);
+  const auto holder = AcquireAndRenew(3);
   world_.host(0).is_disk_full = true;
   EXPECT_EQ(Acquire(4, "second").outcome, Outcome::kOk);
   world_.host(1).is_disk_full = true;
@@ -266,11 +307,11 @@ TEST_F(LeaseMachineTest, AFullTableRefusesAndLaterKeepsTokensRising) {
     ASSERT_EQ(Acquire(3, "n" + std::to_string(i), {}, kSecond * 10).outcome, Outcome::kOk);
   }
   EXPECT_EQ(Acquire(4, "more").outcome, Outcome::kFull);
-  EXPECT_EQ(Survey(5).leases.size(), kNamesMax);
+  EXPECT_EQ(ListLeases(5).leases.size(), kNamesMax);
   world_.RunFor(kSecond * 11);
   EXPECT_EQ(Acquire(4, "more").outcome, Outcome::kOk);
   EXPECT_EQ(Acquire(4, "n0").outcome, Outcome::kOk);
-  EXPECT_EQ(Survey(5).leases.size(), 2U);
+  EXPECT_EQ(ListLeases(5).leases.size(), 2U);
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Checks the lease model (lease.pml) with spin, and checks that planted faults are found.
+"""Checks the lease model (lease.pml) with spin, and checks that mutations are found.
 
-  tests/lease/model_test.py               the small scenarios and all planted faults
+  tests/lease/model_test.py               the small scenarios and all mutations
   SOTTO_LONG=1 tests/lease/model_test.py  also the large scenarios
 """
 
@@ -57,7 +57,7 @@ LARGE = {
     "rival first lists of three": Scenario("", ("FIRST abc", "FIRST d"), may_lose="c"),
     "reset after a lost majority": Scenario("abc", ("RESET abc",), may_lose="ab", renewals="a"),
 }
-FAULTS = {
+MUTATIONS = {
     "RESTART_FORGETS_GRANT": "lost disk",
     "NO_TOKEN_CHECK": "lost disk",
     "LATE_RENEWAL": "lost disk",
@@ -69,7 +69,7 @@ FAULTS = {
     "NO_HANDOVER": "replacement",
     "IGNORE_ACCEPTED": "rival changes",
     "WAIT_NOT_PASSED_ON": "rival changes",
-    "NO_FENCE": "rival first lists",
+    "NO_MIN_GENERATION": "rival first lists",
     "NO_CONFIRMATION": "reset during a change",
     "RESET_WITHOUT_WAIT": "reset after a lost disk",
 }
@@ -87,9 +87,9 @@ class ModelTest(unittest.TestCase):
         subprocess.run(["gcc", "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DMEMLIM=6000",
                         "-o", "pan", "pan.c"], cwd=cls.work, check=True)
 
-    def search(self, scenario: Scenario, fault: str = "0", hash_bits: int = 20) -> str:
+    def search(self, scenario: Scenario, mutation: str = "0", hash_bits: int = 20) -> str:
         return subprocess.run(["./pan", "-n", f"-w{hash_bits}"], cwd=self.work, text=True,
-                              env={**scenario.environment(), "FAULT": fault}, check=False,
+                              env={**scenario.environment(), "MUTATION": mutation}, check=False,
                               stdout=subprocess.PIPE).stdout
 
     def expect_safe(self, scenarios: dict[str, Scenario], hash_bits: int) -> None:
@@ -103,10 +103,10 @@ class ModelTest(unittest.TestCase):
     def test_small_scenarios_are_safe(self) -> None:
         self.expect_safe(SMALL, 20)
 
-    def test_each_planted_fault_is_found(self) -> None:
-        for fault, scenario in FAULTS.items():
-            with self.subTest(fault):
-                self.assertIn("assertion violated", self.search(SMALL[scenario], CONSTANTS[fault]))
+    def test_each_mutation_is_found(self) -> None:
+        for mutation, scenario in MUTATIONS.items():
+            with self.subTest(mutation):
+                self.assertIn("assertion violated", self.search(SMALL[scenario], CONSTANTS[mutation]))
 
     if LONG:
         def test_large_scenarios_are_safe(self) -> None:

@@ -23,9 +23,11 @@ class SimClusterLeaseTest : public ::testing::Test {
     ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.Agreed(); }, 30s));
   }
 
-  std::string SetVoters(const std::vector<std::string>& voters) {
+  std::string SetVoters(const std::vector<std::string>& voters, std::optional<uint64_t> floor = {},
+                        const std::vector<std::string>& gone = {}) {
     std::optional<absl::Status> result;
-    cluster_.leases(0).SetVoters({voters}, [&](const absl::Status& status) { result = status; });
+    cluster_.leases(0).SetVoters({voters, floor, gone},
+                                 [&](const absl::Status& status) { result = status; });
     EXPECT_TRUE(cluster_.RunUntil([&] { return result.has_value(); }, 60s));
     return ErrorCode(result.value());
   }
@@ -90,8 +92,10 @@ TEST_F(SimClusterLeaseTest, InvalidRequestsAreRefused) {
   EXPECT_EQ(SetVoters({"nobody"}), "MEMBER_UNKNOWN");
   EXPECT_EQ(ErrorCode(cluster_.leases(0).Request("a b", {}).status()), "LOCK_INVALID");
   EXPECT_EQ(ErrorCode(cluster_.leases(0).Request("job", {1s}).status()), "LOCK_INVALID");
+  EXPECT_EQ(SetVoters({"n0"}, 5, {"n1"}), "LOCK_INVALID");
+  EXPECT_EQ(SetVoters({"n0"}, std::nullopt, {"old"}), "LOCK_INVALID");
   cluster_.Crash(3);
-  EXPECT_EQ(SetVoters({"n0"}), "LOCK_MEMBERS_SILENT");
+  EXPECT_EQ(SetVoters({"n0"}), "LOCK_MEMBER_UNREACHABLE");
 }
 
 }  // namespace

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Runs the lease simulator on the production code, and on copies with one fault each.
+"""Runs the lease simulator on the production code, and on copies with one mutation each.
 
-  tests/lease/simulation_test.py               300 seeds, and the faults in MUTATIONS
-  SOTTO_LONG=1 tests/lease/simulation_test.py  10,000 seeds, and also those in MORE_MUTATIONS
+  tests/lease/simulation_test.py               300 seeds, and MUTATIONS
+  SOTTO_LONG=1 tests/lease/simulation_test.py  10,000 seeds, and also MORE_MUTATIONS
 """
 
 import os

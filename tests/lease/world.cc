@@ -27,7 +27,7 @@ void World::Start(size_t host) {
     std::vector<Peer> others;
     for (size_t i = 0; i < size(); ++i) {
       if (i != host && network_.groups[i] == network_.groups[host]) {
-        others.push_back({hosts_[i].name});
+        others.push_back({.name = hosts_[i].name, .is_forgotten = network_.forgotten.contains(i)});
       }
     }
     return others;
@@ -44,9 +44,9 @@ void World::Crash(size_t host) {
   ++own.boots;
 }
 
-void World::LoseDisk(size_t host) {
+void World::LoseDisk(size_t host, bool keeps_marker) {
   Crash(host);
-  hosts_[host].disk = {};
+  hosts_[host].disk = {.had_voters = keeps_marker && hosts_[host].disk.had_voters};
 }
 
 void World::Isolate(size_t host) {
@@ -84,7 +84,7 @@ void World::RunHost(size_t index) {
   for (Outgoing& send : output.sends) Send(index, std::move(send));
   if (output.store) Store(index, *std::move(output.store));
   for (Result& result : output.results) {
-    if (result.tenure.token != 0) Check(own, result.tenure);
+    if (result.grant.token != 0) Check(own, result.grant);
     After(Duration(), [&own, result = std::move(result)] {
       const auto found = own.callbacks.find(result.operation);
       if (found != own.callbacks.end()) Callback(found->second)(result);
@@ -106,6 +106,7 @@ void World::Store(size_t index, StoredState state) {
   if (lists_.try_emplace(state.list.rank, state.list.voters).first->second != state.list.voters) {
     Fail("a voter list has two successors");
   }
+  state.had_voters = state.had_voters || state.list.exists();
   Host& own = hosts_[index];
   const Duration longest = Duration::Millis(rng_.Chance(network_.slow_percent, 100) ? 300 : 3);
   After(rng_.Between({}, longest), [=, this, &own, boots = own.boots, state = std::move(state)] {
@@ -139,23 +140,23 @@ void World::Send(size_t from, Outgoing send) {
 // ---- the invariants -----------------------------------------------------------------------------
 
 // A holder works until its deadline, even if its host's machine crashes.
-void World::Check(const Host& host, const Tenure& tenure) {
-  Holding& last = last_holdings_[tenure.name];
-  if (last.holder != tenure.holder) {
+void World::Check(const Host& host, const Grant& grant) {
+  Holding& last = last_holdings_[grant.name];
+  if (last.holder != grant.holder) {
     if (!last.has_stopped && now_ < last.until) Fail("two holders overlap");
-    if (tenure.token <= last.token) Fail("a token does not rise");
-    last = {tenure.holder, tenure.token};
+    if (grant.token <= last.token) Fail("a token does not rise");
+    last = {grant.holder, grant.token};
     ++holdings_;
-    highest_token_ = std::max(highest_token_, tenure.token);
+    highest_token_ = std::max(highest_token_, grant.token);
   } else if (now_ >= last.until) {
     Fail("a lease was renewed after its deadline");
   }
-  last.until = std::max(last.until, RealTime(host, tenure.deadline));
+  last.until = std::max(last.until, RealTime(host, grant.deadline));
 }
 
-void World::StopWork(const Tenure& tenure) {
-  Holding& last = last_holdings_[tenure.name];
-  if (last.holder == tenure.holder) last.has_stopped = true;
+void World::StopWork(const Grant& grant) {
+  Holding& last = last_holdings_[grant.name];
+  if (last.holder == grant.holder) last.has_stopped = true;
 }
 
 void World::Fail(const std::string& what) {

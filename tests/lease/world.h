@@ -45,6 +45,7 @@ class World {
     std::map<size_t, Duration> lags;           // added to each datagram for this host
     // Hosts in different groups do not know each other as members.
     std::map<size_t, int> groups;
+    std::set<size_t> forgotten;
     std::function<bool(size_t from, size_t to, const Message&)> drops;
   };
 
@@ -55,11 +56,12 @@ class World {
   // The same, and waits for the first result.
   Result Await(size_t host, const Operation& operation);
   // The holder has stopped working. Call it before a release.
-  void StopWork(const Tenure& tenure);
+  void StopWork(const Grant& grant);
 
   void Crash(size_t host);
   void Start(size_t host);
-  void LoseDisk(size_t host);
+  // A restore or a rejoin keeps the marker that the cluster has had voters.
+  void LoseDisk(size_t host, bool keeps_marker = false);
   void Isolate(size_t host);
 
   void After(Duration delay, std::function<void()> action);
@@ -88,7 +90,7 @@ class World {
   void RunHost(size_t index);
   void Send(size_t from, Outgoing send);
   void Store(size_t index, StoredState state);
-  void Check(const Host& host, const Tenure& tenure);
+  void Check(const Host& host, const Grant& grant);
   bool Step(Instant limit);
 
   Rng rng_;

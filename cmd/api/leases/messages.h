@@ -4,14 +4,21 @@
 #ifndef SOTTO_CMD_API_LEASES_MESSAGES_H_
 #define SOTTO_CMD_API_LEASES_MESSAGES_H_
 
+#include <cmath>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "cmd/api/type.h"
+#include "gossip/base/time.h"
 
 namespace sotto::api {
+
+// Lease times are whole milliseconds.
+inline Duration LeaseDuration(double seconds) {
+  return Duration::Millis(std::llround(seconds * 1000));
+}
 
 struct AcquireLeaseRequest {
   std::string name;
@@ -41,6 +48,7 @@ struct ReleasedLease {
 struct LeaseVotersRequest {
   Strings voters;
   std::optional<uint64_t> reset_token_floor;
+  std::optional<Strings> gone;
   static const Type& Describe();
 };
 

@@ -26,29 +26,12 @@
 namespace sotto::cli {
 namespace {
 
-constexpr std::string_view kDataFiles[] = {"apart",
-                                           "authority",
-                                           "ca-history",
-                                           "ca-rejoin",
-                                           "ca-renew",
-                                           "evicted",
-                                           "handled-events",
-                                           "invitations",
-                                           "issuer-contact",
-                                           "issuer-withdrawal",
-                                           "key-history",
-                                           "key.cache",
-                                           "known-keys",
-                                           "node.state",
-                                           "peers",
-                                           "renewed.pem",
-                                           "replaced-ca.pem",
-                                           "revoked",
-                                           "roster",
-                                           "setup",
-                                           "preshared-tokens",
-                                           "document",
-                                           "services"};
+constexpr std::string_view kDataFiles[] = {
+    "apart",       "authority",        "ca-history",      "ca-rejoin",      "ca-renew",
+    "evicted",     "handled-events",   "invitations",     "issuer-contact", "issuer-withdrawal",
+    "key-history", "key.cache",        "known-keys",      "lock-voters",    "node.state",
+    "peers",       "renewed.pem",      "replaced-ca.pem", "revoked",        "roster",
+    "setup",       "preshared-tokens", "document",        "services"};
 constexpr std::string_view kDatabaseFiles[] = {"sotto.db", "sotto.db-journal", "sotto.db-shm",
                                                "sotto.db-wal"};
 // A lock voter that was restored with old "leases" could grant a lock twice.

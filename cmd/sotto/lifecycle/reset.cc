@@ -17,6 +17,7 @@
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "cmd/sotto/lifecycle/reset_plan.h"
+#include "cmd/sotto/lock/voter_warning.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -164,6 +165,7 @@ int RunReset(Context& context, const std::string& dir) {
   const Config::Node& node = host->config.node;
   const std::string warning = IssuerWarning(*host);
   if (!warning.empty()) context.err() << "warning: " << warning << '\n';
+  WarnIfStoredLockVoter(context, node.state_dir, node.name);
   const std::string who =
       node.name.empty() ? "The node" : node.name + " of cluster " + node.cluster;
   if (!context.Confirm(who + " will leave, and its keys, state and configuration in " +

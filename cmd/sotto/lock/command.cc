@@ -12,6 +12,7 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/lock/locked_run.h"
 #include "cmd/sotto/output/render.h"
+#include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
 
 namespace sotto::cli {
@@ -22,11 +23,12 @@ constexpr double kVoterChangeTimeoutS = 60;
 struct LockFlags {
   std::string name;
   std::vector<std::string> stray_words;  // the command itself is in Context::command()
-  double ttl_s = 10;
+  double ttl_s = kDefaultLeaseTtl.count();
   double grace_s = 0;
   double wait_s = 0;
   bool no_wait = false;
   std::vector<std::string> voters;
+  std::vector<std::string> gone;
   int64_t token_floor = -1;
 };
 
@@ -35,10 +37,10 @@ int LockUsage(Context& context, const std::string& message, const std::string& e
 }
 
 int RunLock(Context& context, const LockFlags& flags) {
-  const auto from_seconds = [](double s) { return Duration::Millis(std::llround(s * 1000)); };
-  LockedRun run{flags.name, context.command(), from_seconds(flags.ttl_s)};
-  run.grace = flags.grace_s > 0 ? from_seconds(flags.grace_s) : run.ttl / 5;
-  if (!flags.no_wait) run.wait = flags.wait_s > 0 ? from_seconds(flags.wait_s) : Duration::Max();
+  LockedRun run{flags.name, context.command(), api::LeaseDuration(flags.ttl_s)};
+  run.grace = flags.grace_s > 0 ? api::LeaseDuration(flags.grace_s) : run.ttl / 5;
+  if (!flags.no_wait)
+    run.wait = flags.wait_s > 0 ? api::LeaseDuration(flags.wait_s) : Duration::Max();
   const char* problem = nullptr;
   if (run.name.empty() || run.command.empty() || !flags.stray_words.empty()) {
     problem = "\"sotto lock\" needs the name of a lock, then --, then a command";
@@ -54,7 +56,7 @@ int RunLock(Context& context, const LockFlags& flags) {
 }
 
 // Why no lock can be acquired. Empty if one can.
-std::string LockTrouble(const std::string& state) {
+std::string StateMessage(const std::string& state) {
   if (state == "no_voters") return "No voters are named. See `sotto explain LOCK_NO_VOTERS`.";
   if (state == "needs_reset") return "Locks are stopped. See `sotto explain LOCK_RESET_NEEDED`.";
   if (state == "ok") return "";
@@ -105,7 +107,7 @@ int ListLocks(Context& context, const char* part, ListView (*view_of)(const api:
   }
   const std::string& state = response->data.state;
   const int exit = PrintList(context, response->json, view_of(response->data));
-  if (state != "ok") context.Note(LockTrouble(state));
+  if (state != "ok") context.Note(StateMessage(state));
   return exit == kExitOk && state != "ok" && state != "no_voters" ? kExitPartial : exit;
 }
 
@@ -135,7 +137,9 @@ int ResetLockVoters(Context& context, const LockFlags& flags) {
   if (!context.Confirm("All locks are lost, and none is granted for 60 s. Reset the voters?")) {
     return context.Fail(context.NotConfirmed());
   }
-  return NameLockVoters(context, {flags.voters, static_cast<uint64_t>(flags.token_floor)});
+  api::LeaseVotersRequest request{flags.voters, static_cast<uint64_t>(flags.token_floor)};
+  if (!flags.gone.empty()) request.gone = flags.gone;
+  return NameLockVoters(context, request);
 }
 
 void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
@@ -154,14 +158,17 @@ void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
       .Run([&context, flags] { return NameLockVoters(context, {flags->voters}); });
   voters.Sub("reset", "Name new voters after most of the old ones lost their state")
       .Details(
-          "Every member must answer, so first remove the hosts that are gone with `sotto forget` "
-          "or `sotto evict`. Never remove a voter that still runs behind a partition: it could go "
-          "on granting locks. The new voters wait 60 s, until every earlier lease has expired.")
+          "Every member and every former voter must answer. Remove the hosts that are gone with "
+          "`sotto forget` or `sotto evict`, or name them with --gone. Stop such a voter first: one "
+          "that still runs behind a partition can keep granting locks. The new voters wait 60 s, "
+          "until every earlier lease has expired.")
       .Example("sotto lock voters reset gw-1 gw-4 gw-5 --token-floor 100000",
                "Start again with tokens above 100000")
       .Words("MEMBER", &flags->voters, 1, 64, "A voter; name 1, 3 or 5")
-      .Number("--token-floor", &flags->token_floor, 0, int64_t{1} << 52, "N",
+      .Number("--token-floor", &flags->token_floor, 0, lease::kTokenFloorMax, "N",
               "A number above every fencing token used so far (required)")
+      .List("--gone", &flags->gone, "NAME",
+            "A former voter that is stopped for good, and need not answer")
       .Run([&context, flags] { return ResetLockVoters(context, *flags); });
 }
 
@@ -173,9 +180,9 @@ void AddLock(Verb& root) {
   Verb lock = root.Sub("lock", "Run a command on at most one node at a time");
   lock.Details(
           "Waits for the lock, runs the command with the fencing token in SOTTO_LOCK_TOKEN, and "
-          "exits with the command's exit code. If the lock cannot be renewed, the command's "
-          "process group gets SIGTERM and then SIGKILL before another node can start, and the exit "
-          "code is 75. A majority of the voters must be reachable.")
+          "exits with the command's exit code. If the lock cannot be renewed, the command and all "
+          "its descendants get SIGTERM and then SIGKILL before another node can start, and the "
+          "exit code is 75. A majority of the voters must be reachable.")
       .Example("sotto lock voters set gw-1 gw-2 gw-3", "Name the voters, once for the cluster")
       .Example("sotto lock scheduler -- /usr/local/bin/scheduler", "Run one scheduler at a time")
       .Word("NAME", &flags->name, false, "The name of the lock")

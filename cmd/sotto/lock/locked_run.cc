@@ -18,6 +18,7 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/protocol/lease/values.h"
 #include "store/agent/lease/boot_clock.h"
 
 namespace sotto::cli {
@@ -33,6 +34,10 @@ constexpr int kExitCannotRun = 126;
 constexpr int kExitNotFound = 127;
 
 double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 1000; }
+
+std::string SurvivorName(pid_t pid) {
+  return pid > 0 ? absl::StrCat("process ", pid) : "a process";
+}
 
 // Receives the signals that ask a program to stop. One that was ignored stays ignored.
 class StopSignals {
@@ -75,13 +80,14 @@ class LockHolder {
     if (const std::optional<int> exit = Acquire()) return *exit;
     context_.Note(absl::StrCat("Acquired lock ", run_.name, " with token ", lease_.token, "."));
     context_.out().flush();
-    const Watchdog::Ending ending = Supervise();
-    if (ending.is_orderly) Release();
-    return Report(ending);
+    const Watchdog::ExitStatus exit_status = Supervise();
+    if (exit_status.is_orderly) Release();
+    return Report(exit_status);
   }
 
  private:
   Instant KillTime() const { return deadline_ - kKillMargin; }
+  Duration RenewalInterval() const { return run_.ttl / lease::kRenewalsPerTtl; }
 
   template <typename R>
   absl::Status Ask(const R& route, const typename R::Request& request, Duration timeout) {
@@ -91,6 +97,7 @@ class LockHolder {
     if (!response.ok()) return response.status();
     lease_ = response->data;
     deadline_ = sent + Duration::Millis(static_cast<int64_t>(lease_.valid_s * 1000));
+    renew_at_ = sent + RenewalInterval();
     return absl::OkStatus();
   }
 
@@ -116,7 +123,7 @@ class LockHolder {
       absl::Status status =
           Ask(api::kPostLeaseAcquire, {run_.name, InSeconds(run_.ttl), InSeconds(wait)},
               wait + run_.ttl / 2 + kCallTimeout);
-      if (status.ok() && BootNow() >= KillTime() - run_.grace - run_.ttl / 5) status = Renew();
+      if (status.ok() && BootNow() >= KillTime() - run_.grace - RenewalInterval()) status = Renew();
       const std::string code = ErrorCode(status);
       const bool is_busy = code == "LOCK_HELD" || code == "LOCK_NO_MAJORITY" ||
                            code == "LOCK_LOST" || code == "API_BUSY" || code == "DAEMON_TIMEOUT" ||
@@ -136,44 +143,50 @@ class LockHolder {
     }
   }
 
-  Watchdog::Ending Supervise() {
+  Watchdog::ExitStatus Supervise() {
     Watchdog watchdog(
         run_.command,
         {"SOTTO_LOCK_NAME=" + run_.name, absl::StrCat("SOTTO_LOCK_TOKEN=", lease_.token),
          absl::StrCat("SOTTO_LOCK_GRACE_MS=", run_.grace.millis())},
         run_.grace, KillTime());
-    // A lease is valid for 98 % of the TTL, and is renewed after 20 %.
-    const auto next_renewal = [this] { return deadline_ - run_.ttl * 78 / 100; };
-    for (Instant renew_at = next_renewal();;) {
-      if (const auto ending = watchdog.Wait(renew_at, signals_.fd())) return *ending;
+    for (;;) {
+      if (const auto exit_status = watchdog.Wait(renew_at_, signals_.fd())) return *exit_status;
       if (const int signal = signals_.Take()) watchdog.Forward(signal);
-      if (BootNow() < renew_at) continue;
+      if (const pid_t survivor = watchdog.TakeSurvivor()) {
+        context_.err() << "warning: cannot stop " << SurvivorName(survivor)
+                       << ". The lock is held until it exits.\n"
+                       << std::flush;
+      }
+      if (BootNow() < renew_at_) continue;
       renewal_ = Renew();
-      if (renewal_.ok()) watchdog.SetKillTime(KillTime());
-      renew_at = renewal_.ok() ? next_renewal() : BootNow() + kRetryPause;
+      if (renewal_.ok()) {
+        watchdog.SetKillTime(KillTime());
+      } else {
+        renew_at_ = BootNow() + kRetryPause;
+      }
     }
   }
 
-  int Report(const Watchdog::Ending& ending) {
-    if (ending.start_error != 0) {
-      context_.Fail(CodedError(
-          absl::StatusCode::kInvalidArgument, "LOCK_COMMAND_FAILED",
-          "cannot run " + ShellQuote(run_.command[0]) + ": " + std::strerror(ending.start_error)));
-      return ending.start_error == ENOENT ? kExitNotFound : kExitCannotRun;
+  int Report(const Watchdog::ExitStatus& exit_status) {
+    if (exit_status.start_error != 0) {
+      context_.Fail(CodedError(absl::StatusCode::kInvalidArgument, "LOCK_COMMAND_FAILED",
+                               "cannot run " + ShellQuote(run_.command[0]) + ": " +
+                                   std::strerror(exit_status.start_error)));
+      return exit_status.start_error == ENOENT ? kExitNotFound : kExitCannotRun;
     }
-    if (ending.survivor != 0) {
+    if (exit_status.survivor != 0) {
       return context_.Fail(
           CodedError(absl::StatusCode::kInternal, "LOCK_COMMAND_SURVIVES",
-                     absl::StrCat("could not stop process ", ending.survivor,
+                     absl::StrCat("could not stop ", SurvivorName(exit_status.survivor),
                                   ", which may still run when another node gets the lock")));
     }
-    if (ending.is_expired) {
+    if (exit_status.is_expired) {
       return FailWithTryAgain(CodedError(
           absl::StatusCode::kUnavailable, "LOCK_LOST",
           absl::StrCat("the command was stopped, because lock ", run_.name,
                        " was not renewed in time", renewal_.ok() ? "" : ": ", renewal_.message())));
     }
-    const int status = ending.wait_status;
+    const int status = exit_status.wait_status;
     return WIFEXITED(status) ? WEXITSTATUS(status) : kExitSignalBase + WTERMSIG(status);
   }
 
@@ -189,12 +202,19 @@ class LockHolder {
   const StopSignals signals_;
   api::GrantedLease lease_;
   Instant deadline_;
+  Instant renew_at_;
   absl::Status renewal_;  // the last one
 };
 
 }  // namespace
 
 int RunLocked(Context& context, const LockedRun& run) {
+  if (!Watchdog::CanFindDescendants()) {
+    context.Fail(
+        CodedError(absl::StatusCode::kFailedPrecondition, "LOCK_COMMAND_FAILED",
+                   "cannot supervise a command, because /proc/PID/task/PID/children is missing"));
+    return kExitCannotRun;
+  }
   absl::StatusOr<ApiClient> client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   return LockHolder(context, run, *std::move(client)).Run();

@@ -27,19 +27,21 @@ namespace sotto::cli {
 namespace {
 
 constexpr Duration kGroupPollInterval = Duration::Millis(10);
+constexpr Duration kSurvivorPollInterval = Duration::Millis(250);
 constexpr Duration kKillTimeout = Duration::Seconds(1);
 
 // From the caller to the watchdog.
-struct WatchdogOrder {
+struct WatchdogRequest {
   Instant kill_at;
   int64_t signal = 0;
 };
 
-// From the watchdog: first the process group, then how it ended.
-struct WatchdogNotice {
+// From the watchdog: the process group, then possibly a survivor, then how the command ended.
+struct WatchdogReport {
   pid_t group = -1;
+  pid_t survivor = 0;
   bool has_ended = false;
-  Watchdog::Ending ending;
+  Watchdog::ExitStatus exit_status;
 };
 
 template <typename T>
@@ -58,15 +60,20 @@ std::vector<pid_t> ChildrenOf(pid_t parent) {
   return children;
 }
 
-// Signals the group, and the processes that have left it, such as those under `timeout`. `tree`
-// starts with the children of this process. Returns one of them, or 0 if there is none.
-pid_t SignalCommand(std::vector<pid_t> tree, pid_t group, int signal) {
+// Signals the group, and the descendants of this process that have left it, such as those under
+// `timeout`. It skips the children in `spared`. Returns another child, or 0 if there is none.
+pid_t SignalCommand(pid_t group, int signal, const std::vector<pid_t>& spared = {}) {
+  // The search is slow if there are many threads, so SIGKILL does not wait for it. It is repeated,
+  // and finds the orphans later. Other signals are sent once, so the search must come first.
+  if (group > 0 && signal == SIGKILL) kill(-group, signal);
+  std::vector<pid_t> tree = ChildrenOf(getpid());
+  for (const pid_t pid : spared) std::erase(tree, pid);
   for (size_t i = 0; i < tree.size(); ++i) {
     for (const pid_t child : ChildrenOf(tree[i])) tree.push_back(child);
   }
-  if (group > 0) kill(-group, signal);
+  if (group > 0 && signal != SIGKILL) kill(-group, signal);
   for (const pid_t pid : tree) {
-    if (getpgid(pid) != group) kill(pid, signal);
+    if (signal == SIGKILL || getpgid(pid) != group) kill(pid, signal);
   }
   return tree.empty() ? 0 : tree[0];
 }
@@ -85,12 +92,12 @@ void RenameWatchdog() {
 }
 
 // The watchdog process.
-class Guard {
+class WatchdogProcess {
  public:
-  Guard(int socket, Duration grace, Instant kill_at)
-      : socket_(socket), grace_(grace), kill_at_(kill_at) {}
+  WatchdogProcess(int socket, Duration grace, Instant kill_at)
+      : socket_(socket), grace_(grace), kill_at_(kill_at), lease_kill_at_(kill_at) {}
 
-  Watchdog::Ending Run(const std::vector<std::string>& argv) {
+  Watchdog::ExitStatus Run(const std::vector<std::string>& argv) {
     if (!Prepare()) return {.start_error = errno, .is_orderly = true};
     if (BootNow() >= kill_at_ - grace_) return {.is_expired = true, .is_orderly = true};
     const StartedSubprocess child =
@@ -101,21 +108,23 @@ class Guard {
                          .dies_with_parent = true});
     if (child.error != 0) return {.start_error = child.error, .is_orderly = true};
     group_ = child.pid;
-    SendRecord(socket_, WatchdogNotice{.group = group_});
-    while (!HasCommandEnded() && BootNow() < kill_at_ + kKillTimeout) {
+    SendRecord(socket_, WatchdogReport{.group = group_});
+    while (!HasCommandEnded() && BootNow() < GiveUpTime()) {
       Enforce();
       Sleep();
-      ReadOrders();
+      ReadRequests();
     }
     if (!HasCommandEnded()) {  // the watchdog has slept through the deadline, or may not signal
-      Kill();
-      poll(nullptr, 0, static_cast<int>(kKillTimeout.millis()));
-      if (!HasCommandEnded()) ending_.survivor = std::max(Signal(SIGKILL), 1);
+      for (const Instant end = BootNow() + kKillTimeout; !HasCommandEnded() && BootNow() < end;) {
+        Kill();
+        poll(nullptr, 0, static_cast<int>(kGroupPollInterval.millis()));
+      }
+      if (!HasCommandEnded()) exit_status_.survivor = Survivor();
     }
-    const int status = ending_.wait_status;
-    ending_.is_orderly =
+    const int status = exit_status_.wait_status;
+    exit_status_.is_orderly =
         !has_killed_ && (WIFEXITED(status) || sigismember(&requested_, WTERMSIG(status)) == 1);
-    return ending_;
+    return exit_status_;
   }
 
  private:
@@ -142,28 +151,41 @@ class Guard {
     pid_t pid = 0;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
       if (pid != group_) continue;
-      ending_.wait_status = status;
+      exit_status_.wait_status = status;
       has_leader_ended_ = true;
     }
     return pid < 0 && errno == ECHILD;
   }
 
-  pid_t Signal(int signal) const { return SignalCommand(ChildrenOf(getpid()), group_, signal); }
+  // While the lease is renewed, no other node can start beside a process that survives SIGKILL.
+  Instant GiveUpTime() const {
+    return (is_caller_gone_ ? kill_at_ : lease_kill_at_) + kKillTimeout;
+  }
+
+  void Signal(int signal) const { SignalCommand(group_, signal); }
+
+  static pid_t Survivor() {
+    const std::vector<pid_t> children = ChildrenOf(getpid());
+    return children.empty() ? -1 : children[0];
+  }
 
   void Enforce() {
     const Instant now = BootNow();
     const bool is_late = now >= kill_at_ - grace_;
     if (!is_stopping_ && (is_late || has_leader_ended_ || is_caller_gone_)) {
       is_stopping_ = true;
-      ending_.is_expired = !has_leader_ended_;
+      exit_status_.is_expired = !has_leader_ended_;
       kill_at_ = std::min(kill_at_, now + grace_);
       Signal(SIGTERM);
     }
     if (now >= kill_at_) Kill();
+    if (now >= kill_at_ + kKillTimeout && !std::exchange(has_survivor_, true)) {
+      SendRecord(socket_, WatchdogReport{.group = group_, .survivor = Survivor()});
+    }
   }
 
   void Kill() {
-    if (!is_stopping_) ending_.is_expired = true;
+    if (!is_stopping_) exit_status_.is_expired = true;
     has_killed_ = true;
     Signal(SIGKILL);
   }
@@ -171,7 +193,8 @@ class Guard {
   // After the kill time, SIGKILL is repeated: a process may have forked in the meantime.
   void Sleep() {
     Instant wake = kill_at_ - grace_;
-    if (is_stopping_) wake = BootNow() + kGroupPollInterval;
+    if (is_stopping_)
+      wake = BootNow() + (has_survivor_ ? kSurvivorPollInterval : kGroupPollInterval);
     const itimerspec at{.it_value = {wake.nanos() / 1'000'000'000, wake.nanos() % 1'000'000'000}};
     timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &at, nullptr);
     std::array<pollfd, 3> fds = {{{is_caller_gone_ ? -1 : socket_, POLLIN, 0},
@@ -180,22 +203,24 @@ class Guard {
     poll(fds.data(), fds.size(), -1);
   }
 
-  void ReadOrders() {
-    for (WatchdogOrder order; !is_caller_gone_;) {
-      const ssize_t size = recv(socket_, &order, sizeof order, MSG_DONTWAIT);
+  void ReadRequests() {
+    for (WatchdogRequest request; !is_caller_gone_;) {
+      const ssize_t size = recv(socket_, &request, sizeof request, MSG_DONTWAIT);
       if (size < 0 && errno == EAGAIN) return;
-      is_caller_gone_ = size != sizeof order;
+      is_caller_gone_ = size != sizeof request;
       if (is_caller_gone_) return;
-      kill_at_ = is_stopping_ ? std::min(kill_at_, order.kill_at) : order.kill_at;
-      if (order.signal == 0) continue;
-      sigaddset(&requested_, static_cast<int>(order.signal));
-      Signal(static_cast<int>(order.signal));
+      lease_kill_at_ = request.kill_at;
+      kill_at_ = is_stopping_ ? std::min(kill_at_, request.kill_at) : request.kill_at;
+      if (request.signal == 0) continue;
+      sigaddset(&requested_, static_cast<int>(request.signal));
+      Signal(static_cast<int>(request.signal));
     }
   }
 
   const int socket_;
   const Duration grace_;
   Instant kill_at_;
+  Instant lease_kill_at_;  // unlike kill_at_, it is also extended while the command is stopped
   Descriptor children_;
   Descriptor timer_;
   sigset_t requested_{};
@@ -204,10 +229,16 @@ class Guard {
   bool is_caller_gone_ = false;
   bool is_stopping_ = false;
   bool has_killed_ = false;
-  Watchdog::Ending ending_;
+  bool has_survivor_ = false;
+  Watchdog::ExitStatus exit_status_;
 };
 
 }  // namespace
+
+bool Watchdog::CanFindDescendants() {
+  const std::string pid = std::to_string(getpid());
+  return std::ifstream("/proc/" + pid + "/task/" + pid + "/children").is_open();
+}
 
 Watchdog::Watchdog(const std::vector<std::string>& argv, const std::vector<std::string>& variables,
                    Duration grace, Instant kill_at)
@@ -227,8 +258,8 @@ Watchdog::Watchdog(const std::vector<std::string>& argv, const std::vector<std::
   socket_.Reset();
   std::vector<std::string> copies = variables;
   for (std::string& variable : copies) putenv(variable.data());
-  const Ending ending = Guard(other_end.get(), grace, kill_at).Run(argv);
-  SendRecord(other_end.get(), WatchdogNotice{.has_ended = true, .ending = ending});
+  const ExitStatus exit_status = WatchdogProcess(other_end.get(), grace, kill_at).Run(argv);
+  SendRecord(other_end.get(), WatchdogReport{.has_ended = true, .exit_status = exit_status});
   _exit(0);
 }
 
@@ -243,40 +274,44 @@ void Watchdog::SetKillTime(Instant kill_at) {
   Forward(0);
 }
 
-void Watchdog::Forward(int signal) { SendRecord(socket_.get(), WatchdogOrder{kill_at_, signal}); }
+void Watchdog::Forward(int signal) { SendRecord(socket_.get(), WatchdogRequest{kill_at_, signal}); }
 
-std::optional<Watchdog::Ending> Watchdog::Wait(Instant until, int other_fd) {
-  if (start_error_ != 0) return Ending{.start_error = start_error_, .is_orderly = true};
+std::optional<Watchdog::ExitStatus> Watchdog::Wait(Instant until, int other_fd) {
+  if (start_error_ != 0) return ExitStatus{.start_error = start_error_, .is_orderly = true};
   const int64_t wait_ms = (std::min(until, kill_at_) - BootNow()).millis() + 1;
   std::array<pollfd, 2> fds = {{{socket_.get(), POLLIN, 0}, {other_fd, POLLIN, 0}}};
   poll(fds.data(), fds.size(), static_cast<int>(std::max<int64_t>(wait_ms, 0)));
-  if (std::optional<Ending> ending = ReadNotices()) return ending;
+  if (std::optional<ExitStatus> exit_status = ReadReports()) return exit_status;
   if (BootNow() < kill_at_) return std::nullopt;
   return KillAll({.is_expired = true});
 }
 
 // This includes the watchdog, whose children then become those of the caller.
-Watchdog::Ending Watchdog::KillAll(Ending ending) {
+Watchdog::ExitStatus Watchdog::KillAll(ExitStatus exit_status) {
   watchdog_ = -1;
   for (const Instant give_up = BootNow() + kKillTimeout; BootNow() < give_up;) {
-    while (waitpid(-1, nullptr, WNOHANG) > 0) continue;
-    std::vector<pid_t> children = ChildrenOf(getpid());
-    for (const pid_t pid : earlier_children_) std::erase(children, pid);
-    ending.survivor = SignalCommand(std::move(children), std::exchange(group_, -1), SIGKILL);
-    if (ending.survivor == 0) break;
+    exit_status.survivor = SignalCommand(std::exchange(group_, -1), SIGKILL, earlier_children_);
+    pid_t reaped = 0;
+    while ((reaped = waitpid(-1, nullptr, WNOHANG)) > 0) std::erase(earlier_children_, reaped);
+    if (reaped < 0) exit_status.survivor = 0;  // no child is left
+    // /proc can miss a child, but waitpid cannot.
+    if (reaped == 0 && exit_status.survivor == 0 && earlier_children_.empty())
+      exit_status.survivor = -1;
+    if (exit_status.survivor == 0) break;
     poll(nullptr, 0, static_cast<int>(kGroupPollInterval.millis()));
   }
-  return ending;
+  return exit_status;
 }
 
-std::optional<Watchdog::Ending> Watchdog::ReadNotices() {
-  for (WatchdogNotice notice;;) {
-    const ssize_t size = recv(socket_.get(), &notice, sizeof notice, MSG_DONTWAIT);
+std::optional<Watchdog::ExitStatus> Watchdog::ReadReports() {
+  for (WatchdogReport report;;) {
+    const ssize_t size = recv(socket_.get(), &report, sizeof report, MSG_DONTWAIT);
     if (size < 0 && errno == EAGAIN) return std::nullopt;
-    if (size < 0 && errno == ECONNRESET) continue;  // unread orders; notices may still follow
-    if (size != sizeof notice) break;
-    if (notice.has_ended) return notice.ending;
-    group_ = notice.group;
+    if (size < 0 && errno == ECONNRESET) continue;  // unread requests; reports may still follow
+    if (size != sizeof report) break;
+    if (report.has_ended) return report.exit_status;
+    group_ = report.group;
+    survivor_ = report.survivor;
   }
   // The watchdog was killed, and the kernel has killed the command's first process.
   return KillAll({.wait_status = SIGKILL});

@@ -6,7 +6,7 @@
 // caller sends SIGKILL.
 //
 // Threads: one. Start forks, so the caller must block the signals that the watchdog has to survive.
-// Ownership: the destructor reaps the watchdog. Errors: errno values in Ending.
+// Ownership: the destructor reaps the watchdog. Errors: errno values in ExitStatus.
 #ifndef SOTTO_CMD_SOTTO_LOCK_WATCHDOG_H_
 #define SOTTO_CMD_SOTTO_LOCK_WATCHDOG_H_
 
@@ -14,6 +14,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gossip/base/descriptor.h"
@@ -23,15 +24,18 @@ namespace sotto::cli {
 
 class Watchdog {
  public:
-  struct Ending {
+  struct ExitStatus {
     int start_error = 0;  // not 0: the command never ran
     int wait_status = 0;
-    pid_t survivor = 0;       // not 0: this process could not be stopped
+    pid_t survivor = 0;       // not 0: this process could not be stopped; -1: its ID is unknown
     bool is_expired = false;  // the command was stopped because of its deadline
     // The command exited, or died of a signal that asked it to stop, and left no process that had
     // to be killed. Otherwise its effects may last, so the lease must run out.
     bool is_orderly = false;
   };
+
+  // Whether /proc lists the children of a process. Without that, descendants cannot be stopped.
+  static bool CanFindDescendants();
 
   // `variables` are added to the command's environment, as NAME=value. Times are of BootNow().
   Watchdog(const std::vector<std::string>& argv, const std::vector<std::string>& variables,
@@ -43,15 +47,19 @@ class Watchdog {
   void SetKillTime(Instant kill_at);
   void Forward(int signal);
   // Waits until all processes have ended, `other_fd` is readable, or `until` has come.
-  std::optional<Ending> Wait(Instant until, int other_fd);
+  std::optional<ExitStatus> Wait(Instant until, int other_fd);
+  // Returns, once, a process that SIGKILL has not stopped. Otherwise 0. The watchdog waits for that
+  // process for as long as the caller extends the kill time.
+  pid_t TakeSurvivor() { return std::exchange(survivor_, 0); }
 
  private:
-  std::optional<Ending> ReadNotices();
-  Ending KillAll(Ending ending);
+  std::optional<ExitStatus> ReadReports();
+  ExitStatus KillAll(ExitStatus exit_status);
 
   Descriptor socket_;
   pid_t watchdog_ = -1;
   pid_t group_ = -1;
+  pid_t survivor_ = 0;
   Instant kill_at_;
   int start_error_ = 0;
   std::vector<pid_t> earlier_children_;  // of the caller; they are not the command's

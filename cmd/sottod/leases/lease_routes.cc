@@ -1,15 +1,18 @@
 #include "cmd/sottod/leases/lease_routes.h"
 
+#include <openssl/crypto.h>
+
 #include <array>
-#include <cmath>
 #include <cstdint>
 #include <fstream>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/sottod/admin/json_parts.h"
+#include "crypto/hkdf.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
@@ -19,8 +22,6 @@
 
 namespace sotto {
 namespace {
-
-constexpr double kDefaultLeaseTtlS = 10;
 
 struct LeaseCall {
   LeaseDriver& leases;
@@ -58,52 +59,61 @@ uint64_t KernelBootNumber() {
   return number;
 }
 
-// The checksum covers the node's name, because the deadline is on this host's clock.
-std::string HandleOf(const lease::Tenure& tenure, const std::string& self,
+// Voters trust the token in a renewal, so a client must not be able to make up a handle. Each node
+// has its own key, because the deadline is on its own clock. Returns "" if OpenSSL fails.
+std::string HandleOf(const lease::Grant& grant, const std::string& key,
                      uint64_t boot = KernelBootNumber()) {
-  const std::string text = absl::StrCat(tenure.name, ":", tenure.holder, ":", tenure.token, ":",
-                                        tenure.ttl.millis(), ":", tenure.rank.generation, ":",
-                                        tenure.rank.epoch, ":", tenure.deadline.nanos(), ":", boot);
-  return absl::StrCat(text, ":", Crc32(self + ":" + text));
+  const std::string text = absl::StrCat(grant.name, ":", grant.holder, ":", grant.token, ":",
+                                        grant.ttl.millis(), ":", grant.rank.generation, ":",
+                                        grant.rank.epoch, ":", grant.deadline.nanos(), ":", boot);
+  const std::vector<uint8_t> secret(key.begin(), key.end());
+  const std::vector<uint8_t> info(text.begin(), text.end());
+  std::array<uint8_t, 16> tag{};
+  if (!HkdfSha256(secret, {}, info, tag).ok()) return "";
+  return absl::StrCat(text, ":", absl::BytesToHexString(std::string(tag.begin(), tag.end())));
 }
 
-absl::StatusOr<lease::Tenure> TenureOf(const std::string& handle, const std::string& self) {
+bool IsSameHandle(const std::string& a, const std::string& b) {
+  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
+absl::StatusOr<lease::Grant> GrantOf(const std::string& handle, const std::string& key) {
   const std::vector<std::string> parts = absl::StrSplit(handle, ':');
-  std::array<uint64_t, 8> numbers{};
-  bool is_valid = parts.size() == numbers.size() + 1;
+  std::array<uint64_t, 7> numbers{};
+  bool is_valid = parts.size() == numbers.size() + 2;  // with the name and the tag
   for (size_t i = 0; is_valid && i < numbers.size(); ++i) {
     is_valid = absl::SimpleAtoi(parts[i + 1], &numbers[i]);
   }
-  lease::Tenure tenure{.name = parts[0],
-                       .holder = numbers[0],
-                       .token = numbers[1],
-                       .ttl = Duration::Millis(static_cast<uint32_t>(numbers[2])),
-                       .rank = {numbers[3], numbers[4]},
-                       .deadline = Instant::FromNanos(static_cast<int64_t>(numbers[5]))};
-  if (!is_valid || HandleOf(tenure, self, numbers[6]) != handle) {
+  lease::Grant grant{.name = parts[0],
+                     .holder = numbers[0],
+                     .token = numbers[1],
+                     .ttl = Duration::Millis(static_cast<uint32_t>(numbers[2])),
+                     .rank = {numbers[3], numbers[4]},
+                     .deadline = Instant::FromNanos(static_cast<int64_t>(numbers[5]))};
+  if (!is_valid || !IsSameHandle(HandleOf(grant, key, numbers[6]), handle)) {
     return api::BadRequest("\"handle\" is not a lease handle of this node");
   }
   // The handle is from before a reboot. The second test helps where the boot ID is hidden.
-  if (numbers[6] != KernelBootNumber() || tenure.deadline > BootNow() + tenure.ttl) {
-    tenure.deadline = Instant();
+  if (numbers[6] != KernelBootNumber() || grant.deadline > BootNow() + grant.ttl) {
+    grant.deadline = Instant();
   }
-  return tenure;
+  return grant;
 }
 
 // The client sent its request before now, so its own deadline cannot be later than the real one.
 LeaseDriver::Done ReplyWithLease(const LeaseCall& call) {
-  return call.Reply(api::kPostLeaseAcquire,
-                    [self = call.self, received = BootNow()](const lease::Result& result) {
-                      const lease::Tenure& tenure = result.tenure;
-                      return api::GrantedLease{tenure.name, tenure.token, HandleOf(tenure, self),
-                                               Seconds(tenure.deadline - received)};
-                    });
+  return call.Reply(api::kPostLeaseAcquire, [key = call.leases.handle_key(),
+                                             received = BootNow()](const lease::Result& result) {
+    const lease::Grant& grant = result.grant;
+    return api::GrantedLease{grant.name, grant.token, HandleOf(grant, key),
+                             Seconds(grant.deadline - received)};
+  });
 }
 
 api::LeaseOverview OverviewOf(const lease::Result& result) {
   constexpr const char* kStates[] = {"ok", "no_voters", "no_majority", "needs_reset"};
   api::LeaseOverview overview{
-      kStates[static_cast<size_t>(VotersStateOf(result.list, result.voters))]};
+      kStates[static_cast<size_t>(VotersStateOf(result.list, result.voters, result.had_voters))]};
   for (const lease::VoterStatus& voter : result.voters) {
     const bool is_waiting = voter.verdict == lease::Verdict::kWaiting;
     overview.voters.push_back({voter.name, std::string(VoterStateOf(voter.verdict)),
@@ -120,27 +130,29 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
   const api::Route* const route = call.target.route;
   if (route == &api::kGetLeases) {
     SOTTO_RETURN_IF_ERROR(call.Parse(api::kGetLeases).status());
-    call.leases.Survey(call.Reply(api::kGetLeases, OverviewOf));
+    call.leases.ListLeases(call.Reply(api::kGetLeases, OverviewOf));
   } else if (route == &api::kPostLeaseAcquire) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseAcquire));
-    const auto from_seconds = [](double s) { return Duration::Millis(std::llround(s * 1000)); };
-    call.leases.Acquire(request.name, from_seconds(request.ttl_s.value_or(kDefaultLeaseTtlS)),
-                        from_seconds(request.wait_s.value_or(0)), ReplyWithLease(call));
+    const Duration ttl =
+        request.ttl_s ? api::LeaseDuration(*request.ttl_s) : Duration(kDefaultLeaseTtl);
+    call.leases.Acquire(request.name, ttl, api::LeaseDuration(request.wait_s.value_or(0)),
+                        ReplyWithLease(call));
   } else if (route == &api::kPostLeaseVoters) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
     call.leases.ChangeVoters(
-        {request.voters, request.reset_token_floor},
+        {request.voters, request.reset_token_floor, request.gone.value_or(api::Strings())},
         call.Reply(api::kPostLeaseVoters, [](const lease::Result& result) {
           return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait)};
         }));
   } else {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseRenew));
-    SOTTO_ASSIGN_OR_RETURN(const lease::Tenure tenure, TenureOf(request.handle, call.self));
+    SOTTO_ASSIGN_OR_RETURN(const lease::Grant grant,
+                           GrantOf(request.handle, call.leases.handle_key()));
     if (route == &api::kPostLeaseRenew) {
-      call.leases.Renew(tenure, ReplyWithLease(call));
+      call.leases.Renew(grant, ReplyWithLease(call));
     } else {
-      call.leases.Release(tenure, call.Reply(api::kPostLeaseRelease, [tenure](const auto&) {
-        return api::ReleasedLease{tenure.name};
+      call.leases.Release(grant, call.Reply(api::kPostLeaseRelease, [grant](const auto&) {
+        return api::ReleasedLease{grant.name};
       }));
     }
   }

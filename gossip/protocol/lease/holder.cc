@@ -17,8 +17,11 @@ constexpr Duration kJitter = Duration::Millis(40);  // keeps waiters from splitt
 // A clock that is 1 % slow counts this before a clock that is 1 % fast has counted the TTL.
 Duration ValidFor(Duration ttl) { return ttl * 98 / 100; }
 
-Outcome OutcomeOf(const Round& round, const VoterList& list) {
-  if (list.voters.empty()) return list.exists() ? Outcome::kNeedsReset : Outcome::kNoVoters;
+Outcome OutcomeOf(const Round& round, const StoredState& state) {
+  const VoterList& list = state.list;
+  if (list.voters.empty()) {
+    return list.exists() || state.had_voters ? Outcome::kNeedsReset : Outcome::kNoVoters;
+  }
   const size_t held = round.Count(Verdict::kHeld);
   const size_t waiting = round.Count(Verdict::kWaiting);
   const size_t full = round.Count(Verdict::kFull);
@@ -32,9 +35,9 @@ Outcome OutcomeOf(const Round& round, const VoterList& list) {
 
 // ---- operations ---------------------------------------------------------------------------------
 
-Holder::Session* Holder::Add(uint64_t operation, const Tenure& tenure) {
+Holder::Session* Holder::Add(uint64_t operation, const Grant& grant) {
   if (sessions_.size() < kSessionsMax) {
-    return &(sessions_[operation] = {.operation = operation, .tenure = tenure});
+    return &(sessions_[operation] = {.operation = operation, .grant = grant});
   }
   ctx_.results.push_back({operation, Outcome::kFull});
   return nullptr;
@@ -47,26 +50,26 @@ void Holder::Acquire(uint64_t operation, const std::string& name, Duration ttl, 
   Attempt(*session);
 }
 
-void Holder::Keep(uint64_t operation, const std::string& name, Duration ttl) {
+void Holder::AcquireAndRenew(uint64_t operation, const std::string& name, Duration ttl) {
   Session* session = Add(operation, {.name = name, .ttl = ttl});
   if (session == nullptr) return;
-  session->keeps = true;
+  session->auto_renews = true;
   session->give_up = Instant::Never();
   Attempt(*session);
 }
 
-void Holder::Renew(uint64_t operation, const Tenure& tenure) {
-  Session* session = Add(operation, tenure);
+void Holder::Renew(uint64_t operation, const Grant& grant) {
+  Session* session = Add(operation, grant);
   if (session == nullptr) return;
   session->is_held = true;
   session->give_up = ctx_.now;
   if (!LoseIfLate(*session)) Attempt(*session);
 }
 
-void Holder::Release(uint64_t operation, const Tenure& tenure) {
+void Holder::Release(uint64_t operation, const Grant& grant) {
   std::erase_if(released_, [this](const auto& entry) { return entry.second <= ctx_.now; });
-  released_[tenure.holder] = ctx_.now + tenure.ttl;
-  Session* session = Add(operation, tenure);
+  released_[grant.holder] = ctx_.now + grant.ttl;
+  Session* session = Add(operation, grant);
   if (session == nullptr) return;
   session->give_up = ctx_.now;
   Ask(*session, Kind::kRelease, voter_.list());
@@ -76,7 +79,7 @@ void Holder::Release(uint64_t operation, const Tenure& tenure) {
 void Holder::Drop(uint64_t operation) {
   auto entry = sessions_.extract(operation);
   if (entry.empty()) return;
-  if (entry.mapped().is_held) return Release(operation, entry.mapped().tenure);
+  if (entry.mapped().is_held) return Release(operation, entry.mapped().grant);
   Withdraw(entry.mapped());
 }
 
@@ -84,9 +87,9 @@ void Holder::Drop(uint64_t operation) {
 
 void Holder::Attempt(Session& session) {
   const VoterList& list = voter_.list();
-  const ListRank granted = session.tenure.rank;
+  const ListRank granted = session.grant.rank;
   if (!session.is_held && !list.voters.empty()) {
-    session.tenure.token = 0;
+    session.grant.token = 0;
     return Ask(session, Kind::kQuery, list);
   }
   if (session.is_held && granted == list.rank) return Ask(session, Kind::kRenew, list);
@@ -94,32 +97,32 @@ void Holder::Attempt(Session& session) {
       list.rank == ListRank{granted.generation, granted.epoch + 1}) {
     return Ask(session, Kind::kHandOver, voter_.previous_list());
   }
-  session.is_resting = false;
+  session.is_backing_off = false;
   session.round.Discover(ctx_, list);
 }
 
 void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
-  const Tenure& tenure = session.tenure;
-  session.is_resting = false;
+  const Grant& grant = session.grant;
+  session.is_backing_off = false;
   session.round.Begin(ctx_,
                       {.kind = kind,
                        .rank = list.rank,
-                       .name = tenure.name,
-                       .holder = tenure.holder,
-                       .token = tenure.token,
-                       .time = tenure.ttl},
+                       .name = grant.name,
+                       .holder = grant.holder,
+                       .token = grant.token,
+                       .time = grant.ttl},
                       list.Names(),
-                      kind == Kind::kAcquire ? tenure.ttl / 2 : kRoundLength);  // it needs the disk
+                      kind == Kind::kAcquire ? grant.ttl / 2 : kRoundLength);  // it needs the disk
 }
 
-void Holder::Rest(Session& session, Duration length) {
-  session.is_resting = true;
-  session.round.Rest(ctx_, length);
+void Holder::Backoff(Session& session, Duration length) {
+  session.is_backing_off = true;
+  session.round.Backoff(ctx_, length);
 }
 
 void Holder::OnReply(const std::string& from, const Message& reply) {
   for (auto& [operation, session] : sessions_) {
-    if (session.is_done || session.tenure.name != reply.name || LoseIfLate(session)) continue;
+    if (session.is_done || session.grant.name != reply.name || LoseIfLate(session)) continue;
     if (session.round.request().kind == Kind::kHandOver) {
       const NamedVoter* voter = voter_.previous_list().Find(from);
       if (voter == nullptr || voter->id != reply.voter_id) continue;
@@ -132,7 +135,7 @@ void Holder::OnVote(Session& session, const Message& reply) {
   Round& round = session.round;
   const Kind kind = round.request().kind;
   if (kind == Kind::kQuery) {
-    session.tenure.token = std::max(session.tenure.token, reply.token);
+    session.grant.token = std::max(session.grant.token, reply.token);
     if (!reply.grants.empty()) session.held_by = reply.grants[0].member;
   }
   const size_t majority = round.size() / 2 + 1;
@@ -148,12 +151,12 @@ void Holder::OnVote(Session& session, const Message& reply) {
 }
 
 void Holder::OnMajority(Session& session) {
-  Tenure& tenure = session.tenure;
+  Grant& grant = session.grant;
   switch (session.round.request().kind) {
     case Kind::kQuery:
       // A new holder ID, so that the release of an earlier attempt cannot free this one.
-      tenure.holder = ctx_.NewId();
-      ++tenure.token;
+      grant.holder = ctx_.NewId();
+      ++grant.token;
       return Ask(session, Kind::kAcquire, voter_.list());
     case Kind::kHandOver:
       return Ask(session, Kind::kRenew, voter_.list());
@@ -163,16 +166,16 @@ void Holder::OnMajority(Session& session) {
       break;
   }
   // No voter can have started its TTL before the request was sent.
-  tenure.deadline = session.round.started() + ValidFor(tenure.ttl);
-  tenure.rank = session.round.request().rank;
+  grant.deadline = session.round.started() + ValidFor(grant.ttl);
+  grant.rank = session.round.request().rank;
   session.is_held = true;
   session.collisions = 0;
-  Report(session, {.tenure = tenure}, !session.keeps);
-  Rest(session, session.round.started() + tenure.ttl / 5 - ctx_.now);
+  Report(session, {.grant = grant}, !session.auto_renews);
+  Backoff(session, session.round.started() + grant.ttl / kRenewalsPerTtl - ctx_.now);
 }
 
 void Holder::OnFailedRound(Session& session) {
-  Result result{.outcome = OutcomeOf(session.round, voter_.list()),
+  Result result{.outcome = OutcomeOf(session.round, voter_.state()),
                 .held_by = std::exchange(session.held_by, {}),
                 .voters = session.round.Missing()};
   if (session.round.request().kind == Kind::kList) result.voters.clear();
@@ -188,9 +191,9 @@ void Holder::OnFailedRound(Session& session) {
   }
   Withdraw(session);
   const bool is_last = ctx_.now >= session.give_up;
-  if (is_last || session.keeps) Report(session, std::move(result), is_last);
-  Rest(session, std::min(pause, session.give_up - ctx_.now) +
-                    ctx_.rng.Between(Duration(), kJitter * (session.collisions + 1)));
+  if (is_last || session.auto_renews) Report(session, std::move(result), is_last);
+  Backoff(session, std::min(pause, session.give_up - ctx_.now) +
+                       ctx_.rng.Between(Duration(), kJitter * (session.collisions + 1)));
 }
 
 // Frees the votes of an attempt that will never count.
@@ -205,11 +208,11 @@ void Holder::Withdraw(Session& session) {
 
 bool Holder::LoseIfLate(Session& session) {
   if (!session.is_held) return false;
-  const bool is_late = ctx_.now >= session.tenure.deadline;
-  if (!is_late && !released_.contains(session.tenure.holder)) return false;
+  const bool is_late = ctx_.now >= session.grant.deadline;
+  if (!is_late && !released_.contains(session.grant.holder)) return false;
   session.is_held = false;
-  Report(session, {.outcome = Outcome::kLost}, !session.keeps);
-  Rest(session, Duration());
+  Report(session, {.outcome = Outcome::kLost}, !session.auto_renews);
+  Backoff(session, Duration());
   return true;
 }
 
@@ -223,7 +226,7 @@ void Holder::Report(Session& session, Result result, bool is_last) {
 
 void Holder::OnFreed(const std::string& name) {
   for (auto& [operation, session] : sessions_) {
-    if (session.is_held || !session.is_resting || session.tenure.name != name) continue;
+    if (session.is_held || !session.is_backing_off || session.grant.name != name) continue;
     session.round.set_end(
         std::min(session.round.end(), ctx_.now + ctx_.rng.Between(Duration(), kJitter)));
   }
@@ -233,7 +236,7 @@ void Holder::OnNewList() {
   for (auto& [operation, session] : sessions_) {
     if (session.is_done || session.round.request().kind == Kind::kRelease) continue;
     Withdraw(session);
-    Rest(session, Duration());
+    Backoff(session, Duration());
   }
 }
 
@@ -242,7 +245,7 @@ void Holder::OnTime() {
     if (session.is_done || LoseIfLate(session)) continue;
     if (ctx_.now < session.round.end()) {
       session.round.ResendIfDue(ctx_);
-    } else if (session.is_resting) {
+    } else if (session.is_backing_off) {
       Attempt(session);
     } else {
       OnFailedRound(session);
@@ -255,7 +258,7 @@ Instant Holder::NextWake() const {
   Instant wake = Instant::Never();
   for (const auto& [operation, session] : sessions_) {
     wake = std::min(wake, session.round.NextWake());
-    if (session.is_held) wake = std::min(wake, session.tenure.deadline);
+    if (session.is_held) wake = std::min(wake, session.grant.deadline);
   }
   return wake;
 }

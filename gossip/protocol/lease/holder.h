@@ -1,4 +1,4 @@
-// Acquires, renews and releases leases for this host. It stores nothing: a Tenure has all that a
+// Acquires, renews and releases leases for this host. It stores nothing: a Grant has all that a
 // renewal needs, so a holder outside the process can keep its lease while the process restarts.
 //
 // Ownership: the Machine owns it. Threads: none. Errors: outcomes in Context::results.
@@ -22,12 +22,12 @@ class Holder {
 
   // These three have one result each. `wait` is how long Acquire retries after its first attempt.
   void Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait);
-  void Renew(uint64_t operation, const Tenure& tenure);
-  void Release(uint64_t operation, const Tenure& tenure);
+  void Renew(uint64_t operation, const Grant& grant);
+  void Release(uint64_t operation, const Grant& grant);
   // Acquires the lease, renews it, and acquires it again after a loss. Each grant, renewal, loss
   // and failed attempt is a result.
-  void Keep(uint64_t operation, const std::string& name, Duration ttl);
-  // Ends a Keep and releases its lease.
+  void AcquireAndRenew(uint64_t operation, const std::string& name, Duration ttl);
+  // Ends an AcquireAndRenew and releases its lease.
   void Drop(uint64_t operation);
 
   bool is_idle() const { return sessions_.empty(); }
@@ -40,21 +40,21 @@ class Holder {
  private:
   struct Session {
     uint64_t operation = 0;
-    Tenure tenure;
+    Grant grant;
     bool is_held = false;
-    bool keeps = false;
+    bool auto_renews = false;
     bool is_done = false;
     Instant give_up;  // a failed attempt from then on is the result
     Round round;
-    bool is_resting = false;
+    bool is_backing_off = false;
     std::string held_by;
     int collisions = 0;  // failed kAcquire rounds in a row
   };
 
-  Session* Add(uint64_t operation, const Tenure& tenure);
+  Session* Add(uint64_t operation, const Grant& grant);
   void Attempt(Session& session);
   void Ask(Session& session, Kind kind, const VoterList& list);
-  void Rest(Session& session, Duration length);
+  void Backoff(Session& session, Duration length);
   void OnVote(Session& session, const Message& reply);
   void OnMajority(Session& session);
   void OnFailedRound(Session& session);

@@ -23,13 +23,21 @@ void ListChanger::Begin(uint64_t operation, ListChange change) {
   Identify();
 }
 
-// A voter that has left may come back and vote, so it counts until it is forgotten.
+// A voter may still grant leases even if it has left or is missing from this host's member list.
+// It therefore counts until the operator has removed it.
 std::vector<std::string> ListChanger::AllMembers() const {
-  std::set<std::string> names(change_.voters.begin(), change_.voters.end());
-  names.insert(ctx_.self);
+  std::set<std::string> names;
+  for (const NamedVoter& voter : voter_.list().voters) names.insert(voter.name);
   for (const Peer& peer : ctx_.peers()) {
-    if (!peer.has_left || voter_.list().Find(peer.name)) names.insert(peer.name);
+    if (peer.is_forgotten) {
+      names.erase(peer.name);
+    } else if (!peer.has_left) {
+      names.insert(peer.name);
+    }
   }
+  for (const std::string& name : change_.gone) names.erase(name);
+  names.insert(change_.voters.begin(), change_.voters.end());
+  names.insert(ctx_.self);
   return {names.begin(), names.end()};
 }
 
@@ -56,7 +64,7 @@ void ListChanger::Ask(Phase phase, Message request, const std::vector<std::strin
 void ListChanger::Identify() {
   if (operation_ == 0) return Prepare();
   ids_.clear();
-  highest_fence_ = 0;
+  highest_min_generation_ = 0;
   had_voters_ = false;
   Ask(Phase::kIdentify, {.kind = Kind::kIdentify},
       IsBootstrapping() ? AllMembers() : change_.voters);
@@ -65,19 +73,19 @@ void ListChanger::Identify() {
 void ListChanger::OnIdentified() {
   const VoterList& list = voter_.list();
   // Another host may be in the middle of the same work, so it gets time to finish.
-  const bool is_fenced = highest_fence_ > list.rank.generation;
-  if (is_fenced && retries_ == 0) return Retry();
+  const bool is_resetting = highest_min_generation_ > list.rank.generation;
+  if (is_resetting && retries_ == 0) return Retry();
   if (IsBootstrapping()) {
     // Every copy of the list is lost. A first list would start the tokens again, without a wait.
     if (had_voters_ && !change_.reset_floor) return Finish(Outcome::kNeedsReset);
-    highest_ballot_ = std::max({highest_ballot_, highest_fence_, list.rank.generation});
+    highest_ballot_ = std::max({highest_ballot_, highest_min_generation_, list.rank.generation});
     next_ = {.rank = {NextBallot(), 0},
              .voters = WantedVoters(),
              .floor = change_.reset_floor.value_or(0)};
-    return Ask(Phase::kFence, {.kind = Kind::kFence, .ballot = next_.rank.generation},
-               AllMembers());
+    return Ask(Phase::kSetMinGeneration,
+               {.kind = Kind::kSetMinGeneration, .ballot = next_.rank.generation}, AllMembers());
   }
-  if (is_fenced || list.voters.empty()) return Finish(Outcome::kNeedsReset);
+  if (is_resetting || list.voters.empty()) return Finish(Outcome::kNeedsReset);
   if (WantedVoters() == list.voters) return Install();
   Prepare();
 }
@@ -95,14 +103,14 @@ void ListChanger::Prepare() {
 
 void ListChanger::OnReply(const std::string& from, const Message& reply) {
   if (phase_ == Phase::kIdle || !round_.Take(from, reply)) return;
-  if (reply.verdict == Verdict::kOutbid) {
+  if (reply.verdict == Verdict::kStaleBallot) {
     highest_ballot_ = std::max(highest_ballot_, reply.ballot);
     return Retry();
   }
   if (reply.verdict != Verdict::kYes) return;
-  // A member that has lost its disk since it was fenced has also lost the fence.
-  const bool is_fencing = phase_ == Phase::kFence || phase_ == Phase::kConfirm;
-  if (is_fencing && ids_.try_emplace(from, reply.voter_id).first->second != reply.voter_id) {
+  // A member that has lost its disk since its first reply has also lost its min_generation.
+  const bool sets_minimum = phase_ == Phase::kSetMinGeneration || phase_ == Phase::kConfirm;
+  if (sets_minimum && ids_.try_emplace(from, reply.voter_id).first->second != reply.voter_id) {
     return Retry();
   }
   OnYes(from, reply);
@@ -117,7 +125,7 @@ void ListChanger::OnYes(const std::string& from, const Message& reply) {
   if (phase_ == Phase::kIdentify) {
     ids_[from] = reply.voter_id;
     had_voters_ = had_voters_ || reply.had_voters;
-    highest_fence_ = std::max(highest_fence_, reply.ballot);
+    highest_min_generation_ = std::max(highest_min_generation_, reply.ballot);
     return;
   }
   next_.floor = std::max(next_.floor, reply.token);
@@ -137,10 +145,11 @@ void ListChanger::OnEnoughReplies() {
       return Ask(Phase::kAccept,
                  {.kind = Kind::kAccept, .ballot = round_.request().ballot, .proposal = next_},
                  voter_.list().Names());
-    case Phase::kFence:
+    case Phase::kSetMinGeneration:
       return Ask(Phase::kConfirm, round_.request(), AllMembers());
     case Phase::kConfirm:
-      if (std::max(voter_.state().fence, voter_.list().rank.generation) > next_.rank.generation) {
+      if (std::max(voter_.state().min_generation, voter_.list().rank.generation) >
+          next_.rank.generation) {
         return Retry();
       }
       // The voters that knew the leases of an earlier list may be gone.
@@ -158,7 +167,7 @@ void ListChanger::OnChosen() {
   const bool is_wanted = next_.voters == WantedVoters();
   const std::vector<std::string> others =
       phase_ == Phase::kConfirm ? AllMembers() : voter_.list().Names();
-  phase_ = Phase::kRest;
+  phase_ = Phase::kBackoff;
   change_.reset_floor.reset();
   adopt_(next_);
   for (const std::string& name : others) ctx_.Send(name, {.kind = Kind::kList, .list = next_});
@@ -171,9 +180,9 @@ void ListChanger::Install() {
   Ask(Phase::kInstall, {.kind = Kind::kInstall, .list = voter_.list()}, voter_.list().Names());
 }
 
-// A fence goes on, because the fenced members can only vote again under its generation.
+// A reset continues, because the members that it has reached only vote under its generation.
 void ListChanger::OnNewList() {
-  if (phase_ == Phase::kIdle || phase_ == Phase::kRest || phase_ == Phase::kFence ||
+  if (phase_ == Phase::kIdle || phase_ == Phase::kBackoff || phase_ == Phase::kSetMinGeneration ||
       phase_ == Phase::kConfirm) {
     return;
   }
@@ -182,8 +191,8 @@ void ListChanger::OnNewList() {
 
 void ListChanger::Retry() {
   if (operation_ == 0 || ++retries_ > kRetriesMax) return Finish(Outcome::kBusy);
-  phase_ = Phase::kRest;
-  round_.Rest(ctx_, ctx_.rng.Between(Duration::Millis(200), Duration::Millis(600)));
+  phase_ = Phase::kBackoff;
+  round_.Backoff(ctx_, ctx_.rng.Between(Duration::Millis(200), Duration::Millis(600)));
 }
 
 void ListChanger::Finish(Outcome outcome) {
@@ -209,10 +218,10 @@ void ListChanger::OnTime() {
     return Prepare();
   }
   if (ctx_.now < round_.end()) return round_.ResendIfDue(ctx_);
-  if (phase_ == Phase::kRest) return Identify();
+  if (phase_ == Phase::kBackoff) return Identify();
   if (phase_ == Phase::kInstall) return Finish(Outcome::kUnfinished);
   if (phase_ != Phase::kPrepare && phase_ != Phase::kAccept) return Finish(Outcome::kNoAnswer);
-  Finish(round_.Count(Verdict::kFenced) > 0 ? Outcome::kNeedsReset : Outcome::kNoMajority);
+  Finish(round_.Count(Verdict::kResetting) > 0 ? Outcome::kNeedsReset : Outcome::kNoMajority);
 }
 
 Instant ListChanger::NextWake() const {

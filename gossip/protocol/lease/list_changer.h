@@ -1,7 +1,7 @@
 // Names the voters. It runs one change at a time.
 //
 // A change:  identify the new voters, prepare and accept at a majority of the old ones, install.
-// A first list or a reset:  identify all members, fence them, confirm the fence, install.
+// A first list or a reset:  identify all members, set their min_generation, confirm it, install.
 //
 // Ownership: the Machine owns it. Threads: none. Errors: outcomes in Context::results.
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_LIST_CHANGER_H_
@@ -24,12 +24,13 @@ namespace sotto::lease {
 
 struct ListChange {
   std::vector<std::string> voters;      // 1, 3 or 5 different members
-  std::optional<uint64_t> reset_floor;  // set: a reset, which does not need the old voters
+  std::optional<uint64_t> reset_floor;  // set: a reset, which needs no majority of the old voters
+  std::vector<std::string> gone;  // a reset does not ask these, because the operator stopped them
 };
 
 class ListChanger {
  public:
-  // `adopt` is called with each list that this part has got chosen.
+  // `adopt` is called with each list that is chosen through this part.
   ListChanger(Context& ctx, const Voter& voter, std::function<void(const VoterList&)> adopt)
       : ctx_(ctx), voter_(voter), adopt_(std::move(adopt)) {}
 
@@ -43,11 +44,11 @@ class ListChanger {
  private:
   enum class Phase : uint8_t {
     kIdle,
-    kRest,
+    kBackoff,
     kIdentify,
     kPrepare,
     kAccept,
-    kFence,
+    kSetMinGeneration,
     kConfirm,
     kInstall
   };
@@ -79,7 +80,7 @@ class ListChanger {
   Instant last_finished_;
   Round round_;
   std::map<std::string, uint64_t> ids_;
-  uint64_t highest_fence_ = 0;
+  uint64_t highest_min_generation_ = 0;
   bool had_voters_ = false;
   uint64_t highest_ballot_ = 0;  // seen or used
   VoterList next_;

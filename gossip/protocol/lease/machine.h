@@ -4,8 +4,8 @@
 //   Machine::Output output = machine.Run();   // send, store, report, and call again at `wake`
 //
 // It uses the member list only to find hosts. Whether a member is alive never affects a lease.
-// Ownership: it owns its parts. Threads: none. Errors: outcomes in the results. Messages must have
-// passed the checks of gossip/wire/lease_codec.h.
+// Ownership: it owns its parts. Threads: none. Errors: outcomes in the results. Messages from other
+// hosts must have passed the checks of gossip/wire/lease_codec.h.
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_MACHINE_H_
 #define SOTTO_GOSSIP_PROTOCOL_LEASE_MACHINE_H_
 

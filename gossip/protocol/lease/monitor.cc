@@ -7,6 +7,7 @@ namespace {
 
 constexpr Duration kStatusInterval = Duration::Seconds(1);
 constexpr int kUnansweredMax = 4;
+constexpr size_t kListRequestPeers = 3;
 constexpr Duration kUseLasts = Duration::Seconds(60);
 constexpr Duration kPageTimeout = Duration::Millis(500);
 
@@ -16,7 +17,10 @@ constexpr Duration kPageTimeout = Duration::Millis(500);
 
 void Monitor::NoteUse() { used_until_ = ctx_.now + kUseLasts; }
 
+bool Monitor::IsListLost() const { return MissesList() && list_requests_ == kUnansweredMax; }
+
 bool Monitor::IsPolling() const {
+  if (MissesList()) return true;
   return !voter_.list().voters.empty() && (ctx_.now < used_until_ || voter_.list().Find(ctx_.self));
 }
 
@@ -31,8 +35,9 @@ void Monitor::Poll() {
     if (polled.unanswered == kUnansweredMax) polled.status = {voter.name, Verdict::kSilent};
     ctx_.Send(voter.name, {.kind = Kind::kStatus, .round = poll_round_, .rank = list.rank});
   }
-  if (!list.Find(ctx_.self)) return;
-  for (const std::string& peer : ctx_.NextPeers(1)) {
+  if (MissesList()) list_requests_ = std::min(list_requests_ + 1, kUnansweredMax);
+  if (!list.Find(ctx_.self) && !MissesList()) return;
+  for (const std::string& peer : ctx_.NextPeers(MissesList() ? kListRequestPeers : 1)) {
     if (!list.Find(peer)) ctx_.Send(peer, {.kind = Kind::kList, .list = list});
   }
 }
@@ -44,14 +49,14 @@ std::vector<VoterStatus> Monitor::Statuses() const {
   return statuses;
 }
 
-// ---- surveys ------------------------------------------------------------------------------------
+// ---- listings -----------------------------------------------------------------------------------
 
-void Monitor::Survey(uint64_t operation) {
-  surveys_.push_back(operation);
-  if (surveys_.size() == 1) BeginSurvey();
+void Monitor::ListLeases(uint64_t operation) {
+  listings_.push_back(operation);
+  if (listings_.size() == 1) BeginListing();
 }
 
-void Monitor::BeginSurvey() {
+void Monitor::BeginListing() {
   leases_.clear();
   readings_.clear();
   for (const NamedVoter& voter : voter_.list().voters) {
@@ -65,8 +70,8 @@ void Monitor::AskPage(Reading& reading, const std::string& after) {
                      {reading.status.name}, kPageTimeout);
 }
 
-void Monitor::EndSurvey() {
-  Result result{.list = voter_.list()};
+void Monitor::EndListing() {
+  Result result{.list = voter_.list(), .had_voters = voter_.state().had_voters};
   size_t unknown = 0;
   for (const Reading& reading : std::exchange(readings_, {})) {
     if (reading.status.name.empty()) continue;
@@ -80,7 +85,7 @@ void Monitor::EndSurvey() {
     if (!result.leases.empty() && result.leases.back().name == lease.name) result.leases.pop_back();
     result.leases.push_back(lease);
   }
-  for (const uint64_t operation : std::exchange(surveys_, {})) {
+  for (const uint64_t operation : std::exchange(listings_, {})) {
     result.operation = operation;
     ctx_.results.push_back(result);
   }
@@ -102,7 +107,7 @@ void Monitor::OnReply(const std::string& from, const Message& reply) {
     if (reply.grants.size() == kGrantsPerPage && leases_.size() <= kNamesMax * kVotersMax) {
       AskPage(reading, reply.grants.back().name);
     } else {
-      reading.page.Rest(ctx_, Duration());
+      reading.page.Backoff(ctx_, Duration());
     }
   }
 }
@@ -110,7 +115,7 @@ void Monitor::OnReply(const std::string& from, const Message& reply) {
 void Monitor::OnNewList() {
   polled_.clear();
   next_poll_ = ctx_.now;
-  if (!surveys_.empty()) BeginSurvey();
+  if (!listings_.empty()) BeginListing();
 }
 
 void Monitor::OnTime() {
@@ -121,7 +126,7 @@ void Monitor::OnTime() {
     is_reading = true;
     reading.page.ResendIfDue(ctx_);
   }
-  if (!surveys_.empty() && !is_reading) EndSurvey();
+  if (!listings_.empty() && !is_reading) EndListing();
 }
 
 Instant Monitor::NextWake() const {

@@ -23,11 +23,13 @@ class Monitor {
   Monitor(Context& ctx, const Voter& voter) : ctx_(ctx), voter_(voter), next_poll_(ctx.now) {}
 
   // Its result has the list, each voter's status, and the leases that may have a majority.
-  void Survey(uint64_t operation);
+  void ListLeases(uint64_t operation);
   // This host uses leases, so it polls for a while even if it is not a voter.
   void NoteUse();
   // As of the last polls. Empty if this host does not poll.
   std::vector<VoterStatus> Statuses() const;
+  // This host has lost its list, and has asked other members for it without success.
+  bool IsListLost() const;
 
   void OnReply(const std::string& from, const Message& reply);
   void OnNewList();
@@ -44,11 +46,12 @@ class Monitor {
     Round page;
   };
 
+  bool MissesList() const { return voter_.state().had_voters && !voter_.list().exists(); }
   bool IsPolling() const;
   void Poll();
-  void BeginSurvey();
+  void BeginListing();
   void AskPage(Reading& reading, const std::string& after);
-  void EndSurvey();
+  void EndListing();
 
   Context& ctx_;
   const Voter& voter_;
@@ -56,9 +59,10 @@ class Monitor {
   Instant used_until_;
   Instant next_poll_;
   uint64_t poll_round_ = 0;
+  int list_requests_ = 0;
   std::map<std::string, Polled> polled_;
 
-  std::vector<uint64_t> surveys_;  // they share one set of replies
+  std::vector<uint64_t> listings_;  // they share one set of replies
   std::vector<Reading> readings_;
   std::map<std::pair<std::string, uint64_t>, HeldLease> leases_;  // by name and token
 };

@@ -43,7 +43,7 @@ class Round {
   void Begin(Context& ctx, Message request, const std::vector<std::string>& targets,
              Duration length);
   // A round without targets: a pause.
-  void Rest(Context& ctx, Duration length) { Begin(ctx, {}, {}, length); }
+  void Backoff(Context& ctx, Duration length) { Begin(ctx, {}, {}, length); }
   // Asks other members for a later list than `known`. They answer with kList, not with kReply.
   void Discover(Context& ctx, const VoterList& known);
   void ResendIfDue(Context& ctx);

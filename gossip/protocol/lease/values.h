@@ -18,11 +18,13 @@ namespace sotto::lease {
 
 inline constexpr Duration kTtlMin = Duration::Seconds(2);
 inline constexpr Duration kTtlMax = Duration::Seconds(60);
+inline constexpr int kRenewalsPerTtl = 5;
+inline constexpr uint64_t kTokenFloorMax = uint64_t{1} << 52;  // JSON readers keep 53 bits
 inline constexpr size_t kNameBytesMax = 64;
 inline constexpr size_t kNamesMax = 256;  // held at one time
 inline constexpr size_t kVotersMax = 5;
 inline constexpr size_t kLineagesMax = 8;
-inline constexpr size_t kGrantsPerPage = 4;  // so many fit into one datagram
+inline constexpr size_t kGrantsPerPage = 4;  // this many fit into one datagram
 
 // Orders all voter lists. A reset starts a higher generation, and a change raises the epoch.
 struct ListRank {
@@ -41,7 +43,7 @@ struct VoterList {
   ListRank rank;
   std::vector<NamedVoter> voters;  // sorted by name; empty after a conflict between two lists
   uint64_t floor = 0;              // new tokens are higher
-  Duration wait;  // a voter grants no new lease for so long after it learns of the list
+  Duration wait;  // a voter grants no new lease for this long after it learns of the list
   // Random IDs of the first lists that this one descends from. Two lists must share one.
   std::vector<uint64_t> lineages;
 
@@ -76,21 +78,21 @@ enum class Kind : uint8_t {
   kIdentify = 11,  // what is your voter ID?
   kPrepare = 12,   // Paxos phase 1 for the next list; the voter stops granting
   kAccept = 13,    // Paxos phase 2
-  kFence = 14,     // never vote under a generation below `ballot`
-  kInstall = 15,   // store this list
+  kSetMinGeneration = 14,  // never vote under a generation below `ballot`
+  kInstall = 15,           // store this list
 };
 
 enum class Verdict : uint8_t {
   kSilent = 0,  // no reply
   kYes = 1,
-  kHeld = 2,        // another holder has the lease, or has had this token
-  kWaiting = 3,     // leases of an earlier list may still be valid
-  kFull = 4,        // kNamesMax leases are held
-  kNotVoter = 5,    // the list does not have this host's name and ID
-  kChanging = 6,    // a change of the list is in progress
-  kFenced = 7,      // a reset is in progress, or was interrupted
-  kDiskFailed = 8,  // the voter cannot store its state
-  kOutbid = 9,      // the voter has promised a higher ballot
+  kHeld = 2,         // another holder has the lease, or has had this token
+  kWaiting = 3,      // leases of an earlier list may still be valid
+  kFull = 4,         // kNamesMax leases are held
+  kNotVoter = 5,     // the list does not have this host's name and ID
+  kChanging = 6,     // a change of the list is in progress
+  kResetting = 7,    // a reset is in progress, or was interrupted
+  kDiskFailed = 8,   // the voter cannot store its state
+  kStaleBallot = 9,  // the voter has promised a higher ballot
 };
 
 struct GrantInfo {
@@ -131,9 +133,9 @@ struct StoredGrant {
 struct StoredState {
   uint64_t id = 0;  // 0 until the host is first asked for it
   VoterList list;
-  bool has_waited = false;  // for list.wait
-  uint64_t floor = 0;       // no token at or below it is granted
-  uint64_t fence = 0;
+  bool has_waited = false;      // for list.wait
+  uint64_t floor = 0;           // no token at or below it is granted
+  uint64_t min_generation = 0;  // this host never votes under an earlier generation
   // Paxos for the successor of `list`.
   uint64_t promised = 0;
   uint64_t accepted_ballot = 0;
@@ -142,10 +144,12 @@ struct StoredState {
   // The cluster had voters before this start. The driver keeps this apart from the rest, so that
   // it survives their loss and is part of a backup.
   bool had_voters = false;
+  // Authenticates the lease handles of the admin API. The protocol only stores it.
+  std::string handle_key;
 };
 
-// One holding of a lease, from its grant to its release or deadline.
-struct Tenure {
+// One holding of a lease, from its acquisition to its release or deadline.
+struct Grant {
   std::string name;
   uint64_t holder = 0;  // random, and new for each attempt
   uint64_t token = 0;
@@ -154,10 +158,11 @@ struct Tenure {
   Instant deadline;
 };
 
-// A member that speaks the lease protocol.
+// A member that supports leases.
 struct Peer {
   std::string name;
   bool has_left = false;
+  bool is_forgotten = false;  // by `sotto forget` or an eviction
 };
 
 struct VoterStatus {
@@ -179,7 +184,7 @@ enum class Outcome : uint8_t {
   kNoMajority,  // `voters` has those that did not vote
   kLost,        // the deadline has passed
   kNoAnswer,    // `voters` has the members that a change needs and did not get
-  kNeedsReset,  // two lists conflict, or a reset was interrupted
+  kNeedsReset,  // the list is lost, two lists conflict, or a reset was interrupted
   kBusy,        // another change is in progress
   kUnfinished,  // the list is chosen, but `voters` have not stored it
 };
@@ -188,12 +193,13 @@ enum class Outcome : uint8_t {
 struct Result {
   uint64_t operation = 0;
   Outcome outcome = Outcome::kOk;
-  Tenure tenure;
+  Grant grant;
   std::string held_by;
   Duration wait;
   std::vector<VoterStatus> voters;
   std::vector<HeldLease> leases;
   VoterList list;
+  bool had_voters = false;  // in a listing: see StoredState
 };
 
 }  // namespace sotto::lease

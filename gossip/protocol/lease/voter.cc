@@ -79,15 +79,15 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
       return is_same_list ? OnStatus(request, reply) : Verdict::kSilent;
     case Kind::kIdentify:
       MakeId();
-      reply->ballot = state_.fence;
+      reply->ballot = state_.min_generation;
       reply->had_voters = state_.had_voters;
       reply->list = list();
       return Verdict::kYes;
     case Kind::kPrepare:
     case Kind::kAccept:
       return is_same_list ? OnBallot(request, reply) : Verdict::kSilent;
-    case Kind::kFence:
-      return OnFence(request, reply);
+    case Kind::kSetMinGeneration:
+      return OnSetMinGeneration(request, reply);
     case Kind::kInstall:
       return is_same_list ? Verdict::kYes : Verdict::kSilent;
     default:
@@ -117,20 +117,20 @@ Verdict Voter::OnAcquire(const std::string& from, const Message& request) {
   if (VotingState() != Verdict::kYes) return VotingState();
   if (WaitLeft() > Duration()) return Verdict::kWaiting;
   if (const StoredGrant* grant = FindLive(request.name)) {
-    return grant->holder == request.holder ? Grant(from, request) : Verdict::kHeld;
+    return grant->holder == request.holder ? RecordGrant(from, request) : Verdict::kHeld;
   }
   if (request.token <= HighestToken(request.name)) return Verdict::kHeld;
-  return Grant(from, request);
+  return RecordGrant(from, request);
 }
 
 // The sender held the lease when it sent this, so a rival with a token up to its own cannot win.
 // A voter that missed the grant, or is new, can therefore accept the renewal.
 Verdict Voter::OnRenew(const std::string& from, const Message& request) {
   if (VotingState() != Verdict::kYes) return VotingState();
-  return HasLaterRival(request) ? Verdict::kHeld : Grant(from, request);
+  return HasLaterRival(request) ? Verdict::kHeld : RecordGrant(from, request);
 }
 
-Verdict Voter::Grant(const std::string& member, const Message& request) {
+Verdict Voter::RecordGrant(const std::string& member, const Message& request) {
   if (!MakeRoom(request.name)) return Verdict::kFull;
   StoredGrant& grant = state_.grants[request.name];
   Running& running = running_[request.name];
@@ -177,7 +177,7 @@ Verdict Voter::OnBallot(const Message& request, Message* reply) {
   if (VotingState() != Verdict::kYes && VotingState() != Verdict::kChanging) return VotingState();
   if (request.ballot < state_.promised) {
     reply->ballot = state_.promised;
-    return Verdict::kOutbid;
+    return Verdict::kStaleBallot;
   }
   changing_since_ = ctx_.now;
   if (request.ballot > std::exchange(state_.promised, request.ballot)) NotePromise();
@@ -196,12 +196,12 @@ Verdict Voter::OnBallot(const Message& request, Message* reply) {
   return Verdict::kYes;
 }
 
-Verdict Voter::OnFence(const Message& request, Message* reply) {
+Verdict Voter::OnSetMinGeneration(const Message& request, Message* reply) {
   reply->list = list();
-  reply->ballot = std::max(state_.fence, list().rank.generation);
-  if (request.ballot < reply->ballot) return Verdict::kOutbid;
+  reply->ballot = std::max(state_.min_generation, list().rank.generation);
+  if (request.ballot < reply->ballot) return Verdict::kStaleBallot;
   MakeId();
-  if (request.ballot > std::exchange(state_.fence, request.ballot)) NotePromise();
+  if (request.ballot > std::exchange(state_.min_generation, request.ballot)) NotePromise();
   reply->token = HighestOfAll();
   return Verdict::kYes;
 }
@@ -211,7 +211,7 @@ Verdict Voter::OnFence(const Message& request, Message* reply) {
 Verdict Voter::VotingState() const {
   const NamedVoter* named = list().Find(ctx_.self);
   if (named == nullptr || named->id != state_.id) return Verdict::kNotVoter;
-  if (state_.fence > list().rank.generation) return Verdict::kFenced;
+  if (state_.min_generation > list().rank.generation) return Verdict::kResetting;
   return state_.promised != 0 ? Verdict::kChanging : Verdict::kYes;
 }
 

@@ -61,8 +61,8 @@ class Voter {
   Verdict OnRelease(const Message& request);
   Verdict OnStatus(const Message& request, Message* reply);
   Verdict OnBallot(const Message& request, Message* reply);
-  Verdict OnFence(const Message& request, Message* reply);
-  Verdict Grant(const std::string& member, const Message& request);
+  Verdict OnSetMinGeneration(const Message& request, Message* reply);
+  Verdict RecordGrant(const std::string& member, const Message& request);
 
   // kYes if this host may vote under its list.
   Verdict VotingState() const;
@@ -85,7 +85,7 @@ class Voter {
   Instant sweep_at_ = Instant::Never();
 
   uint64_t version_ = 0;          // rises with each change of state_
-  uint64_t promise_version_ = 0;  // of the last change of the ID, list, fence or ballots
+  uint64_t promise_version_ = 0;  // of the last change of the ID, list, min_generation or ballots
   uint64_t stored_version_ = 0;
   std::optional<uint64_t> storing_version_;
   std::optional<Instant> retry_store_at_;  // set while the disk fails

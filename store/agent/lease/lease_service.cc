@@ -18,12 +18,26 @@ namespace sotto {
 namespace {
 
 constexpr char kLeaseFileHeader[] = "sotto-leases 1";
+constexpr char kLeaseFile[] = "/leases";
 constexpr char kVotersMarker[] = "/lock-voters";
+
+std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::string>& text) {
+  const absl::StatusOr<std::string> body = CheckedBody(kLeaseFileHeader, text.value_or(""));
+  std::string bytes;
+  if (!body.ok() || !absl::Base64Unescape(*body, &bytes)) return std::nullopt;
+  return lease::DecodeState(bytes);
+}
 
 }  // namespace
 
+bool IsStoredLockVoter(const std::string& state_dir, const std::string& name) {
+  const auto state = ParseLeaseFile(ReadPlainFile(state_dir + kLeaseFile));
+  const lease::NamedVoter* voter = state ? state->list.Find(name) : nullptr;
+  return voter != nullptr && voter->id == state->id;
+}
+
 LeaseService::LeaseService(Options options)
-    : options_(std::move(options)), path_(options_.state_dir + "/leases") {
+    : options_(std::move(options)), path_(options_.state_dir + kLeaseFile) {
   LeaseDriver::Host host{
       .name = options_.name,
       .seed = options_.seed,
@@ -34,11 +48,16 @@ LeaseService::LeaseService(Options options)
                      std::string payload) { node_->SendLeaseDatagram(member, std::move(payload)); },
       .store = [this](const lease::StoredState& state) { Store(state); },
       .post = options_.post_callback};
-  driver_ = std::make_shared<LeaseDriver>(std::move(host), Load());
+  lease::StoredState state = Load();
+  runs_at_start_ = state.had_voters || state.list.exists();
+  if (state.handle_key.empty()) {
+    state.handle_key.assign(options_.new_handle_key.begin(), options_.new_handle_key.end());
+  }
+  driver_ = std::make_shared<LeaseDriver>(std::move(host), std::move(state));
 }
 
 void LeaseService::Begin() {
-  if (has_file_) Wake();
+  if (runs_at_start_) Wake();
 }
 
 // ---- the file -----------------------------------------------------------------------------------
@@ -48,14 +67,9 @@ lease::StoredState LeaseService::Load() {
   const absl::StatusOr<std::string> text = ReadPlainFile(path_);
   if (absl::IsNotFound(text.status())) return {.had_voters = has_marker_};
   read_failure_ = text.status();
-  const absl::StatusOr<std::string> body = CheckedBody(kLeaseFileHeader, text.value_or(""));
-  std::string bytes;
-  if (body.ok() && absl::Base64Unescape(*body, &bytes)) {
-    if (std::optional<lease::StoredState> state = lease::DecodeState(bytes)) {
-      has_file_ = true;
-      state->had_voters = has_marker_;
-      return *std::move(state);
-    }
+  if (std::optional<lease::StoredState> state = ParseLeaseFile(text)) {
+    state->had_voters = has_marker_;
+    return *std::move(state);
   }
   const std::string message =
       text.ok() ? path_ + " is damaged, so this host does not vote. See `sotto lock voters`"
@@ -131,10 +145,15 @@ void LeaseService::Stop() {
 std::vector<HealthNote> LeaseService::Notes() const {
   const LeaseDriver::Health health = driver_->health();
   const std::string problems = DescribeVoterProblems(health.voters);
-  switch (VotersStateOf(health.list, health.voters)) {
+  switch (VotersStateOf(health.list, health.voters, health.is_list_lost)) {
     case VotersState::kNoVoters:
       return {};
     case VotersState::kNeedsReset:
+      if (health.is_list_lost) {
+        return {
+            {"LOCK_RESET_NEEDED", NoteLevel::kYellow,
+             "this node cannot acquire a lock, because no reachable member has the voter list"}};
+      }
       return {{"LOCK_RESET_NEEDED", NoteLevel::kYellow,
                "no lock can be held until the voters are reset: " +
                    (problems.empty() ? "two voter lists conflict" : problems)}};

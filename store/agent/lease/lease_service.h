@@ -6,6 +6,7 @@
 #ifndef SOTTO_STORE_AGENT_LEASE_LEASE_SERVICE_H_
 #define SOTTO_STORE_AGENT_LEASE_LEASE_SERVICE_H_
 
+#include <array>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -24,6 +25,9 @@ namespace sotto {
 
 class Node;
 
+// Whether the file `leases` makes the host `name` a voter. False if it cannot be read.
+bool IsStoredLockVoter(const std::string& state_dir, const std::string& name);
+
 class LeaseService {
  public:
   struct Options {
@@ -32,6 +36,7 @@ class LeaseService {
     uint64_t seed = 0;
     std::function<void(std::function<void()>)> post_callback;
     LogSink log;
+    std::array<uint8_t, 32> new_handle_key{};  // random; used if the file has no key
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.
@@ -58,7 +63,7 @@ class LeaseService {
   const Options options_;
   const std::string path_;
   Node* node_ = nullptr;
-  bool has_file_ = false;
+  bool runs_at_start_ = false;
   absl::Status read_failure_;  // not OK: the file may be intact, so it is never replaced
   // Only the disk's thread uses these two.
   bool has_marker_ = false;

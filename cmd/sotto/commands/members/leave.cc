@@ -5,6 +5,7 @@
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/lock/voter_warning.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 
@@ -18,6 +19,7 @@ int RunLeave(Context& context) {
                        " will leave its cluster, and sottod will stop. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
+  WarnIfRunningLockVoter(context, *client);
   const double deadline = context.TimeoutOr(10);
   client->set_timeout_s(deadline);
   const auto envelope =

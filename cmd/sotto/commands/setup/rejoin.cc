@@ -15,6 +15,7 @@
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/lock/voter_warning.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -220,6 +221,7 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   WipeGift(&joined);
   SOTTO_ASSIGN_OR_RETURN(joined, StopAndAsk(context, host, token, &key, previous_key));
   UseAnsweringAddress(&joined);
+  WarnIfStoredLockVoter(context, config.node.state_dir, config.node.name);
   const absl::Status installed = InstallIdentity(config, joined, key.pem());
   WipeGift(&joined);
   if (!installed.ok()) {
