@@ -343,12 +343,12 @@ class Client:
         return cast(list[Instance], self.call("GET", target)["data"]["owners"])
 
     @contextlib.contextmanager
-    def lock(self, name: str, ttl: float = 10.0, wait: float = float("inf")) -> Iterator[Lease]:
-        """Waits up to `wait` seconds for the lock, and releases it at the end of the block.
+    def lock(self, name: str, ttl: float = 10.0, wait: float | None = None) -> Iterator[Lease]:
+        """Waits up to `wait` seconds (None: no limit) for the lock. Releases it after the block.
 
         Nothing interrupts the block if the lease is lost: check Lease.valid() before each action.
         """
-        give_up, is_waiting = _uptime() + wait, False
+        give_up, is_waiting = float("inf") if wait is None else _uptime() + wait, False
         while True:
             sent = _uptime()
             body = {"name": name, "ttl_s": ttl, "wait_s": min(1.0, max(0.0, give_up - sent))}

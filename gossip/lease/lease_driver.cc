@@ -48,6 +48,11 @@ std::vector<lease::Peer> LeasePeersOf(const NodeView& view, const std::string& s
   return peers;
 }
 
+bool HasReachedCluster(const NodeView& view) {
+  return view.members.size() > 1 ||
+         std::ranges::all_of(view.contacts, [](auto& c) { return c.is_self; });
+}
+
 absl::Status CheckGoneVoters(const VoterChange& change, const NodeView& view) {
   if (!change.gone.empty() && !change.reset_token_floor) {
     return InvalidLock("only a reset can skip voters that are gone");
@@ -73,8 +78,7 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
     return InvalidLock(absl::StrCat("the token floor must be at most ", lease::kTokenFloorMax));
   }
   // Without the member list, this node could take an existing cluster for a new one.
-  const bool has_seeds = std::ranges::any_of(view.contacts, [](auto& c) { return !c.is_self; });
-  if (has_seeds && view.members.size() <= 1) {
+  if (!HasReachedCluster(view)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
                       "the voters were not changed: this node has not reached its cluster yet");
   }
@@ -275,12 +279,13 @@ Instant LeaseDriver::Step() {
   // The clock is read after the inputs were taken, so no voter starts a TTL before its request.
   machine_->At(host_.now());
   for (const auto& input : inputs) input();
-  const lease::Machine::Output output = machine_->Run();
+  lease::Machine::Output output = machine_->Run();
   for (const lease::Outgoing& send : output.sends) {
     host_.send(send.to, lease::EncodeMessage(send.message));
   }
   if (output.store) host_.store(*output.store);
-  for (const lease::Result& result : output.results) {
+  for (lease::Result& result : output.results) {
+    result.is_cut_off = !machine_->list().exists() && !HasReachedCluster(*host_.view());
     const auto found = operations_.find(result.operation);
     if (found == operations_.end()) continue;
     found->second.done(LeaseStatusOf(result, found->second.name), result);

@@ -72,6 +72,12 @@ VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::V
 absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name) {
   using Kind = absl::StatusCode;
   const std::string problems = DescribeVoterProblems(result.voters);
+  if (result.is_cut_off &&
+      (result.outcome == Outcome::kNoVoters || result.outcome == Outcome::kNeedsReset)) {
+    return CodedError(
+        Kind::kUnavailable, "LOCK_NO_MAJORITY",
+        "no lock voter is available, because this node has not reached its cluster yet");
+  }
   switch (result.outcome) {
     case Outcome::kOk:
       break;

@@ -35,13 +35,16 @@ std::string ReadCaCopy(const std::string& state_dir) {
   return CaLinesOf(ReadPlainFile(CaCopyIn(state_dir)).value_or(""));
 }
 
-// Release de741cc wrote one or more lines of three printable words.
+// Release de741cc wrote one or more lines of three printable words. When it joined through a newer
+// issuer, it also stored that issuer's record entries, which start with a plus sign.
 bool IsFormat2(const std::string& text) {
   int spaces = 0;
-  for (const char c : text) {
-    if (c == '\n') {
-      if (spaces != 2) return false;
+  size_t line = 0;
+  for (size_t i = 0; i < text.size(); ++i) {
+    if (const char c = text[i]; c == '\n') {
+      if (spaces != 2 && text[line] != '+') return false;
       spaces = 0;
+      line = i + 1;
     } else if (c == ' ') {
       ++spaces;
     } else if (c < ' ' || c > '~') {

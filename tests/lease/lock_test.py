@@ -4,22 +4,28 @@
   tests/lease/lock_test.py      needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
+import base64
+import hmac
 import json
 import os
 import pathlib
+import pty
+import re
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
 import time
 import unittest
-import zlib
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "cmd/python"))
 from sotto_client import Client, SottoError  # noqa: E402
 from sotto_client_test import LIMIT_S, Cluster, program  # noqa: E402
 
 NAMES = ("a", "b", "c")
+VIP = pathlib.Path(__file__).resolve().parents[2] / "docs/examples/vip"
+needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
 
 
 def is_running(pid):
@@ -29,7 +35,15 @@ def is_running(pid):
         return False
 
 
-class LockTest(unittest.TestCase):
+class WaitingTest(unittest.TestCase):
+    def expect(self, condition):
+        deadline = time.monotonic() + LIMIT_S
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.1)
+
+
+class LockTest(WaitingTest):
     @classmethod
     def setUpClass(cls):
         directory = tempfile.TemporaryDirectory(prefix="sotto-lock-")
@@ -53,9 +67,10 @@ class LockTest(unittest.TestCase):
         return [program("sotto"), "--target", f"unix:{cls.cluster.path(node)}", *words]
 
     @classmethod
-    def sotto(cls, node, *words):
-        return subprocess.run(cls.argv(node, *words), env=cls.cluster.clean, capture_output=True,
-                              text=True, timeout=LIMIT_S, check=False, stdin=subprocess.DEVNULL)
+    def sotto(cls, node, *words, under=()):
+        return subprocess.run([*under, *cls.argv(node, *words)], env=cls.cluster.clean,
+                              capture_output=True, text=True, timeout=LIMIT_S, check=False,
+                              stdin=subprocess.DEVNULL)
 
     def hold(self, node, name, script="", ttl="20s"):
         """Returns the wrapper, and the ID of a process that its command has started."""
@@ -67,12 +82,6 @@ class LockTest(unittest.TestCase):
         self.addCleanup(wrapper.communicate)
         self.addCleanup(wrapper.kill)
         return wrapper, int(wrapper.stdout.readline())
-
-    def expect(self, condition):
-        deadline = time.monotonic() + LIMIT_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.1)
 
     def client(self, node):
         return Client(self.cluster.path(node), LIMIT_S)
@@ -144,24 +153,155 @@ class LockTest(unittest.TestCase):
         self.expect(lambda: not is_running(child))
 
     def test_the_address_script_refuses_a_short_grace_period(self):
-        script = pathlib.Path(__file__).resolve().parents[2] / "docs/examples/vip/hold-address"
+        script = VIP / "hold-address"
         done = self.sotto("a", "lock", "vip", "--", script, "192.0.2.1/32", "no-such-device")
         self.assertEqual(done.returncode, 2)
         self.assertIn("--grace 3s", done.stderr)
 
+    @needs_root
+    def test_the_address_script_gives_up_a_device_without_a_carrier(self):
+        done = self.sotto("a", "lock", "carrier", "--grace", "3s", "--", VIP / "hold-address",
+                          "192.0.2.1/32", "lo", under=("unshare", "--net"))
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("lo has no carrier", done.stderr)
+
+    def test_the_unit_works_with_any_prefix_and_states_its_restart_limit(self):
+        unit = (VIP / "sotto-vip.service").read_text()
+        ttl, grace = re.findall(r"(?m)^ExecStart=sotto lock vip --ttl (\d+)s --grace (\d+)s",
+                                unit)[0]
+        stated = re.findall(r"takes less than ([\d.]+) s", unit)[0]
+        self.assertLessEqual(float(stated), 0.78 * int(ttl) - int(grace) - 0.1)
+
+    @needs_root
+    def test_it_refuses_to_run_if_proc_does_not_list_children(self):
+        hidden = ("unshare", "--mount", "sh", "-c",
+                  'mount -t tmpfs none /proc/$$/task/$$ && exec "$@"', "sh")
+        done = self.sotto("a", "lock", "blind", "--", "echo", "ran", under=hidden)
+        self.assertEqual((done.returncode, done.stdout), (126, ""))
+        self.assertIn("children is missing", done.stderr)
+
+    @needs_root
+    def test_the_lock_is_held_while_a_process_survives_sigkill(self):
+        script = "(setpriv --reuid=65534 sh -c 'echo $$; exec sleep 60' &) | head -1"
+        with subprocess.Popen(
+                ["setpriv", "--bounding-set=-kill", "--inh-caps=-kill",
+                 *self.argv("a", "lock", "survivor", "--grace", "0.1s", "--", "sh", "-c", script)],
+                env=self.cluster.clean, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                text=True) as wrapper:
+            survivor = int(wrapper.stdout.readline())
+            try:
+                self.assertIn("Acquired", wrapper.stderr.readline())
+                self.assertIn(f"warning: cannot stop process {survivor}", wrapper.stderr.readline())
+                left = [10.0]
+
+                def is_renewed():
+                    left.extend(lease["remaining_s"] for lease in
+                                self.client("a").leases()["leases"] if lease["name"] == "survivor")
+                    return left[-1] > min(left) + 1
+                self.expect(is_renewed)
+            finally:
+                os.kill(survivor, signal.SIGKILL)
+            self.assertEqual(wrapper.wait(LIMIT_S), 0)
+
+    def test_sigtstp_is_refused_and_sigint_ends_the_wrapper_by_that_signal(self):
+        self.addCleanup(signal.signal, signal.SIGINT,
+                        signal.signal(signal.SIGINT, signal.default_int_handler))
+        self.addCleanup(signal.signal, signal.SIGTSTP,
+                        signal.signal(signal.SIGTSTP, signal.SIG_DFL))
+        wrapper, _ = self.hold("a", "keys")
+        wrapper.send_signal(signal.SIGTSTP)
+        self.assertIn("Acquired", wrapper.stderr.readline())
+        self.assertIn("Not suspended", wrapper.stderr.readline())
+        wrapper.send_signal(signal.SIGINT)
+        self.assertEqual(wrapper.wait(LIMIT_S), -signal.SIGINT)
+        self.expect(lambda: "keys" not in self.holders())
+
+    def test_sigusr1_is_forwarded_and_is_not_a_request_to_stop(self):
+        wrapper, child = self.hold("a", "rotated", ttl="60s")
+        wrapper.send_signal(signal.SIGUSR1)
+        self.assertEqual(wrapper.wait(LIMIT_S), 128 + signal.SIGUSR1)
+        self.assertFalse(is_running(child))
+        self.assertIn("rotated", self.holders())
+
+    def test_a_closed_stderr_does_not_end_the_wrapper(self):
+        reader, writer = os.pipe()
+        os.close(reader)
+        self.addCleanup(os.close, writer)
+        done = subprocess.run(self.argv("a", "lock", "pipe", "--", "sh", "-c", "exit 7"),
+                              env=self.cluster.clean, stderr=writer, timeout=LIMIT_S, check=False)
+        self.assertEqual(done.returncode, 7)
+
+    def test_only_a_foreground_command_reads_the_terminal(self):
+        argv = self.argv("a", "lock", "terminal", "--", "test", "-t", "0")
+        for script, code in (('"$@"', 0), ('"$@" & wait $!', 1)):
+            ends = pty.openpty()
+            for end in ends:
+                self.addCleanup(os.close, end)
+            shell = ["setsid", "--wait", "--ctty", "bash", "-mc", script, "sh", *argv]
+            done = subprocess.run(shell, env=self.cluster.clean, stdin=ends[1], stderr=ends[1],
+                                  timeout=LIMIT_S, check=False)
+            self.assertEqual(done.returncode, code)
+
+    def test_a_limited_wait_also_waits_for_the_daemon(self):
+        done = self.sotto("not-started", "lock", "job", "--wait", "0.3s", "--", "true")
+        self.assertEqual(done.returncode, 75)
+        self.assertIn("DAEMON_UNREACHABLE", done.stderr)
+
+    def new_cluster(self, name):
+        (self.folder / name).mkdir()
+        cluster = Cluster(str(self.folder / name))
+        self.addCleanup(cluster.stop)
+        return cluster
+
+    def test_a_node_that_has_not_reached_its_cluster_waits(self):
+        cluster = self.new_cluster("cut-off")
+        cluster.add("x")
+        seed = Client(cluster.path("x")).members()[0]["addresses"][0]
+        cluster.daemons["x"].send_signal(signal.SIGSTOP)
+        cluster.add("y", "--join", seed)
+        lock = ("--target", f"unix:{cluster.path('y')}", "lock")
+        with self.assertRaisesRegex(AssertionError, "ls: 3"):
+            cluster.run(*lock, "ls")
+        with self.assertRaisesRegex(AssertionError, "(?s): 75.*has not reached its cluster"):
+            cluster.run(*lock, "job", "--no-wait", "--", "true")
+
+    def test_python_waits_through_a_restart_of_the_daemon(self):
+        cluster = self.new_cluster("restarted")
+        cluster.add("x")
+        cluster.run("--target", f"unix:{cluster.path('x')}", "lock", "voters", "set", "x")
+        client, calls = Client(cluster.path("x"), LIMIT_S), []
+        client.call("POST", "/v1/leases/acquire", {"name": "job", "ttl_s": 3})
+        real_open = client._open
+
+        def open_during_restart(*arguments):
+            calls.append(arguments)
+            if len(calls) == 2:
+                cluster.kill("x")
+            if len(calls) == 4:
+                cluster.start("x")
+            return real_open(*arguments)
+        client._open = open_during_restart
+        with client.lock("job", wait=LIMIT_S) as lease:
+            self.assertEqual(lease.token, 2)
+
     def test_a_restored_only_voter_needs_a_reset(self):
-        (self.folder / "alone").mkdir()
-        alone = Cluster(str(self.folder / "alone"))
-        self.addCleanup(alone.stop)
+        alone = self.new_cluster("alone")
         alone.add("x")
         lock = ("--target", f"unix:{alone.path('x')}", "lock")
         alone.run(*lock, "voters", "set", "x")
+        os.truncate(self.folder / "alone/x/state/lock-voters", 3)  # a backup must still have it
         alone.run("--config", "x/sottod.toml", "backup", "x.backup")
         alone.kill("x")
         alone.run("restore", "x.backup", "--dir", "y", "--no-start")
         (self.folder / "alone/x/state").rename(self.folder / "alone/lost")
         (self.folder / "alone/y/state").rename(self.folder / "alone/x/state")
         alone.start("x")
+        self.expect(lambda: "LOCK_RESET_NEEDED" in
+                    json.dumps(Client(alone.path("x")).call("GET", "/v1/status")))
+        with self.assertRaisesRegex(AssertionError, "(?s)ls: 3.*LOCK_RESET_NEEDED"):
+            alone.run(*lock, "ls")
+        with self.assertRaisesRegex(AssertionError, "LOCK_RESET_NEEDED"):
+            alone.run(*lock, "job", "--", "true")
         with self.assertRaisesRegex(AssertionError, "LOCK_RESET_NEEDED"):
             alone.run(*lock, "voters", "set", "x")
         self.assertIn("no new lease for the next 60 s",
@@ -190,8 +330,15 @@ class LockTest(unittest.TestCase):
         body = {"handle": granted["handle"]}
         with self.assertRaisesRegex(SottoError, "API_BAD_REQUEST"):
             self.client("b").call("POST", "/v1/leases/renew", body)
+        name, holder, token, rest = granted["handle"].split(":", 3)
+        with self.assertRaisesRegex(SottoError, "API_BAD_REQUEST"):
+            self.client("a").call("POST", "/v1/leases/renew",
+                                  {"handle": f"{name}:{holder}:{int(token) + 1}:{rest}"})
+        # The handle's tag is HKDF-SHA256. Its key is the last field of the stored state.
+        stored = (self.folder / "a/state/leases").read_text().split("\n")[1]
+        key = hmac.digest(bytes(32), base64.b64decode(stored)[-32:], "sha256")
         earlier_boot = granted["handle"].rsplit(":", 2)[0] + ":1"
-        earlier_boot += f":{zlib.crc32(f'a:{earlier_boot}'.encode())}"
+        earlier_boot += ":" + hmac.digest(key, earlier_boot.encode() + b"\1", "sha256")[:16].hex()
         with self.assertRaisesRegex(SottoError, "LOCK_LOST"):
             self.client("a").call("POST", "/v1/leases/renew", {"handle": earlier_boot})
         self.client("a").call("POST", "/v1/leases/release", body)
@@ -214,6 +361,83 @@ class LockTest(unittest.TestCase):
         self.assertNotIn("LOCK_VOTER_DOWN", self.findings("a"))
         self.assertIsNone(wrapper.poll())
         self.assertEqual(self.holders()["kept"], "b")
+
+
+class VoterRemovalTest(WaitingTest):
+    """Three voters that were set up with `sotto init` and `sotto join`."""
+
+    def setUp(self):
+        directory = tempfile.TemporaryDirectory(prefix="sotto-lock-")
+        self.addCleanup(directory.cleanup)
+        self.cluster = Cluster(directory.name)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.path = lambda name: f"{directory.name}/{name}/admin.sock"
+        self.cluster.run("init", "edge", "--profile", "local", *self.setup_words("a"))
+        self.cluster.start("a")
+        for name in NAMES[1:]:
+            self.join(name)
+        for name in NAMES:
+            self.on(name, "wait", "--members", "3")
+        self.on("a", "lock", "voters", "set", *NAMES)
+
+    def setup_words(self, name):
+        """A rejoined node must keep its port, so each node gets a free one and not port 0."""
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", 0))
+            port = probe.getsockname()[1]
+        return "--dir", name, "--name", name, "--bind", f"127.0.0.1:{port}", "--no-start"
+
+    def on(self, name, *words):
+        return self.cluster.run("--config", f"{name}/sottod.toml", "--target",
+                                f"unix:{self.cluster.path(name)}", "--yes", *words)
+
+    def join(self, name):
+        token = re.findall(r"sotto1-\S+", self.on("a", "invite", name))[0]
+        output = self.cluster.run("join", token, *self.setup_words(name))
+        self.cluster.start(name)
+        return output
+
+    def hold(self, name):
+        wrapper = subprocess.Popen(
+            [program("sotto"), "--target", f"unix:{self.cluster.path(name)}", "lock", "job",
+             "--ttl", "5s", "--", "sh", "-c", "trap '' TERM; echo $$; exec sleep 600"],
+            env=self.cluster.clean, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.addCleanup(wrapper.communicate)
+        self.addCleanup(wrapper.kill)
+        return wrapper, int(wrapper.stdout.readline())
+
+    def status(self):
+        return json.dumps(Client(self.cluster.path("a"), LIMIT_S).call("GET", "/v1/status"))
+
+    def voters(self):
+        voters = Client(self.cluster.path("a"), LIMIT_S).leases()["voters"]
+        return [voter["state"] for voter in voters]
+
+    def test_an_evicted_voter_loses_its_lock_and_does_not_vote_after_a_rejoin(self):
+        wrapper, child = self.hold("c")
+        self.assertIn("c is a lock voter", self.on("a", "evict", "c"))
+        with Client(self.cluster.path("b"), LIMIT_S).lock("job", wait=LIMIT_S):
+            self.assertFalse(is_running(child))
+        self.assertEqual(wrapper.wait(LIMIT_S), 75)
+        self.assertIn("no majority of the lock voters", wrapper.stderr.read())
+
+        self.cluster.kill("c")
+        self.assertIn("this host is a lock voter", self.join("c"))
+        self.expect(lambda: self.voters() == ["voting", "voting", "lost_state"])
+        self.on("a", "lock", "voters", "set", *NAMES)
+        self.expect(lambda: "lost_state" not in self.voters())
+
+    def test_a_lost_majority_shows_in_health_and_a_reset_needs_the_former_voters(self):
+        self.assertIn("b is a lock voter", self.on("b", "leave"))
+        self.assertIn("this host is a lock voter", self.cluster.run("reset", "--dir", "c", "--yes"))
+        self.expect(lambda: "LOCK_NO_MAJORITY" in self.status())
+        reset = ("lock", "voters", "reset", "a", "--token-floor", "9")
+        self.on("a", "forget", "b")
+        with self.assertRaisesRegex(AssertionError, "LOCK_MEMBER_.*: c does not answer"):
+            self.on("a", *reset)
+        self.on("a", *reset, "--gone", "c")
+        self.expect(lambda: "lock_voters_reset" in
+                    pathlib.Path(self.cluster.folder, "a/log").read_text())
 
 
 if __name__ == "__main__":

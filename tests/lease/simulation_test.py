@@ -27,7 +27,7 @@ MUTATIONS = {
     "no margin for drift": ("holder.cc", "ttl * 98 / 100", "ttl"),
     "anyone can release": ("voter.cc", "found->second.holder != request.holder", "false"),
     "a late renewal counts": ("holder.cc", "if (!LoseIfLate(*session))",
-                              "session->tenure.deadline = Instant::Never();"),
+                              "session->grant.deadline = Instant::Never();"),
     "replies of an old round count": ("round.cc", "reply.round != request_.round",
                                       "request_.kind == Kind::kRenew ? reply.name.empty() : "
                                       "reply.round != request_.round"),

@@ -207,6 +207,15 @@ TEST(KeyLedger, ReadsTheEvictionsOfFormat2) {
   SOTTO_EXPECT_OK(problem);
 }
 
+TEST(KeyLedger, ReadsRecordEntriesThatAnOldReleaseStoredWhenItJoined) {
+  const TempDir folder;
+  const std::string lines = Evicting("x", false).Text() + "+issuer n1@17@87 1 :YWN c2ln\n";
+  std::ofstream(folder.File("evicted")) << lines;
+  absl::Status problem = absl::UnknownError("");
+  EXPECT_EQ(ReadEvicted(folder.path(), &problem), lines);
+  SOTTO_EXPECT_OK(problem);
+}
+
 TEST(KeyLedger, NoMemberCanDestroyTheActiveKey) {
   Host host(1, 2);
   host.ledger->Merge(absl::StrCat("mark ", ToString(Id(2)), " 2 3\n"), kNow);

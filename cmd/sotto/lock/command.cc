@@ -189,7 +189,7 @@ void AddLock(Verb& root) {
       .Words("COMMAND", &flags->stray_words, 0, 0, "The command and its arguments, after --")
       .Seconds("--ttl", &flags->ttl_s, "Takeover time after a failure, 2s to 60s (default: 10s)")
       .Seconds("--grace", &flags->grace_s,
-               "Time between SIGTERM and SIGKILL (default: a fifth of the TTL)")
+               "Time from SIGTERM to SIGKILL if the lock is lost (default: a fifth of the TTL)")
       .Seconds("--wait", &flags->wait_s, "Give up after this time (default: wait without a limit)")
       .Switch("--no-wait", &flags->no_wait, "Give up at once if the lock is held")
       .Run([&context, flags] { return RunLock(context, *flags); });

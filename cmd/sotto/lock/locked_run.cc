@@ -1,13 +1,16 @@
 #include "cmd/sotto/lock/locked_run.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <initializer_list>
 #include <optional>
 #include <ostream>
 #include <utility>
@@ -28,6 +31,7 @@ constexpr Duration kKillMargin = Duration::Millis(100);  // for the signal to ta
 // The daemon does not notice that a waiting client has gone, so each wait is short.
 constexpr Duration kWaitPerCall = Duration::Seconds(1);
 constexpr Duration kCallTimeout = Duration::Seconds(2);
+constexpr Duration kLateReleaseTimeout = Duration::Millis(500);
 constexpr Duration kRetryPause = Duration::Millis(50);
 constexpr int kExitSignalBase = 128;
 constexpr int kExitCannotRun = 126;
@@ -39,35 +43,59 @@ std::string SurvivorName(pid_t pid) {
   return pid > 0 ? absl::StrCat("process ", pid) : "a process";
 }
 
-// Receives the signals that ask a program to stop. One that was ignored stays ignored.
-class StopSignals {
+// The command runs in another session, where the kernel lets it read the terminal at any time. As
+// a background job, it would take the input that is meant for the shell.
+void DetachBackgroundInput() {
+  const pid_t foreground = tcgetpgrp(STDIN_FILENO);
+  if (foreground < 0 || foreground == getpgrp()) return;
+  const Descriptor nothing(open("/dev/null", O_RDONLY | O_CLOEXEC));
+  if (nothing.ok()) dup2(nothing.get(), STDIN_FILENO);
+}
+
+// Receives signals through a descriptor. One that was ignored stays ignored.
+class CaughtSignals {
  public:
-  StopSignals() {
-    sigset_t set;
-    sigemptyset(&set);
-    for (const int signal : {SIGTERM, SIGINT, SIGHUP, SIGQUIT}) {
+  CaughtSignals() {
+    sigemptyset(&set_);
+    sigprocmask(SIG_BLOCK, nullptr, &before_);
+    fd_ = Descriptor(signalfd(-1, &set_, SFD_CLOEXEC | SFD_NONBLOCK));
+    Add({SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGPIPE});
+  }
+  ~CaughtSignals() {
+    while (Take() != 0) continue;
+    sigprocmask(SIG_SETMASK, &before_, nullptr);
+  }
+  CaughtSignals(const CaughtSignals&) = delete;
+  CaughtSignals& operator=(const CaughtSignals&) = delete;
+
+  void Add(std::initializer_list<int> signals) {
+    if (!fd_.ok()) return;
+    for (const int signal : signals) {
       struct sigaction action {};
       sigaction(signal, nullptr, &action);
-      if (action.sa_handler != SIG_IGN) sigaddset(&set, signal);
+      if (action.sa_handler != SIG_IGN) sigaddset(&set_, signal);
     }
-    fd_ = Descriptor(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
-    sigprocmask(SIG_BLOCK, fd_.ok() ? &set : nullptr, &before_);
+    signalfd(fd(), &set_, 0);
+    sigprocmask(SIG_BLOCK, &set_, nullptr);
   }
-  ~StopSignals() { sigprocmask(SIG_SETMASK, &before_, nullptr); }
-  StopSignals(const StopSignals&) = delete;
-  StopSignals& operator=(const StopSignals&) = delete;
 
+  bool has_interrupted() const { return has_interrupted_; }
   int fd() const { return fd_.get(); }
-  // Returns 0 if none arrives in time.
-  int Take(Duration wait = {}) const {
+  // Returns 0 if none arrives in time. It drops SIGPIPE: a closed stderr must not end the holder.
+  int Take(Duration wait = {}) {
     pollfd entry{fd(), POLLIN, 0};
     poll(&entry, 1, static_cast<int>(wait.millis()));
-    signalfd_siginfo info{};
-    return read(fd(), &info, sizeof info) > 0 ? static_cast<int>(info.ssi_signo) : 0;
+    for (signalfd_siginfo info{}; read(fd(), &info, sizeof info) > 0;) {
+      if (info.ssi_signo == SIGINT) has_interrupted_ = true;
+      if (info.ssi_signo != SIGPIPE) return static_cast<int>(info.ssi_signo);
+    }
+    return 0;
   }
 
  private:
   Descriptor fd_;
+  bool has_interrupted_ = false;
+  sigset_t set_{};
   sigset_t before_{};
 };
 
@@ -81,9 +109,15 @@ class LockHolder {
     context_.Note(absl::StrCat("Acquired lock ", run_.name, " with token ", lease_.token, "."));
     context_.out().flush();
     const Watchdog::ExitStatus exit_status = Supervise();
-    if (exit_status.is_orderly) Release();
+    if (exit_status.is_orderly) {
+      Release();
+    } else if (exit_status.is_expired && exit_status.survivor == 0) {
+      ReleaseAtDeadline();
+    }
     return Report(exit_status);
   }
+
+  bool was_interrupted() const { return signals_.has_interrupted(); }
 
  private:
   Instant KillTime() const { return deadline_ - kKillMargin; }
@@ -114,20 +148,32 @@ class LockHolder {
                                std::string(status.message())));
   }
 
+  // If only the voters' replies were lost, each failed renewal has extended the lease at the voters.
+  // From the deadline on, a release is as safe as an expiry.
+  void ReleaseAtDeadline() {
+    if (deadline_ - BootNow() > kKillMargin) return;
+    while (BootNow() < deadline_) poll(nullptr, 0, 10);
+    client_.set_timeout_s(InSeconds(kLateReleaseTimeout));
+    client_.Call(api::kPostLeaseRelease, {lease_.handle}).IgnoreError();
+  }
+
   // Returns the exit code if the lease was not acquired.
   std::optional<int> Acquire() {
     const Instant give_up = BootNow() + run_.wait;
+    const bool has_wait_limit = run_.wait > Duration() && run_.wait != Duration::Max();
     std::string last_code;
     for (bool is_first = true;; is_first = false) {
-      const Duration wait = std::clamp(give_up - BootNow(), Duration(), kWaitPerCall);
+      const Duration left = give_up - BootNow();
+      const Duration wait = std::clamp(left, Duration(), kWaitPerCall);
       absl::Status status =
           Ask(api::kPostLeaseAcquire, {run_.name, InSeconds(run_.ttl), InSeconds(wait)},
-              wait + run_.ttl / 2 + kCallTimeout);
+              wait + std::clamp(left, kWaitPerCall, run_.ttl / 2) + kCallTimeout);
       if (status.ok() && BootNow() >= KillTime() - run_.grace - RenewalInterval()) status = Renew();
       const std::string code = ErrorCode(status);
       const bool is_busy = code == "LOCK_HELD" || code == "LOCK_NO_MAJORITY" ||
                            code == "LOCK_LOST" || code == "API_BUSY" || code == "DAEMON_TIMEOUT" ||
-                           code == "DAEMON_GONE";
+                           code == "DAEMON_GONE" ||
+                           (code == "DAEMON_UNREACHABLE" && has_wait_limit);
       const bool pauses = !status.ok() && code != "LOCK_HELD";
       if (const int signal = signals_.Take(pauses ? kRetryPause * 4 : Duration())) {
         if (status.ok()) Release();
@@ -144,6 +190,8 @@ class LockHolder {
   }
 
   Watchdog::ExitStatus Supervise() {
+    DetachBackgroundInput();
+    signals_.Add({SIGUSR1, SIGUSR2, SIGTSTP});
     Watchdog watchdog(
         run_.command,
         {"SOTTO_LOCK_NAME=" + run_.name, absl::StrCat("SOTTO_LOCK_TOKEN=", lease_.token),
@@ -151,14 +199,20 @@ class LockHolder {
         run_.grace, KillTime());
     for (;;) {
       if (const auto exit_status = watchdog.Wait(renew_at_, signals_.fd())) return *exit_status;
-      if (const int signal = signals_.Take()) watchdog.Forward(signal);
+      if (const int signal = signals_.Take(); signal == SIGTSTP) {
+        context_.Note("Not suspended, because the lock would expire. Ctrl-C stops the command.");
+      } else if (signal != 0) {
+        watchdog.Forward(signal);
+      }
       if (const pid_t survivor = watchdog.TakeSurvivor()) {
         context_.err() << "warning: cannot stop " << SurvivorName(survivor)
                        << ". The lock is held until it exits.\n"
                        << std::flush;
       }
       if (BootNow() < renew_at_) continue;
-      renewal_ = Renew();
+      // The last call is cut short at the kill time. Its timeout must not hide the real cause.
+      const absl::Status status = Renew();
+      if (renewal_.ok() || ErrorCode(status) != "DAEMON_TIMEOUT") renewal_ = status;
       if (renewal_.ok()) {
         watchdog.SetKillTime(KillTime());
       } else {
@@ -199,7 +253,7 @@ class LockHolder {
   Context& context_;
   const LockedRun& run_;
   ApiClient client_;
-  const StopSignals signals_;
+  CaughtSignals signals_;
   api::GrantedLease lease_;
   Instant deadline_;
   Instant renew_at_;
@@ -217,7 +271,16 @@ int RunLocked(Context& context, const LockedRun& run) {
   }
   absl::StatusOr<ApiClient> client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  return LockHolder(context, run, *std::move(client)).Run();
+  std::optional<LockHolder> holder(std::in_place, context, run, *std::move(client));
+  const int exit = holder->Run();
+  const bool was_interrupted = holder->was_interrupted();
+  holder.reset();
+  // A shell stops its script after Ctrl-C only if the program died of SIGINT.
+  if (was_interrupted && exit == kExitSignalBase + SIGINT) {
+    std::signal(SIGINT, SIG_DFL);
+    std::raise(SIGINT);
+  }
+  return exit;
 }
 
 }  // namespace sotto::cli

@@ -14,15 +14,15 @@ void WarnIfStoredLockVoter(Context& context, const std::string& state_dir,
                    "set` before you continue with another host.\n";
 }
 
-void WarnIfRunningLockVoter(Context& context, ApiClient client) {
+void WarnIfLockVoter(Context& context, ApiClient client, const std::string& name) {
   client.set_timeout_s(std::min(context.TimeoutOr(2), 2.0));
   const auto response = client.Call(api::kGetLeases);
-  if (!response.ok() ||
-      std::ranges::count(response->data.voters, response->observer, &api::LeaseVoter::name) == 0) {
-    return;
-  }
-  context.err() << "warning: this host is a lock voter. If it stays away, replace it with `sotto "
-                   "lock voters set` before another voter leaves.\n";
+  if (!response.ok()) return;
+  const std::string& member = name.empty() ? response->observer : name;
+  if (std::ranges::count(response->data.voters, member, &api::LeaseVoter::name) == 0) return;
+  context.err() << "warning: " << member
+                << " is a lock voter. Replace it with `sotto lock voters set` before you remove "
+                   "another voter.\n";
 }
 
 }  // namespace sotto::cli

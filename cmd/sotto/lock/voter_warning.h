@@ -14,8 +14,8 @@ namespace sotto::cli {
 
 // For a command that deletes the voter's state. Call it before the deletion.
 void WarnIfStoredLockVoter(Context& context, const std::string& state_dir, const std::string& name);
-// For a command that stops the daemon. Call it while the daemon runs.
-void WarnIfRunningLockVoter(Context& context, ApiClient client);
+// For a command that removes the member `name` from the cluster. Empty: the client's own node.
+void WarnIfLockVoter(Context& context, ApiClient client, const std::string& name);
 
 }  // namespace sotto::cli
 

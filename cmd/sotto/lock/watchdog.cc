@@ -212,8 +212,9 @@ class WatchdogProcess {
       lease_kill_at_ = request.kill_at;
       kill_at_ = is_stopping_ ? std::min(kill_at_, request.kill_at) : request.kill_at;
       if (request.signal == 0) continue;
-      sigaddset(&requested_, static_cast<int>(request.signal));
-      Signal(static_cast<int>(request.signal));
+      const int signal = static_cast<int>(request.signal);
+      if (signal != SIGUSR1 && signal != SIGUSR2) sigaddset(&requested_, signal);
+      Signal(signal);
     }
   }
 
@@ -223,7 +224,7 @@ class WatchdogProcess {
   Instant lease_kill_at_;  // unlike kill_at_, it is also extended while the command is stopped
   Descriptor children_;
   Descriptor timer_;
-  sigset_t requested_{};
+  sigset_t requested_{};  // the signals that have asked the command to stop
   pid_t group_ = -1;
   bool has_leader_ended_ = false;
   bool is_caller_gone_ = false;

@@ -112,8 +112,10 @@ LeaseDriver::Done ReplyWithLease(const LeaseCall& call) {
 
 api::LeaseOverview OverviewOf(const lease::Result& result) {
   constexpr const char* kStates[] = {"ok", "no_voters", "no_majority", "needs_reset"};
-  api::LeaseOverview overview{
-      kStates[static_cast<size_t>(VotersStateOf(result.list, result.voters, result.had_voters))]};
+  const VotersState state = result.is_cut_off
+                                ? VotersState::kNoMajority
+                                : VotersStateOf(result.list, result.voters, result.had_voters);
+  api::LeaseOverview overview{kStates[static_cast<size_t>(state)]};
   for (const lease::VoterStatus& voter : result.voters) {
     const bool is_waiting = voter.verdict == lease::Verdict::kWaiting;
     overview.voters.push_back({voter.name, std::string(VoterStateOf(voter.verdict)),

@@ -200,6 +200,7 @@ struct Result {
   std::vector<HeldLease> leases;
   VoterList list;
   bool had_voters = false;  // in a listing: see StoredState
+  bool is_cut_off = false;  // set by the driver: no list, and the node has not reached its cluster
 };
 
 }  // namespace sotto::lease

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_join.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_text.h"
@@ -50,6 +51,7 @@ LeaseService::LeaseService(Options options)
       .post = options_.post_callback};
   lease::StoredState state = Load();
   runs_at_start_ = state.had_voters || state.list.exists();
+  logged_rank_ = state.list.rank;
   if (state.handle_key.empty()) {
     state.handle_key.assign(options_.new_handle_key.begin(), options_.new_handle_key.end());
   }
@@ -91,6 +93,13 @@ absl::Status LeaseService::Write(const lease::StoredState& state) {
 }
 
 void LeaseService::Store(const lease::StoredState& state) {
+  if (const lease::ListRank before = std::exchange(logged_rank_, state.list.rank);
+      before != logged_rank_) {
+    const bool is_reset = before.generation != 0 && before.generation != logged_rank_.generation;
+    options_.log({LogLevel::kInfo,
+                  is_reset ? "lock_voters_reset" : "lock_voters_changed",
+                  {{"voters", absl::StrJoin(state.list.Names(), ",")}}});
+  }
   const bool is_posted = disk_.Post([this, state] {
     const absl::Status status = Write(state);
     if (!std::exchange(is_disk_failing_, !status.ok()) && !status.ok()) {

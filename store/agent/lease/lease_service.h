@@ -64,7 +64,8 @@ class LeaseService {
   const std::string path_;
   Node* node_ = nullptr;
   bool runs_at_start_ = false;
-  absl::Status read_failure_;  // not OK: the file may be intact, so it is never replaced
+  lease::ListRank logged_rank_;  // only the lease thread uses it
+  absl::Status read_failure_;    // not OK: the file may be intact, so it is never replaced
   // Only the disk's thread uses these two.
   bool has_marker_ = false;
   bool is_disk_failing_ = false;

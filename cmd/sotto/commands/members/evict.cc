@@ -13,6 +13,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/lock/voter_warning.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"
@@ -211,6 +212,7 @@ int RunEvict(Context& context, const EvictFlags& flags) {
     if (!question->is_member && context.flags().yes && !flags.forgotten) {
       return context.Fail(Unknown(flags.name, question->near));
     }
+    WarnIfLockVoter(context, *client, flags.name);
     if (!context.Confirm(question->text)) return context.Fail(context.NotConfirmed());
   }
   client->set_timeout_s(kCallTimeoutS);

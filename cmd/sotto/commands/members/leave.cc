@@ -19,7 +19,7 @@ int RunLeave(Context& context) {
                        " will leave its cluster, and sottod will stop. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
-  WarnIfRunningLockVoter(context, *client);
+  WarnIfLockVoter(context, *client, "");
   const double deadline = context.TimeoutOr(10);
   client->set_timeout_s(deadline);
   const auto envelope =
