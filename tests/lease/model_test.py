@@ -106,7 +106,8 @@ class ModelTest(unittest.TestCase):
     def test_each_mutation_is_found(self) -> None:
         for mutation, scenario in MUTATIONS.items():
             with self.subTest(mutation):
-                self.assertIn("assertion violated", self.search(SMALL[scenario], CONSTANTS[mutation]))
+                output = self.search(SMALL[scenario], CONSTANTS[mutation])
+                self.assertIn("assertion violated", output)
 
     if LONG:
         def test_large_scenarios_are_safe(self) -> None:

@@ -167,8 +167,8 @@ void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
       .Words("MEMBER", &flags->voters, 1, 64, "A voter; name 1, 3 or 5")
       .Number("--token-floor", &flags->token_floor, 0, lease::kTokenFloorMax, "N",
               "A number above every fencing token used so far (required)")
-      .List("--gone", &flags->gone, "NAME",
-            "A former voter that is stopped for good, and need not answer")
+      .ListOfWords("--gone", &flags->gone, "NAME",
+                   "A former voter that is stopped for good, and need not answer")
       .Run([&context, flags] { return ResetLockVoters(context, *flags); });
 }
 

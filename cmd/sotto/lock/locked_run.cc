@@ -148,7 +148,7 @@ class LockHolder {
                                std::string(status.message())));
   }
 
-  // If only the voters' replies were lost, each failed renewal has extended the lease at the voters.
+  // If only the voters' replies were lost, each failed renewal has extended the voters' grants.
   // From the deadline on, a release is as safe as an expiry.
   void ReleaseAtDeadline() {
     if (deadline_ - BootNow() > kKillMargin) return;

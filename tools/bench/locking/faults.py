@@ -88,7 +88,8 @@ def full_disk(system: System, holder: Span) -> Iterator[None]:
         filler.write_bytes(bytes(4 << 20))
     with clean_exit(system, holder):
         yield
-    if not system.wait(lambda: system.voter_states(0)[voter:voter + 1] == ["disk_failed"], 10):
+    states = system.voter_states
+    if not system.wait(lambda: states(0)[voter:voter + 1] == ["disk_failed"], 10):
         raise AssertionError("the voter does not report its full disk")
     filler.unlink()
 
@@ -103,7 +104,8 @@ class Run:
 def settle(system: System) -> Span:
     """Waits until one host is active, and the others have had time to queue up."""
     if isinstance(system, SottoLock):
-        system.wait(lambda: system.voter_states(0) == ["voting"] * len(HOSTS))
+        states = system.voter_states
+        system.wait(lambda: states(0) == ["voting"] * len(HOSTS))
     for _ in range(10):
         system.wait(system.active)
         before = [span.start for span in system.active()]
