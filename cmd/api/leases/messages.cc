@@ -20,7 +20,7 @@ SOTTO_MESSAGE(ReleasedLease, "", SOTTO_FIELD(name));
 SOTTO_MESSAGE(LeaseVotersRequest, "", SOTTO_FIELD(voters, 0, {.bytes_max = 128}),
               SOTTO_FIELD(reset_token_floor, kOmitIfEmpty,
                           {.minimum = 0, .complaint = "must be a whole number"}),
-              SOTTO_FIELD(gone, kOmitIfEmpty, {.bytes_max = 128}));
+              SOTTO_FIELD(gone, kOptional, {.bytes_max = 128, .items_max = 64}));
 
 SOTTO_MESSAGE(LeaseVotersNamed, "", SOTTO_FIELD(voters), SOTTO_FIELD(wait_s));
 

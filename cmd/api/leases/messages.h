@@ -48,7 +48,7 @@ struct ReleasedLease {
 struct LeaseVotersRequest {
   Strings voters;
   std::optional<uint64_t> reset_token_floor;
-  std::optional<Strings> gone;
+  Strings gone;
   static const Type& Describe();
 };
 

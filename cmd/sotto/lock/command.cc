@@ -137,9 +137,8 @@ int ResetLockVoters(Context& context, const LockFlags& flags) {
   if (!context.Confirm("All locks are lost, and none is granted for 60 s. Reset the voters?")) {
     return context.Fail(context.NotConfirmed());
   }
-  api::LeaseVotersRequest request{flags.voters, static_cast<uint64_t>(flags.token_floor)};
-  if (!flags.gone.empty()) request.gone = flags.gone;
-  return NameLockVoters(context, request);
+  return NameLockVoters(context,
+                        {flags.voters, static_cast<uint64_t>(flags.token_floor), flags.gone});
 }
 
 void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {

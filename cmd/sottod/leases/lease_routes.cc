@@ -144,7 +144,7 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
   } else if (route == &api::kPostLeaseVoters) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
     call.leases.ChangeVoters(
-        {request.voters, request.reset_token_floor, request.gone.value_or(api::Strings())},
+        {request.voters, request.reset_token_floor, request.gone},
         call.Reply(api::kPostLeaseVoters, [](const lease::Result& result) {
           return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait)};
         }));
