@@ -97,7 +97,7 @@ void ReadInteger(const json::value& json, Integer* out) {
   if (const double* number = json.if_double(); number && std::abs(*number) < kWholeMax) {
     whole = static_cast<int64_t>(*number);
   }
-  json::error_code error;
+  boost::system::error_code error;
   const auto number = whole.to_number<Integer>(error);
   if (!error) *out = number;
 }
@@ -218,7 +218,7 @@ std::string WriteTarget(const Route& route, const void* request) {
 }
 
 std::optional<json::value> ParseJson(std::string_view text) {
-  json::error_code error;
+  boost::system::error_code error;
   json::value value = json::parse(text, error);
   if (error) return std::nullopt;
   return value;

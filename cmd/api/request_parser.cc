@@ -171,7 +171,7 @@ absl::Status CheckValue(const json::value& value, const Type& type, const Field&
 absl::StatusOr<json::value> BodyJson(std::string_view body, const Type& type) {
   json::parse_options options;
   options.max_depth = kJsonDepthMax;
-  json::error_code error;
+  boost::system::error_code error;
   json::value value = json::parse(body.empty() ? "{}" : body, error, json::storage_ptr(), options);
   if (error) return BadRequest("the request body is not valid JSON: " + error.message());
   if (!value.is_object()) return BadRequest("the request body is not a JSON object");

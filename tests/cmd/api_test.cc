@@ -167,7 +167,7 @@ TEST(ApiSpec, EveryReferenceResolves) {
     CollectReferences(document, &references);
     EXPECT_FALSE(references.empty()) << file;
     for (const std::string& reference : references) {
-      boost::json::error_code error;
+      boost::system::error_code error;
       EXPECT_NE(document.find_pointer(reference.substr(1), error), nullptr) << reference;
     }
   }

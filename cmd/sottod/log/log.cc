@@ -1,6 +1,6 @@
 #include "cmd/sottod/log/log.h"
 
-#include <google/protobuf/stubs/logging.h>
+#include <google/protobuf/stubs/common.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -19,6 +19,12 @@
 #include "cmd/sottod/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+
+#if GOOGLE_PROTOBUF_VERSION < 4022000
+#include <google/protobuf/stubs/logging.h>
+#else
+#include "absl/log/globals.h"
+#endif
 
 namespace sotto {
 namespace {
@@ -132,8 +138,12 @@ std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms)
 }
 
 absl::StatusOr<std::unique_ptr<DaemonLog>> DaemonLog::Open(Options options) {
-  // It writes to standard error for each malformed message. The callers log such failures.
+  // protobuf writes to standard error for each malformed message. The callers log such failures.
+#if GOOGLE_PROTOBUF_VERSION < 4022000
   google::protobuf::SetLogHandler(nullptr);
+#else
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
+#endif
   SOTTO_ASSIGN_OR_RETURN(const int fd, OpenTarget(options.file));
   std::unique_ptr<DaemonLog> log(new DaemonLog(std::move(options)));
   log->lines_ = log->MakeOutbox(fd);
