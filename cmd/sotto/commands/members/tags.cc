@@ -80,7 +80,7 @@ void AddTags(Verb& root) {
       .Run([&context] { return ListTags(context); });
   verb.Sub("set", "Add or change tags until sottod restarts")
       .Example("sotto tags set role=gateway zone=fra1-a", "Set two tags on this node")
-      .Words("KEY=VALUE", words.get(), 1, 64, "Tag to add or change")
+      .Words("TAG", words.get(), 1, 64, "Tag to add or change, as KEY=VALUE")
       .Run([&context, words] { return SetTags(context, *words); });
   verb.Sub("unset", "Remove tags until sottod restarts")
       .Example("sotto tags unset zone", "Remove the tag zone")
