@@ -162,7 +162,8 @@ class WatchdogProcess {
     return (is_caller_gone_ ? kill_at_ : lease_kill_at_) + kKillTimeout;
   }
 
-  void Signal(int signal) const { SignalCommand(group_, signal); }
+  // A survivor can run for days, and the kernel may reuse the ID of the empty group in that time.
+  void Signal(int signal) const { SignalCommand(has_survivor_ ? -1 : group_, signal); }
 
   static pid_t Survivor() {
     const std::vector<pid_t> children = ChildrenOf(getpid());
@@ -180,7 +181,7 @@ class WatchdogProcess {
     }
     if (now >= kill_at_) Kill();
     if (now >= kill_at_ + kKillTimeout && !std::exchange(has_survivor_, true)) {
-      SendRecord(socket_, WatchdogReport{.group = group_, .survivor = Survivor()});
+      SendRecord(socket_, WatchdogReport{.survivor = Survivor()});  // the caller forgets the group
     }
   }
 
