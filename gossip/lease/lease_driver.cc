@@ -59,8 +59,12 @@ absl::Status CheckGoneVoters(const VoterChange& change, const NodeView& view) {
   }
   for (const std::string& name : change.gone) {
     const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
-    if (member != view.members.end() && member->state == MemberState::kAlive) {
+    if (member == view.members.end()) continue;
+    if (member->state == MemberState::kAlive) {
       return InvalidLock(name + " is not gone: it is alive");
+    }
+    if (member->state == MemberState::kSuspect) {
+      return InvalidLock(name + " may still be running: it is suspect. Wait until it is dead");
     }
   }
   return absl::OkStatus();

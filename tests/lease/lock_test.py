@@ -439,6 +439,17 @@ class VoterRemovalTest(WaitingTest):
         self.expect(lambda: "lock_voters_reset" in
                     pathlib.Path(self.cluster.folder, "a/log").read_text())
 
+    def test_a_reset_is_logged_after_every_list_was_lost(self):
+        for name in NAMES:
+            self.cluster.kill(name)
+        for name in NAMES:
+            pathlib.Path(self.cluster.folder, name, "state/leases").unlink()
+            self.cluster.start(name)
+        self.on("a", "wait", "--members", "3")
+        self.on("a", "lock", "voters", "reset", "a", "--token-floor", "9")
+        self.expect(lambda: "lock_voters_reset" in
+                    pathlib.Path(self.cluster.folder, "a/log").read_text())
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -85,6 +85,14 @@ TEST_F(SimClusterLeaseTest, TokensRiseAcrossACrashOfTheOnlyVoter) {
   EXPECT_EQ(after->Token(), 2U);
 }
 
+TEST_F(SimClusterLeaseTest, AResetDoesNotSkipASuspectVoter) {
+  ASSERT_EQ(SetVoters({"n0", "n1", "n2"}), "");
+  cluster_.Crash(2);
+  ASSERT_TRUE(
+      cluster_.RunUntil([&] { return cluster_.StateAt(0, "n2") == MemberState::kSuspect; }, 30s));
+  EXPECT_EQ(SetVoters({"n0"}, 5, {"n2"}), "LOCK_INVALID");
+}
+
 TEST_F(SimClusterLeaseTest, InvalidRequestsAreRefused) {
   EXPECT_EQ(ErrorCode(Request(0)->LastFailure()), "LOCK_NO_VOTERS");
   EXPECT_EQ(SetVoters({"n0", "n1"}), "LOCK_INVALID");

@@ -95,7 +95,9 @@ absl::Status LeaseService::Write(const lease::StoredState& state) {
 void LeaseService::Store(const lease::StoredState& state) {
   if (const lease::ListRank before = std::exchange(logged_rank_, state.list.rank);
       before != logged_rank_) {
-    const bool is_reset = before.generation != 0 && before.generation != logged_rank_.generation;
+    // A node that has lost its list has no generation to compare. A reset starts at epoch 0.
+    const bool is_reset = before.generation == 0 ? state.had_voters && logged_rank_.epoch == 0
+                                                 : before.generation != logged_rank_.generation;
     options_.log({LogLevel::kInfo,
                   is_reset ? "lock_voters_reset" : "lock_voters_changed",
                   {{"voters", absl::StrJoin(state.list.Names(), ",")}}});
