@@ -425,6 +425,15 @@ class LiveUpdatesTest(unittest.TestCase):
             page.expect(f"#cluster.{level}", "Needs attention", problem)
             page.expect("nav a", "Locks 1")
 
+    def test_a_cut_off_node_without_voters_has_no_lock_problem(self):
+        node, page = self.start(with_a_lock), self.open("locks")
+        page.expect("#locks tr", "vip gw-2 held")
+        node.responses["/v1/leases"] = {"state": "no_majority", "voters": [], "leases": []}
+        page.expect("#locks", "Locks are not set up")
+        page.go("")
+        page.expect("#cluster.ok", "Healthy")
+        self.assertNotIn("Locks", page.text("nav"))
+
     def test_old_lock_holders_are_not_shown(self):
         node, page = self.start(with_a_lock), self.open("locks")
         page.expect("#locks tr", "vip gw-2 held")

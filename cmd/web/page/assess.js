@@ -162,8 +162,13 @@ export function unmetRequirements() {
 
 export const voterLevel = (voter) => VOTER_LEVELS[voter.state] ?? "critical";
 
+// A cut-off node reports "no_majority" even if its cluster has never used locks.
+export const usesLocks = ({state, voters = []}) =>
+  state !== "no_voters" && (state !== "no_majority" || voters.length > 0);
+
 export function lockProblems() {
   const {state, voters = []} = currentLocks() ?? {};
+  if (!usesLocks({state, voters})) return [];
   const problem = (level, title, code, detail) =>
     [{level, title, code, detail, link: href("locks"), command: `sotto explain ${code}`}];
   if (LOCK_FAILURES[state]) {

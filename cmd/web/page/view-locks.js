@@ -1,6 +1,6 @@
 // The locks with their holders, and the voters that grant them.
 
-import {lockProblems, voterLevel} from "./assess.js";
+import {lockProblems, usesLocks, voterLevel} from "./assess.js";
 import {clock, duration, words} from "./format.js";
 import {currentLocks, part} from "./store.js";
 import {badge, card, empty, memberLink, missing, muted, page, problemList, table}
@@ -9,7 +9,7 @@ import {badge, card, empty, memberLink, missing, muted, page, problemList, table
 // The next result normally arrives within this time. A short lease is renewed in between.
 const REFRESH_S = 4;
 
-export const hasLocks = () => Boolean(part("leases")) && part("leases").state !== "no_voters";
+export const hasLocks = () => Boolean(part("leases")) && usesLocks(part("leases"));
 
 function leaseTable({leases: rows, age_s: age}) {
   const isHeld = (row) => row.confirmed && age < Math.max(row.remaining_s, REFRESH_S);
