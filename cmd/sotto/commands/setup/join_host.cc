@@ -99,7 +99,7 @@ absl::Status CheckWantedCluster(const std::string& wanted, const Joined& offer) 
   const absl::Status status =
       CodedError(absl::StatusCode::kFailedPrecondition, "JOIN_OTHER_CLUSTER",
                  "the issuer at " + ToString(offer.found_at) + " belongs to cluster " +
-                     offer.cluster + ", not " + wanted + ". This node has not joined");
+                     offer.cluster + ", not " + wanted + ". This node was not set up");
   return WithLine(WithLine(status, "why", "The cluster name or the issuer's address is wrong."),
                   "do",
                   "Correct --cluster (SOTTO_CLUSTER), --issuers (SOTTO_ISSUERS) or the token.");
@@ -152,6 +152,11 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
     if (has_run) SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, first, offer));
   }
   SOTTO_ASSIGN_OR_RETURN(Joined joined, Ask(token, place, name, &key, /*check_only=*/false));
+  // This request may have reached a different issuer than the check did.
+  if (absl::Status status = CheckWantedCluster(flags.cluster, joined); !status.ok()) {
+    WipeGift(&joined);
+    return status;
+  }
   UseAnsweringAddress(&joined);
   first = WithAnswer(std::move(first), joined);
   const bool uses_password = !first.params.password_file.empty();
