@@ -15,11 +15,11 @@ namespace {
 int RunLeave(Context& context) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
+  WarnIfLockVoter(context, *client, "");
   if (!context.Confirm("The node at " + client->socket_path() +
                        " will leave its cluster, and sottod will stop. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
-  WarnIfLockVoter(context, *client, "");
   const double deadline = context.TimeoutOr(10);
   client->set_timeout_s(deadline);
   const auto envelope =
