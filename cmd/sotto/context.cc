@@ -17,6 +17,7 @@
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
+#include "cmd/sotto/run_lock_file.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -53,7 +54,7 @@ absl::Status MayNotRead(const std::string& path, std::string_view code) {
 
 // `sotto run` creates its lock file at once, and the configuration only after the node has joined.
 bool IsAwaitingJoin(const std::string& path) {
-  const std::string lock = path.substr(0, path.rfind('/') + 1) + "run.lock";
+  const std::string lock = path.substr(0, path.rfind('/') + 1) + kRunLockFile;
   return access(path.c_str(), F_OK) != 0 && access(lock.c_str(), F_OK) == 0;
 }
 

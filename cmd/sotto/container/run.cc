@@ -25,6 +25,7 @@
 #include "cmd/sotto/container/supervisor.h"
 #include "cmd/sotto/exit_code.h"
 #include "cmd/sotto/output/text.h"
+#include "cmd/sotto/run_lock_file.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_lines.h"
@@ -56,7 +57,7 @@ absl::StatusOr<std::string> NodeDirectory(const Context& context, const std::str
 // The entries of a node's directory that belong to sotto.
 bool IsNodeEntry(const fs::path& path) {
   constexpr std::string_view kNames[] = {"admin.sock",  "conf.d", "creating-cluster",
-                                         "kek",         "pki",    "run.lock",
+                                         "kek",         "pki",    kRunLockFile,
                                          "sottod.toml", "state",  "store.password"};
   return path.extension() == ".recovery" ||
          std::ranges::find(kNames, path.filename().string()) != std::end(kNames);
@@ -117,7 +118,7 @@ absl::Status LockFileUnusable(const std::string& path, uid_t owner, int error) {
 
 absl::StatusOr<Descriptor> LockNodeDirectory(const std::string& directory) {
   absl::Status made = MakeFolders(directory, 0700);
-  const std::string path = directory + "/run.lock";
+  const std::string path = directory + "/" + kRunLockFile;
   Descriptor lock(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (made.ok() && !lock.ok()) {
     const int error = errno;

@@ -1,5 +1,7 @@
 #include "cmd/sottod/leases/lease_routes.h"
 
+#include <openssl/crypto.h>
+
 #include <array>
 #include <cstdint>
 #include <fstream>
@@ -71,12 +73,9 @@ std::string HandleOf(const lease::Grant& grant, const std::string& key,
   return absl::StrCat(text, ":", absl::BytesToHexString(std::string(tag.begin(), tag.end())));
 }
 
-// The time does not depend on where the two differ.
+// Compares in constant time.
 bool IsSameHandle(const std::string& a, const std::string& b) {
-  if (a.size() != b.size()) return false;
-  int difference = 0;
-  for (size_t i = 0; i < a.size(); ++i) difference |= a[i] ^ b[i];
-  return difference == 0;
+  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
 absl::StatusOr<lease::Grant> GrantOf(const std::string& handle, const std::string& key) {
