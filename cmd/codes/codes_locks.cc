@@ -26,8 +26,9 @@ constexpr CodeInfo kLockPages[] = {
      "the voters, the new ones first wait for earlier leases to expire.",
      "Run `sotto lock ls` to see the holder. Try again later."},
     {"LOCK_INVALID", "The lock name, the TTL or the voter list is invalid.",
-     "A name has 1 to 64 letters, digits, dots, underscores or hyphens. A TTL is from 2 to 60 "
-     "seconds. The voters must be 1, 3 or 5 different members that support locks.",
+     "A name has 1 to 64 letters, digits, dots, underscores or hyphens. It starts with a letter or "
+     "a digit. A TTL is from 2 to 60 seconds. The voters must be 1, 3 or 5 different members that "
+     "support locks.",
      "Correct the value that the message names. If a member's version has no locks, upgrade it."},
     {"LOCK_LIMIT", "There are too many locks or lock requests.",
      "A cluster holds at most 256 locks at a time, and a node has at most 1024 open requests.",
@@ -40,8 +41,8 @@ constexpr CodeInfo kLockPages[] = {
      "Every new voter must answer and write to its disk. The first list and a reset need that from "
      "every member and every former voter, because an unreachable one could still grant locks.",
      "Start or repair the member. If it was evicted, name another voter. If it is stopped for "
-     "good, remove it with `sotto forget NAME`, "
-     "or add `--gone NAME` to a reset. Then run the command again."},
+     "good, remove it with `sotto forget NAME`, or add `--gone NAME` to a reset. Then run the "
+     "command again."},
     {"LOCK_NO_MAJORITY", "No majority of the lock voters is available.",
      "Most voters are down, cut off from this node, or cannot write to their disks. Locks need UDP "
      "between this node and the voters.",
@@ -57,12 +58,10 @@ constexpr CodeInfo kLockPages[] = {
      "Check that this node reaches its cluster. Then find the highest fencing token in use, and "
      "see `sotto lock voters reset --help`."},
     {"LOCK_VOTER_DOWN", "A lock voter does not vote. The others still form a majority.",
-     "The voter is down, cut off or evicted, has left, or its disk is full. A host that was "
-     "restored, reset or "
-     "rejoined has lost its voter state.",
+     "The voter is down, is unreachable, has left or was evicted. Its disk may also be full. A "
+     "host that was restored, reset or rejoined has lost its voter state.",
      "Run `sotto lock voters`. Repair the host, or replace it or name it again with `sotto lock "
-     "voters "
-     "set NAME...`."},
+     "voters set NAME...`."},
 };
 
 }  // namespace

@@ -24,7 +24,8 @@ constexpr CodeInfo kRejoinPages[] = {
      "command with --new-ca."},
     {"JOIN_OTHER_CLUSTER", "The token is for a different cluster than this host belongs to.",
      "`sotto join` never moves a host to another cluster.",
-     "Use a token from this host's cluster. To move the host, run `sotto reset` first."},
+     "Use a token from this host's cluster. To move the host, run `sotto reset` first. With `sotto "
+     "run`, check --cluster and --issuers."},
     {"JOIN_SETTINGS_DIFFER", "This host cannot get the cluster key with its current settings.",
      "The cluster moved to a database server or started to use a key-encryption key while this "
      "host was away. A rejoin does not change the configuration.",

@@ -128,7 +128,8 @@ absl::Status CheckNames(const RunFlags& flags, const ClusterAccess& access) {
                     "the value of --name or SOTTO_NAME is not a valid node name");
 }
 
-// Without a marker, the CA key means that a node has run here and has lost its configuration.
+// If the file `creating-cluster` does not exist, the CA key means that a node has run here and has
+// lost its configuration.
 void WarnOfLostConfig(Context& context, const HostPlace& place) {
   if (!FileExists(AuthorityFolderIn(place.state_dir) + "/ca.key")) return;
   context.err() << Escape(

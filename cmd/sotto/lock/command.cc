@@ -157,10 +157,12 @@ void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
       .Run([&context, flags] { return NameLockVoters(context, {flags->voters}); });
   voters.Sub("reset", "Name new voters after most of the old ones lost their state")
       .Details(
-          "Every member and every former voter must answer. Remove the hosts that are gone with "
-          "`sotto forget` or `sotto evict`, or name them with --gone. Stop such a voter first: one "
-          "that still runs behind a partition can keep granting locks. The new voters wait 60 s, "
-          "until every earlier lease has expired.")
+          "Every member must answer, and so must each voter in this node's list. A restored or "
+          "rejoined node may have no list, and a cut-off node may have an old one. On such a node, "
+          "first check that `sotto members` shows every former voter that still runs. Remove the "
+          "hosts that are gone with `sotto forget` or `sotto evict`, or name them with --gone. "
+          "Stop such a voter first: one that still runs behind a partition can keep granting "
+          "locks. The new voters wait 60 s, until every earlier lease has expired.")
       .Example("sotto lock voters reset gw-1 gw-4 gw-5 --token-floor 100000",
                "Start again with tokens above 100000")
       .Words("MEMBER", &flags->voters, 1, 64, "A voter; name 1, 3 or 5")

@@ -11,7 +11,7 @@ void WarnIfStoredLockVoter(Context& context, const std::string& state_dir,
                            const std::string& name) {
   if (!IsStoredLockVoter(state_dir, name)) return;
   context.err() << "warning: this host is a lock voter, and loses its vote. Run `sotto lock voters "
-                   "set` before you continue with another host.\n";
+                   "set` before you reset or rejoin another voter.\n";
 }
 
 void WarnIfLockVoter(Context& context, ApiClient client, const std::string& name) {
