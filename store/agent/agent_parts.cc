@@ -118,8 +118,10 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.callbacks_io = nullptr;
   options.post_callback = std::bind_front(&CallbackThread::Post, &parts.callbacks);
   SOTTO_ASSIGN_OR_RETURN(const uint64_t lease_seed, RandomSeed64());
-  parts.leases = std::make_unique<LeaseService>(LeaseService::Options{
-      config.node.name, config.node.state_dir, lease_seed, options.post_callback, parts.log});
+  LeaseService::Options lease_options{config.node.name, config.node.state_dir, lease_seed,
+                                      options.post_callback, parts.log};
+  SOTTO_RETURN_IF_ERROR(FillRandom(lease_options.new_handle_key));
+  parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.leases->SetNode(parts.node.get());
@@ -184,9 +186,11 @@ absl::Status AgentParts::Start(const AgentHost& host,
 
   consumers.log = log;
   consumers.on_view = std::bind_front(&PeerKeeper::Note, peers.get());
-  consumers.on_event = [next = std::move(consumers.on_event), ticks = ticker.get()](
-                           const Event& event, const NodeView& view) {
-    if (IsUrgent(event)) ticks->TickSoon();
+  consumers.on_event = [this, next = std::move(consumers.on_event)](const Event& event,
+                                                                    const NodeView& view) {
+    if (IsUrgent(event)) ticker->TickSoon();
+    const bool is_alive = event.kind == EventKind::kJoined || event.kind == EventKind::kReturned;
+    if (is_alive && !eviction_guard->is_evicted()) issuers->OnMemberAlive(event.member);
     if (next) next(event, view);
   };
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Runs the lease simulator on the production code, and on copies with one fault each.
+"""Runs the lease simulator on the production code, and on copies with one mutation each.
 
-  tests/lease/simulation_test.py               300 seeds, and the faults in MUTATIONS
-  SOTTO_LONG=1 tests/lease/simulation_test.py  10,000 seeds, and also those in MORE_MUTATIONS
+  tests/lease/simulation_test.py               300 seeds, and MUTATIONS
+  SOTTO_LONG=1 tests/lease/simulation_test.py  10,000 seeds, and also MORE_MUTATIONS
 """
 
 import os
@@ -27,7 +27,7 @@ MUTATIONS = {
     "no margin for drift": ("holder.cc", "ttl * 98 / 100", "ttl"),
     "anyone can release": ("voter.cc", "found->second.holder != request.holder", "false"),
     "a late renewal counts": ("holder.cc", "if (!LoseIfLate(*session))",
-                              "session->tenure.deadline = Instant::Never();"),
+                              "session->grant.deadline = Instant::Never();"),
     "replies of an old round count": ("round.cc", "reply.round != request_.round",
                                       "request_.kind == Kind::kRenew ? reply.name.empty() : "
                                       "reply.round != request_.round"),

@@ -71,12 +71,33 @@ class Installer(unittest.TestCase):
         self.assertIn("INSTALL_PACKAGE_PRESENT", self.host.run(f"! {INSTALL}"))
         self.host.run("test ! -e /usr/local/bin/sottod")
 
+    def test_it_refuses_below_a_directory_that_another_user_can_change(self) -> None:
+        self.host.run("useradd --user-group ann && mkdir -p /top/sub && mv /unpacked /top/sub")
+        install = "sh /top/sub/unpacked/share/sotto/install"
+        for change in ("chmod 757 /top", "chmod 775 /top", "chmod 1777 /top && chown ann /top"):
+            self.assertRegex(self.host.run(f"{change} && ! {install}"), "NOT_INSTALLED: /top ")
+        self.host.run("test ! -e /usr/local/bin/sottod")
+        self.host.run(f"SUDO_UID=$(id -u ann) {install}")
+        self.host.run(f"chown root /top && chown -R ann: /top/sub && {install}")
+        self.host.run(f"chmod 775 /top/sub && {install}")  # ann's private group
+        self.assertIn("/top/sub is writable",
+                      self.host.run(f"usermod -aG ann nobody && ! {install}"))
+
     def test_if_missing_replaces_only_another_version(self) -> None:
         self.host.run(INSTALL)
         self.assertEqual(self.host.run(f"{INSTALL} --if-missing"), "")
         self.write_sottod("unpacked", "0.3.0")
         self.host.run(f"{INSTALL} --if-missing")
         self.assertEqual(self.host.run("/usr/local/bin/sottod"), "sottod 0.3.0\n")
+
+    def test_if_missing_restores_a_deleted_file(self) -> None:
+        self.host.run(f"{INSTALL} && rm /usr/local/share/sotto/logrotate && {INSTALL} --if-missing")
+        self.assertEqual(self.host.read("usr/local/share/sotto/logrotate"), "tarball\n")
+
+    def test_simultaneous_runs_all_succeed(self) -> None:
+        self.host.run(f'for i in 1 2 3 4; do {INSTALL} & runs="${{runs:-}} $!"; done;'
+                      " for run in $runs; do wait $run || exit 1; done")
+        self.assertEqual(self.host.run("find /usr/local -name '*.new'"), "")
 
     def test_if_missing_refuses_a_package_of_another_version(self) -> None:
         self.host.run(f"{INSTALL} && rm -r /usr/local/*")

@@ -5,6 +5,7 @@
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/lock/voter_warning.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 
@@ -14,6 +15,7 @@ namespace {
 int RunLeave(Context& context) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
+  WarnIfLockVoter(context, *client, "");
   if (!context.Confirm("The node at " + client->socket_path() +
                        " will leave its cluster, and sottod will stop. Continue?")) {
     return context.Fail(context.NotConfirmed());
