@@ -7,6 +7,7 @@
 #include <optional>
 #include <ostream>
 
+#include "absl/cleanup/cleanup.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/check.h"
 #include "cmd/sotto/container/commands.h"
@@ -304,6 +305,14 @@ void LimitVariables(CLI::App* app, const CLI::App* verb) {
   }
 }
 
+// With fallthrough, global flags may follow the verb. It is on only during parsing, because newer
+// versions of CLI11 then also list a parent's options as the verb's own.
+void SetFallthrough(CLI::App& app, bool is_on) {
+  for (CLI::App* sub : app.get_subcommands([](CLI::App*) { return true; })) {
+    SetFallthrough(*sub->fallthrough(is_on), is_on);
+  }
+}
+
 // After "--", CLI11 returns to the parent of a verb that needs no more words, and it takes a word
 // such as "[x]" for a list. The command that a verb runs therefore bypasses the parser.
 void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> words,
@@ -314,6 +323,8 @@ void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> w
     words.erase(dashes, words.end());
   }
   std::reverse(words.begin(), words.end());  // CLI11 takes them from the back
+  SetFallthrough(root, true);
+  const absl::Cleanup restore = [&root] { SetFallthrough(root, false); };
   root.parse(std::move(words));
 }
 

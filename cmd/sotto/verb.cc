@@ -38,7 +38,6 @@ std::string EnvironmentNameOf(const std::string& long_flag) {
 
 Verb Verb::Sub(const std::string& name, const std::string& summary) {
   CLI::App* app = app_->add_subcommand(name, summary);
-  app->fallthrough();             // global flags may follow the verb
   app->require_subcommand(0, 1);  // and a member called "status" is no second verb
   app->set_help_flag();           // help is ours
   app->footer("");                // CLI11 would inherit the details of the parent
