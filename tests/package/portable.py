@@ -17,6 +17,7 @@ from pathlib import Path
 import portable_hosts
 import portable_image
 import portable_nodes
+import portable_vip
 from debian_host import Failure
 from fresh_debian import expect
 from portable_release import Release
@@ -39,6 +40,7 @@ STEPS = {"paths": check_paths,
          "cluster": portable_nodes.check_cluster,
          "databases": portable_nodes.check_databases,
          "hosts": portable_hosts.check_hosts,
+         "vip": portable_vip.check_vip,
          "image": portable_image.check_image,
          "containerfile": portable_image.check_containerfile}
 

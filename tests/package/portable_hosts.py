@@ -1,7 +1,10 @@
 """The tarball and the packages on two Debian 13 hosts with systemd as PID 1."""
 
+import contextlib
 import os
 import re
+import tempfile
+from typing import Iterator
 
 from debian_host import run
 from debian_root import DebianRoot
@@ -50,29 +53,37 @@ def _check_switch_to_tarball(host: Host) -> None:
         expect(f"one file rotates the logs, not {found}", len(found) == 1)
 
 
-def check_hosts(release: Release) -> None:
-    def shared(pattern: str) -> str:
-        return f"/share/{os.path.basename(release.file(pattern))}"
+def shared_path(release: Release, pattern: str) -> str:
+    """The path of a release file on the hosts."""
+    return f"/share/{os.path.basename(release.file(pattern))}"
 
-    tool, web, library = (shared(f"{name}_*_amd64.deb")
-                          for name in ("sotto", "sotto-web", "libsotto-dev"))
-    with DebianRoot("trixie", mounts={release.directory: "/share"}) as image:
+
+@contextlib.contextmanager
+def debian13_hosts(release: Release, count: int, packages: str = "") -> Iterator[list[Host]]:
+    with DebianRoot("trixie") as image, tempfile.TemporaryDirectory(dir=release.work) as disks:
         image.apt("update")
-        refusal = image.run(f"! apt-get --simulate install {library} 2>&1")
-        expect(f"apt refuses libsotto-dev for its Abseil:\n{refusal}", "libabsl-dev" in refusal)
-        image.apt("install systemd systemd-sysv dbus iproute2")
+        image.apt(f"install systemd systemd-sysv dbus iproute2 {packages}")
         run("systemctl", "--root", image.root, "enable", "systemd-networkd")
         run("systemctl", "--root", image.root, "mask", "console-getty.service")
-        with booted_hosts(2, image.root, release.work, release.directory) as (first, second):
+        with booted_hosts(count, image.root, disks, release.directory) as hosts:
             wait_for("the hosts have a route",
-                     lambda: all(host.run("ip route show default") for host in (first, second)))
-            first.run(f"mkdir unpacked && tar -C unpacked --strip-components=1"
-                      f" -xf {shared('sotto-*-linux-amd64.tar.gz')}")
-            token = re.findall(r"sotto1-\S+", first.run("unpacked/bin/sotto init edge"))[0]
-            second.run(f"apt-get -y install {tool} {web} && sotto join {token}")
-            _check_service(first, "/usr/local/bin/sottod")
-            _check_service(second, "/usr/bin/sottod")
-            second.run("systemctl is-active sotto-web && sotto keys rotate")
-            _check_tarball_upgrade(first)
-            _check_switch_to_package(first, tool)
-            _check_switch_to_tarball(first)
+                     lambda: all(host.run("ip route show default") for host in hosts))
+            yield hosts
+
+
+def check_hosts(release: Release) -> None:
+    tool, web, library = (shared_path(release, f"{name}_*_amd64.deb")
+                          for name in ("sotto", "sotto-web", "libsotto-dev"))
+    with debian13_hosts(release, 2) as (first, second):
+        refusal = second.run(f"! apt-get --simulate install {library} 2>&1")
+        expect(f"apt refuses libsotto-dev for its Abseil:\n{refusal}", "libabsl-dev" in refusal)
+        first.run(f"mkdir unpacked && tar -C unpacked --strip-components=1"
+                  f" -xf {shared_path(release, 'sotto-*-linux-amd64.tar.gz')}")
+        token = re.findall(r"sotto1-\S+", first.run("unpacked/bin/sotto init edge"))[0]
+        second.run(f"apt-get -y install {tool} {web} && sotto join {token}")
+        _check_service(first, "/usr/local/bin/sottod")
+        _check_service(second, "/usr/bin/sottod")
+        second.run("systemctl is-active sotto-web && sotto keys rotate")
+        _check_tarball_upgrade(first)
+        _check_switch_to_package(first, tool)
+        _check_switch_to_tarball(first)
