@@ -1,7 +1,5 @@
 #include "cmd/sottod/leases/lease_routes.h"
 
-#include <openssl/crypto.h>
-
 #include <array>
 #include <cstdint>
 #include <fstream>
@@ -13,6 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/sottod/admin/json_parts.h"
 #include "crypto/hkdf.h"
+#include "crypto/secret_bytes.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
@@ -75,7 +74,8 @@ std::string HandleOf(const lease::Grant& grant, const std::string& key,
 
 // Compares in constant time.
 bool IsSameHandle(const std::string& a, const std::string& b) {
-  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+  return a.size() == b.size() && SecretBytes(std::vector<uint8_t>(a.begin(), a.end())) ==
+                                     SecretBytes(std::vector<uint8_t>(b.begin(), b.end()));
 }
 
 absl::StatusOr<lease::Grant> GrantOf(const std::string& handle, const std::string& key) {
