@@ -88,6 +88,7 @@ class FakeNode(socketserver.ThreadingUnixStreamServer):
         self.requests: collections.Counter[str] = collections.Counter()
         self.changed = threading.Condition()
         self.is_closed = False
+        self.stream_generation = 0
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def close(self) -> None:
@@ -96,6 +97,11 @@ class FakeNode(socketserver.ThreadingUnixStreamServer):
             self.changed.notify_all()
         self.shutdown()
         self.server_close()
+
+    def close_streams(self) -> None:
+        with self.changed:
+            self.stream_generation += 1
+            self.changed.notify_all()
 
     def add_event(self, event: str, subject: str, age_s: float = 0, **fields: Any) -> None:
         with self.changed:
@@ -131,6 +137,8 @@ class FakeNode(socketserver.ThreadingUnixStreamServer):
 
     def data_of(self, path: str, query: dict[str, str]) -> Any:
         """Returns None for a path that this daemon does not know."""
+        if path == "/v1/events" and "since" in query:
+            return self.events[int(query["since"]) - 1:][:int(query["limit"])]
         if path == "/v1/events":
             return self.events[-int(query["limit"]):]
         if path.startswith("/v1/members/"):
@@ -181,12 +189,18 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def stream(self, since: int) -> None:
         node = self.server
+        generation = node.stream_generation
+
+        def has_ended() -> bool:
+            return node.is_closed or node.stream_generation != generation
         self.send_response(200)
         self.send_header("Content-Type", "text/event-stream")
         self.end_headers()
-        while not node.is_closed:
+        while True:
             with node.changed:
-                node.changed.wait_for(lambda: node.is_closed or len(node.events) >= since, 10)
+                node.changed.wait_for(lambda: has_ended() or len(node.events) >= since, 10)
+                if has_ended():
+                    return
                 fresh = node.events[since - 1:]
             since += len(fresh)
             self.wfile.write(("".join(

@@ -8,6 +8,7 @@ import http.client
 import json
 import pathlib
 import re
+import signal
 import socket
 import tempfile
 import unittest
@@ -480,6 +481,78 @@ class LiveUpdatesTest(unittest.TestCase):
         page.run("window.fetch = async () => new Response('Bad gateway', {status: 502})")
         node.add_event("left", "web-1")
         page.expect("#events", "This data is out of date. Bad gateway", "web-1 joined")
+
+    def test_the_events_of_a_restarted_daemon_are_shown_once(self):
+        node = self.start(lambda node: node.add_event("joined", "web-1", 60))
+        page = self.open("events")
+        page.expect("#events", "web-1 joined")
+        wait_for("the stream is open", lambda: node.requests["/v1/stream"] == 1)
+        with node.changed:  # the restarted daemon numbers its events from 1
+            node.close_streams()
+            node.events.clear()
+            node.add_event("joined", "web-2")
+            node.add_event("joined", "web-10")
+        page.expect("#events", "web-1 joined", "web-2 joined", "web-10 joined")
+        wait_for("the stream is open again", lambda: node.requests["/v1/stream"] == 2)
+        node.close_streams()  # without a restart
+        node.add_event("left", "gw-2")
+        page.expect("#events", "gw-2 left", "1–4 of 4")
+
+    def test_a_frozen_sotto_web_is_not_blamed_on_sottod(self):
+        self.start()
+        page = self.open()
+        page.expect("#health", "Healthy")
+        self.site.web.send_signal(signal.SIGSTOP)
+        self.addCleanup(self.site.web.send_signal, signal.SIGCONT)
+        # Moves the browser's clock past the time that the page waits for data.
+        page.run("const real = Date.now; Date.now = () => real() + 11000")
+        page.expect("#banner", "No connection to sotto-web", "systemctl status sotto-web")
+        self.site.web.send_signal(signal.SIGCONT)
+        page.expect("#health", "Healthy")
+
+    def test_an_outage_is_reported_once(self):
+        node, page = self.start(), self.open()
+        for path, selector, text in (("leases", "#attention", "Cannot read the locks"),
+                                     ("status", "#banner", "No updates from sottod")):
+            node.errors[f"/v1/{path}"] = (500, "INTERNAL", "it failed")
+            node.add_event("announced", "gw-1")
+            page.expect(selector, text)
+        self.assertEqual(page.texts("#attention"), [])
+
+    def test_a_service_whose_members_left_has_a_note(self):
+        def prepare(node):
+            for one in node.responses["/v1/services"][2:]:
+                one.update(member_state="left", served=False)
+        self.start(prepare)
+        page = self.open()
+        page.expect("#attention", "Notes", "Service web has no healthy instances",
+                    "sotto services web")
+        page.expect("#health", "Healthy")
+
+    def test_unreported_keys_are_not_shown_as_missing(self):
+        def prepare(node):
+            keys = node.responses["/v1/keys/status"]
+            keys["key_agreed"] = False
+            for one in keys["members"][1:]:
+                one.update(held=None, sealing=None, held_id=None, sealing_id=None, seen_s=None)
+        self.start(prepare)
+        page = self.open("keys")
+        page.expect(".tile", "No report from 4 members")
+        page.expect("#keys", "Installed 1 of 5 4 not reported", "run sotto keys status")
+
+    def test_the_matrix_hides_old_results_of_a_dead_member(self):
+        self.start(lambda node: node.responses["/v1/members"][1].update(state="dead"))
+        self.open("network").expect(".matrix tr", "gw-1 ✕ ● ● ●", "gw-2 ? ? ? ?")
+
+    def test_the_timeline_keeps_a_death_whose_return_has_no_event(self):
+        def prepare(node):
+            node.add_event("died", "web-2", 1200)
+            node.responses["/v1/members"][3]["since_s"] = 600
+        self.start(prepare)
+        page = self.open("network")
+        # The member was dead for a sixth of the hour.
+        width = "return document.querySelector('.lane .bar.dead')?.getBBox().width ?? 0"
+        wait_for("the bar shows 10 minutes", lambda: 160 < page.run(width) < 175)
 
     def test_a_hidden_tab_uses_a_background_stream(self):
         self.start()

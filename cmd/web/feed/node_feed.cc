@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/told_events.h"
 #include "cmd/web/feed/reach_summary.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -202,7 +203,16 @@ void NodeFeed::StorePart(Node* node, const std::string& part, std::string json) 
 
 // ---- events -------------------------------------------------------------------------------------
 
-void NodeFeed::StoreEvent(Node* node, const api::Event& event, std::string json) {
+// The position in a node's events.
+struct NodeFeed::Cursor {
+  uint64_t next = 1;  // the number of the next event
+  std::optional<api::Event> last;
+  api::ToldEvents seen;
+};
+
+void NodeFeed::StoreEvent(Node* node, const api::Event& event, std::string json, Cursor* cursor) {
+  cursor->last = event;
+  if (!event.message.name.empty() && cursor->seen.IsRepeated(json)) return;
   if (node->number == 0) events_.Add(event, std::move(json));
   const std::lock_guard lock(mutex_);
   if (event.message.name.empty()) ++node->membership_changes;
@@ -212,46 +222,46 @@ void NodeFeed::AnnounceEvents(Node* node) {
   if (node->number == 0) StorePart(node, "last_event", absl::StrCat(events_.last_id()));
 }
 
-uint64_t NodeFeed::ReadHistory(Node* node, api::ToldEvents* seen_events) {
+// A restarted daemon numbers its events from 1, so a number alone does not identify an event. If
+// the daemon no longer has the last event that was read, all of its events are new.
+bool NodeFeed::CatchUp(Node* node, Cursor* cursor) {
+  const api::ApiClient client(node->socket, kRequestTimeoutS);
+  if (cursor->last) {
+    const auto same = client.Call(api::kGetEvents, {.since = cursor->last->seq, .limit = 1});
+    if (!same.ok()) return false;
+    if (!same->data.empty() && same->data.front().t == cursor->last->t) return true;
+  }
   const uint64_t limit = node->number == 0 ? EventHistory::kEventsMax : 1;
-  const auto events =
-      api::ApiClient(node->socket, kRequestTimeoutS).Call(api::kGetEvents, {.limit = limit});
-  if (!events.ok()) return 0;
+  const auto events = client.Call(api::kGetEvents, {.limit = limit});
+  if (!events.ok()) return false;
   for (size_t i = 0; i < events->data.size(); ++i) {
-    std::string text = json::serialize(api::DataOf(events->json).at(i));
-    const api::Event& event = events->data[i];
-    if (event.message.name.empty() || !seen_events->IsRepeated(text)) {
-      StoreEvent(node, event, std::move(text));
-    }
+    StoreEvent(node, events->data[i], json::serialize(api::DataOf(events->json).at(i)), cursor);
   }
   AnnounceEvents(node);
-  return events->next.value_or(0);
+  cursor->next = events->next.value_or(1);
+  return true;
 }
 
-// A restarted daemon numbers its events from 1. It then sends "resync" and a snapshot, whose id is
-// the position to continue from.
+// After a gap, the daemon sends "resync" and a snapshot, whose id is the position to continue from.
 void NodeFeed::Listen(Node* node) {
   NameThread("sotto-listens");
   const api::ApiClient client(node->socket, kRequestTimeoutS);
-  api::ToldEvents seen_events;
-  uint64_t next = 0;  // of the node's events; 0: none was read yet
+  Cursor cursor;
   api::ApiClient::StreamHandler handler;
   handler.on_event = [&](const api::StreamEvent& event) {
-    if (event.event == "event" && !seen_events.IsRepeated(event.data)) {
+    if (event.event == "event") {
       StoreEvent(node, api::FromJson<api::Event>(api::ParseJson(event.data).value_or(nullptr)),
-                 event.data);
+                 event.data, &cursor);
       AnnounceEvents(node);
     }
     uint64_t number = 0;
     const char* const end = event.id.data() + event.id.size();
-    if (std::from_chars(event.id.data(), end, number).ec == std::errc()) next = number + 1;
+    if (std::from_chars(event.id.data(), end, number).ec == std::errc()) cursor.next = number + 1;
     return IsRunning();
   };
   handler.on_tick = [this] { return IsRunning(); };
   do {
-    if (next == 0) next = ReadHistory(node, &seen_events);
-    if (next == 0) continue;  // the daemon does not answer
-    client.Stream({.since = next}, handler).IgnoreError();
+    if (CatchUp(node, &cursor)) client.Stream({.since = cursor.next}, handler).IgnoreError();
   } while (Sleep(kAfterFailure));
 }
 

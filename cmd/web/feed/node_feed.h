@@ -21,7 +21,6 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/api/client/told_events.h"
 #include "cmd/web/feed/chart_history.h"
 #include "cmd/web/feed/event_history.h"
 
@@ -63,6 +62,7 @@ class NodeFeed {
     kSlow,    // can wait for the database or for other members
   };
   struct Source;
+  struct Cursor;
   struct Node {
     size_t number = 0;
     std::string socket;
@@ -83,9 +83,10 @@ class NodeFeed {
   void StoreResult(Node* node, const std::string& part, const absl::Status& result);
   void StorePart(Node* node, const std::string& part, std::string json);
   void Listen(Node* node);
-  // Returns the number of the node's next event, or 0 if it did not answer.
-  uint64_t ReadHistory(Node* node, api::ToldEvents* seen_events);
-  void StoreEvent(Node* node, const api::Event& event, std::string json);
+  // Reads the node's history unless its stream can continue at `cursor`. Returns false if the node
+  // did not answer.
+  bool CatchUp(Node* node, Cursor* cursor);
+  void StoreEvent(Node* node, const api::Event& event, std::string json, Cursor* cursor);
   void AnnounceEvents(Node* node);
   // Returns false when the feed stops.
   bool Sleep(std::chrono::milliseconds span);

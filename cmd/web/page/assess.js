@@ -176,20 +176,31 @@ export function lockProblems() {
     "LOCK_VOTER_DOWN", "The other voters still form a majority.");
 }
 
-// A failed request can hide a problem, so it is a problem itself.
+// A failed request can hide a problem, so it is a problem itself. An outage has its own banner.
 function readProblems() {
+  if (outage()) return [];
   return Object.entries(VERDICT_PARTS)
     .filter(([name]) => partError(name) && !partError(name).unsupported)
     .map(([name, [subject, view, command]]) => ({level: "warning", title: `Cannot read ${subject}`,
       detail: sentence(partError(name).message), link: href(view), command}));
 }
 
+function serviceProblem({name, level, label, served, instances}) {
+  return {level, title: `Service ${name} is ${label}`,
+    detail: `${served} of ${plural(instances.length, "instance")} served.`,
+    link: href("services", name), command: `sotto services ${shellWord(name)}`};
+}
+
+// The services whose instances were all drained, or whose members left. This can be intended.
+function unservedNotes() {
+  return (services() ?? []).filter((service) => !service.served && !service.failed)
+    .map((service) => ({...serviceProblem(service), level: "info",
+      title: `Service ${service.name} has no healthy instances`}));
+}
+
 // The problems of the cluster other than dead and suspect members, the worst first.
 function clusterProblems() {
-  const problems = (services() ?? []).filter((service) => service.failed).map((service) => ({
-    level: service.level, title: `Service ${service.name} is ${service.label}`,
-    detail: `${service.served} of ${plural(service.instances.length, "instance")} served.`,
-    link: href("services", service.name), command: `sotto services ${shellWord(service.name)}`}));
+  const problems = (services() ?? []).filter((service) => service.failed).map(serviceProblem);
   const reach = reachSummary();
   if (reach?.findings && !partError("reach")) {
     problems.push({level: "warning", link: href("network"), command: "sotto reach",
@@ -214,5 +225,5 @@ export function attention() {
     .map((note) => ({level: NOTE_LEVELS[note.level], title: `${note.code} on ${status.node}`,
       detail: sentence(note.text), command: `sotto explain ${shellWord(note.code)}`}));
   return [...memberProblems("dead", "critical"), ...memberProblems("suspect", "warning"),
-    ...cluster, ...notes].sort(byLevel);
+    ...cluster, ...unservedNotes(), ...notes].sort(byLevel);
 }

@@ -119,7 +119,10 @@ function periodsOf(member, changes, end) {
     periods.push([from, time, state]);
     [from, state] = [time, TRANSITIONS[event][1]];
   }
-  return [...periods, [from, end, member.state === "forgotten" ? "left" : member.state]];
+  // The last change can lack an event: sottod delays the return of a member that flaps.
+  const current = member.state === "forgotten" ? "left" : member.state;
+  const since = state === current ? from : Math.max(from, member.since);
+  return [...periods, [from, since, since > from ? state : null], [since, end, current]];
 }
 
 // The periods in which sottod did not answer.

@@ -4,7 +4,9 @@ import {compareText} from "./format.js";
 
 const PARTS = ["status", "trouble", "errors", "members", "services", "keys", "key_history",
   "certificates", "reach_summary", "last_event", "leases"];
-const SILENT_MS = 10000;
+// sotto-web sends a new status or a new error within 8 s, even if sottod hangs.
+const STREAM_SILENT_MS = 10000;
+const STATUS_SILENT_MS = 12000;
 const RETRY_MS = 3000;
 const REFETCH_MS = 1000;
 const HIDDEN_POLL_MS = 30000;
@@ -16,6 +18,7 @@ export const nodes = [{}];
 const resources = new Map();
 let stream = null;
 let openedAt = 0;
+let receivedAt = 0;
 let hiddenAt = null;  // by the daemon's clock; null while the tab is visible
 let isLost = false;
 let onChange = () => {};
@@ -57,7 +60,7 @@ export function outage(node = nodes[0]) {
   const title = "No updates from sottod";
   if (node.trouble) return {title, detail: node.trouble.message, command};
   const silentMs = Date.now() - Math.max(node.heardAt ?? 0, openedAt);
-  return stream && silentMs > SILENT_MS ? {title, command} : null;
+  return stream && silentMs > STATUS_SILENT_MS ? {title, command} : null;
 }
 
 // Returns {data, error, isCurrent} of `url`, and fetches it again when `stamp` changes. A slot
@@ -91,6 +94,7 @@ async function load(entry, url, stamp) {
 function onPart(message) {
   const {node: number, part: name, value} = JSON.parse(message.data);
   const node = (nodes[number] ??= {});
+  receivedAt = Date.now();
   if (name === "status") node.heardAt = Date.now();
   if (name === "members") {
     value.data.sort((a, b) => compareText(a.name, b.name));
@@ -123,6 +127,15 @@ function disconnect() {
   stream = null;
 }
 
+// The browser reports no error if sotto-web hangs, or if the network drops the connection silently.
+// The stream is also silent while sottod is down, because the error does not change.
+function replaceSilentStream() {
+  if (!stream || Date.now() - Math.max(receivedAt, openedAt) < STREAM_SILENT_MS) return;
+  isLost ||= !nodes[0].trouble;
+  disconnect();
+  connect();
+}
+
 export function start(listener) {
   onChange = listener;
   // A browser opens six connections to a server at most. A hidden tab therefore connects only
@@ -140,4 +153,5 @@ export function start(listener) {
   onVisibilityChange();
   document.addEventListener("visibilitychange", onVisibilityChange);
   setInterval(() => document.hidden && refresh(), HIDDEN_POLL_MS);
+  setInterval(replaceSilentStream, 1000);
 }

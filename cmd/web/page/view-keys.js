@@ -2,7 +2,8 @@
 
 import {byLevel, unmetRequirements} from "./assess.js";
 import {h} from "./dom.js";
-import {NONE, count, date, dateTime, duration, nameList, sentence, words} from "./format.js";
+import {NONE, count, date, dateTime, duration, nameList, plural, sentence, words}
+  from "./format.js";
 import {now, part} from "./store.js";
 import {eventList, fetchEvents} from "./view-events.js";
 import {expiryDate} from "./view-members.js";
@@ -15,10 +16,18 @@ const holds = (member, key) => member.held_id === key.id || member.held >= key.g
 const uses = (member, key) =>
   (member.sealing_id ? member.sealing_id === key.id : member.sealing === key.generation);
 
+// A member with its own database reports its keys only on request, and sotto-web may not ask it.
+const isUnreported = (member) => member.living && member.held === null && !member.held_id;
+
 export function rotationState(keys) {
   if (keys.security?.unmet.length) return {level: "critical", text: "Action required"};
   if (keys.blocked) return {level: "warning", text: "Rotation is blocked"};
   if (keys.next) return {level: "info", text: "Rotation in progress"};
+  const reported = keys.members.filter((member) => member.living && !isUnreported(member));
+  const unreported = keys.members.filter(isUnreported).length;
+  if (unreported && keys.active && reported.every((member) => uses(member, keys.active))) {
+    return {level: "unknown", text: `No report from ${plural(unreported, "member")}`};
+  }
   if (!keys.key_agreed) return {level: "info", text: "Not confirmed by all"};
   return {level: "ok", text: "Used by all live members"};
 }
@@ -36,11 +45,13 @@ function progressOf(member, keys) {
 function rotationSteps(keys) {
   const target = keys.next ?? keys.active;
   const living = keys.members.filter((member) => member.living);
+  const unreported = living.filter(isUnreported).length;
   const step = (title, isDone, detail) =>
     h("li", {}, h("strong", {}, levelIcon(isDone ? "ok" : "unknown"), title), detail);
   const counted = (title, test) => {
     const done = living.filter((member) => test(member, target)).length;
-    return step(title, done === living.length, meter(done, living.length));
+    return step(title, done === living.length,
+      [meter(done, living.length), unreported > 0 && muted(`${count(unreported)} not reported`)]);
   };
   const old = keys.next ? [keys.active, ...keys.retiring].filter(Boolean) : keys.retiring;
   const until = !keys.next && old.map((key) => key.retire_at).filter(Boolean).sort().at(-1);
@@ -56,6 +67,8 @@ function rotationCard(keys) {
   return card({id: "keys", title: keys.next ? "Rotation to the new key" : "Key on each member",
     aside: mono(target?.id)},
   target && rotationSteps(keys),
+  keys.members.some(isUnreported) && note("A member with its own database reports its keys only " +
+    "on request. To ask all members, run ", mono("sotto keys status"), " on this node."),
   keys.remark && note(sentence(keys.remark.message)),
   table({label: "Keys on each member", rows: rows.sort(byLevel), size: ROWS_MAX, columns: [
     {title: "Member", sort: (row) => row.name, cell: (row) => memberLink(row.name)},

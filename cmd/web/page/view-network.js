@@ -17,15 +17,18 @@ const DEAD_SHOWN_MAX = 8;
 
 // Dead members take no part in the test. They are listed too, so that a partition is visible.
 function matrix({members: tested, rows}) {
-  const dead = namesOf(inState("dead")).filter((name) => !tested.includes(name));
-  const names = [...tested.toSorted(compareText), ...dead.slice(0, DEAD_SHOWN_MAX)];
+  const dead = namesOf(inState("dead"));
+  const untested = dead.filter((name) => !tested.includes(name));
+  const names = [...tested.toSorted(compareText), ...untested.slice(0, DEAD_SHOWN_MAX)];
   const results = new Map(Object.entries(rows).map(([from, row]) =>
     [from, new Map(Object.entries(row))]));
   const cell = (from, to) => {
     if (from === to) return h("td.self");
     let [symbol, level, text] = PATHS.get(results.get(from)?.get(to)) ?? PATHS.get("not_asked");
-    // A member has a row only if its list of live members is the same as this node's.
-    if (dead.includes(to) && results.has(from)) {
+    // A member has a row only if its list of live members is the same as this node's. A member
+    // that died after the test still has its old results.
+    if (dead.includes(from)) [symbol, level, text] = PATHS.get("not_asked");
+    else if (dead.includes(to) && results.has(from)) {
       [symbol, level, text] = ["✕", "critical", "declared dead"];
     }
     const title = `${from} to ${to}: ${text}`;
