@@ -29,7 +29,7 @@ constexpr CodeInfo kLockPages[] = {
      "A name has 1 to 64 letters, digits, dots, underscores or hyphens. It starts with a letter or "
      "a digit. A TTL is from 2 to 60 seconds. The voters must be 1, 3 or 5 different members that "
      "support locks.",
-     "Correct the value that the message names. If a member's version has no locks, upgrade it."},
+     "Correct the name, the TTL or the list. If a member's version has no locks, upgrade it."},
     {"LOCK_LIMIT", "There are too many locks or lock requests.",
      "A cluster holds at most 256 locks at a time, and a node has at most 1024 open requests.",
      "Release locks that are not needed. `sotto lock ls` lists them."},

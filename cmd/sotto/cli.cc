@@ -72,14 +72,13 @@ void AddVerbs(Verb& root, Context& context) {
   AddServices(root);
   AddOwner(root);
   AddRender(root);
-  group("Manage keys and certificates");
+  group("Manage keys, certificates and backups");
   AddKeys(root);
   AddKek(root);
   AddStore(root);
   AddCerts(root);
   AddCa(root);
   AddIssuerVerbs(root);
-  group("Back up and restore");
   AddBackup(root);
   AddRestore(root);
   group("Troubleshoot");
