@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "crypto/frame/frame_codec.h"
 #include "crypto/pki/authority.h"
