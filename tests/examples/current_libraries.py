@@ -15,6 +15,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -45,7 +46,8 @@ def configure(work: str, compiler: str) -> str:
         if not os.path.exists(f"{work}/debian/include/{name}"):
             os.symlink(f"/usr/include/{name}", f"{work}/debian/include/{name}")
     build = f"{work}/build-{compiler}"
-    ldns = run("g++", "-print-file-name=libldns.so").strip()
+    # With Debian's library directory in the run path, its libstdc++ would hide conda-forge's.
+    ldns = shutil.copy(run("g++", "-print-file-name=libldns.so").strip(), f"{work}/debian")
     run("cmake", "-S", ROOT, "-B", build, f"-DCMAKE_CXX_COMPILER={work}/conda/bin/{compiler}",
         f"-DCMAKE_PREFIX_PATH={work}/conda;{work}/debian", f"-DSOTTO_LDNS_LIBRARY={ldns}",
         f"-DCMAKE_CXX_FLAGS={' '.join(warning_flags())}", "-DSOTTO_CONFIG=fastbuild",
