@@ -23,6 +23,11 @@ sotto_require(Boost_FOUND "Boost 1.81 or later" "libboost-dev, or libboost1.81-d
 
 find_package(OpenSSL 3 QUIET)
 sotto_require(OpenSSL_FOUND "OpenSSL 3 or later" libssl-dev)
+if(OPENSSL_VERSION MATCHES "^4\\.0\\.[0-2]$")
+  message(WARNING
+    "OpenSSL ${OPENSSL_VERSION} takes sotto's node certificates for self-signed ones (OpenSSL "
+    "issue 32793), so nodes will not start. Use OpenSSL 3, or a version after 4.0.2.")
+endif()
 
 # Only protobuf's own package knows that it needs Abseil from version 22. Debian does not ship it.
 if(NOT TARGET protobuf::libprotobuf)
