@@ -312,6 +312,16 @@ void SetFallthrough(CLI::App& app, bool is_on) {
   }
 }
 
+// CLI11 2.4 ignores an environment variable whose value is invalid. Throws CLI::ParseError for one.
+void RejectInvalidVariables(CLI::App& app) {
+  for (CLI::Option* option : app.get_options()) {
+    const char* value = std::getenv(option->get_envname().c_str());
+    if (option->count() > 0 || value == nullptr || *value == '\0') continue;
+    option->add_result(value)->run_callback();
+  }
+  for (CLI::App* sub : app.get_subcommands()) RejectInvalidVariables(*sub);
+}
+
 // After "--", CLI11 returns to the parent of a verb that needs no more words, and it takes a word
 // such as "[x]" for a list. The command that a verb runs therefore bypasses the parser.
 void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> words,
@@ -325,6 +335,7 @@ void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> w
   SetFallthrough(root, true);
   const absl::Cleanup restore = [&root] { SetFallthrough(root, false); };
   root.parse(std::move(words));
+  RejectInvalidVariables(root);
 }
 
 int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& args) {

@@ -13,6 +13,8 @@ sys.path.insert(0, os.path.join(ROOT, "tools"))
 from package.machine import is_debian_12  # noqa: E402
 
 MB = 1_000_000
+# debhelper puts the units below /usr from Debian 13 on.
+UNITS = "lib/systemd/system" if is_debian_12() else "usr/lib/systemd/system"
 
 
 def run(*command: str) -> str:
@@ -109,7 +111,7 @@ class Packages(unittest.TestCase):
 
     def test_the_render_unit_comes_with_the_files_that_it_names(self) -> None:
         place = f"{self.folder.name}/tool"
-        self.assertTrue(os.path.isfile(f"{place}/lib/systemd/system/sotto-render@.service"))
+        self.assertTrue(os.path.isfile(f"{place}/{UNITS}/sotto-render@.service"))
         for instance in ("haproxy", "nginx"):
             with open(f"{place}/usr/share/sotto/render/{instance}.env", encoding="utf-8") as file:
                 paths = re.findall(r"/usr/share/[\w./-]+", file.read())
@@ -118,7 +120,7 @@ class Packages(unittest.TestCase):
     def test_the_units_are_closed(self) -> None:
         for folder, unit in (("tool", "sottod"), ("web", "sotto-web")):
             told = run("systemd-analyze", "security", "--offline=true", "--no-pager",
-                       f"{self.folder.name}/{folder}/lib/systemd/system/{unit}.service")
+                       f"{self.folder.name}/{folder}/{UNITS}/{unit}.service")
             score = re.search(rf"exposure level for {unit}.service: ([0-9.]+)", told)
             assert score is not None
             self.assertLess(float(score[1]), 1.5, unit)

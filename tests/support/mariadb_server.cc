@@ -132,8 +132,10 @@ class MariadbServer : public DatabaseServer {
     const std::string script = folder_.File("system.sql");
     std::ofstream out(script);
     out << "USE mysql;\nSET @auth_root_socket = NULL;\nSET @skip_auth_anonymous = 1;\n";
-    for (const char* part : {"mysql_system_tables.sql", "mysql_system_tables_data.sql"}) {
-      std::ifstream in(absl::StrCat("/usr/share/mysql/", part));
+    const bool is_renamed = std::filesystem::exists("/usr/share/mariadb/mariadb_system_tables.sql");
+    const char* prefix = is_renamed ? "/usr/share/mariadb/mariadb" : "/usr/share/mysql/mysql";
+    for (const char* part : {"_system_tables.sql", "_system_tables_data.sql"}) {
+      std::ifstream in(absl::StrCat(prefix, part));
       SOTTO_CHECK(in.good());
       out << in.rdbuf();
     }
