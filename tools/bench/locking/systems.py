@@ -22,7 +22,7 @@ from faulting.hosts import HostNetwork, die_with_us
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "cmd/python"))
-from sotto_client import Client, SottoError  # type: ignore[import]  # noqa: E402
+from sotto_client import Client, SottoError  # noqa: E402
 
 HOSTS = range(3)
 ADDRESS = "10.77.0.100"
