@@ -255,7 +255,9 @@ TEST(ServerConformance, EveryCauseHasItsCode) {
       {"the system's authorities", server.TcpUrl(database, "localhost", ""), right,
        access(std::string(kSystemAuthorities).c_str(), R_OK) == 0 ? "DB_TLS_UNTRUSTED"
                                                                   : "FILE_MISSING"},
-      {"wrong name", server.TcpUrl(database, "127.0.0.1", tls), right, "DB_TLS_WRONG_NAME"},
+      // MariaDB Connector/C 3.4 does not check the name on a connection to 127.0.0.1.
+      {"wrong name", server.TcpUrl(database, IsMysql() ? "127.0.0.2" : "127.0.0.1", tls), right,
+       "DB_TLS_WRONG_NAME"},
       {"wrong password", server.SocketUrl(database), wrong, "DB_AUTH_FAILED"},
       {"wrong password over TLS", server.TcpUrl(database, "localhost", tls), wrong,
        "DB_AUTH_FAILED"},

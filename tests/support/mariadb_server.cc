@@ -95,7 +95,7 @@ class MariadbServer : public DatabaseServer {
         absl::StrCat("--datadir=", Data()),
         absl::StrCat("--socket=", Socket()),
         absl::StrCat("--port=", port_),
-        "--bind-address=127.0.0.1",
+        "--bind-address=127.0.0.1,127.0.0.2",
         absl::StrCat("--pid-file=", folder_.File("mariadb.pid")),
         absl::StrCat("--tmpdir=", folder_.path()),
         "--skip-name-resolve",
