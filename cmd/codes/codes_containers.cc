@@ -12,9 +12,9 @@ constexpr CodeInfo kContainerPages[] = {
      "A cluster is created only when every issuer confirms that it has no state. An issuer that "
      "is down may have the state of an existing cluster.",
      "Start `sotto run` on every issuer, with the same issuer secret, --cluster and --issuers. "
-     "List each issuer once, by an address of its own. In Kubernetes, delete the waiting issuer "
-     "pods after you change their number. If an issuer has state but no CA key, see `sotto explain "
-     "ISSUER_PENDING`."},
+     "List each issuer once, and give each a unique address. In Kubernetes, delete the waiting "
+     "issuer pods after you change their number. If an issuer has state but no CA key, see "
+     "`sotto explain ISSUER_PENDING`."},
     {"CLUSTER_NOT_CREATED", "The issuer has no state and is waiting for a cluster.",
      "The cluster is new, or this issuer lost its volume and the other issuers are down.",
      "If an issuer still has its volume, start it. Otherwise run `sotto bootstrap` to create a "

@@ -1,6 +1,6 @@
 // Turns the lease machine's results into errors and words, for the library, health and the API.
 //
-// Threads: any. Errors: none of its own.
+// Threads: any. Errors: none.
 #ifndef SOTTO_GOSSIP_LEASE_LEASE_TEXT_H_
 #define SOTTO_GOSSIP_LEASE_LEASE_TEXT_H_
 
