@@ -11,6 +11,7 @@ import json
 import os
 import re
 import signal
+import statistics
 import subprocess
 import tempfile
 import time
@@ -19,6 +20,7 @@ import unittest
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 CLUSTER = os.environ.get("SOTTO_CLUSTER", f"{ROOT}/bazel-bin/tools/bench/cluster")
 MEASURED_S = 10
+WINDOW_S = 5
 
 CALLS_PER_DATAGRAM = 3.9
 ALLOCATIONS_PER_DATAGRAM = 31
@@ -49,6 +51,22 @@ class Bench:
 
     def result(self):
         return json.loads(self.process.communicate(timeout=300)[0])
+
+
+def callgrind(bench, command):
+    subprocess.run(["callgrind_control", command, str(bench.process.pid)], check=True,
+                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+
+def instructions_per_second(bench, dump):
+    """Counts for one window. `dump` is the file that callgrind writes next."""
+    callgrind(bench, "--zero")
+    began = time.monotonic()
+    time.sleep(WINDOW_S)
+    callgrind(bench, "--dump")
+    lasted = time.monotonic() - began
+    with open(dump, encoding="utf-8") as file:
+        return int(re.search(r"^totals: (\d+)", file.read(), re.M).group(1)) / lasted
 
 
 class Rest(unittest.TestCase):
@@ -83,22 +101,17 @@ class Rest(unittest.TestCase):
                      "system calls for a datagram")
 
     def test_instructions(self):
+        # Valgrind stalls the process when it starts to count. Probes then time out and are repeated
+        # over TLS, and one handshake costs as much as 2.5 s of the whole idle cluster. So the first
+        # window is discarded. The median of the others also ignores one stall of the machine.
         with tempfile.TemporaryDirectory() as folder:
             valgrind = ("valgrind", "--tool=callgrind", "--instr-atstart=no",
                         f"--callgrind-out-file={folder}/out")
-            # On a busy machine, callgrind_control takes seconds. The count must end before the
-            # nodes shut down, and is divided by the real length of the window.
-            with Bench(20, *valgrind, spare_s=20) as bench:
-                control = ["callgrind_control", str(bench.process.pid)]
-                subprocess.run([*control, "--instr=on"], check=True, stdout=subprocess.DEVNULL)
-                began = time.monotonic()
-                time.sleep(MEASURED_S)
-                subprocess.run([*control, "--instr=off"], check=True, stdout=subprocess.DEVNULL)
-                window_s = time.monotonic() - began
-                bench.result()
-            with open(f"{folder}/out", encoding="utf-8") as file:
-                counted = int(re.search(r"^totals: (\d+)", file.read(), re.M).group(1))
-        self.at_most(counted / (20 * window_s), INSTRUCTIONS_PER_NODE_S,
+            with Bench(20, *valgrind, spare_s=120) as bench:
+                callgrind(bench, "--instr=on")
+                rates = [instructions_per_second(bench, f"{folder}/out.{number}")
+                         for number in range(1, 5)]
+        self.at_most(statistics.median(rates[1:]) / bench.nodes, INSTRUCTIONS_PER_NODE_S,
                      "instructions of a node in a second")
 
 
