@@ -434,13 +434,8 @@ absl::StatusOr<PemPair> IssueCertificate(const PemPair& authority, const IssueRe
 }
 
 GroupMark GroupMarkOf(const Certificate& certificate) {
-  const X509_NAME* subject = X509_get_subject_name(certificate.native().x509.get());
   GroupMark mark;
-  int at = -1;
-  while ((at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0) {
-    const ASN1_STRING* value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
-    absl::string_view unit(reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
-                           static_cast<size_t>(ASN1_STRING_length(value)));
+  for (absl::string_view unit : certificate.native().summary.subject_units) {
     uint32_t seconds = 0;
     if (absl::ConsumePrefix(&unit, kGroupUnit)) {
       mark.group = std::string(unit);
@@ -504,9 +499,10 @@ absl::StatusOr<std::vector<std::optional<int64_t>>> RevocationDates(
   SOTTO_RETURN_IF_ERROR(lists.Read(crl_pem, authorities));
   std::vector<std::optional<int64_t>> dates(certificates.size());
   for (size_t i = 0; i < certificates.size(); ++i) {
+    const X509Ptr x509 = internal::X509Of(*certificates[i]);
     for (const CertificateRef& authority : authorities) {
       if (dates[i]) break;
-      dates[i] = lists.DateOf(certificates[i]->native().x509.get(), authority->native().x509.get());
+      dates[i] = lists.DateOf(x509.get(), authority->native().x509.get());
     }
   }
   return dates;

@@ -6,14 +6,15 @@
 #include <openssl/pem.h>
 
 #include <algorithm>
+#include <cstring>
 #include <ctime>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_internal.h"
-#include "crypto/pki/held_certificates.h"
 #include "crypto/pki/pem_text.h"
+#include "crypto/pki/public_key_internal.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
@@ -175,27 +176,54 @@ absl::Status CheckSize(size_t der_bytes) {
                                  Certificate::kDerBytesMax));
 }
 
-// r || s to the DER that OpenSSL verifies; empty unless both are in range and s is low.
-std::string EcdsaDer(std::string_view raw, const BIGNUM* order) {
-  const auto* bytes = reinterpret_cast<const uint8_t*>(raw.data());
-  BnPtr r(BN_bin2bn(bytes, 32, nullptr));
-  BnPtr s(BN_bin2bn(bytes + 32, 32, nullptr));
-  BnPtr half(BN_new());
-  if (!r || !s || !half || BN_rshift1(half.get(), order) != 1) return "";
-  if (BN_is_zero(r.get()) || BN_is_zero(s.get()) || BN_cmp(r.get(), order) >= 0 ||
-      BN_cmp(s.get(), half.get()) > 0) {
-    return "";
+// CERT_UNREADABLE unless `der` is exactly one certificate.
+absl::StatusOr<internal::X509Ptr> ParseX509(std::string_view der) {
+  ERR_clear_error();
+  const auto* at = reinterpret_cast<const uint8_t*>(der.data());
+  const uint8_t* const end = at + der.size();
+  internal::X509Ptr x509(d2i_X509(nullptr, &at, static_cast<long>(der.size())));
+  if (!x509) return Unreadable("not a certificate");
+  if (at != end) return Unreadable("unexpected data follows the certificate");
+  return x509;
+}
+
+// The same result, faster for a member's certificate.
+absl::StatusOr<internal::X509Ptr> ParseMemberX509(std::string_view der) {
+  if (internal::X509Ptr x509 = internal::ParseP256Leaf(der)) return x509;
+  return ParseX509(der);
+}
+
+// For PEM files. They are few, and libssl works best with a key that a provider has decoded.
+absl::StatusOr<CertificateRef> FromDerOfFile(std::string_view der) {
+  SOTTO_RETURN_IF_ERROR(CheckSize(der.size()));
+  SOTTO_ASSIGN_OR_RETURN(internal::X509Ptr x509, ParseX509(der));
+  return Certificate::Native::Make(std::move(x509), der);
+}
+
+std::string_view ViewOf(const ASN1_STRING* text) {
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
+          static_cast<size_t>(ASN1_STRING_length(text))};
+}
+
+std::vector<std::string> SubjectUnitsOf(const X509* x509) {
+  const X509_NAME* subject = X509_get_subject_name(x509);
+  std::vector<std::string> units;
+  int at = -1;
+  while ((at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0) {
+    units.emplace_back(ViewOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))));
   }
-  const internal::EcdsaSigPtr sig(ECDSA_SIG_new());
-  if (!sig || ECDSA_SIG_set0(sig.get(), r.get(), s.get()) != 1) return "";
-  (void)r.release();
-  (void)s.release();
-  uint8_t* der = nullptr;
-  const int size = i2d_ECDSA_SIG(sig.get(), &der);
-  if (size <= 0) return "";
-  std::string out(reinterpret_cast<const char*>(der), static_cast<size_t>(size));
-  OPENSSL_free(der);
-  return out;
+  return units;
+}
+
+// Hashes the fields that X509_check_issued reads.
+uint64_t IssuerIdOf(const X509* x509) {
+  std::string fields = internal::DerOf(i2d_X509_NAME, X509_get_issuer_name(x509));
+  absl::StrAppend(&fields, X509_get_signature_nid(x509), " ");
+  const int at = X509_get_ext_by_NID(x509, NID_authority_key_identifier, -1);
+  if (at >= 0) fields += ViewOf(X509_EXTENSION_get_data(X509_get_ext(x509, at)));
+  uint64_t id = 0;
+  std::memcpy(&id, Sha256(fields).bytes.data(), sizeof id);
+  return id;
 }
 
 }  // namespace
@@ -239,49 +267,69 @@ absl::StatusOr<CertificateIdentity> ParseIdentityUri(std::string_view uri) {
 }
 
 Certificate::Certificate() = default;
-Certificate::~Certificate() { internal::HeldCertificates::OfProcess().Forget(sha256_); }
+Certificate::~Certificate() = default;
 
 absl::StatusOr<CertificateRef> Certificate::FromDer(std::span<const uint8_t> der) {
   SOTTO_RETURN_IF_ERROR(CheckSize(der.size()));
   const std::string_view text(reinterpret_cast<const char*>(der.data()), der.size());
-  const Hash256 sha256 = Sha256(text);
-  if (CertificateRef held = internal::HeldCertificates::OfProcess().Find(sha256)) return held;
-  ERR_clear_error();
-  const uint8_t* at = der.data();
-  internal::X509Ptr x509(d2i_X509(nullptr, &at, static_cast<long>(der.size())));
-  if (!x509) return Unreadable("not a certificate");
-  if (at != der.data() + der.size()) return Unreadable("unexpected data follows the certificate");
-  return Make({std::move(x509)}, text, sha256);
+  SOTTO_ASSIGN_OR_RETURN(internal::X509Ptr x509, ParseMemberX509(text));
+  return Native::Make(std::move(x509), text);
 }
 
 absl::StatusOr<CertificateRef> Certificate::FromNative(Native native) {
-  uint8_t* der = nullptr;
-  const int size = i2d_X509(native.x509.get(), &der);
-  const std::unique_ptr<uint8_t, decltype([](uint8_t* p) { OPENSSL_free(p); })> owner(der);
-  SOTTO_RETURN_IF_ERROR(CheckSize(size > 0 ? static_cast<size_t>(size) : 0));
-  const std::string_view text(reinterpret_cast<const char*>(der), static_cast<size_t>(size));
-  const Hash256 sha256 = Sha256(text);
-  if (CertificateRef held = internal::HeldCertificates::OfProcess().Find(sha256)) return held;
+  const std::string der = internal::DerOf(i2d_X509, native.x509.get());
+  SOTTO_RETURN_IF_ERROR(CheckSize(der.size()));
   ERR_clear_error();
-  return Make(std::move(native), text, sha256);
+  return Native::Make(std::move(native.x509), der);
 }
 
-absl::StatusOr<CertificateRef> Certificate::Make(Native native, std::string_view der,
-                                                 const Hash256& sha256) {
-  X509* x509 = native.x509.get();
+absl::StatusOr<CertificateRef> Certificate::Native::Make(internal::X509Ptr parsed,
+                                                         std::string_view der) {
+  X509* x509 = parsed.get();
   if (X509_get0_pubkey(x509) == nullptr) {
     return Unreadable("the certificate has an unsupported key type");
   }
   // Parses the extensions into the object now: later readers only read.
   X509_check_purpose(x509, -1, 0);
   std::shared_ptr<Certificate> certificate(new Certificate());
-  certificate->native_ = std::make_unique<Native>(std::move(native));
-  certificate->der_ = der;
-  certificate->sha256_ = sha256;
+  certificate->der_ = std::string(der);
+  certificate->sha256_ = Sha256(der);
   SOTTO_ASSIGN_OR_RETURN(certificate->not_before_, internal::UnixTime(X509_get0_notBefore(x509)));
   SOTTO_ASSIGN_OR_RETURN(certificate->not_after_, internal::UnixTime(X509_get0_notAfter(x509)));
+  Summary summary{SubjectUnitsOf(x509), internal::AdmittedMsOf(x509), IssuerIdOf(x509)};
+  const std::string key = internal::PublicKeyDerOf(x509);
+  if (const size_t at = der.find(key); internal::IsStandardKey(key) && at != der.npos) {
+    summary.key_offset = static_cast<uint16_t>(at);
+    summary.key_size = static_cast<uint16_t>(key.size());
+  }
+  certificate->native_ = std::make_unique<Native>(Native{std::move(parsed), std::move(summary)});
   ERR_clear_error();
-  return internal::HeldCertificates::OfProcess().Add(std::move(certificate));
+  return certificate;
+}
+
+CertificateRef Certificate::Compact(const CertificateRef& certificate) {
+  const Native& native = certificate->native();
+  if (!native.x509 || native.summary.key_size == 0 || certificate->IsAuthority()) {
+    return certificate;
+  }
+  std::shared_ptr<Certificate> compact(new Certificate());
+  compact->native_ = std::make_unique<Native>(Native{nullptr, native.summary});
+  compact->der_ = certificate->der_;
+  compact->sha256_ = certificate->sha256_;
+  compact->not_before_ = certificate->not_before_;
+  compact->not_after_ = certificate->not_after_;
+  return compact;
+}
+
+internal::X509Ptr internal::X509Of(const Certificate& certificate) {
+  if (X509* kept = certificate.native().x509.get()) {
+    X509_up_ref(kept);
+    return X509Ptr(kept);
+  }
+  absl::StatusOr<X509Ptr> parsed = ParseMemberX509(certificate.der());
+  // These bytes were parsed before, so this fails only without memory.
+  SOTTO_CHECK(parsed.ok());
+  return *std::move(parsed);
 }
 
 absl::StatusOr<std::vector<CertificateRef>> Certificate::AllFromPem(std::string_view pem) {
@@ -295,8 +343,7 @@ absl::StatusOr<std::vector<CertificateRef>> Certificate::AllFromPem(std::string_
     if (!block.IsCertificate()) continue;
     const absl::StatusOr<std::string> der = internal::DecodePemBlock(block);
     if (!der.ok()) return unreadable(internal::MessageOf(der.status()));
-    absl::StatusOr<CertificateRef> one =
-        FromDer({reinterpret_cast<const uint8_t*>(der->data()), der->size()});
+    absl::StatusOr<CertificateRef> one = FromDerOfFile(*der);
     if (!one.ok()) {
       return unreadable(
           internal::MessageOf(internal::DamagedPemBlock(block, internal::MessageOf(one.status()))));
@@ -315,62 +362,47 @@ absl::StatusOr<CertificateRef> Certificate::FromPem(std::string_view pem) {
 }
 
 absl::StatusOr<CertificateIdentity> Certificate::Identity() const {
-  return internal::IdentityOf(native_->x509.get());
+  return internal::IdentityOf(internal::X509Of(*this).get());
 }
 
-bool Certificate::IsAuthority() const { return X509_check_ca(native_->x509.get()) == 1; }
+bool Certificate::IsAuthority() const {
+  return native_->x509 && X509_check_ca(native_->x509.get()) == 1;
+}
 
 bool Certificate::IsSelfIssued() const {
-  return X509_NAME_cmp(X509_get_subject_name(native_->x509.get()),
-                       X509_get_issuer_name(native_->x509.get())) == 0;
+  const internal::X509Ptr x509 = internal::X509Of(*this);
+  return X509_NAME_cmp(X509_get_subject_name(x509.get()), X509_get_issuer_name(x509.get())) == 0;
 }
 
 std::string Certificate::SubjectText() const {
-  return internal::NameText(X509_get_subject_name(native_->x509.get()));
+  return internal::NameText(X509_get_subject_name(internal::X509Of(*this).get()));
 }
 
 std::string Certificate::IssuerText() const {
-  return internal::NameText(X509_get_issuer_name(native_->x509.get()));
+  return internal::NameText(X509_get_issuer_name(internal::X509Of(*this).get()));
 }
 
 std::string Certificate::SerialHex() const {
-  return internal::IntegerHex(X509_get0_serialNumber(native_->x509.get()));
+  return internal::IntegerHex(X509_get0_serialNumber(internal::X509Of(*this).get()));
 }
 
 std::string Certificate::PublicKeyDer() const {
-  uint8_t* bytes = nullptr;
-  const int size = i2d_X509_PUBKEY(X509_get_X509_PUBKEY(native_->x509.get()), &bytes);
-  if (size <= 0) return {};
-  std::string der(reinterpret_cast<const char*>(bytes), static_cast<size_t>(size));
-  OPENSSL_free(bytes);
-  return der;
+  const Native::Summary& summary = native_->summary;
+  if (summary.key_size == 0) return internal::PublicKeyDerOf(native_->x509.get());
+  return der_.substr(summary.key_offset, summary.key_size);
 }
 
 std::string Certificate::KeyText() const {
-  return internal::KeyTextOf(X509_get0_pubkey(native_->x509.get()));
+  return internal::KeyTextOf(X509_get0_pubkey(internal::X509Of(*this).get()));
 }
 
 bool Certificate::VerifySignature(std::string_view message, std::string_view signature) const {
-  if (signature.size() != 64) return false;
-  EVP_PKEY* key = X509_get0_pubkey(native_->x509.get());
-  const bool is_ec = internal::IsP256(key);
-  if (!is_ec && !internal::IsEd25519(key)) return false;
-  std::string der;
-  if (is_ec) {
-    const internal::EcGroupPtr group(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
-    if (!group) return false;
-    der = EcdsaDer(signature, EC_GROUP_get0_order(group.get()));
-    if (der.empty()) return false;
-    signature = der;
-  }
-  const internal::EvpMdCtxPtr context(EVP_MD_CTX_new());
-  const bool good =
-      context &&
-      EVP_DigestVerifyInit(context.get(), nullptr, is_ec ? EVP_sha256() : nullptr, nullptr, key) ==
-          1 &&
-      EVP_DigestVerify(context.get(), reinterpret_cast<const uint8_t*>(signature.data()),
-                       signature.size(), reinterpret_cast<const uint8_t*>(message.data()),
-                       message.size()) == 1;
+  // Importing the key each time adds a few microseconds. A kept key would be larger than the DER.
+  const bool is_standard = native_->summary.key_size != 0;
+  const internal::EvpPkeyPtr key = is_standard
+                                       ? internal::ImportStandardKey(PublicKeyDer())
+                                       : internal::EvpPkeyPtr(X509_get_pubkey(native_->x509.get()));
+  const bool good = internal::VerifyWithKey(key.get(), message, signature);
   ERR_clear_error();
   return good;
 }
@@ -379,7 +411,7 @@ std::string ToPem(const Certificate& certificate) {
   const internal::BioPtr bio(BIO_new(BIO_s_mem()));
   char* text = nullptr;
   // Fails only where memory is out.
-  SOTTO_CHECK(bio && PEM_write_bio_X509(bio.get(), certificate.native().x509.get()) == 1);
+  SOTTO_CHECK(bio && PEM_write_bio_X509(bio.get(), internal::X509Of(certificate).get()) == 1);
   const auto size = static_cast<size_t>(BIO_get_mem_data(bio.get(), &text));
   return std::string(text, size);
 }

@@ -42,8 +42,7 @@ class Certificate {
 
   struct Native;  // certificate_internal.h
 
-  // INVALID_ARGUMENT CERT_UNREADABLE: not one certificate, or too long. A certificate that the
-  // process holds already is not parsed again, but shared.
+  // INVALID_ARGUMENT CERT_UNREADABLE: not one certificate, or too long.
   static absl::StatusOr<std::shared_ptr<const Certificate>> FromDer(std::span<const uint8_t> der);
   // The same of what OpenSSL has parsed.
   static absl::StatusOr<std::shared_ptr<const Certificate>> FromNative(Native native);
@@ -52,6 +51,11 @@ class Certificate {
   static absl::StatusOr<std::shared_ptr<const Certificate>> FromPem(std::string_view pem);
   static absl::StatusOr<std::vector<std::shared_ptr<const Certificate>>> AllFromPem(
       std::string_view pem);
+  // The same certificate without OpenSSL's parsed form, which takes about 4 KB. Use it to keep many
+  // certificates. Identity, IsSelfIssued, SerialHex, the *Text methods and TrustStore::Verify then
+  // parse the DER on each call. A CA, or a key in an unusual encoding, is returned unchanged.
+  static std::shared_ptr<const Certificate> Compact(
+      const std::shared_ptr<const Certificate>& certificate);
   ~Certificate();
 
   // INVALID_ARGUMENT CERT_NO_IDENTITY: no sotto URI, more than one, or a malformed one; a CN-only
@@ -79,9 +83,6 @@ class Certificate {
 
  private:
   Certificate();
-  static absl::StatusOr<std::shared_ptr<const Certificate>> Make(Native native,
-                                                                 std::string_view der,
-                                                                 const Hash256& sha256);
   std::unique_ptr<Native> native_;
   std::string der_;
   Hash256 sha256_;

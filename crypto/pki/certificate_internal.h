@@ -19,7 +19,23 @@
 namespace sotto {
 
 struct Certificate::Native {
+  // The fields that are read often for every member, so that a compact certificate needs no parse.
+  struct Summary {
+    std::vector<std::string> subject_units;  // the OU values
+    int64_t admitted_ms = 0;                 // see AdmittedMsOf
+    // Equal for certificates that name the same issuer. It is a cache key and proves nothing.
+    uint64_t issuer_id = 0;
+    // The public key's place in the DER. The size is 0 unless IsStandardKey holds.
+    uint16_t key_offset = 0;
+    uint16_t key_size = 0;
+  };
+
+  // `parsed` was read from `der`. CERT_UNREADABLE: the key or the dates cannot be read.
+  static absl::StatusOr<CertificateRef> Make(internal::X509Ptr parsed, std::string_view der);
+
+  // Null after Certificate::Compact. CAs and Credentials always have it; otherwise use X509Of.
   internal::X509Ptr x509;
+  Summary summary{};
 };
 
 struct TrustStore::Native {
@@ -63,9 +79,21 @@ absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509);
 
 // The private key of a PEM text; never asks for a passphrase. KEY_FILE_UNREADABLE.
 absl::StatusOr<EvpPkeyPtr> PrivateKeyFromPem(std::string_view pem);
-// Shares `x509` or another object of the same bytes. Null if it has more than
-// Certificate::kDerBytesMax.
+// Shares `x509`. Null if it has more than Certificate::kDerBytesMax.
 CertificateRef CertificateOf(X509* x509);
+// The parsed form, never null. A compact certificate is parsed again.
+X509Ptr X509Of(const Certificate& certificate);
+
+// What `encode`, one of OpenSSL's i2d functions, makes of `object`. Empty on failure.
+template <typename Encode, typename T>
+std::string DerOf(Encode encode, const T* object) {
+  uint8_t* bytes = nullptr;
+  const int size = encode(object, &bytes);
+  if (size <= 0) return {};
+  std::string der(reinterpret_cast<const char*>(bytes), static_cast<size_t>(size));
+  OPENSSL_free(bytes);
+  return der;
+}
 
 absl::StatusOr<int64_t> UnixTime(const ASN1_TIME* time);
 // Lowercase hexadecimal digits. Empty if `number` is null.

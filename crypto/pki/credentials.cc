@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/public_key_internal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -21,10 +22,9 @@ absl::Status SignFailed() {
 absl::StatusOr<std::string> EcdsaRaw(std::string_view der) {
   const auto* at = reinterpret_cast<const uint8_t*>(der.data());
   const internal::EcdsaSigPtr sig(d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size())));
-  const internal::EcGroupPtr group(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
   const internal::BnPtr low(BN_new());
-  if (!sig || !group || !low) return SignFailed();
-  const BIGNUM* order = EC_GROUP_get0_order(group.get());
+  if (!sig || !low) return SignFailed();
+  const BIGNUM* order = internal::P256Order();
   const BIGNUM* s = ECDSA_SIG_get0_s(sig.get());
   if (BN_sub(low.get(), order, s) != 1) return SignFailed();
   if (BN_cmp(low.get(), s) < 0) s = low.get();
@@ -62,7 +62,7 @@ absl::StatusOr<CredentialsRef> Credentials::FromPem(std::string_view cert_pem,
                                         : "the private key does not match any of the certificates");
   }
   for (const CertificateRef& one : found) {
-    if (one != leaf && one->IsAuthority() && !one->IsSelfIssued()) {
+    if (one->der() != leaf->der() && one->IsAuthority() && !one->IsSelfIssued()) {
       credentials->chain_.push_back(one);
     }
   }

@@ -64,7 +64,7 @@ int64_t internal::AdmittedMsOf(const X509* x509) {
 }
 
 int64_t AdmittedMs(const Certificate& certificate) {
-  return internal::AdmittedMsOf(certificate.native().x509.get());
+  return certificate.native().summary.admitted_ms;
 }
 
 absl::StatusOr<std::string> SignEviction(const Credentials& authority, std::string_view cluster,

@@ -16,6 +16,7 @@ void IssuerPool::Add(X509* authority) {
   if (!issuer) return;
   issuers_.push_back(std::move(issuer));
   if (issuers_.size() > kIssuersMax) issuers_.pop_front();
+  above_.clear();
 }
 
 std::vector<CertificateRef> IssuerPool::All() const {
@@ -24,8 +25,21 @@ std::vector<CertificateRef> IssuerPool::All() const {
 }
 
 std::vector<CertificateRef> IssuerPool::Above(std::vector<X509*> below) const {
-  std::vector<CertificateRef> above;
   const std::lock_guard lock(mutex_);
+  return AboveLocked(std::move(below));
+}
+
+std::vector<CertificateRef> IssuerPool::AboveCached(const Certificate& certificate) const {
+  const uint64_t id = certificate.native().summary.issuer_id;
+  const std::lock_guard lock(mutex_);
+  if (issuers_.empty()) return {};
+  if (const auto known = above_.find(id); known != above_.end()) return known->second;
+  if (above_.size() >= kIssuersMax) above_.clear();
+  return above_[id] = AboveLocked({internal::X509Of(certificate).get()});
+}
+
+std::vector<CertificateRef> IssuerPool::AboveLocked(std::vector<X509*> below) const {
+  std::vector<CertificateRef> above;
   for (size_t at = 0; at < below.size() && above.size() < internal::kChainMax; ++at) {
     for (const CertificateRef& held : issuers_) {
       X509* issuer = held->native().x509.get();

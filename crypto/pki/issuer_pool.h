@@ -7,7 +7,9 @@
 #define SOTTO_CRYPTO_PKI_ISSUER_POOL_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
+#include <map>
 #include <mutex>
 #include <vector>
 
@@ -24,10 +26,17 @@ class IssuerPool {
   std::vector<CertificateRef> All() const;
   // Those that may stand above one of `below` or above each other, the nearest first.
   std::vector<CertificateRef> Above(std::vector<X509*> below) const;
+  // The same for one certificate, cached by its issuer. A contact asks this for every certificate
+  // that it sends, and most of these are compact.
+  std::vector<CertificateRef> AboveCached(const Certificate& certificate) const;
 
  private:
+  std::vector<CertificateRef> AboveLocked(std::vector<X509*> below) const;
+
   mutable std::mutex mutex_;
   std::deque<CertificateRef> issuers_;
+  // By Summary::issuer_id. Cleared when it is full or `issuers_` changes.
+  mutable std::map<uint64_t, std::vector<CertificateRef>> above_;
 };
 
 }  // namespace sotto

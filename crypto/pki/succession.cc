@@ -22,10 +22,10 @@ bool IsOlder(const Certificate& one, const Certificate& other) {
 
 CertificateRef SignerOf(const Certificate& certificate,
                         std::span<const CertificateRef> authorities) {
-  X509* const x509 = certificate.native().x509.get();
-  const auto signer =
-      std::find_if(authorities.begin(), authorities.end(), [x509](const CertificateRef& authority) {
-        return X509_verify(x509, X509_get0_pubkey(authority->native().x509.get())) == 1;
+  const internal::X509Ptr x509 = internal::X509Of(certificate);
+  const auto signer = std::find_if(
+      authorities.begin(), authorities.end(), [&x509](const CertificateRef& authority) {
+        return X509_verify(x509.get(), X509_get0_pubkey(authority->native().x509.get())) == 1;
       });
   ERR_clear_error();
   return signer == authorities.end() ? nullptr : *signer;

@@ -474,7 +474,7 @@ absl::Status TrustStore::LearnIssuer(const CertificateRef& authority, int64_t no
 }
 
 std::vector<CertificateRef> TrustStore::IssuersOf(const Certificate& certificate) const {
-  std::vector<CertificateRef> above = issuers_->Above({certificate.native().x509.get()});
+  std::vector<CertificateRef> above = issuers_->AboveCached(certificate);
   std::erase_if(above, [this](const CertificateRef& one) {
     return std::any_of(authorities_.begin(), authorities_.end(),
                        [&](const CertificateRef& held) { return held->der() == one->der(); });
@@ -489,13 +489,15 @@ absl::StatusOr<CertificateIdentity> TrustStore::Verify(const Certificate& certif
                                                        CertificateRole role, int64_t now_unix_s,
                                                        int64_t grace_s) const {
   const internal::X509StackView untrusted(sk_X509_new_null());
+  std::vector<internal::X509Ptr> intermediates;
   for (const CertificateRef& intermediate : chain) {
-    if (!untrusted || sk_X509_push(untrusted.get(), intermediate->native().x509.get()) <= 0) {
+    intermediates.push_back(internal::X509Of(*intermediate));
+    if (!untrusted || sk_X509_push(untrusted.get(), intermediates.back().get()) <= 0) {
       return CodedError(absl::StatusCode::kInternal, "CERT_UNTRUSTED", "out of memory");
     }
   }
   internal::Refusal refusal;
-  return internal::VerifyX509(*this, certificate.native().x509.get(), untrusted.get(), role,
+  return internal::VerifyX509(*this, internal::X509Of(certificate).get(), untrusted.get(), role,
                               now_unix_s, grace_s, &refusal);
 }
 

@@ -183,8 +183,9 @@ bool IsValidAt(const Certificate& certificate, int64_t now_unix_s) {
 }
 
 bool HaveSameSigner(const Certificate& one, const Certificate& other) {
-  const ASN1_OCTET_STRING* first = X509_get0_authority_key_id(one.native().x509.get());
-  const ASN1_OCTET_STRING* second = X509_get0_authority_key_id(other.native().x509.get());
+  const internal::X509Ptr x509s[] = {internal::X509Of(one), internal::X509Of(other)};
+  const ASN1_OCTET_STRING* first = X509_get0_authority_key_id(x509s[0].get());
+  const ASN1_OCTET_STRING* second = X509_get0_authority_key_id(x509s[1].get());
   return first != nullptr && second != nullptr && ASN1_OCTET_STRING_cmp(first, second) == 0;
 }
 
