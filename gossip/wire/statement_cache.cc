@@ -1,7 +1,7 @@
 #include "gossip/wire/statement_cache.h"
 
 #include <algorithm>
-#include <cstring>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -11,12 +11,6 @@
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
-
-size_t StatementCache::HashOf::operator()(const Hash256& hash) const {
-  size_t value = 0;
-  std::memcpy(&value, hash.bytes.data(), sizeof value);
-  return value;
-}
 
 StatementCache::StatementCache(TrustStoreRef trust, StatementCacheOptions options,
                                std::shared_ptr<SharedCache> shared)
@@ -31,7 +25,7 @@ std::shared_ptr<VerifiedStore> StatementCache::StoreFor(const TrustStoreRef& tru
 StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix_s) {
   if (const StatementRef statement = store_->FindStatement(Sha256(bytes))) {
     absl::Status why;
-    if (store_->FindTrusted(statement->certificate, now_unix_s, &why) != nullptr) {
+    if (store_->FindTrusted(statement->certificate, now_unix_s, &why)) {
       return StatementVerified{statement, false};
     }
     // Its certificate was pushed out (ask for it again) or is no longer good.
@@ -44,9 +38,9 @@ StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix
     return StatementDropped{DropReason::kSemantic, absl::OkStatus()};
   }
   absl::Status why;
-  const TrustedCertificateRef signer =
+  const std::optional<TrustedCertificate> signer =
       store_->FindTrusted(parsed.statement.certificate, now_unix_s, &why);
-  if (signer != nullptr) return VerifyNow(std::move(parsed), *signer);
+  if (signer) return VerifyNow(std::move(parsed), *signer);
   if (!why.ok()) return StatementDropped{DropReason::kUnknownCertificate, why};
   const StatementNeedsCertificate needs{parsed.statement.certificate, parsed.statement.signer};
   Wait(std::move(parsed));
@@ -56,8 +50,9 @@ StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix
 StatementResult StatementCache::VerifyNow(UnverifiedStatement parsed,
                                           const TrustedCertificate& signer) {
   ++signatures_checked_;
-  const DropReason reason =
-      VerifyStatementBy(parsed, *signer.certificate, signer.identity, *trust());
+  // The store accepts only node certificates of this cluster.
+  const CertificateIdentity identity{trust()->cluster(), CertificateRole::kNode, signer.name};
+  const DropReason reason = VerifyStatementBy(parsed, *signer.certificate, identity, *trust());
   if (reason != DropReason::kNone) return StatementDropped{reason, absl::OkStatus()};
   const StatementRef statement =
       store_->Remember(std::make_shared<const Statement>(std::move(parsed.statement)));
@@ -71,7 +66,7 @@ void StatementCache::AddOwn(const StatementRef& statement) { store_->Remember(st
 void StatementCache::Wait(UnverifiedStatement parsed) {
   const Hash256 hash = parsed.statement.hash;
   const size_t size = parsed.statement.bytes.size();
-  if (pending_.contains(hash) || size > options_.pending_bytes_max) return;
+  if (pending_.Contains(hash) || size > options_.pending_bytes_max) return;
   // The claimed signer is not verified, so that its share bounds repetition, not malice; gossip
   // brings back what is turned away here.
   size_t& of_signer = pending_by_signer_[parsed.statement.signer];
@@ -79,39 +74,28 @@ void StatementCache::Wait(UnverifiedStatement parsed) {
   ++of_signer;
   pending_bytes_ += size;
   pending_by_certificate_.emplace(parsed.statement.certificate, hash);
-  pending_order_.push_back(hash);
-  pending_[hash] = {std::move(parsed), std::prev(pending_order_.end())};
+  pending_.Add(std::move(parsed));
   while (pending_.size() > options_.pending_max || pending_bytes_ > options_.pending_bytes_max) {
-    const Hash256 oldest = pending_order_.front();
-    ErasePending(oldest);
+    TakePending(pending_.items().front().statement.hash);
   }
 }
 
-void StatementCache::ErasePending(const Hash256& hash) {
-  const auto found = pending_.find(hash);
-  if (found == pending_.end()) return;
-  const Statement& statement = found->second.parsed.statement;
-  pending_bytes_ -= statement.bytes.size();
-  const auto of_signer = pending_by_signer_.find(statement.signer);
+UnverifiedStatement StatementCache::TakePending(const Hash256& statement) {
+  UnverifiedStatement parsed = pending_.Take(statement);
+  const Statement& taken = parsed.statement;
+  pending_bytes_ -= taken.bytes.size();
+  const auto of_signer = pending_by_signer_.find(taken.signer);
   if (--of_signer->second == 0) pending_by_signer_.erase(of_signer);
-  const auto range = pending_by_certificate_.equal_range(statement.certificate);
-  for (auto it = range.first; it != range.second; ++it) {
-    if (it->second != hash) continue;
-    pending_by_certificate_.erase(it);
-    break;
-  }
-  pending_order_.erase(found->second.order);
-  pending_.erase(found);
+  auto entry = pending_by_certificate_.lower_bound(taken.certificate);
+  while (entry->second != taken.hash) ++entry;
+  pending_by_certificate_.erase(entry);
+  return parsed;
 }
 
 std::vector<UnverifiedStatement> StatementCache::TakePendingFor(const Hash256& certificate) {
-  std::vector<Hash256> hashes;
-  const auto range = pending_by_certificate_.equal_range(certificate);
-  for (auto it = range.first; it != range.second; ++it) hashes.push_back(it->second);
   std::vector<UnverifiedStatement> taken;
-  for (const Hash256& hash : hashes) {
-    taken.push_back(pending_.at(hash).parsed);
-    ErasePending(hash);
+  while (pending_by_certificate_.contains(certificate)) {
+    taken.push_back(TakePending(pending_by_certificate_.lower_bound(certificate)->second));
   }
   return taken;
 }
@@ -137,8 +121,9 @@ absl::StatusOr<std::vector<StatementRef>> StatementCache::AddCertificate(
     return std::vector<StatementRef>();
   }
   absl::Status why;
-  const TrustedCertificateRef trusted = store_->AddCertificate(certificate, now_unix_s, &why);
-  if (trusted == nullptr) {
+  const std::optional<TrustedCertificate> trusted =
+      store_->AddCertificate(certificate, now_unix_s, &why);
+  if (!trusted) {
     TakePendingFor(certificate->sha256());  // nothing will ever vouch for them
     return why;
   }
@@ -168,10 +153,10 @@ std::vector<StatementCache::Refused> StatementCache::SetTrust(TrustStoreRef trus
                                                               int64_t now_unix_s) {
   const std::shared_ptr<VerifiedStore> former = std::exchange(store_, StoreFor(trust));
   std::vector<Refused> refused;
-  for (const TrustedCertificateRef& held : former->Certificates()) {
+  for (const TrustedCertificate& held : former->Certificates()) {
     absl::Status verdict;
-    if (store_->AddCertificate(held->certificate, now_unix_s, &verdict) == nullptr) {
-      refused.push_back({held->identity.name, held->certificate->sha256(), verdict});
+    if (!store_->AddCertificate(held.certificate, now_unix_s, &verdict)) {
+      refused.push_back({held.name, held.certificate->sha256(), verdict});
     }
   }
   std::sort(refused.begin(), refused.end(), [](const Refused& a, const Refused& b) {

@@ -13,12 +13,10 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <list>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <variant>
 #include <vector>
 
@@ -27,6 +25,7 @@
 #include "crypto/frame/frame_codec.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/protocol/statement.h"
+#include "gossip/wire/lru_set.h"
 #include "gossip/wire/statement_codec.h"
 #include "gossip/wire/verified_store.h"
 
@@ -100,28 +99,23 @@ class StatementCache {
   uint64_t signatures_checked() const { return signatures_checked_; }
 
  private:
-  struct HashOf {
-    size_t operator()(const Hash256& hash) const;
-  };
-  struct Pending {
-    UnverifiedStatement parsed;
-    std::list<Hash256>::iterator order;
+  struct KeyOf {
+    const Hash256& operator()(const UnverifiedStatement& one) const { return one.statement.hash; }
   };
 
   std::shared_ptr<VerifiedStore> StoreFor(const TrustStoreRef& trust) const;
   StatementResult VerifyNow(UnverifiedStatement parsed, const TrustedCertificate& signer);
   void Wait(UnverifiedStatement parsed);
   std::vector<UnverifiedStatement> TakePendingFor(const Hash256& certificate);
-  void ErasePending(const Hash256& statement);
+  UnverifiedStatement TakePending(const Hash256& statement);
   std::vector<StatementRef> ReleaseFor(const TrustedCertificate& trusted);
 
   const StatementCacheOptions options_;
   const std::shared_ptr<SharedCache> shared_;
   std::shared_ptr<VerifiedStore> store_;
 
-  std::unordered_map<Hash256, Pending, HashOf> pending_;  // by the statement's hash
-  std::list<Hash256> pending_order_;
-  std::unordered_multimap<Hash256, Hash256, HashOf> pending_by_certificate_;
+  LruSet<UnverifiedStatement, KeyOf> pending_;  // in the order of arrival
+  std::multimap<Hash256, Hash256> pending_by_certificate_;
   std::map<std::string, size_t, std::less<>> pending_by_signer_;
   size_t pending_bytes_ = 0;
   uint64_t signatures_checked_ = 0;

@@ -10,19 +10,20 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
-#include <unordered_map>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/member.h"
 #include "gossip/protocol/statement.h"
+#include "gossip/wire/lru_set.h"
 
 namespace sotto {
 
@@ -36,11 +37,10 @@ struct VerifiedStoreOptions {
 
 // A certificate that the trust store accepts for a node.
 struct TrustedCertificate {
-  CertificateRef certificate;
-  CertificateIdentity identity;
+  CertificateRef certificate;  // compact
+  std::string name;            // of the node
   int64_t verdict_until_unix_s = 0;
 };
-using TrustedCertificateRef = std::shared_ptr<const TrustedCertificate>;
 
 class VerifiedStore {
  public:
@@ -51,12 +51,13 @@ class VerifiedStore {
 
   const TrustStoreRef& trust() const { return trust_; }
 
-  // Null with `*why` OK: it is not held. Null with an error: it is no longer good, and was
+  // Empty with `*why` OK: it is not held. Empty with an error: it is no longer good, and was
   // forgotten.
-  TrustedCertificateRef FindTrusted(const Hash256& hash, int64_t now_unix_s, absl::Status* why);
-  // Judges and keeps it; null with `*why` if the trust store refuses it.
-  TrustedCertificateRef AddCertificate(const CertificateRef& certificate, int64_t now_unix_s,
-                                       absl::Status* why);
+  std::optional<TrustedCertificate> FindTrusted(const Hash256& hash, int64_t now_unix_s,
+                                                absl::Status* why);
+  // Judges and keeps it; empty with `*why` if the trust store refuses it.
+  std::optional<TrustedCertificate> AddCertificate(const CertificateRef& certificate,
+                                                   int64_t now_unix_s, absl::Status* why);
   // Whatever its verdict's age; null if it is not held.
   CertificateRef FindCertificate(const Hash256& hash);
   bool HoldsCertificate(const Hash256& hash) const;
@@ -66,46 +67,33 @@ class VerifiedStore {
   StatementRef Remember(StatementRef statement);
 
   // All certificates, and all statements of membership, the least recently used first.
-  std::vector<TrustedCertificateRef> Certificates() const;
+  std::vector<TrustedCertificate> Certificates() const;
   std::vector<StatementRef> Statements() const;
   size_t certificates() const;
   size_t statements() const;
 
  private:
-  struct HashOf {
-    size_t operator()(const Hash256& hash) const;
-  };
-  struct CertificateEntry {
-    TrustedCertificateRef trusted;
-    std::list<Hash256>::iterator order;
-  };
-  struct StatementEntry {
-    StatementRef statement;
-    std::list<Hash256>::iterator order;
+  struct KeyOf {
+    const Hash256& operator()(const TrustedCertificate& one) const {
+      return one.certificate->sha256();
+    }
+    const Hash256& operator()(const StatementRef& one) const { return one->hash; }
   };
 
-  // These must not push membership statements out of the cache.
-  static bool IsShortLived(StatementKind kind) {
-    return IsSaidKind(kind) || kind == StatementKind::kState;
-  }
-  std::list<Hash256>& OrderOf(StatementKind kind) {
-    return IsShortLived(kind) ? said_order_ : statement_order_;
-  }
-  absl::Status Judge(const CertificateRef& certificate, int64_t now_unix_s,
-                     TrustedCertificateRef* verdict) const;
-  void Keep(TrustedCertificateRef trusted);
+  absl::StatusOr<TrustedCertificate> Judge(const CertificateRef& certificate,
+                                           int64_t now_unix_s) const;
+  void Keep(const TrustedCertificate& trusted);
   void Erase(Hash256 hash);  // by value: callers name it by what is erased
 
   const TrustStoreRef trust_;
   const VerifiedStoreOptions options_;
   mutable std::mutex mutex_;
-  // Each with its order of use, the oldest first.
-  std::unordered_map<Hash256, CertificateEntry, HashOf> certificates_;
-  std::list<Hash256> certificate_order_;
-  std::map<std::string, std::vector<Hash256>, std::less<>> certificates_by_name_;
-  std::unordered_map<Hash256, StatementEntry, HashOf> statements_;
-  std::list<Hash256> statement_order_;  // of membership
-  std::list<Hash256> said_order_;       // of what members say
+  LruSet<TrustedCertificate, KeyOf> certificates_;
+  // Keys and values point into `certificates_`. Of one name, the first that was added comes first.
+  std::multimap<std::string_view, const Certificate*> certificates_by_name_;
+  LruSet<StatementRef, KeyOf> membership_;
+  // Events, queries, answers and state heads. They must not push out membership statements.
+  LruSet<StatementRef, KeyOf> short_lived_;
 };
 
 // The stores of one process, one for each trust (CA bundle, revocation list, cluster), for as long

@@ -158,6 +158,39 @@ TEST_F(StatementCacheTest, FewCertificatesForEachName) {
   EXPECT_TRUE(cache_.HoldsCertificate(renewals[5]->certificate()->sha256()));
 }
 
+TEST_F(StatementCacheTest, ANewCertificateThatExpiresFirstReplacesTheOldestOfItsName) {
+  std::vector<CertificateRef> added;
+  for (const int days : {9, 5, 8, 7, 1}) {
+    IssueRequest request = pki_.Request("gw-1");
+    request.not_after_unix_s = kNow + days * kDayS;
+    added.push_back(pki_.Use(pki_.Issue(request))->certificate());
+    SOTTO_ASSERT_OK(cache_.AddCertificate(added.back(), kNow));
+  }
+  EXPECT_EQ(cache_.certificates(), 4u);
+  EXPECT_FALSE(cache_.HoldsCertificate(added.front()->sha256()));
+  EXPECT_TRUE(cache_.HoldsCertificate(added.back()->sha256()));
+}
+
+TEST_F(StatementCacheTest, KeepsOnlyTheCompactFormOfACertificate) {
+  SOTTO_ASSERT_OK(cache_.AddCertificate(gw1_.credentials->certificate(), kNow));
+  const CertificateRef kept = cache_.FindCertificate(HashOf(gw1_));
+  EXPECT_EQ(kept->der(), Der(gw1_));
+  EXPECT_NE(kept, gw1_.credentials->certificate());
+  EXPECT_EQ(Certificate::Compact(kept), kept);
+}
+
+TEST_F(StatementCacheTest, TheLeastRecentlyUsedCertificateGoesFirst) {
+  StatementCacheOptions options;
+  options.verified.certificates_max = 2;
+  StatementCache cache(pki_.Trust(), options);
+  SOTTO_ASSERT_OK(cache.AddCertificate(Der(gw1_), kNow));
+  SOTTO_ASSERT_OK(cache.AddCertificate(Der(gw2_), kNow));
+  ASSERT_TRUE(IsVerified(cache.Resolve(Alive(gw1_)->bytes, kNow)));
+  SOTTO_ASSERT_OK(cache.AddCertificate(Der(ContextOf("gw-3")), kNow));
+  EXPECT_TRUE(cache.HoldsCertificate(HashOf(gw1_)));
+  EXPECT_FALSE(cache.HoldsCertificate(HashOf(gw2_)));
+}
+
 TEST_F(StatementCacheTest, EverythingIsBounded) {
   StatementCacheOptions options;
   options.verified.certificates_max = 4;
