@@ -51,7 +51,7 @@ class Certificate {
   static absl::StatusOr<std::shared_ptr<const Certificate>> FromPem(std::string_view pem);
   static absl::StatusOr<std::vector<std::shared_ptr<const Certificate>>> AllFromPem(
       std::string_view pem);
-  // The same certificate without OpenSSL's parsed form, which takes about 4 KB. Use it to keep many
+  // The same certificate without OpenSSL's parsed form, which takes about 5 KB. Use it to keep many
   // certificates. Identity, IsSelfIssued, SerialHex, the *Text methods and TrustStore::Verify then
   // parse the DER on each call. A CA, or a key in an unusual encoding, is returned unchanged.
   static std::shared_ptr<const Certificate> Compact(

@@ -21,7 +21,7 @@ bool IsStandardKey(std::string_view key_der);
 // Null unless IsStandardKey holds and OpenSSL accepts the key, such as a point on the curve.
 EvpPkeyPtr ImportStandardKey(std::string_view key_der);
 
-// Like d2i_X509, but about five times faster with OpenSSL 3.0. It handles only a certificate that
+// Like d2i_X509, but about four times faster with OpenSSL 3.0. It handles only a certificate that
 // is not a CA and has a standard P-256 key. Null in every other case, and with OpenSSL 3.2 or
 // later: the caller then uses d2i_X509, which also gives the reason for a refusal.
 X509Ptr ParseP256Leaf(std::string_view der);
