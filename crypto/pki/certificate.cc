@@ -187,13 +187,14 @@ absl::StatusOr<internal::X509Ptr> ParseX509(std::string_view der) {
   return x509;
 }
 
-// The same result, faster for a member's certificate.
+// Returns the same result as ParseX509, but is faster for a member's certificate.
 absl::StatusOr<internal::X509Ptr> ParseMemberX509(std::string_view der) {
   if (internal::X509Ptr x509 = internal::ParseP256Leaf(der)) return x509;
   return ParseX509(der);
 }
 
-// For PEM files. They are few, and libssl works best with a key that a provider has decoded.
+// Certificates from PEM files always use the ordinary parse. There are few of them, and libssl
+// works best with a key that a provider has decoded.
 absl::StatusOr<CertificateRef> FromDerOfFile(std::string_view der) {
   SOTTO_RETURN_IF_ERROR(CheckSize(der.size()));
   SOTTO_ASSIGN_OR_RETURN(internal::X509Ptr x509, ParseX509(der));

@@ -52,8 +52,9 @@ class Certificate {
   static absl::StatusOr<std::vector<std::shared_ptr<const Certificate>>> AllFromPem(
       std::string_view pem);
   // The same certificate without OpenSSL's parsed form, which takes about 5 KB. Use it to keep many
-  // certificates. Identity, IsSelfIssued, SerialHex, the *Text methods and TrustStore::Verify then
-  // parse the DER on each call. A CA, or a key in an unusual encoding, is returned unchanged.
+  // certificates. Identity, IsSelfIssued, SerialHex, the *Text methods, ToPem, SignerOf and
+  // TrustStore::Verify then parse the DER on each call. A CA certificate is returned unchanged. So
+  // is a certificate whose key is not P-256 or Ed25519 in the standard encoding.
   static std::shared_ptr<const Certificate> Compact(
       const std::shared_ptr<const Certificate>& certificate);
   ~Certificate();

@@ -84,7 +84,7 @@ CertificateRef CertificateOf(X509* x509);
 // The parsed form, never null. A compact certificate is parsed again.
 X509Ptr X509Of(const Certificate& certificate);
 
-// What `encode`, one of OpenSSL's i2d functions, makes of `object`. Empty on failure.
+// Encodes `object` with `encode`, one of OpenSSL's i2d functions. Empty on failure.
 template <typename Encode, typename T>
 std::string DerOf(Encode encode, const T* object) {
   uint8_t* bytes = nullptr;

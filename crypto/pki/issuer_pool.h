@@ -26,8 +26,8 @@ class IssuerPool {
   std::vector<CertificateRef> All() const;
   // Those that may stand above one of `below` or above each other, the nearest first.
   std::vector<CertificateRef> Above(std::vector<X509*> below) const;
-  // The same for one certificate, cached by its issuer. A contact asks this for every certificate
-  // that it sends, and most of these are compact.
+  // Like Above for one certificate, but cached by issuer. A node calls this for every certificate
+  // that it sends. Most of them are compact, and the cache avoids parsing them again.
   std::vector<CertificateRef> AboveCached(const Certificate& certificate) const;
 
  private:

@@ -118,7 +118,7 @@ X509Ptr ParseP256Leaf(std::string_view der) {
   // Older versions set up all key decoders again for each certificate. Newer ones cache them.
   constexpr unsigned long kFirstWithDecoderCache = 0x30200000;  // NOLINT(runtime/int)
   if (OpenSSL_version_num() >= kFirstWithDecoderCache) return nullptr;
-  // This only saves other kinds of key a useless parse. The parsed key is checked below.
+  // This only avoids a useless parse for other key types. The parsed key is checked below.
   if (der.find(kP256Prefix) == std::string_view::npos) return nullptr;
   OSSL_LIB_CTX* const context = ContextWithoutDecoders();
   if (context == nullptr) return nullptr;
@@ -139,7 +139,7 @@ X509Ptr ParseP256Leaf(std::string_view der) {
   }
   // The CA's signature must be checked over the received bytes, and nothing may follow them.
   if (DerOf(i2d_X509, x509.get()) != der) return nullptr;
-  // A CA's key verifies many signatures, which is a provider's job.
+  // A CA's key verifies many signatures, so it should be a provider's key from d2i_X509.
   if (X509_check_ca(x509.get()) != 0) return nullptr;
   return x509;
 }

@@ -71,7 +71,7 @@ void VerifiedStore::Keep(const TrustedCertificate& trusted) {
   const auto added = certificates_by_name_.emplace(kept.name, kept.certificate.get());
   const auto [begin, end] = certificates_by_name_.equal_range(kept.name);
   if (static_cast<size_t>(std::distance(begin, end)) > options_.certificates_per_name_max) {
-    // The one that expires first goes. If that is the new one, the oldest entry goes instead.
+    // Removes the certificate that expires first. If that is the new one, removes the oldest entry.
     const auto first = std::min_element(begin, end, [](const auto& a, const auto& b) {
       return a.second->not_after_unix_s() < b.second->not_after_unix_s();
     });

@@ -55,7 +55,7 @@ class VerifiedStore {
   // forgotten.
   std::optional<TrustedCertificate> FindTrusted(const Hash256& hash, int64_t now_unix_s,
                                                 absl::Status* why);
-  // Judges and keeps it; empty with `*why` if the trust store refuses it.
+  // Verifies and stores the certificate. Empty, with `*why` set, if the trust store refuses it.
   std::optional<TrustedCertificate> AddCertificate(const CertificateRef& certificate,
                                                    int64_t now_unix_s, absl::Status* why);
   // Whatever its verdict's age; null if it is not held.
@@ -89,7 +89,7 @@ class VerifiedStore {
   const VerifiedStoreOptions options_;
   mutable std::mutex mutex_;
   LruSet<TrustedCertificate, KeyOf> certificates_;
-  // Keys and values point into `certificates_`. Of one name, the first that was added comes first.
+  // Keys and values point into `certificates_`. Entries with one name are in insertion order.
   std::multimap<std::string_view, const Certificate*> certificates_by_name_;
   LruSet<StatementRef, KeyOf> membership_;
   // Events, queries, answers and state heads. They must not push out membership statements.

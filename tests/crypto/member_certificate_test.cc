@@ -158,7 +158,7 @@ TEST_F(MemberCertificateTest, ACaIsNeverCompact) {
   EXPECT_EQ(Certificate::Compact(ca), ca);
 }
 
-TEST_F(MemberCertificateTest, CaDatesAndRevocationCount) {
+TEST_F(MemberCertificateTest, ChecksCaDatesAndRevocation) {
   EXPECT_EQ(Verdict(good_), "OK");
   EXPECT_EQ(Verdict(good_, kNow + 31 * kDayS), "CERT_EXPIRED");
   EXPECT_EQ(Verdict(good_, kNow - kDayS), "CERT_NOT_YET_VALID");
@@ -168,7 +168,7 @@ TEST_F(MemberCertificateTest, CaDatesAndRevocationCount) {
   EXPECT_EQ(VerdictOf(*pki_.Trust(list), good_), "CERT_REVOKED");
 }
 
-TEST_F(MemberCertificateTest, KeyDigestUsageAndIdentityCount) {
+TEST_F(MemberCertificateTest, ChecksKeyDigestUsageAndIdentity) {
   EXPECT_EQ(VerdictOnOdd({}), "OK");
   EXPECT_EQ(VerdictOnOdd({.key = "P-384"}), "CERT_KEY_KIND");
   EXPECT_EQ(VerdictOnOdd({.key = "RSA", .rsa_bits = 1'024}), "CERT_WEAK_KEY");
@@ -309,12 +309,13 @@ TEST_F(MemberCertificateTest, EachHandshakeChecksTheCertificateAgain) {
 
 TEST_F(MemberCertificateTest, ThreadsParseAndVerifyAtOnce) {
   const std::string signature = *pki_.Use(pair_)->Sign("text");
-  const CertificateRef shared = *FromNetwork(good_);
+  const CertificateRef parsed = *FromNetwork(good_);
+  const CertificateRef compact = Certificate::Compact(parsed);
   std::vector<std::thread> threads(4);
   for (std::thread& thread : threads) {
     thread = std::thread([&] {
       for (int round = 0; round < 100; ++round) {
-        for (const CertificateRef& one : {shared, Certificate::Compact(*FromNetwork(good_))}) {
+        for (const CertificateRef& one : {parsed, compact, *FromNetwork(good_)}) {
           SOTTO_ASSERT_OK(trust_->Verify(*one, {}, CertificateRole::kNode, kNow));
           ASSERT_TRUE(one->VerifySignature("text", signature));
         }
