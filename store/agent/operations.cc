@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
@@ -149,10 +150,13 @@ std::vector<MemberCertificate> ListMemberCertificates(const AgentParts& parts) {
   for (const MemberInfo& member : view->members) {
     const auto own = certificates.find(member.name);
     if (own == certificates.end() || member.state == MemberState::kForgotten) continue;
-    CertificateSummary summary = Summarize("node", *own->second);
-    summary.issuer += MarkOfSigner(*own->second, authorities);
-    out.push_back({member.name, member.state, member.is_self, std::move(summary),
-                   RenewalDueAt(*own->second)});
+    // Each accessor of a compact certificate would parse it again.
+    const CertificateRef parsed =
+        Certificate::FromDer(internal::BytesOf(own->second->der())).value_or(own->second);
+    CertificateSummary summary = Summarize("node", *parsed);
+    summary.issuer += MarkOfSigner(*parsed, authorities);
+    out.push_back(
+        {member.name, member.state, member.is_self, std::move(summary), RenewalDueAt(*parsed)});
   }
   parts.issuers->MarkIssuers(&out);
   return out;
