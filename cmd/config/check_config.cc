@@ -194,7 +194,9 @@ class Checker {
     if (texts.cert && texts.key) {
       PemPair pair{*std::move(texts.cert), *std::move(texts.key)};
       if (texts.ca) UseEffectiveCa(&*texts.ca, &pair);
-      UseRenewedPair(config_.node.state_dir, &pair, ServiceOwner(config_));
+      if (access(RenewedPairPath(config_.node.state_dir).c_str(), F_OK) == 0) {
+        UseRenewedPair(config_.node.state_dir, &pair, ServiceOwner(config_));
+      }
       texts.cert = std::move(pair.certificate_pem);
       texts.key = std::move(pair.key_pem);
     }

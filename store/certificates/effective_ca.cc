@@ -45,8 +45,10 @@ absl::Status Damaged(const std::string& path) {
 
 std::string EffectiveCaPem(const std::string& state_dir, std::string_view cluster,
                            std::string ca_pem) {
+  const std::string stored = ReadEvicted(state_dir);
+  if (stored.empty()) return ca_pem;
   const absl::StatusOr<TrustStoreRef> trust =
-      TrustStore::Create(ca_pem, "", cluster, 1, nullptr, ReadEvicted(state_dir));
+      TrustStore::Create(ca_pem, "", cluster, 1, nullptr, stored);
   if (!trust.ok()) return ca_pem;
   const ClusterRecord& record = (*trust)->record();
   if (record.Entries("ca-new").empty() && record.Entries("ca-retired").empty()) return ca_pem;

@@ -26,16 +26,18 @@ CertificateRef LeafOf(const PemPair& pair) {
   return read.ok() ? (*read)->certificate() : nullptr;
 }
 
+std::string Sha256HexOf(const Certificate& certificate) {
+  const auto& hash = certificate.sha256().bytes;
+  return absl::BytesToHexString(std::string(hash.begin(), hash.end()));
+}
+
 }  // namespace
 
 std::string RenewedPairPath(const std::string& state_dir) { return state_dir + "/renewed.pem"; }
 
 std::string FingerprintOf(const PemPair& pair) {
   const CertificateRef leaf = LeafOf(pair);
-  if (leaf == nullptr) return {};
-  const Hash256& hash = leaf->sha256();
-  return absl::BytesToHexString(
-      absl::string_view(reinterpret_cast<const char*>(hash.bytes.data()), hash.bytes.size()));
+  return leaf == nullptr ? std::string() : Sha256HexOf(*leaf);
 }
 
 absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std::string& configured,
@@ -70,11 +72,12 @@ bool PrefersRenewed(const Certificate& configured, const Certificate& renewed, i
 
 std::string UseRenewedPair(const std::string& state_dir, PemPair* pair,
                            std::optional<uid_t> also_owner) {
-  std::string fingerprint = FingerprintOf(*pair);
-  if (fingerprint.empty()) return fingerprint;
+  const CertificateRef configured = LeafOf(*pair);
+  if (configured == nullptr) return {};
+  std::string fingerprint = Sha256HexOf(*configured);
   absl::StatusOr<PemPair> renewed = ReadRenewedPair(state_dir, fingerprint, also_owner);
   if (!renewed.ok()) return fingerprint;
-  if (PrefersRenewed(*LeafOf(*pair), *LeafOf(*renewed), UnixSeconds())) std::swap(*pair, *renewed);
+  if (PrefersRenewed(*configured, *LeafOf(*renewed), UnixSeconds())) std::swap(*pair, *renewed);
   WipeText(&renewed->key_pem);
   return fingerprint;
 }

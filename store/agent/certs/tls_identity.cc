@@ -46,6 +46,8 @@ absl::Status TlsIdentity::UseRenewed() {
 }
 
 absl::Status TlsIdentity::Apply(const TlsFiles& files) {
+  // The node checks this too, but its message names a field of the library.
+  SOTTO_RETURN_IF_ERROR(Credentials::FromPem(files.cert_pem, files.key_pem).status());
   // The node's record may have changed the CAs since it was last stored.
   TlsFiles current = files;
   current.evicted += "\n" + node_->Tls().evicted;
