@@ -5,12 +5,14 @@
 
 #include <algorithm>
 #include <cstring>
+#include <memory>
 
 namespace sotto {
 
 DatagramBatch& DatagramBatch::Mine() {
-  thread_local DatagramBatch batch;
-  return batch;
+  // On the heap, because every new thread would otherwise zero 35 KB of thread-local storage.
+  thread_local const auto batch = std::make_unique_for_overwrite<DatagramBatch>();
+  return *batch;
 }
 
 size_t DatagramBatch::Receive(int socket) {
