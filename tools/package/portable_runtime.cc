@@ -29,8 +29,9 @@ namespace {
 
 // The host's openssl.cnf is written for the host's OpenSSL. It can name algorithms that the bundled
 // version lacks, and provider modules that it cannot load.
-__attribute__((constructor(101))) void IgnoreHostOpenSslConfig() {
-  OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
+// Ciphers come from the default provider, so the table of their legacy names is not filled.
+__attribute__((constructor(101))) void InitBundledOpenSsl() {
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ADD_ALL_CIPHERS, nullptr);
 }
 
 }  // namespace
