@@ -1,0 +1,79 @@
+"""The release's link flags place the listed functions together, and keep every TLS cipher."""
+
+import os
+import sys
+import tempfile
+import unittest
+from unittest import mock
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from package import bundled, elf, function_order, machine  # noqa: E402
+
+SOURCE = """
+#include <openssl/sha.h>
+#include <sqlite3.h>
+int first(void) { return SHA256((const unsigned char*)"", 0, 0) == 0; }
+int rare(void) { return sqlite3_sleep(0); }
+int second(void) { return 0; }
+int main(int argc, char** argv) { return argc > 1 ? rare() : first() + second(); }
+"""
+PRINT_CIPHERS = """
+#include <openssl/ssl.h>
+int main(void) {
+  EVP_CIPHER_fetch(0, "AES-256-GCM", 0);  // as in sotto, this precedes libssl's initialisation
+  SSL_CTX* context = SSL_CTX_new(TLS_method());
+  SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20");
+  const SSL* ssl = SSL_new(context);
+  for (int i = 0; SSL_get_cipher_list(ssl, i); ++i) puts(SSL_get_cipher_list(ssl, i));
+}
+"""
+
+
+class OrderText(unittest.TestCase):
+    def test_a_name_stays_in_its_first_group(self):
+        text = function_order.order_text({"Idle": {"b", "a"}, "Commands": {"c", "a"}})
+        self.assertEqual(text.splitlines()[1:], ["# Idle", "a", "b", "# Commands", "c"])
+
+    def test_only_executed_functions_count(self):
+        profile = "ob=/bin/x\nfn=main\n0 3\ncfn=callee\ncalls=1 0\nfn=(below main)\nfn=_Z1fv\n"
+        self.assertEqual(function_order.executed(profile), {"main", "_Z1fv"})
+
+
+@unittest.skipUnless(machine.is_debian_12() and machine.native().architecture == "amd64",
+                     "only this release build orders its functions")
+class Linking(unittest.TestCase):
+    def test_listed_functions_come_first_and_the_program_stays_portable(self):
+        with tempfile.TemporaryDirectory() as work:
+            order = ["second", "SHA256", "removed_since", "first"]
+            for name, text in (("main.c", SOURCE), ("order", "# Idle\n" + "\n".join(order))):
+                with open(f"{work}/{name}", "w", encoding="ascii") as file:
+                    file.write(text)
+            with mock.patch.object(bundled, "FUNCTION_ORDER", f"{work}/order"), \
+                    mock.patch.dict(os.environ, XDG_CACHE_HOME=work):
+                options = bundled.link_options(machine.native())
+            machine.output("gcc", "-ffunction-sections", "main.c", "-Wl,--fatal-warnings",
+                           *options, cwd=work)
+            machine.output(f"{work}/a.out")
+            self.assertEqual(elf.problems(f"{work}/a.out", "amd64"), [])
+            placed = machine.output("nm", "--numeric-sort", "--format=just-symbols",
+                                    f"{work}/a.out").split()
+        self.assertEqual([name for name in placed if name in (*order, "rare")],
+                         ["second", "SHA256", "first", "rare"])
+
+    def test_the_bundled_openssl_offers_the_same_ciphers_as_the_shared_one(self):
+        offered = []
+        with tempfile.TemporaryDirectory() as work:
+            with open(f"{work}/main.c", "w", encoding="ascii") as file:
+                file.write(PRINT_CIPHERS)
+            for options in (["-lssl", "-lcrypto"], bundled.link_options(machine.native())):
+                machine.output("gcc", "main.c", *options, cwd=work)
+                offered.append(machine.output(f"{work}/a.out").split())
+        self.assertIn("TLS_CHACHA20_POLY1305_SHA256", offered[0])
+        self.assertEqual(offered[1], offered[0])
+
+    def test_a_cross_build_keeps_its_linker(self):
+        self.assertEqual(bundled._order_options(machine.Machine("arm64", "/sysroot"), "order"), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
