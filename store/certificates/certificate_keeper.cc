@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
@@ -75,11 +74,7 @@ void CertificateKeeper::SetInUse(const std::string& certificate_pem, const std::
   Replace(&in_use_, {certificate_pem, key_pem});
   Replace(&unwritten_, {});
   credentials_ = Credentials::FromPem(certificate_pem, key_pem).value_or(nullptr);
-  in_use_fingerprint_.clear();
-  if (credentials_ == nullptr) return;
-  // The same as FingerprintOf(in_use_), without parsing the pair again.
-  const auto& hash = credentials_->certificate()->sha256().bytes;
-  in_use_fingerprint_ = absl::BytesToHexString(std::string(hash.begin(), hash.end()));
+  in_use_fingerprint_ = credentials_ ? FingerprintOf(*credentials_->certificate()) : std::string();
 }
 
 CredentialsRef CertificateKeeper::InUse() const {

@@ -26,18 +26,18 @@ CertificateRef LeafOf(const PemPair& pair) {
   return read.ok() ? (*read)->certificate() : nullptr;
 }
 
-std::string Sha256HexOf(const Certificate& certificate) {
-  const auto& hash = certificate.sha256().bytes;
-  return absl::BytesToHexString(std::string(hash.begin(), hash.end()));
-}
-
 }  // namespace
 
 std::string RenewedPairPath(const std::string& state_dir) { return state_dir + "/renewed.pem"; }
 
+std::string FingerprintOf(const Certificate& certificate) {
+  const auto& hash = certificate.sha256().bytes;
+  return absl::BytesToHexString(std::string(hash.begin(), hash.end()));
+}
+
 std::string FingerprintOf(const PemPair& pair) {
   const CertificateRef leaf = LeafOf(pair);
-  return leaf == nullptr ? std::string() : Sha256HexOf(*leaf);
+  return leaf == nullptr ? std::string() : FingerprintOf(*leaf);
 }
 
 absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std::string& configured,
@@ -74,7 +74,7 @@ std::string UseRenewedPair(const std::string& state_dir, PemPair* pair,
                            std::optional<uid_t> also_owner) {
   const CertificateRef configured = LeafOf(*pair);
   if (configured == nullptr) return {};
-  std::string fingerprint = Sha256HexOf(*configured);
+  std::string fingerprint = FingerprintOf(*configured);
   absl::StatusOr<PemPair> renewed = ReadRenewedPair(state_dir, fingerprint, also_owner);
   if (!renewed.ok()) return fingerprint;
   if (PrefersRenewed(*configured, *LeafOf(*renewed), UnixSeconds())) std::swap(*pair, *renewed);

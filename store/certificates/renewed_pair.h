@@ -20,7 +20,9 @@ namespace sotto {
 
 std::string RenewedPairPath(const std::string& state_dir);
 
-// The SHA-256 of the pair's certificate, in hex. Empty: the pair is not usable.
+// The SHA-256 of the certificate, in hex.
+std::string FingerprintOf(const Certificate& certificate);
+// The same for the pair's certificate. Empty if the pair is not usable.
 std::string FingerprintOf(const PemPair& pair);
 
 // The stored pair for the configured certificate with that fingerprint. The caller wipes the key.
