@@ -1,17 +1,12 @@
-"""What both halves of the comparison share: running programs, saying how far we are, and keeping
-raw results so that an interrupted run goes on where it stopped."""
+"""What the benchmarks share: running programs, showing progress, and writing a page's section."""
 
-import json
-import math
 import os
 import shutil
 import subprocess
 import sys
 import time
-
-
-REST_LOAD = 0.5  # below it a machine counts as quiet
-REST_LIMIT_S = 600
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
 
 
 class Trouble(Exception):
@@ -21,11 +16,11 @@ class Trouble(Exception):
 class Say:
     """Progress on standard error: one line that redraws on a terminal, else a line each time."""
 
-    def __init__(self):
+    def __init__(self) -> None:
         self.terminal = sys.stderr.isatty()
         self.begun = time.monotonic()
 
-    def __call__(self, text):
+    def __call__(self, text: str) -> None:
         spent = int(time.monotonic() - self.begun)
         line = f"[{spent // 60:2d}:{spent % 60:02d}] {text}"
         if self.terminal:
@@ -34,48 +29,12 @@ class Say:
         else:
             print(line, file=sys.stderr, flush=True)
 
-    def end(self):
+    def end(self) -> None:
         if self.terminal:
             print("\r\033[K", end="", file=sys.stderr, flush=True)
 
 
-class Results:
-    """One JSON file for each measurement in a folder; what is there already is not done again."""
-
-    def __init__(self, folder, fresh):
-        self.folder = folder
-        self.fresh = fresh
-        os.makedirs(folder, exist_ok=True)
-
-    def path(self, name):
-        return os.path.join(self.folder, name + ".json")
-
-    def get(self, name, measure):
-        path = self.path(name)
-        if not self.fresh and os.path.exists(path):
-            with open(path, encoding="utf-8") as file:
-                return json.load(file)
-        result = measure()
-        self.put(name, result)
-        return result
-
-    def put(self, name, result):
-        path = self.path(name)
-        with open(path + ".new", "w", encoding="utf-8") as file:
-            json.dump(result, file, indent=1, sort_keys=True)
-        os.replace(path + ".new", path)
-
-    def load(self, prefix):
-        """All results whose name begins so, by name."""
-        found = {}
-        for entry in sorted(os.listdir(self.folder)):
-            if entry.startswith(prefix) and entry.endswith(".json"):
-                with open(os.path.join(self.folder, entry), encoding="utf-8") as file:
-                    found[entry[:-len(".json")]] = json.load(file)
-        return found
-
-
-def run(command, timeout=600, **kwargs):
+def run(command: Sequence[str], timeout: float = 600, **kwargs: Any) -> str:
     """A finished program's standard output; Trouble with its words if it failed."""
     try:
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
@@ -87,16 +46,10 @@ def run(command, timeout=600, **kwargs):
     if done.returncode != 0:
         words = (done.stderr.strip() or done.stdout.strip())[-2000:]
         raise Trouble(f"{' '.join(command)}\n  exit {done.returncode}: {words}")
-    return done.stdout
+    return str(done.stdout)
 
 
-def median(values):
-    """The lower median of what was measured; None where nothing was."""
-    known = sorted(value for value in values if value is not None and value >= 0)
-    return known[(len(known) - 1) // 2] if known else None
-
-
-def install(packages, say):
+def install(packages: Sequence[str], say: Callable[[str], None]) -> None:
     """Debian's packages that only the comparison needs."""
     query = subprocess.run(["dpkg-query", "-W", "-f=${db:Status-Status} ${Package}\n", *packages],
                            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
@@ -126,32 +79,25 @@ def install(packages, say):
             os.remove(guard)
 
 
-def wait_for_rest(say, limit_s=REST_LIMIT_S, load_now=lambda: os.getloadavg()[0]):
-    """Until what was built, or another program, no longer shows in the load; the load then."""
-    end = time.monotonic() + limit_s
-    while load_now() >= REST_LOAD and time.monotonic() < end:
-        say(f"waiting for a quiet machine: load {load_now():.2f}, wanted below {REST_LOAD}")
-        time.sleep(min(5, limit_s))
-    return load_now()
+def cpu_ticks() -> tuple[int, int]:
+    """The idle and the total time of all CPUs so far."""
+    with open("/proc/stat", encoding="ascii") as file:
+        counts = [int(word) for word in file.readline().split()[1:9]]
+    return counts[3] + counts[4], sum(counts)
 
 
-def note_machine(results, say):
-    """Waits for a quiet machine, and keeps the highest load at which any part was begun."""
-    load = math.floor(wait_for_rest(say) * 100) / 100  # what was below the limit stays below it
-    seen = results.get("machine", machine)
-    seen["load_at_start"] = max(load, seen["load_at_start"]) if "parts" in seen else load
-    seen["parts"] = seen.get("parts", 0) + 1
-    results.put("machine", seen)
+def busy_share(before: tuple[int, int], after: tuple[int, int]) -> float:
+    return 1 - (after[0] - before[0]) / max(after[1] - before[1], 1)
 
 
-def revision():
+def revision() -> str:
     done = subprocess.run(["git", "rev-parse", "--short=12", "HEAD"], check=False, text=True,
                           cwd=os.path.dirname(os.path.abspath(__file__)), stdout=subprocess.PIPE,
                           stderr=subprocess.DEVNULL)
     return done.stdout.strip() or "unknown"
 
 
-def write_section(path, begin, end, lines):
+def write_section(path: str, begin: str, end: str, lines: Iterable[str]) -> None:
     """Replaces the text between two markers of a page, or appends it if they are missing."""
     old = "# Benchmarks\n"
     if os.path.exists(path):
@@ -164,7 +110,7 @@ def write_section(path, begin, end, lines):
         file.write(before + "\n".join([begin, "", *lines, "", end]) + after)
 
 
-def machine():
+def machine() -> dict[str, Any]:
     """What the figures were measured on, without its name."""
     model = "unknown processor"
     with open("/proc/cpuinfo", encoding="utf-8") as file:

@@ -1,249 +1,263 @@
-"""serf against sottod as daemons: rest, events, kills, a partition and its healing."""
+"""One run of sottod or serf as daemons: the join, idle cost, events, a kill and a partition.
 
+Membership is read from the log files. Polling the APIs would load the daemons, and serf's event
+stream delays member events by a second or more to coalesce them.
+"""
+
+# mypy: allow-untyped-calls
+
+import contextlib
 import os
+import pathlib
 import select
-import shutil
-import signal
+import socket
+import subprocess
 import tempfile
 import time
+from collections.abc import Callable, Iterator, Sequence
 
-from comparing.common import Trouble, install, median
+from comparing import programs
+from comparing.common import Trouble
 from comparing.network import Network
-from comparing.peers import Serf, Sotto
+from comparing.peers import Api, SerfApi, SottoApi
+from comparing.plan import LIMIT_S, Plan
+from comparing.results import Figure, Run, median, over
+from comparing.session import Session
+from faulting import clusters
+from faulting.hosts import die_with_us
 
-PACKAGES = ["serf", "iproute2", "nftables"]
-START_LIMIT_S = 60
-DEATH_LIMIT_S = 90
 EVENTS = 10
-
-MEASURES = [
-    ("join_s", "s", 1, "Time for all daemons to join at once"),
-    ("rss_bytes_per_node", "MB", 1e-6, "Resident memory (median)"),
-    ("own_bytes_per_node", "MB", 1e-6, "Private memory (median)"),
-    ("threads_per_node", "", 1, "Idle threads (median)"),
-    ("cpu_ms_per_node_s", "ms/s", 1, "Idle CPU"),
-    ("bytes_per_node_s", "B/s", 1, "Idle traffic, with headers"),
-    ("event_median_s", "s", 1, "User event reaches a node (median)"),
-    ("event_all_s", "s", 1, "User event reaches all (median of ten)"),
-    ("kill_first_s", "s", 1, "kill -9 detected by the first node"),
-    ("kill_all_s", "s", 1, "kill -9 detected by all nodes"),
-    ("split_all_s", "s", 1, "Partition detected by both halves"),
-    ("heal_all_s", "s", 1, "Recovery after the partition"),
-    ("false_deaths", "", 1, "False deaths"),
-]
+EVENT_LIMIT_S = 10
+POLL_S = 0.002
+KINDS: dict[str, type[clusters.Sotto] | type[clusters.Serf]] = {"sotto": clusters.Sotto,
+                                                                "serf": clusters.Serf}
 
 
-class Ears:
-    """Listens to all daemons at once, and keeps what each has said of whom, with the time."""
-
-    def __init__(self, peer):
-        self.peer = peer
-        self.sockets, self.buffers, self.notes = {}, {}, []
-        everybody = {node.name for node in peer.nodes}
-        self.here = {node.name: set(everybody) for node in peer.nodes}
-        for node in peer.nodes:
-            self.attach(node)
-
-    def attach(self, node):
-        self.detach(node)
-        connection = self.peer.listen(node)
-        self.sockets[node.name] = (connection, node)
-        self.buffers[node.name] = bytearray()
-
-    def detach(self, node):
-        connection, _ = self.sockets.pop(node.name, (None, None))
-        if connection is not None:
-            connection.close()
-
-    def poll(self, timeout):
-        """Hears what comes within `timeout` seconds, or at once when something has come."""
-        by_socket = {connection: node for connection, node in self.sockets.values()}
-        ready, _, _ = select.select(list(by_socket), [], [], timeout)
-        now = time.monotonic()
-        for connection in ready:
-            node = by_socket[connection]
-            try:
-                data = connection.recv(65536)
-            except BlockingIOError:
-                continue
-            except OSError:
-                data = b""
-            if not data:
-                self.detach(node)
-                continue
-            self.buffers[node.name] += data
-            for observer, kind, subject in self.peer.notes(node, self.buffers[node.name]):
-                self.notes.append((now, observer, kind, subject))
-                if kind == "gone":
-                    self.here[observer].discard(subject)
-                elif kind == "here":
-                    self.here[observer].add(subject)
-
-    def until(self, condition, limit):
-        """Seconds until the condition holds; None when it does not within the limit."""
-        begun = time.monotonic()
-        while not condition():
-            if time.monotonic() - begun > limit:
-                return None
-            self.poll(0.25)
-        return time.monotonic() - begun
-
-    def times(self, since, kind, subject):
-        """When each observer first said it, in seconds after `since`."""
-        found = {}
-        for at, observer, what, whom in self.notes:
-            if at >= since and what == kind and whom == subject:
-                found.setdefault(observer, at - since)
-        return list(found.values())
-
-    def close(self):
-        for connection, _ in self.sockets.values():
-            connection.close()
+def programs_of(session: Session) -> Iterator[programs.Program]:
+    """Builds or fetches the chosen daemons, and makes faulting.clusters use them."""
+    if session.wants("sotto"):
+        clusters.Sotto.programs = programs.daemon(session.flags.programs)
+        yield programs.sotto(clusters.Sotto.programs[0])
+    if session.wants("serf"):
+        serf = programs.serf(session.say)
+        clusters.Serf.program = serf.path
+        yield serf
 
 
-def cpu_seconds(pid):
-    total = 0
-    for task in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{task}/schedstat", encoding="ascii") as file:
-            total += int(file.read().split()[0])
-    return total / 1e9
+class Log:
+    """Follows one daemon's log file, and tracks which members the daemon lists as alive."""
+
+    def __init__(self, path: pathlib.Path, name: str,
+                 parse: Callable[[str], tuple[str, str] | None]) -> None:
+        self.path, self._name, self._parse = path, name, parse
+        self.deaths: list[str] = []
+        self.reset()
+
+    def reset(self) -> None:
+        """Call it when the daemon starts with an empty log."""
+        self._offset = 0
+        self._alive = {self._name}
+
+    def alive(self) -> set[str]:
+        if self.path.stat().st_size > self._offset:
+            with self.path.open("rb") as file:
+                file.seek(self._offset)
+                *lines, _unfinished = file.read().split(b"\n")
+            for line in lines:
+                self._offset += len(line) + 1
+                kind, member = self._parse(line.decode(errors="replace")) or ("", "")
+                if kind == "alive":
+                    self._alive.add(member)
+                elif kind == "dead":
+                    self._alive.discard(member)
+                    self.deaths.append(member)
+        return self._alive
 
 
-def status_number(pid: int, field: str) -> int:
-    """Of the kernel's status of a process; sizes are in KiB."""
-    with open(f"/proc/{pid}/status", encoding="utf-8") as file:
-        return next(int(line.split()[1]) for line in file if line.startswith(field + ":"))
+def time_until(logs: Sequence[Log], wanted: Sequence[set[str]], began: float,
+               limit_s: float = LIMIT_S) -> Figure:
+    """Seconds from `began` until each daemon lists its set. It polls only one log at a time."""
+    while lagging := next(((log, names) for log, names in zip(logs, wanted)
+                           if log.alive() != names), None):
+        while lagging[0].alive() != lagging[1]:
+            if time.monotonic() - began > limit_s:
+                return over(limit_s)
+            time.sleep(POLL_S)
+    return time.monotonic() - began
 
 
-def start_all(peer):
-    """The first, and once it is up all others at once; seconds from then until all see all."""
-    peer.start(peer.nodes[0])
-    begun = time.monotonic()
-    while peer.living(peer.nodes[0]) != 1:
-        peer.check()
-        if time.monotonic() - begun > START_LIMIT_S:
-            raise Trouble(f"{peer.kind}: the first daemon does not answer")
-        time.sleep(0.02)
-    for node in peer.nodes[1:]:
-        peer.start(node)
-    return wait_all_see_all(peer, START_LIMIT_S)
-
-
-def wait_all_see_all(peer, limit):
-    begun = time.monotonic()
-    waiting = list(peer.nodes)
-    while waiting:
-        peer.check()
-        if time.monotonic() - begun > limit:
-            raise Trouble(f"{peer.kind}: {waiting[0].name} does not see all after {limit} s")
-        waiting = [node for node in waiting if peer.living(node) != len(peer.nodes)]
-        time.sleep(0.02)
-    return time.monotonic() - begun
-
-
-def at_rest(peer, rest_s):
-    pids = [node.process.pid for node in peer.nodes]
-    cpu = sum(map(cpu_seconds, pids))
-    octets, begun = peer.network.bytes(), time.monotonic()
-    time.sleep(rest_s)
-    node_seconds = (time.monotonic() - begun) * len(pids)
-    return {"cpu_ms_per_node_s": (sum(map(cpu_seconds, pids)) - cpu) * 1000 / node_seconds,
-            "bytes_per_node_s": (peer.network.bytes() - octets) / node_seconds,
-            "rss_bytes_per_node": median([status_number(pid, "VmRSS") * 1024 for pid in pids]),
-            "own_bytes_per_node": median([status_number(pid, "RssAnon") * 1024 for pid in pids]),
-            "threads_per_node": median([status_number(pid, "Threads") for pid in pids])}
-
-
-def events(peer, ears):
-    if not peer.can_send():
-        return {}
-    each, last = [], []
-    for i in range(EVENTS):
-        name = f"compare-{i}"
-        sender = peer.nodes[i % len(peer.nodes)]
-        since = time.monotonic()
-        peer.send(sender, name)
-        ears.until(lambda: len(ears.times(since, "event", name)) == len(peer.nodes), 10)
-        took = ears.times(since, "event", name)
-        each += took
-        last.append(max(took) if len(took) == len(peer.nodes) else None)
-    return {"event_median_s": median(each), "event_all_s": median(last)}
-
-
-def kills(peer, ears, count):
-    first, last = [], []
-    for i in range(count):
-        victim = peer.nodes[-1 - i]
-        others = [node for node in peer.nodes if node is not victim]
-        since = time.monotonic()
-        victim.stop(signal.SIGKILL)
-        victim.wait()
-        ears.detach(victim)
-        ears.until(lambda: len(ears.times(since, "gone", victim.name)) == len(others),
-                   DEATH_LIMIT_S)
-        took = ears.times(since, "gone", victim.name)
-        first.append(min(took, default=None))
-        last.append(max(took) if len(took) == len(others) else None)
-        peer.start(victim)
-        wait_all_see_all(peer, START_LIMIT_S)
-        ears.attach(victim)
-        ears.poll(0.5)
-        ears.here[victim.name] = {node.name for node in peer.nodes}
-        for node in others:
-            ears.here[node.name].add(victim.name)
-    return {"kill_first_s": median(first), "kill_all_s": median(last)}
-
-
-def split(peer, ears, limit):
-    sides = [{n.name for n in peer.nodes if n.side == side} for side in (0, 1)]
-    own = {name: side for side in sides for name in side}
-    peer.network.cut()
-    apart = ears.until(lambda: all(here == own[name] for name, here in ears.here.items()), limit)
-    peer.network.heal()
-    # By their tables: sotto's events hold back who returns a third time within minutes.
-    return {"split_all_s": apart, "heal_all_s": wait_all_see_all(peer, limit)}
-
-
-def measure(kind, nodes, programs, plan, say):
-    folder = tempfile.mkdtemp(prefix="sotto-cmp.")
-    network = peer = ears = None
-    label = f"{kind}, {nodes} daemons"
+@contextlib.contextmanager
+def _high_priority() -> Iterator[None]:
+    """Keeps busy daemons from delaying the moment at which this thread stops the clock."""
+    former = os.getpriority(os.PRIO_PROCESS, 0)
+    os.setpriority(os.PRIO_PROCESS, 0, min(former, -15))
     try:
-        network = Network()
-        say(f"{label}: start")
-        peer = (Sotto(folder, network, nodes, programs) if kind == "sottod"
-                else Serf(folder, network, nodes))
-        join_s = start_all(peer)
-        result = {"peer": kind, "nodes": nodes, "join_s": join_s}
-        time.sleep(min(10, plan["daemons_rest_s"]))
-        say(f"{label}: at rest for {plan['daemons_rest_s']} s")
-        result.update(at_rest(peer, plan["daemons_rest_s"]))
-        ears = Ears(peer)
-        ears.poll(0.5)
-        say(f"{label}: events")
-        result.update(events(peer, ears))
-        say(f"{label}: kills")
-        begun = len(ears.notes)
-        result.update(kills(peer, ears, plan["kills"]))
-        victims = {node.name for node in peer.nodes[-plan["kills"]:]}
-        result["false_deaths"] = sum(kind == "gone" and whom not in victims
-                                     for _, _, kind, whom in ears.notes[begun:])
-        say(f"{label}: split and healed")
-        result.update(split(peer, ears, plan["split_limit_s"]))
-        return result
+        yield
     finally:
-        if ears is not None:
-            ears.close()
-        if peer is not None:
-            peer.stop_all()
-        if network is not None:
-            network.close()
-        shutil.rmtree(folder, ignore_errors=True)
+        os.setpriority(os.PRIO_PROCESS, 0, former)
 
 
-def compare(results, programs, plan, say):
-    install(PACKAGES, say)
-    for nodes in plan["daemons"]:
-        for kind in ("sottod", "serf"):
-            results.get(f"daemons-{kind}-{nodes}",
-                        lambda kind=kind, nodes=nodes: measure(kind, nodes, programs, plan, say))
+class Daemons:
+    """The processes of one cluster. Call close() in the thread that called start()."""
+
+    def __init__(self, cluster: clusters.Sotto | clusters.Serf) -> None:
+        self._cluster = cluster
+        self.names: list[str] = cluster.names
+        self.logs = [Log(pathlib.Path(cluster.folder, f"{name}.log"), name, cluster.parse)
+                     for name in self.names]
+        self.processes: dict[int, subprocess.Popen[bytes]] = {}
+
+    def start(self, nodes: range) -> float:
+        """Starts the nodes at one instant, and returns it. Until then, each waits in a shell."""
+        gate, release = os.pipe()
+        environment = {key: value for key, value in os.environ.items()
+                       if not key.startswith("SOTTO_")}
+        for node in nodes:
+            argv = ["sh", "-c", 'echo; read line; exec "$@"', "sh", *self._cluster.argv(node)]
+            self.logs[node].reset()
+            with self.logs[node].path.open("wb") as log:
+                self.processes[node] = subprocess.Popen(
+                    self._cluster.command(node, argv), stdin=gate, stdout=log, stderr=log,
+                    env=environment, preexec_fn=die_with_us)
+        os.close(gate)
+        clusters.Cluster.wait(lambda: all(self.logs[node].path.stat().st_size for node in nodes),
+                              LIMIT_S)
+        began = time.monotonic()
+        os.close(release)
+        return began
+
+    def join(self, nodes: range) -> Figure:
+        """Seconds from the start of the nodes until every daemon lists all."""
+        began = self.start(nodes)
+        with _high_priority():
+            return time_until(self.logs, [set(self.names)] * len(self.names), began)
+
+    def check(self) -> None:
+        for process, log in zip(self.processes.values(), self.logs):
+            if process.poll() is not None:
+                raise Trouble(f"{log.path.stem} exited with {process.returncode}:\n"
+                              + log.path.read_text(errors="replace")[-1500:])
+
+    def close(self) -> None:
+        for process in self.processes.values():
+            process.kill()
+        for process in self.processes.values():
+            process.wait()
+
+
+def cpu_seconds(pids: Sequence[int]) -> float:
+    return sum(int(task.read_text().split()[0]) for pid in pids
+               for task in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
+
+
+def memory_bytes(pid: int, field: str) -> int:
+    with open(f"/proc/{pid}/smaps_rollup", encoding="utf-8") as file:
+        return next(int(line.split()[1]) * 1024 for line in file if line.startswith(f"{field}:"))
+
+
+def _idle(pids: Sequence[int], network: Network, seconds: float) -> Run:
+    cpu, received, began = cpu_seconds(pids), network.bytes(), time.monotonic()
+    time.sleep(seconds)
+    node_seconds = (time.monotonic() - began) * len(pids)
+    return {"idle_cpu_ms": (cpu_seconds(pids) - cpu) * 1000 / node_seconds,
+            "idle_bytes": (network.bytes() - received) / node_seconds,
+            **{field.lower(): median(memory_bytes(pid, field) for pid in pids)
+               for field in ("Rss", "Pss", "Anonymous")},
+            "threads": median(len(os.listdir(f"/proc/{pid}/task")) for pid in pids)}
+
+
+def _event(api: Api, streams: dict[socket.socket, bytearray], sender: int) -> list[Figure]:
+    """Seconds until each stream has delivered one new event, in ascending order."""
+    name, waiting, began = f"compare-{sender}", set(streams), time.monotonic()
+    times: list[Figure] = []
+    api.send(sender, name)
+    while waiting and time.monotonic() - began < EVENT_LIMIT_S:
+        for stream in select.select(list(waiting), [], [], 0.25)[0]:
+            if not (data := stream.recv(65536)):
+                raise Trouble("a daemon closed its event stream")
+            streams[stream] += data
+            if name in list(api.events(streams[stream])):
+                waiting.remove(stream)
+                times.append(time.monotonic() - began)
+    return times + [over(EVENT_LIMIT_S)] * len(waiting)
+
+
+def _events(api: Api, nodes: int) -> Run:
+    with contextlib.ExitStack() as stack:
+        streams = {stack.enter_context(api.listen(node)): bytearray() for node in range(nodes)}
+        events = [_event(api, streams, sender) for sender in range(min(EVENTS, nodes))]
+    return {"event_one_s": median(seconds for times in events for seconds in times),
+            "event_all_s": median(times[-1] for times in events)}
+
+
+def _kill(daemons: Daemons) -> Run:
+    """Kills the last daemon, and restarts it once all others have declared it dead."""
+    victim = len(daemons.names) - 1
+    name, others = daemons.names[victim], daemons.logs[:victim]
+    began = time.monotonic()
+    daemons.processes[victim].kill()
+    daemons.processes[victim].wait()
+    is_noticed = clusters.Cluster.wait(lambda: any(name not in log.alive() for log in others),
+                                       LIMIT_S)
+    run: Run = {"kill_first_s": time.monotonic() - began if is_noticed else over(LIMIT_S)}
+    run["kill_all_s"] = time_until(others, [set(daemons.names[:victim])] * victim, began)
+    for log in others:
+        log.deaths = [member for member in log.deaths if member != name]
+    run["rejoin_s"] = daemons.join(range(victim, victim + 1))
+    return run
+
+
+def _partition(daemons: Daemons, network: Network) -> Run:
+    halves = [{name for name, other in zip(daemons.names, network.sides) if other == side}
+              for side in network.sides]
+    began = time.monotonic()
+    network.cut()
+    detected = time_until(daemons.logs, halves, began)
+    began = time.monotonic()
+    network.heal()
+    recovered = time_until(daemons.logs, [set(daemons.names)] * len(halves), began)
+    return {"partition_s": detected, "recovery_s": recovered,
+            "false_deaths": sum(name in half for log, half in zip(daemons.logs, halves)
+                                for name in log.deaths)}
+
+
+def _api(name: str, folder: str, network: Network) -> Api:
+    def connect_to_sottod(node: int) -> socket.socket:
+        connection = socket.socket(socket.AF_UNIX)
+        connection.settimeout(5)
+        connection.connect(f"{folder}/n{node + 1}/run/admin.sock")
+        return connection
+
+    if name == "sotto":
+        return SottoApi(connect_to_sottod)
+    return SerfApi(lambda node: network.connect(node, 7373))
+
+
+def measure(name: str, plan: Plan) -> Run:
+    with contextlib.ExitStack() as stack:
+        folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="sotto-compare."))
+        network = stack.enter_context(contextlib.closing(Network(plan.daemons)))
+        network.create()
+        cluster = KINDS[name](folder, network.addresses, network.command)
+        cluster.contacts = 1
+        cluster.prepare()
+        os.sync()  # otherwise the daemons' first fsync would also write the files of the setup
+        daemons = stack.enter_context(contextlib.closing(Daemons(cluster)))
+        daemons.start(range(1))
+        time.sleep(2)
+        daemons.check()
+        api = _api(name, folder, network)
+        api.listen(0).close()  # fails unless the contact is up
+        run: Run = {"join_s": daemons.join(range(1, plan.daemons))}
+        daemons.check()
+        if isinstance(run["join_s"], str):
+            return run
+        pids = [process.pid for process in daemons.processes.values()]
+        time.sleep(plan.daemon_rest_s)
+        run.update(_idle(pids, network, plan.daemon_idle_s))
+        run.update(_events(api, plan.daemons))
+        run.update(_kill(daemons))
+        time.sleep(plan.daemon_rest_s / 2)
+        run.update(_partition(daemons, network))
+        daemons.check()
+        return run

@@ -1,75 +1,106 @@
-"""Our cluster bench and the memberlist bench, in turn, each alone in a network namespace."""
+"""Runs the benchmarks that have many nodes in one process, each in its own network namespace."""
 
 import json
 import os
-import shutil
+import subprocess
+import threading
+import time
+from typing import Any
 
-from comparing.common import Trouble, install, run
+from comparing.common import Trouble, run
+from comparing.plan import Plan
+from comparing.programs import Program
+from comparing.results import Run, over
 
-PACKAGES = ["golang-go", "golang-github-hashicorp-memberlist-dev"]
-
-# (field, unit, factor, what it is)
-MEASURES = [
-    ("join_converge_s", "s", 1, "Time for all nodes to join at once"),
-    ("join_cpu_s", "s", 1, "Total CPU time of the join"),
-    ("steady_cpu_ms_per_node_s", "ms/s", 1, "Idle CPU per node"),
-    ("steady_bytes_per_node_s", "B/s", 1, "Idle traffic per node, with headers"),
-    ("steady_packets_per_node_s", "1/s", 1, "Idle packets per node"),
-    ("rss_bytes_per_node", "KB", 1e-3, "Resident memory per node"),
-    ("broadcast_p99_s", "s", 1, "Broadcast to 99% of nodes"),
-    ("crash_first_dead_median_s", "s", 1, "Crash detected by the first node"),
-    ("crash_all_dead_median_s", "s", 1, "Crash detected by all nodes"),
-    ("return_all_s", "s", 1, "Time for killed nodes to rejoin"),
-    ("false_dead_events", "", 1, "False deaths"),
-]
-
-
-def build_memberlist(folder, source, say):
-    """Our harness against Debian's memberlist; the path of the program."""
-    install(PACKAGES, say)
-    say("building the memberlist bench")
-    binary = os.path.join(folder, "memberlist-bench")
-    env = dict(os.environ, GO111MODULE="off", GOPATH="/usr/share/gocode", GOFLAGS="",
-               GOCACHE=os.path.join(folder, "go-cache"))
-    run(["go", "build", "-o", binary, os.path.join(source, "main.go")], 600, env=env)
-    return binary
+JOIN_LIMIT_S = 120
+_SETUP_S = 4  # the most that creating the nodes takes, before the clock starts
+_LARGE_REST_S = 2
+_FINISH_LIMIT_S = 600
+# Both programs report a step that reached its limit as -1.
+_STEP_LIMITS_S = {"broadcast_p99_s": 10, "broadcast_all_median_s": 10,
+                  "crash_all_dead_median_s": 60, "return_all_s": 300}
+_FIELDS = ("join_converge_s", "join_cpu_s", "rss_bytes_per_node", "steady_cpu_ms_per_node_s",
+           "steady_bytes_per_node_s", "steady_packets_per_node_s", "crash_first_dead_median_s",
+           "false_dead_events", *_STEP_LIMITS_S)
+_LARGE_FIELDS = ("join_converge_s", "join_cpu_s", "rss_bytes_per_node", "broadcast_p99_s",
+                 "false_dead_events")
 
 
-def alone(command):
-    """The command in a network namespace of its own: nobody else's packets are counted."""
-    if shutil.which("unshare") is None:
-        raise Trouble("unshare is not installed (package util-linux)")
-    flags = ["--net"] if os.geteuid() == 0 else ["--user", "--map-root-user", "--net"]
-    return ["unshare", *flags, "sh", "-c", "ip link set lo up && exec \"$@\"", "sh", *command]
-
-
-def measure(command, timeout):
-    text = run(alone(command), timeout)
+def _parse(program: str, text: str) -> Any:
     try:
         return json.loads(text)
     except ValueError:
-        raise Trouble(f"{command[0]} printed no JSON:\n{text[:500]}") from None
+        raise Trouble(f"{program} printed no JSON:\n{text[:500]}") from None
 
 
-def compare(results, ours, theirs, plan, say):
-    """Runs both in turn: sotto, memberlist, sotto, … at each size. Who did not become one cluster
-    is not tried with more nodes."""
-    failed_at = {}
-    runs = [(nodes, turn, plan["kill"]) for nodes in plan["nodes"] for turn in range(plan["runs"])]
-    runs += [(nodes, 0, kill) for nodes, kill in plan["large"].items()]
-    turns = [(peer, binary, *run) for run in runs
-             for peer, binary in (("sotto", ours), ("memberlist", theirs))]
-    for done, (peer, binary, nodes, turn, kill) in enumerate(turns, 1):
-        if nodes > failed_at.get(peer, nodes):
-            continue
-        dash = "--" if peer == "sotto" else "-"
-        command = [binary, f"{dash}nodes", str(nodes), f"{dash}kill", str(kill),
-                   f"{dash}steady", f"{plan['steady_s']}s",
-                   f"{dash}rest", f"{plan['rest_s'].get(nodes, 5)}s"]
-        if peer == "sotto":
-            command.append("--json")
-        say(f"in one process, {done} of {len(turns)}: {peer}, {nodes} nodes, run {turn + 1}")
-        result = results.get(f"process-{peer}-{nodes}-{turn}",
-                             lambda command=command: measure(command, 1200))
-        if result.get("join_timeout"):
-            failed_at[peer] = nodes
+def run_until_steady(command: list[str], limit_s: float) -> str | None:
+    """The program's output. None if it had not announced its steady period within the limit.
+
+    The limit is enforced from outside, because an overloaded program cannot keep its own.
+    """
+    began = time.monotonic()
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True) as process:
+        assert process.stderr
+        timer = threading.Timer(limit_s, process.kill)
+        timer.start()
+        try:
+            said = ""
+            while (line := process.stderr.readline()) not in ("", "steady\n"):
+                said += line
+            timer.cancel()
+            output, errors = process.communicate(timeout=_FINISH_LIMIT_S)
+        except subprocess.TimeoutExpired:
+            raise Trouble(f"{' '.join(command)} did not finish in {_FINISH_LIMIT_S} s") from None
+        finally:
+            timer.cancel()
+            process.kill()
+    if process.returncode != 0:
+        if not line and time.monotonic() - began >= limit_s:
+            return None
+        raise Trouble(f"{' '.join(command)}\n  exit {process.returncode}: {said}{errors}")
+    return output
+
+
+def figures(output: dict[str, Any], fields: tuple[str, ...]) -> Run:
+    return {field: over(_STEP_LIMITS_S[field]) if field in _STEP_LIMITS_S and output[field] < 0
+            else output[field] for field in fields
+            if field != "return_all_s" or output["peer"] == "sotto"}  # memberlist has no restart
+
+
+def _measure(program: Program, flags: list[str], rest_s: int, limit_s: int,
+             fields: tuple[str, ...]) -> Run:
+    threads = len(os.sched_getaffinity(0))
+    command = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh",
+               "env", f"GOMAXPROCS={threads}", program.path, "--phases", f"--rest={rest_s}s",
+               *flags, *(["--json", f"--threads={threads}"] if program.name == "sotto" else [])]
+    text = run_until_steady(command, _SETUP_S + limit_s + rest_s)
+    if text is None:
+        return {"join_converge_s": over(limit_s)}
+    return figures(_parse(program.path, text), fields)
+
+
+def _cache_flags(program: Program, is_shared: bool) -> list[str]:
+    return ["--no-shared-cache"] if program.name == "sotto" and not is_shared else []
+
+
+def measure_nodes(program: Program, plan: Plan) -> Run:
+    flags = [f"--nodes={plan.nodes}", f"--kill={plan.kills}", f"--steady={plan.node_idle_s}s",
+             *_cache_flags(program, is_shared=False)]
+    return _measure(program, flags, plan.node_rest_s, JOIN_LIMIT_S, _FIELDS)
+
+
+def measure_large(program: Program, nodes: int, limit_s: int, is_shared: bool) -> Run:
+    flags = [f"--nodes={nodes}", "--kill=0", "--steady=1s", *_cache_flags(program, is_shared)]
+    return _measure(program, flags, _LARGE_REST_S, limit_s, _LARGE_FIELDS)
+
+
+def measure_frames(program: Program) -> Run:
+    found: Run = {}
+    for row in _parse(program.path, run([program.path, "--json"], 300)):
+        if row["key_bits"] == 256:
+            name = f"{row['session']} {row['size']:.0f}"
+            found[name] = row["seal_ns"] + row["open_ns"]
+            found[f"{name} openssl"] = row["openssl_seal_ns"] + row["openssl_open_ns"]
+            found[f"{name} allocations"] = row["allocations"]
+    return found

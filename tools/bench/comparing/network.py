@@ -1,100 +1,76 @@
-"""Two network namespaces joined by one cable that can be cut: half of the daemons live in each.
+"""Two network namespaces with a router between them. Half of the daemons run in each.
 
-Within a namespace packets go by its loopback, between them by the cable; both are counted. Needs
-root. Everything is removed by close().
+One firewall rule on the router cuts both directions at the same instant. Needs root.
 """
 
+import concurrent.futures
 import ctypes
 import os
 import socket
 import subprocess
-import threading
 
-from comparing.common import Trouble, run
+from comparing.common import run
 
 _CLONE_NEWNET = 0x40000000
+_ROUTER = 2
+_CUT = "table inet cut { chain forward { type filter hook forward priority 0; policy drop; }; }"
 
 
 class Network:
-    def __init__(self):
-        if os.geteuid() != 0:
-            raise Trouble("daemons are compared in network namespaces, which takes root: "
-                          "sudo tools/bench/compare, or --only memberlist")
-        tag = f"sotto-cmp-{os.getpid()}"
-        self.sides = [tag + "a", tag + "b"]
-        self.cables = ["sottoa", "sottob"]
-        try:
-            self._make()
-        except Trouble:
-            self.close()
-            raise
+    """Call create() and then close(), which also cleans up after a failed create()."""
 
-    def _make(self):
-        for side in self.sides:
-            run(["ip", "netns", "add", side])
-            self.inside(side, ["ip", "link", "set", "lo", "up"])
-        run(["ip", "-n", self.sides[0], "link", "add", self.cables[0], "type", "veth", "peer",
-             "name", self.cables[1], "netns", self.sides[1]])
-        for side, cable in zip(self.sides, self.cables):
-            self.inside(side, ["ip", "link", "set", cable, "up"])
+    def __init__(self, nodes: int) -> None:
+        self._names = [f"sotto-compare-{os.getpid()}-{suffix}" for suffix in ("a", "b", "router")]
+        self.sides = [int(node >= nodes // 2) for node in range(nodes)]
+        self.addresses = [f"10.77.{side}.{node + 1}" for node, side in enumerate(self.sides)]
 
-    def close(self):
-        for side in self.sides:
-            subprocess.run(["ip", "netns", "del", side], stderr=subprocess.DEVNULL, check=False)
+    def create(self) -> None:
+        for name in self._names:
+            run(["ip", "netns", "add", name])
+        for side in (0, 1):
+            self._ip(_ROUTER, [f"link add side{side} type veth peer eth0 netns {self._names[side]}",
+                               f"addr add 10.77.{side}.254/24 dev side{side}",
+                               f"link set side{side} up"])
+            self._ip(side, ["link set lo up", "link set eth0 up",
+                            *(f"addr add {address}/24 dev eth0"
+                              for address, its in zip(self.addresses, self.sides) if its == side),
+                            f"route add default via 10.77.{side}.254"])
+        run(self._inside(_ROUTER, ["sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"]))
 
-    def inside(self, side, command):
-        return run(["ip", "netns", "exec", side, *command])
+    def close(self) -> None:
+        for name in self._names:
+            subprocess.run(["ip", "netns", "del", name], stderr=subprocess.DEVNULL, check=False)
 
-    def add_node(self, index, nodes):
-        """The side and address of one node; the first half lives on the first side."""
-        side = 0 if index < nodes // 2 else 1
-        address = f"10.77.{side + 1}.{index + 1}"
-        self.inside(self.sides[side],
-                    ["ip", "addr", "add", address + "/16", "dev", self.cables[side]])
-        return side, address
+    def _ip(self, namespace: int, commands: list[str]) -> None:
+        run(["ip", "-n", self._names[namespace], "-batch", "-"], input="\n".join(commands))
 
-    def cut(self):
-        """Silently: packets vanish at both ends as they arrive. (Dropped as they leave, they would
-        be refused to their sender, who then knows that its own side is at fault.)"""
-        for side, cable in zip(self.sides, self.cables):
-            self.inside(side, ["nft", "add", "table", "inet", "cut"])
-            self.inside(side, ["nft", "add", "chain", "inet", "cut", "input",
-                               "{ type filter hook input priority 0 ; }"])
-            self.inside(side, ["nft", "add", "rule", "inet", "cut", "input", "iifname", cable,
-                               "drop"])
+    def _inside(self, namespace: int, command: list[str]) -> list[str]:
+        return ["nsenter", f"--net=/run/netns/{self._names[namespace]}", *command]
 
-    def heal(self):
-        for side in self.sides:
-            self.inside(side, ["nft", "delete", "table", "inet", "cut"])
+    def command(self, node: int, command: list[str]) -> list[str]:
+        return self._inside(self.sides[node], command)
 
-    def bytes(self):
-        """What all nodes have received so far: IP packets, on the cable with Ethernet's header."""
-        total = 0
-        for side in self.sides:
-            for line in self.inside(side, ["cat", "/proc/net/dev"]).splitlines():
-                name, _, counters = line.partition(":")
-                if name.strip() == "lo" or name.strip() in self.cables:
-                    total += int(counters.split()[0])
-        return total
+    def cut(self) -> None:
+        """Packets are lost in transit. A rule at the sender would make the send fail instead."""
+        run(self._inside(_ROUTER, ["nft", _CUT]))
 
-    def connect(self, side, address):
-        """A TCP connection made inside a namespace, usable from here."""
-        made = {}
+    def heal(self) -> None:
+        run(self._inside(_ROUTER, ["nft", "delete table inet cut"]))
 
-        def work():
-            libc = ctypes.CDLL(None, use_errno=True)
-            with open(f"/run/netns/{self.sides[side]}", encoding="ascii") as place:
-                if libc.setns(place.fileno(), _CLONE_NEWNET) != 0:
-                    made["error"] = OSError(ctypes.get_errno(), "setns")
-                    return
-            try:
-                made["socket"] = socket.create_connection(address, timeout=5)
-            except OSError as error:
-                made["error"] = error
+    def bytes(self) -> int:
+        """What all nodes have received so far, with headers."""
+        lines = (line.partition(":") for side in (0, 1)
+                 for line in run(self._inside(side, ["cat", "/proc/net/dev"])).splitlines())
+        return sum(int(counters.split()[0]) for name, _, counters in lines
+                   if name.strip() in ("lo", "eth0"))
 
-        thread = threading.Thread(target=work)
-        thread.start()
-        thread.join()
-        if "error" in made:
-            raise made["error"]
-        return made["socket"]
+    def connect(self, node: int, port: int) -> socket.socket:
+        """A TCP connection to the node, made inside its namespace."""
+        def work() -> socket.socket:
+            with open(f"/run/netns/{self._names[self.sides[node]]}", "rb") as namespace:
+                if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), _CLONE_NEWNET):
+                    raise OSError(ctypes.get_errno(), "setns")
+            return socket.create_connection((self.addresses[node], port), timeout=5)
+
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:  # setns changes only this thread
+            return thread.submit(work).result()

@@ -1,133 +1,208 @@
-"""Writes the comparison in docs/benchmarks.md, and its charts, from a directory of results."""
+"""Writes the summary and the comparisons in docs/benchmarks.md from the saved results."""
 
-import os
+from collections.abc import Iterator
+from typing import NamedTuple
 
-from comparing import chart, daemons, inprocess
-from comparing.common import REST_LOAD, Trouble, median, write_section
+from comparing import cells
+from comparing.common import write_section
+from comparing.plan import OPTIONAL, Plan
+from comparing.results import Figure, Results, median, rank
+from faulting import report
 
-BEGIN, END = "<!-- compare: begin -->", "<!-- compare: end -->"
+PEERS = {"daemons": "serf", "nodes": "memberlist", "large": "memberlist", "largest": "memberlist",
+         **dict.fromkeys(report.PARTS, "serf")}
+_MAY_BE_UNFINISHED = ("emptied_s",)  # an isolated node is slow to declare deaths, by design
 
 
-def collect(results, half):
-    """{nodes: {peer: [one dictionary a run]}}."""
+class Row(NamedTuple):
+    title: str  # formatted with the fields of the plan
+    part: str
+    field: str
+    unit: str = ""
+    target_ratio: float | None = None
+    target_s: float | None = None
+
+
+SUMMARY = [
+    Row("{daemons} daemons start at once, until each lists all", "daemons", "join_s", "s", 0.5),
+    Row("Resident memory of a daemon (RSS)", "daemons", "rss", "MB", 0.7),
+    Row("Private memory of a daemon", "daemons", "anonymous", "MB"),
+    Row("Idle CPU of a daemon", "daemons", "idle_cpu_ms", "ms/s"),
+    Row("A user event reaches all {daemons} daemons", "daemons", "event_all_s", "s"),
+    Row("{daemons} daemons are split in halves, until each half knows", "daemons", "partition_s",
+        "s", target_s=5),
+    Row("All detect a killed process, {many_hosts} nodes", "many/killed", "median_s", "s"),
+    Row("All detect a lost host, {many_hosts} nodes", "many/unplugged", "median_s", "s"),
+    Row("All detect a host that drops inbound traffic, {many_hosts} nodes", "many/deaf",
+        "median_s", "s", target_s=4.5),
+    Row("All detect a host that refuses inbound traffic, {many_hosts} nodes", "many/refusing",
+        "median_s", "s", target_s=4.5),
+    Row("{nodes} library nodes join, with a cache per node", "nodes", "join_converge_s", "s", 0.8),
+    Row("CPU time of that join", "nodes", "join_cpu_s", "s", 1.5),
+    Row("Resident memory of such a node", "nodes", "rss_bytes_per_node", "KB", 0.5),
+    Row("{large:,} library nodes join, with a **shared cache**", "large", "join_converge_s", "s",
+        target_s=5),
+    Row("{largest:,} library nodes join, with a **shared cache**", "largest", "join_converge_s",
+        "s", target_s=15),
+]
+_DAEMONS = [Row(title, "daemons", field, unit) for title, field, unit in (
+    ("Proportional memory (PSS)", "pss", "MB"),
+    ("Threads", "threads", ""),
+    ("Idle traffic, with headers", "idle_bytes", "B/s"),
+    ("A user event reaches the median node", "event_one_s", "s"),
+    ("The first node detects `kill -9`", "kill_first_s", "s"),
+    ("All nodes detect `kill -9`", "kill_all_s", "s"),
+    ("The killed daemon restarts and rejoins", "rejoin_s", "s"),
+    ("Recovery after the partition", "recovery_s", "s"),
+    ("False deaths", "false_deaths", ""))]
+_NODES = [Row(title, "nodes", field, unit) for title, field, unit in (
+    ("Idle CPU per node", "steady_cpu_ms_per_node_s", "ms/s"),
+    ("Idle traffic per node, with headers", "steady_bytes_per_node_s", "B/s"),
+    ("Idle packets per node", "steady_packets_per_node_s", "a second"),
+    ("A broadcast reaches 99% of the nodes", "broadcast_p99_s", "s"),
+    ("A broadcast reaches all nodes", "broadcast_all_median_s", "s"),
+    ("The first node detects a crash", "crash_first_dead_median_s", "s"),
+    ("All nodes detect a crash", "crash_all_dead_median_s", "s"),
+    ("The crashed nodes restart and rejoin", "return_all_s", "s"),
+    ("False deaths", "false_dead_events", ""))]
+_LARGE_COLUMNS = (("Join", "join_converge_s", "s"), ("CPU time of the join", "join_cpu_s", "s"),
+                  ("Resident memory per node", "rss_bytes_per_node", "KB"),
+                  ("Broadcast to 99%", "broadcast_p99_s", "s"),
+                  ("False deaths", "false_dead_events", ""))
+
+
+def problems(results: Results, plan: Plan) -> dict[tuple[str, str], str]:
+    """For each part and program: missing runs, and steps that sotto did not finish."""
     found = {}
-    for name, result in results.load(half + "-").items():
-        peer, nodes = name.split("-")[1:3]
-        found.setdefault(int(nodes), {}).setdefault(peer, []).append(result)
-    return dict(sorted(found.items()))
+    expected = [(part, program) for part, peer in PEERS.items() for program in ("sotto", peer)]
+    expected += [("frames", "sotto")]
+    expected += [(part, "sotto") for part in OPTIONAL if f"{part}/sotto" in results.saved]
+    for part, program in expected:
+        runs = results.runs(part, program)
+        unfinished = sorted({field for run in runs for field, figure in run.items()
+                             if isinstance(figure, str) and field not in _MAY_BE_UNFINISHED})
+        if len(runs) < plan.runs:
+            found[part, program] = f"{len(runs)} of {plan.runs} runs"
+        elif unfinished and program == "sotto" and part not in OPTIONAL:
+            found[part, program] = f"reached the time limit in {', '.join(unfinished)}"
+    return found
 
 
-def values(runs, field, factor):
-    """Of a cluster that never was whole only the false deaths say anything."""
-    return [run[field] * factor for run in runs
-            if run.get(field) is not None and run[field] >= 0
-            and (not run.get("join_timeout") or field == "false_dead_events")]
+def _both(results: Results, row: Row) -> tuple[list[Figure], list[Figure]]:
+    return (cells.values(results, row.part, "sotto", row.field),
+            cells.values(results, row.part, PEERS[row.part], row.field))
 
 
-def bar(runs, field, factor):
-    some = values(runs, field, factor)
-    return (median(some), min(some), max(some)) if some else None
+def _target(row: Row, ours: list[Figure], theirs: list[Figure]) -> str:
+    is_met = None  # unknown
+    if row.target_ratio is not None:
+        text = f"{row.target_ratio:g} ×"
+        if found := cells.ratio(ours, theirs):
+            is_met = found[1] <= row.target_ratio or (None if found[0] else False)
+    elif row.target_s is not None:
+        text = f"{row.target_s:g} s"
+        if ours:
+            is_met = rank(median(ours)) <= rank(row.target_s)
+    else:
+        return ""
+    if ours and isinstance(median(ours), str):
+        is_met = False
+    return text + {None: "", True: ", met", False: ", **missed**"}[is_met]
 
 
-def ratio(ours, theirs):
-    if ours is None or not theirs:
-        return "–"
-    return f"{chart.short(ours / theirs)} ×"
+def _warnings(results: Results, plan: Plan) -> Iterator[str]:
+    grouped: dict[str, list[str]] = {}
+    for (part, program), text in problems(results, plan).items():
+        grouped.setdefault(text, []).append(f"{part}/{program}")
+    for key, entry in results.saved.items():
+        if entry["failures"]:
+            grouped.setdefault("a run failed and is left out", []).append(key)
+        if entry["busy"]:
+            grouped.setdefault("measured on a busy machine", []).append(key)
+    for text, keys in grouped.items():
+        more = f" and {len(keys) - 4} more" if len(keys) > 4 else ""
+        yield f"- **Warning, {text}:** {', '.join(keys[:4])}{more}."
+    if plan != Plan():
+        yield "- **Warning:** this is a smoke test, and too small to quote."
 
 
-def cell(figure, unit, runs, field):
-    if figure is not None:
-        return f"{chart.short(figure)} {unit}".rstrip()
-    tried = any(run.get("join_timeout") or run.get(field) is not None for run in runs)
-    return "no convergence" if tried else "–"
+def _origins(results: Results) -> Iterator[str]:
+    versions: dict[str, set[str]] = {}
+    for entry in results.saved.values():
+        versions.setdefault(f"{entry['date']} on {entry['machine']}", set()).add(entry["version"])
+    for place, found in sorted(versions.items()):
+        yield f"- Measured on {place}: {'; '.join(sorted(found))}."
 
 
-def table(found, ours, theirs, measures):
-    """A row for each measure and size; a measure that neither program has is left out."""
-    lines = [f"| measure | nodes | {ours} | {theirs} | ratio |", "|---|---|---|---|---|"]
-    for field, unit, factor, what in measures:
-        for nodes, peers in found.items():
-            a = median(values(peers.get(ours, []), field, factor))
-            b = median(values(peers.get(theirs, []), field, factor))
-            if a is None and b is None:
-                continue
-            cells = [cell(figure, unit, peers.get(peer, []), field)
-                     for figure, peer in ((a, ours), (b, theirs))]
-            lines.append(f"| {what} | {nodes} | {cells[0]} | {cells[1]} | {ratio(a, b)} |")
-    return lines
+def summary(results: Results, plan: Plan) -> list[str]:
+    rows = []
+    for row in SUMMARY:
+        ours, theirs = _both(results, row)
+        rows.append([row.title.format(**plan._asdict()), cells.cell(ours, row.unit),
+                     f"{PEERS[row.part]}: {cells.cell(theirs, row.unit)}",
+                     cells.ratio_cell(ours, theirs), _target(row, ours, theirs)])
+    return [f"Each figure is the median of {plan.runs} runs, with the range in parentheses. Lower "
+            "is better. The ratio is sotto's median divided by the peer's. The targets are the "
+            "project's goals.", "",
+            *cells.table(["Measure", "sotto", "Peer", "Ratio", "Target"], rows), "",
+            *_warnings(results, plan), *_origins(results)]
 
 
-def charts(found, half, ours, theirs, measures, folder):
-    lines = []
-    for field, unit, factor, what in measures:
-        groups = [(f"{nodes} nodes", [bar(peers.get(peer, []), field, factor)
-                                      for peer in (ours, theirs)])
-                  for nodes, peers in found.items()]
-        some = [b for _, bars in groups for b in bars if b]
-        if not some or all(b[2] == 0 for b in some):
-            continue
-        name = f"{half}_{field}.svg"
-        with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
-            file.write(chart.bar_chart(what, unit, groups, [ours, theirs]))
-        lines += ["", f"![{what}: {ours} and {theirs}](performance/{name})"]
-    return ["", "<details><summary>Charts</summary>", *lines, "", "</details>"] if lines else []
+def _comparison(results: Results, rows: list[Row]) -> list[str]:
+    return cells.table(["Measure", "sotto", PEERS[rows[0].part], "Ratio"], (
+        [row.title, *(cells.cell(side, row.unit) for side in _both(results, row)),
+         cells.ratio_cell(*_both(results, row))] for row in rows))
 
 
-def frames(rows):
-    lines = ["", "### One frame", "",
-             "Time to encrypt and decrypt one frame, compared with bare OpenSSL AES-GCM on a"
-             " reused context. *Pooled*: the pair's contexts already have their keys. "
-             "*Rekeyed*: every frame sets the key of a context.", "",
-             "| session | key | bytes | encrypt + decrypt | OpenSSL | ratio | allocations |",
-             "|---|---|---|---|---|---|---|"]
-    for row in rows:
-        ours = row["seal_ns"] + row["open_ns"]
-        theirs = row["openssl_seal_ns"] + row["openssl_open_ns"]
-        lines.append(f"| {row['session']} | {int(row['key_bits'])} bits | {int(row['size'])} | "
-                     f"{ours:.0f} ns | {theirs:.0f} ns | {ours / theirs:.2f} × | "
-                     f"{chart.short(row['allocations'])} |")
-    return lines
+def _large(results: Results, plan: Plan) -> list[str]:
+    series = [(plan.large, "sotto, shared cache", "large", "sotto"),
+              (plan.large, "sotto, a cache per node", "own-cache", "sotto"),
+              (plan.large, "memberlist", "large", "memberlist"),
+              (plan.largest, "sotto, shared cache", "largest", "sotto"),
+              (plan.largest, "memberlist", "largest", "memberlist")]
+    return cells.table(["Nodes", "Program", *(title for title, _, _ in _LARGE_COLUMNS)], (
+        [f"{nodes:,}", title, *(cells.cell(cells.values(results, part, program, field), unit)
+                                for _, field, unit in _LARGE_COLUMNS)]
+        for nodes, title, part, program in series
+        if part not in OPTIONAL or results.runs(part, program)))
 
 
-def generated(results, folder, quick):
-    machine = results.load("machine").get("machine")
-    if machine is None:
-        raise Trouble("there are no results yet; run without --render")
-    lines = ["## Hardware", "",
-             f"Measured on {machine['date']} at commit {machine.get('commit', 'unknown')}: "
-             f"{machine['cores']} cores of {machine['cpu']}, "
-             f"{machine['memory_gib']} GiB, Linux {machine['kernel']}; load average at the start "
-             f"{machine['load_at_start']}."]
-    if machine["load_at_start"] >= REST_LOAD:
-        lines += ["", "**The machine was busy. Times are too high and ratios are approximate.**"]
-    if quick:
-        lines += ["", "**A quick run: too small to quote.**"]
-    found = collect(results, "process")
-    if found:
-        runs = max(len(r) for peers in found.values() for r in peers.values())
-        lines += ["", "## Compared with memberlist: many nodes in one process", "",
-                  "Each program runs the same steps alone in a network namespace; "
-                  + ("one run of each size. " if runs == 1 else
-                     f"medians of {runs} runs, with whiskers for the range. ")
-                  + "sotto's nodes share one cache (`NodeOptions::shared_cache`) and one "
-                    "thread. memberlist's nodes share the Go runtime on all cores.", ""]
-        lines += table(found, "sotto", "memberlist", inprocess.MEASURES)
-        lines += charts(found, "process", "sotto", "memberlist", inprocess.MEASURES, folder)
-    rows = results.load("frames").get("frames")
-    if rows:
-        lines += frames(rows)
-    found = collect(results, "daemons")
-    if found:
-        lines += ["", "## Compared with serf: daemons", "",
-                  "`sottod` uses the configuration from `sotto config init`. Debian's `serf`"
-                  " uses `-encrypt` and its LAN profile. The daemons are split between two "
-                  "linked network namespaces. One run.", ""]
-        lines += table(found, "sottod", "serf", daemons.MEASURES)
-        lines += charts(found, "daemons", "sottod", "serf", daemons.MEASURES, folder)
-    return lines
+def _frames(results: Results) -> list[str]:
+    rows = []
+    for session in ("pooled", "rekeyed"):
+        for size in (64, 200, 1400):
+            ours, theirs, allocations = (
+                cells.values(results, "frames", "sotto", f"{session} {size}{suffix}")
+                for suffix in ("", " openssl", " allocations"))
+            rows.append([session, str(size), cells.cell(ours, "ns"), cells.cell(theirs, "ns"),
+                         cells.ratio_cell(ours, theirs), cells.cell(allocations)])
+    return cells.table(["Session", "Bytes", "sotto", "OpenSSL", "Ratio", "Allocations"], rows)
 
 
-def write(path, results, quick):
-    folder = os.path.join(os.path.dirname(os.path.abspath(path)), "performance")
-    os.makedirs(folder, exist_ok=True)
-    write_section(path, BEGIN, END, generated(results, folder, quick))
+def comparisons(results: Results, plan: Plan) -> list[str]:
+    return [
+        f"### {plan.daemons} daemons", "",
+        f"The idle period starts {plan.daemon_rest_s} s after the join and lasts "
+        f"{plan.daemon_idle_s} s. Each run has one kill.", "",
+        *_comparison(results, _DAEMONS), "",
+        f"### {plan.nodes} library nodes, with a cache per node", "",
+        f"The idle period starts {plan.node_rest_s} s after the join and lasts "
+        f"{plan.node_idle_s} s. Each run has {plan.kills} crashes.", "",
+        *_comparison(results, _NODES), "",
+        "### Larger clusters of library nodes", "",
+        "Memory and broadcasts are measured a few seconds after the join. Without a shared cache, "
+        f"a join is abandoned after {plan.attempt_s} s. Such a join has overloaded this machine, "
+        "which says little about the same cluster on separate hosts.", "",
+        *_large(results, plan), "",
+        "### One frame", "",
+        "The time to encrypt and decrypt one frame with a 256-bit key, beside bare AES-GCM on a "
+        "reused OpenSSL context. *Pooled*: the pair's contexts already have their keys. "
+        "*Rekeyed*: every frame sets the key of a context.", "", *_frames(results)]
+
+
+def write(path: str, results: Results, plan: Plan) -> None:
+    """Writes the sections of both tools, so the page is right whichever of them runs last."""
+    for name, section in (("summary", summary), ("compare", comparisons),
+                          ("faults", report.section)):
+        write_section(path, f"<!-- {name}: begin -->", f"<!-- {name}: end -->",
+                      section(results, plan))

@@ -5,6 +5,7 @@
 import hashlib
 import os
 import pathlib
+import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
@@ -72,11 +73,16 @@ def benchmark(name: str, directory: str | None) -> str:
     return _find(directory or _build([f"//tools/bench:{name}"], []), name)
 
 
-def sotto(path: str, is_prebuilt: bool) -> Program:
-    """Describes sottod or a benchmark program."""
-    linking = "dynamically" if "libcrypto" in common.run(["ldd", path]) else "statically"
-    origin = "prebuilt" if is_prebuilt else f"at commit {common.revision():.7}"
-    return Program("sotto", path, f"`{os.path.basename(path)}` {origin}, linked {linking}")
+def sotto(path: str) -> Program:
+    """Describes sottod or a benchmark program. A prebuilt one must be from this checkout."""
+    version = f"`{os.path.basename(path)}` at commit {common.revision():.7}"
+    if subprocess.run(["git", "diff", "--quiet", "HEAD", "--", ":!docs", ":!*.md"], cwd=ROOT,
+                      capture_output=True, check=False).returncode == 1:
+        version += " with uncommitted changes"
+    if os.path.basename(path) == "sottod":
+        libraries = subprocess.run(["ldd", path], capture_output=True, check=False).stdout
+        version += f", linked {'dynamically' if b'libcrypto' in libraries else 'statically'}"
+    return Program("sotto", path, version)
 
 
 def _peer(name: str, script: str, source: bytes, say: Callable[[str], None]) -> Program:

@@ -36,6 +36,8 @@ class Event:
 class Cluster:
     """Nodes n1 to nN. Base of the two kinds; start() returns when all see all."""
 
+    contacts = 2  # each node joins the first so many
+
     def __init__(self, folder, addresses, command=lambda node, argv: argv):
         self.folder, self.addresses, self.command = folder, addresses, command
         self.names = [f"n{i + 1}" for i in range(len(addresses))]
@@ -44,9 +46,15 @@ class Cluster:
         self._lock = threading.Lock()
 
     def start(self):
+        self.launch()
+        self.await_join()
+
+    def launch(self):
         self.prepare()
         for node in range(len(self.names)):
             self.start_node(node)
+
+    def await_join(self):
         if not self.wait(lambda: self.all_see(self.names), READY_S_MAX):
             raise OSError(f"{type(self).__name__}: not all see all after {READY_S_MAX} s")
 
@@ -82,6 +90,12 @@ class Cluster:
     def rejoin(self, node):
         """What an operator does after a fault of this node, where it takes one."""
 
+    def check(self):
+        """Raises OSError if a daemon has exited."""
+        for node, process in self._processes.items():
+            if process.poll() is not None:
+                raise OSError(f"{self.names[node]} exited with {process.returncode}")
+
     def pid(self, node):
         return self._processes[node].pid
 
@@ -111,12 +125,12 @@ class Cluster:
         return all(self.alive_at(observer) == set(members) for observer in observers or members)
 
     @staticmethod
-    def wait(condition, limit_s):
+    def wait(condition, limit_s, step_s=0.02):
         deadline = time.monotonic() + limit_s
         while not condition():
             if time.monotonic() > deadline:
                 return False
-            time.sleep(0.02)
+            time.sleep(step_s)
         return True
 
 
@@ -124,6 +138,7 @@ class Serf(Cluster):
     """Debian's serf, encrypted, with the profile that it has by itself (lan)."""
 
     title = "serf"
+    program = "serf"
     _LINES = (
         (re.compile(r"serf: EventMemberJoin: (\S+) "), "alive"),
         (re.compile(r"serf: EventMemberFailed: (\S+) "), "dead"),
@@ -140,18 +155,18 @@ class Serf(Cluster):
 
     def argv(self, node):
         address = self.addresses[node]
-        argv = ["serf", "agent", "-node", self.names[node], "-bind", f"{address}:7946",
+        argv = [self.program, "agent", "-node", self.names[node], "-bind", f"{address}:7946",
                 "-rpc-addr", f"{address}:7373", "-config-file",
-                os.path.join(self.folder, "serf.json"), "-profile", "lan", "-log-level", "debug",
+                os.path.join(self.folder, "serf.json"), "-profile", "lan", "-log-level", "info",
                 "-retry-interval", "1s"]
-        return argv + [word for other in self.addresses[:2] if other != address
+        return argv + [word for other in self.addresses[:self.contacts] if other != address
                        for word in ("-retry-join", f"{other}:7946")]
 
     def rejoin(self, node):
         # By itself it tries one of its failed members every 30 s, with a chance.
         address = self.addresses[node]
         other = next(other for other in self.addresses if other != address)
-        subprocess.run(self.command(node, ["serf", "join", f"-rpc-addr={address}:7373",
+        subprocess.run(self.command(node, [self.program, "join", f"-rpc-addr={address}:7373",
                                            f"{other}:7946"]),
                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=False)
 
@@ -196,8 +211,8 @@ class Sotto(Cluster):
             for source, target in (("ca.crt", "ca.crt"), (f"{name}.crt", "node.crt"),
                                    (f"{name}.key", "node.key")):
                 shutil.copy2(os.path.join(self.folder, "ca", source), os.path.join(pki, target))
-            join = [word for other in self.addresses[:2] if other != self.addresses[node]
-                    for word in ("--join", f"{other}:7950")]
+            join = [word for other in self.addresses[:self.contacts]
+                    if other != self.addresses[node] for word in ("--join", f"{other}:7950")]
             self._sotto("--config", f"{name}/sottod.toml", "config", "init", "--cluster", "bench",
                         "--name", name, "--bind", f"{self.addresses[node]}:7950", *join,
                         "--state-dir", os.path.join(self.folder, name, "state"), "--socket",

@@ -1,7 +1,8 @@
 """Hosts on one switch for measurements, each in a network namespace of its own (needs root).
 
 Like tests/support/host_network.h, for programs that are not ours as well: the namespaces have no
-names and go with the last process in them. Faults are nftables rules inside a host.
+names and go with the last process in them. Faults are nftables rules inside a host, or on
+the switch if they separate hosts.
 """
 
 import ctypes
@@ -29,6 +30,8 @@ class HostNetwork:
         self._leaving = [[] for _ in range(count)]
         self.count = count
         self._resets = []
+        self._cuts = []
+        self._applied = {}
         own = os.readlink("/proc/self/ns/net")
         for _ in range(count + 1):
             holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"],
@@ -71,39 +74,47 @@ class HostNetwork:
             raise OSError(f"{' '.join(argv)}: {done.stdout.strip()}\n{text}")
         return done.stdout
 
+    def _rules_of_host(self, host):
+        if not (self._arriving[host] or self._leaving[host] or host in self._resets):
+            return ""
+        text = "table ip faults {\n"
+        for hook, rules in (("input", self._arriving[host]), ("output", self._leaving[host])):
+            text += f"chain {hook} {{ type filter hook {hook} priority 0; policy accept;\n"
+            text += "".join(f"{rule} counter drop\n" for rule in rules)
+            if hook == "input" and host in self._resets:
+                text += ("iifname eth0 meta l4proto tcp counter reject with tcp reset\n"
+                         "iifname eth0 counter reject\n")
+            text += "}\n"
+        return text + "}\n"
+
+    def _rules_of_switch(self):
+        if not self._cuts:
+            return ""
+        return ("table bridge faults {\nchain forward { type filter hook forward priority 0;\n"
+                f"ether type ip iifname . oifname {{ {', '.join(self._cuts)} }} counter drop\n"
+                "}\n}\n")
+
     def apply(self):
-        """Brings the rules to all hosts, at once as far as that goes."""
-        running = []
-        for host in range(self.count):
-            text = "flush ruleset\ntable ip faults {\n"
-            for hook, rules in (("input", self._arriving[host]), ("output", self._leaving[host])):
-                text += f"chain {hook} {{ type filter hook {hook} priority 0; policy accept;\n"
-                text += "".join(f"{rule} counter drop\n" for rule in rules)
-                if hook == "input" and host in self._resets:
-                    text += ("iifname eth0 meta l4proto tcp counter reject with tcp reset\n"
-                             "iifname eth0 counter reject\n")
-                text += "}\n"
-            process = subprocess.Popen(self.command(host, ["nft", "-f", "-"]), text=True,
-                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                       stderr=subprocess.STDOUT)
-            running.append((process, text + "}\n"))
-        for process, text in running:
-            said, _ = process.communicate(text)
-            if process.returncode != 0:
-                raise OSError(f"nft: {said.strip()}\n{text}")
+        """Loads the rules that have changed. All cuts between hosts begin at one instant."""
+        wanted = [*map(self._rules_of_host, range(self.count)), self._rules_of_switch()]
+        for place, text in enumerate(wanted):
+            if text != self._applied.get(place, ""):
+                self._run(self._holders[place].pid, ["nft", "-f", "-"], f"flush ruleset\n{text}")
+                self._applied[place] = text
 
     # Faults add up until heal(), and hold from the next apply() on.
 
     def cut_one_way(self, sender, receiver):
         """Silently: what is sent does not arrive."""
-        self._arriving[receiver].append(f"ip saddr {self.ip(sender)}")
+        self._cuts.append(f'"port{sender}" . "port{receiver}"')
 
     def partition(self, *groups):
         """Silently, both ways, between hosts of different groups."""
         for receiver in range(self.count):
             mine = next(group for group in groups if receiver in group)
-            self._arriving[receiver] += [f"ip saddr {self.ip(sender)}"
-                                         for sender in range(self.count) if sender not in mine]
+            for sender in range(self.count):
+                if sender not in mine:
+                    self.cut_one_way(sender, receiver)
 
     def lose_datagrams(self, percent):
         for host in range(self.count):
@@ -135,6 +146,7 @@ class HostNetwork:
 
     def heal(self):
         self._resets.clear()
+        self._cuts.clear()
         for host in range(self.count):
             self._arriving[host].clear()
             self._leaving[host].clear()
@@ -143,7 +155,7 @@ class HostNetwork:
     def taken(self):
         """Packets that the faults have taken since the last heal, at all hosts together."""
         total = 0
-        for host in range(self.count):
+        for host in self._applied:
             listing = json.loads(self._run(self._holders[host].pid, ["nft", "-j", "list",
                                                                      "ruleset"]))
             for item in listing["nftables"]:

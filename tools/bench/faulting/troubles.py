@@ -3,13 +3,16 @@
 import os
 import random
 import signal
-import statistics
 import time
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple, Protocol
 
+from comparing.plan import Plan
+from comparing.results import Run, median, over, rank
+
 KNOWN_S_MAX = 45
 HEAL_S_MAX = 60
+POLL_S = 0.2  # the times come from the events, so slow polling does not change them
 
 
 class Event(Protocol):
@@ -30,7 +33,7 @@ class Cluster(Protocol):
     def pid(self, node: int) -> int: ...
     def events(self, since: float) -> list[Event]: ...
     def all_see(self, members: Sequence[str]) -> bool: ...
-    def wait(self, condition: Callable[[], Any], limit_s: float) -> bool: ...
+    def wait(self, condition: Callable[[], Any], limit_s: float, step_s: float) -> bool: ...
 
 
 class Hosts(Protocol):
@@ -53,13 +56,12 @@ class Trouble(NamedTuple):
 
     key: str
     title: str
-    what: str
     begin: Act
     end: Act
     seconds: float | None = None
 
 
-class Run(NamedTuple):
+class Trial(NamedTuple):
     known: float | None  # seconds until all others had called the node dead
     deaths: int          # how many of them did
     innocents: int       # deaths of anybody else
@@ -87,32 +89,30 @@ def _silence(network: Hosts, node: int) -> None:
 
 
 TROUBLES = [
-    Trouble("killed", "process killed", "`kill -9`",
+    Trouble("killed", "Process killed (`kill -9`)",
             lambda cluster, _network, node: cluster.kill(node),
             lambda cluster, _network, node: cluster.start_node(node)),
-    Trouble("unplugged", "cable pulled", "the host's switch port goes down",
+    Trouble("unplugged", "Switch port goes down",
             lambda _cluster, network, node: network.plug(node, False),
             lambda _cluster, network, node: network.plug(node, True)),
-    Trouble("silenced", "firewall drops", "the host drops all traffic",
-            _rules(_silence), _heal),
-    Trouble("deaf", "inbound loss", "the host drops inbound traffic",
+    Trouble("silenced", "All traffic is dropped", _rules(_silence), _heal),
+    Trouble("deaf", "Inbound traffic is dropped",
             _rules(lambda network, node: network.drop_all(node, arriving=True)), _heal),
-    Trouble("mute", "outbound loss", "the host's outbound traffic is lost",
+    Trouble("mute", "Outbound traffic is lost",
             _rules(lambda network, node: network.drop_all(node, arriving=False)), _heal),
-    Trouble("refusing", "firewall rejects", "the host answers with TCP resets and ICMP port "
-            "unreachable",
+    Trouble("refusing", "Inbound traffic is refused (TCP reset, ICMP)",
             _rules(lambda network, node: network.refuse_arriving(node)), _heal),
-    Trouble("stopped", "process stopped", "SIGSTOP",
-            _send(signal.SIGSTOP), _send(signal.SIGCONT)),
-    Trouble("paused", "process stopped for 4 s", "SIGSTOP, and SIGCONT after 4 s",
+    Trouble("stopped", "Process stopped (SIGSTOP)", _send(signal.SIGSTOP), _send(signal.SIGCONT)),
+    Trouble("paused", "Process stopped for 4 s",
             _send(signal.SIGSTOP), _send(signal.SIGCONT), seconds=4),
 ]
 
 
-def play(trouble: Trouble, cluster: Cluster, network: Hosts, turns: int) -> list[Run]:
-    """One node after the other has it, `turns` of them, or until the cluster does not heal."""
-    runs: list[Run] = []
-    for node, name in enumerate(cluster.names[:turns]):
+def play(trouble: Trouble, cluster: Cluster, network: Hosts, plan: Plan) -> list[Trial]:
+    """Each trial has a new victim, because sotto delays the events of a member that flaps."""
+    runs: list[Trial] = []
+    deadline = time.monotonic() + plan.trials_s
+    for node, name in enumerate(cluster.names[:plan.trials]):
         others = [other for other in cluster.names if other != name]
         time.sleep(random.uniform(2, 4))  # not in step with anybody's timers
         began = time.monotonic()
@@ -121,20 +121,20 @@ def play(trouble: Trouble, cluster: Cluster, network: Hosts, turns: int) -> list
             time.sleep(trouble.seconds)
         else:
             cluster.wait(lambda: figures(cluster.events(began), began, name, others).known,
-                         KNOWN_S_MAX)
+                         KNOWN_S_MAX, POLL_S)
         ended = time.monotonic()
         trouble.end(cluster, network, node)
         cluster.rejoin(node)
-        healed = cluster.wait(lambda: cluster.all_see(cluster.names), HEAL_S_MAX)
+        healed = cluster.wait(lambda: cluster.all_see(cluster.names), HEAL_S_MAX, POLL_S)
         # A node that was stopped for a moment may be called dead for it when it runs again.
         events = [event for event in cluster.events(began) if trouble.seconds or event.at < ended]
         runs.append(figures(events, began, name, others)._replace(healed=healed))
-        if not healed:
+        if not healed or time.monotonic() > deadline:
             break
     return runs
 
 
-def figures(events: Iterable[Event], began: float, name: str, others: Sequence[str]) -> Run:
+def figures(events: Iterable[Event], began: float, name: str, others: Sequence[str]) -> Trial:
     """What was said since `began`, the moment of the trouble at `name`."""
     first: dict[str, float] = {}
     innocents = 0
@@ -146,38 +146,20 @@ def figures(events: Iterable[Event], began: float, name: str, others: Sequence[s
         else:
             innocents += 1
     known = round(max(first.values()) - began, 2) if set(first) >= set(others) else None
-    return Run(known, len(first), innocents, True)
+    return Trial(known, len(first), innocents, True)
 
 
-def cell(runs: Sequence[Run], is_passing: bool) -> str:
-    """One program's figures in the table."""
-    if not runs:
-        return "not run"
-    if is_passing:
-        text = f"dead in {sum(run.deaths > 0 for run in runs)} of {len(runs)}"
+def summarise(trouble: Trouble, trials: Sequence[Trial]) -> Run:
+    run: Run = {"trials": len(trials), "false_deaths": sum(trial.innocents for trial in trials)}
+    if trouble.seconds:
+        run["fatal_trials"] = sum(trial.deaths > 0 for trial in trials)
     else:
-        known = sorted(run.known for run in runs if run.known is not None)
-        text = "never" if not known else f"{statistics.median(known):.1f} / {known[-1]:.1f}"
-        if known and len(known) < len(runs):
-            text += f", {len(runs) - len(known)} of {len(runs)} not detected by all"
-    innocents = sum(run.innocents for run in runs)
-    text += f"; {innocents} false deaths" if innocents else ""
-    split = sum(not run.healed for run in runs)
-    return text + (f"; {split} not recovered after {HEAL_S_MAX} s" if split else "")
+        times = [over(KNOWN_S_MAX) if trial.known is None else trial.known for trial in trials]
+        run.update(median_s=median(times), worst_s=max(times, key=rank))
+    if not all(trial.healed for trial in trials):
+        run["recovery_s"] = over(HEAL_S_MAX)
+    return run
 
 
-def section(results: dict[str, list[Run]], sizes: Iterable[int]) -> list[str]:
-    """The part of the page. results: {"key/nodes/program": runs}."""
-    times = max((len(runs) for runs in results.values()), default=0)
-    lines = ["### Time to detect a failed node", "",
-             f"Median / maximum seconds until all other nodes declared the node dead, over {times} "
-             "trials. The fault moves from node to node, and both programs run at the same time. "
-             f"A trial is abandoned after {KNOWN_S_MAX} s.", "",
-             "| fault | method | nodes | serf | sotto |", "|---|---|---|---|---|"]
-    for trouble in TROUBLES:
-        for nodes in sizes:
-            cells = [cell(results.get(f"{trouble.key}/{nodes}/{program}", []),
-                          trouble.seconds is not None) for program in ("serf", "sotto")]
-            row = [trouble.title, trouble.what, str(nodes), *cells]
-            lines.append("| " + " | ".join(row) + " |")
-    return lines
+def measure(trouble: Trouble, plan: Plan, cluster: Cluster, network: Hosts) -> Run:
+    return summarise(trouble, play(trouble, cluster, network, plan))

@@ -16,7 +16,7 @@ import (
 	"io"
 	"net"
 	"os"
-	"runtime"
+	"runtime/debug"
 	"sort"
 	"strconv"
 	"strings"
@@ -180,12 +180,9 @@ type bench struct {
 func (b *bench) join() {
 	contact := net.JoinHostPort("127.0.0.1", strconv.Itoa(int(b.nodes[0].list.LocalNode().Port)))
 	begun, cpu := time.Now(), cpuSeconds()
-	var joiners sync.WaitGroup
 	var retries int64
 	for _, n := range b.nodes[1:] {
-		joiners.Add(1)
 		go func(n *node) {
-			defer joiners.Done()
 			for try := 0; try < 60; try++ { // as whoever supervises it would
 				if reached, err := n.list.Join([]string{contact}); err == nil && reached > 0 {
 					return
@@ -195,7 +192,6 @@ func (b *bench) join() {
 			}
 		}(n)
 	}
-	joiners.Wait()
 	complete := func() bool {
 		for _, n := range b.nodes {
 			if n.list.NumMembers() != len(b.nodes) {
@@ -212,12 +208,12 @@ func (b *bench) join() {
 		time.Sleep(look)
 	}
 	b.out["join_converge_s"] = time.Since(begun).Seconds()
-	b.out["join_retries"] = retries
+	b.out["join_retries"] = atomic.LoadInt64(&retries)
 	b.out["join_cpu_s"] = cpuSeconds() - cpu
 }
 
 func (b *bench) steady(duration time.Duration, residentBefore int64) {
-	runtime.GC()
+	debug.FreeOSMemory() // cluster.cc calls malloc_trim here
 	bytes, packets := loopback()
 	cpu, begun := cpuSeconds(), time.Now()
 	time.Sleep(duration)
@@ -312,6 +308,7 @@ func main() {
 	kill := flag.Int("kill", 5, "nodes killed, one after another")
 	steady := flag.Duration("steady", 20*time.Second, "how long the resting cluster is measured")
 	rest := flag.Duration("rest", 5*time.Second, "how long the join is left to settle before that")
+	phases := flag.Bool("phases", false, "say on standard error when the steady period begins")
 	flag.Parse()
 	if *nodes < 2 || *kill > *nodes-2 || *kill < 0 {
 		fmt.Fprintln(os.Stderr, "at least two nodes must be left")
@@ -332,15 +329,15 @@ func main() {
 		b.nodes = append(b.nodes, n)
 	}
 	b.join()
-	var killed map[string]bool
-	// Of a cluster that never was whole only the false deaths say anything.
 	if b.out["join_timeout"] == nil {
 		time.Sleep(*rest)
+		if *phases {
+			fmt.Fprintln(os.Stderr, "steady")
+		}
 		b.steady(*steady, before)
 		b.messages()
-		killed = b.kills(*kill)
+		b.falseDeaths(b.kills(*kill))
 	}
-	b.falseDeaths(killed)
 	text, _ := json.Marshal(b.out)
 	fmt.Println(string(text))
 }

@@ -1,0 +1,32 @@
+"""The sizes, durations and limits of tools/bench/compare and tools/bench/faults."""
+
+from typing import NamedTuple
+
+LIMIT_S = 60  # for the daemons' join, kill, partition and recovery
+NETWORK_HOSTS = 6
+OPTIONAL = ("own-cache",)  # parts that run only on request, and may reach their limit
+
+
+class Plan(NamedTuple):
+    runs: int = 3
+    daemons: int = 32
+    daemon_rest_s: int = 10  # between the join and the idle measurement
+    daemon_idle_s: int = 15
+    nodes: int = 100
+    node_rest_s: int = 30
+    node_idle_s: int = 10
+    kills: int = 2
+    large: int = 500
+    largest: int = 1000
+    attempt_s: int = 30  # for a large join that may never finish
+    many_hosts: int = 20
+    few_hosts: int = 5
+    trials: int = 8  # of each single-node fault in each run, at most one for each host
+    trials_s: int = 100  # no trial starts later than this
+    fault_s: int = 70  # the duration of a network fault
+    recovery_s: int = 65  # serf redials one failed member every 30 s
+
+
+QUICK = Plan(runs=1, daemons=6, daemon_rest_s=1, daemon_idle_s=2, nodes=12, node_rest_s=1,
+             node_idle_s=2, kills=1, large=20, largest=40, many_hosts=5, few_hosts=3, trials=1,
+             fault_s=15)
