@@ -1,15 +1,23 @@
-"""Tests of the comparison's own parts: what is read off the wire, and the page it writes."""
+"""Tests of the comparison's own parts: parsers, time limits, saved results, and the page."""
 
+import contextlib
+import io
 import json
 import os
+import pathlib
 import sys
 import tempfile
+import time
 import unittest
 import unittest.mock
-import xml.etree.ElementTree as ElementTree
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from comparing import chart, common, inprocess, msgpack, page, peers  # noqa: E402
+from comparing import cells, common, daemons, inprocess, msgpack, page, peers  # noqa: E402
+from comparing import session  # noqa: E402
+from comparing.plan import Plan  # noqa: E402
+from comparing.programs import Program  # noqa: E402
+from comparing.results import Results, Series  # noqa: E402
+from faulting import clusters  # noqa: E402
 
 
 class Messages(unittest.TestCase):
@@ -35,140 +43,165 @@ class Messages(unittest.TestCase):
 
 
 class Streams(unittest.TestCase):
-    def test_serf_says_who_is_gone_and_waits_for_the_rest(self):
-        serf = peers.Serf.__new__(peers.Serf)
-        node = peers.Daemon(0, 0, "10.77.1.1")
-        whole = (msgpack.pack({"Seq": 1, "Error": ""})
-                 + msgpack.pack({"Event": "member-failed", "Members": [{"Name": "n03"}]})
-                 + msgpack.pack({"Seq": 1, "Error": ""})
-                 + msgpack.pack({"Event": "user", "Name": "compare-1"}))
+    def test_a_partial_serf_event_stays_in_the_buffer(self):
+        whole = b"".join(msgpack.pack({"Seq": 1, "Error": ""})
+                         + msgpack.pack({"Event": "user", "Name": name}) for name in "ab")
         buffer = bytearray(whole[:-4])
-        self.assertEqual(list(serf.notes(node, buffer)), [("n01", "gone", "n03")])
+        self.assertEqual(list(peers.SerfApi.events(buffer)), ["a"])
         buffer += whole[-4:]
-        self.assertEqual(list(serf.notes(node, buffer)), [("n01", "event", "compare-1")])
+        self.assertEqual(list(peers.SerfApi.events(buffer)), ["b"])
         self.assertEqual(buffer, b"")
 
-    def test_sotto_says_who_is_gone_and_who_is_back(self):
-        sotto = peers.Sotto.__new__(peers.Sotto)
-        node = peers.Daemon(1, 0, "10.77.1.2")
+    def test_only_complete_user_events_of_sotto_count(self):
         lines = b"".join(b"event: event\nid: 4\ndata: " + json.dumps(event).encode() + b"\n\n"
-                         for event in ({"seq": 4, "event": "died", "member": "n03"},
-                                       {"seq": 5, "event": "suspected", "member": "n04"},
-                                       {"seq": 6, "event": "returned", "member": "n03"}))
-        buffer = bytearray(lines + b"data: {\"seq\":")
-        self.assertEqual(list(sotto.notes(node, buffer)),
-                         [("n02", "gone", "n03"), ("n02", "here", "n03")])
-        self.assertEqual(buffer, b"data: {\"seq\":")
+                         for event in ({"event": "died", "member": "user_event"},
+                                       {"event": "user_event", "name": "a"}))
+        buffer = bytearray(lines + b'data: {"seq":')
+        self.assertEqual(list(peers.SottoApi.events(buffer)), ["a"])
+        self.assertEqual(buffer, b'data: {"seq":')
 
 
-class Page(unittest.TestCase):
-    def results(self, folder):
-        results = common.Results(folder, fresh=False)
-        results.get("machine", common.machine)
-        for peer, seconds in (("sotto", 1.5), ("memberlist", 3.0)):
-            for run in range(3):
-                results.get(f"process-{peer}-100-{run}",
-                            lambda peer=peer, s=seconds, run=run: {
-                                "peer": peer, "join_converge_s": s + run,
-                                "broadcast_p99_s": None, "false_dead_events": 0})
-        return results
+class InFolder(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.page = self.folder / "benchmarks.md"
+        self.results = Results(self.folder / "performance/results.json")
 
-    def test_a_row_has_both_medians_and_their_ratio(self):
-        with tempfile.TemporaryDirectory() as folder:
-            path = os.path.join(folder, "benchmarks.md")
-            page.write(path, self.results(os.path.join(folder, "raw")), quick=False)
-            with open(path, encoding="utf-8") as file:
-                text = file.read()
-            self.assertIn("| 100 | 2.5 s | 4 s | 0.625 × |", text)
-            self.assertNotIn("Broadcast", text, "nobody has measured it")
-            self.assertIn(f"at commit {common.revision()}:", text)
-            chart = os.path.join(folder, "performance", "process_join_converge_s.svg")
-            ElementTree.parse(chart)
+    def series(self, part, name="sotto", content="one"):
+        path = self.folder / f"{name}-{content}"
+        path.write_text(content)
+        return Series(part, Program(name, str(path), f"{name} {content}"))
 
-    def test_a_cluster_that_was_never_whole_has_no_times(self):
-        found = {500: {"sotto": [{"join_converge_s": 30.0, "false_dead_events": 0}],
-                       "memberlist": [{"join_converge_s": 600.0, "join_timeout": True,
-                                       "false_dead_events": 9}]},
-                 1000: {"sotto": [{"join_converge_s": 90.0, "false_dead_events": 0}]}}
-        text = "\n".join(page.table(found, "sotto", "memberlist", inprocess.MEASURES))
-        self.assertIn("| 500 | 30 s | no convergence | – |", text)
-        self.assertIn("| 1000 | 90 s | – | – |", text, "nobody has measured it")
-        self.assertIn("| 500 | 0 | 9 | 0 × |", text)
-        found = {8: {"sotto": [{"return_all_s": 1.0}], "memberlist": [{}]}}
-        text = "\n".join(page.table(found, "sotto", "memberlist", inprocess.MEASURES))
-        self.assertIn("| 8 | 1 s | – | – |", text, "the other program does not do that")
+    def add(self, part, name, field, figures, is_busy=False):
+        for figure in figures:
+            self.results.add(self.series(part, name), {field: figure}, is_busy)
 
-    def test_what_stands_outside_the_markers_stays(self):
-        with tempfile.TemporaryDirectory() as folder:
-            path = os.path.join(folder, "benchmarks.md")
-            with open(path, "w", encoding="utf-8") as file:
-                file.write(f"# Ours\n\nbefore\n{page.BEGIN}\nold\n{page.END}\nafter\n")
-            page.write(path, self.results(os.path.join(folder, "raw")), quick=True)
-            with open(path, encoding="utf-8") as file:
-                text = file.read()
-            self.assertTrue(text.startswith("# Ours\n\nbefore\n" + page.BEGIN))
-            self.assertTrue(text.endswith(page.END + "\nafter\n"))
-            self.assertNotIn("old", text)
-
-    def test_a_result_at_hand_is_not_measured_again(self):
-        with tempfile.TemporaryDirectory() as folder:
-            results = common.Results(folder, fresh=False)
-            results.get("one", lambda: {"a": 1})
-            self.assertEqual(results.get("one", self.fail), {"a": 1})
-
-    def test_without_results_there_is_no_page(self):
-        with tempfile.TemporaryDirectory() as folder:
-            with self.assertRaises(common.Trouble):
-                page.write(os.path.join(folder, "page.md"), common.Results(folder, False), False)
-
-    def test_who_did_not_become_one_cluster_is_not_tried_with_more_nodes(self) -> None:
-        plan = {"nodes": [], "large": {500: 2, 1000: 10}, "steady_s": 1, "rest_s": {}}
-        with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.object(
-                inprocess, "measure", lambda command, _: {"join_timeout": command[0] == "theirs"}):
-            results = common.Results(folder, False)
-            inprocess.compare(results, "ours", "theirs", plan, lambda _: None)
-            self.assertEqual(sorted(results.load("process-")), [
-                "process-memberlist-500-0", "process-sotto-1000-0", "process-sotto-500-0"])
-
-    def test_figures_of_a_busy_machine_are_marked(self):
-        for load, marked in ((0.4, False), (3.5, True)):
-            with tempfile.TemporaryDirectory() as folder:
-                results = self.results(os.path.join(folder, "raw"))
-                results.put("machine", dict(common.machine(), load_at_start=load))
-                path = os.path.join(folder, "benchmarks.md")
-                page.write(path, results, quick=False)
-                with open(path, encoding="utf-8") as file:
-                    self.assertEqual("**The machine was busy" in file.read(), marked)
+    def text(self):
+        page.write(str(self.page), self.results, Plan())
+        return self.page.read_text()
 
 
-class Quiet(unittest.TestCase):
-    def test_it_waits_for_a_quiet_machine_and_gives_up_in_the_end(self):
-        loads, said = [3.0, 3.0, 0.3, 0.3], []
-        self.assertEqual(common.wait_for_rest(said.append, 0.01, lambda: loads.pop(0)), 0.3)
-        self.assertEqual(len(said), 1)
-        self.assertEqual(common.wait_for_rest(said.append, 0.01, lambda: 9.0), 9.0)
-
-    def test_a_load_just_below_the_limit_counts_as_quiet(self):
-        with tempfile.TemporaryDirectory() as folder:
-            results = common.Results(folder, False)
-            with unittest.mock.patch("os.getloadavg", lambda: (0.4996, 0, 0)):
-                common.note_machine(results, print)
-            self.assertLess(results.get("machine", dict)["load_at_start"], common.REST_LOAD)
+class Logs(InFolder):
+    def test_membership_follows_the_complete_lines(self):
+        log = daemons.Log(self.folder / "n1.log", "n1", clusters.Sotto("", []).parse)
+        log.path.write_text("info member_joined member=n2\ninfo member_joined member=n3")
+        self.assertEqual(log.alive(), {"n1", "n2"})
+        self.assertEqual(daemons.time_until([log], [{"n1"}], time.monotonic(), 0), ">0")
+        with log.path.open("a") as file:
+            file.write("0\ninfo member_died member=n2\n")
+        self.assertEqual((log.alive(), log.deaths), ({"n1", "n30"}, ["n2"]))
+        self.assertIsInstance(daemons.time_until([log], [{"n1", "n30"}], 0, 0), float)
 
 
-class Charts(unittest.TestCase):
-    def test_a_missing_figure_is_said_and_not_drawn_as_nothing(self):
-        svg = chart.bar_chart("Title & more", "s", [("8 nodes", [(1.0, 0.5, 2.0), None])],
-                              ["sotto", "serf"])
-        words = [element.text for element in ElementTree.fromstring(svg).iter()
-                 if element.tag.endswith("text")]
-        self.assertIn("not reached", words)
-        self.assertIn("Title & more", words)
-        self.assertIn("seconds, lower is better", words)
+class Limits(unittest.TestCase):
+    def test_a_join_is_abandoned_at_its_limit(self):
+        self.assertIsNone(inprocess.run_until_steady(["sleep", "600"], 0.05))
+
+    def test_a_finished_program_returns_its_output(self):
+        command = ["sh", "-c", "echo steady >&2; echo done"]
+        self.assertEqual(inprocess.run_until_steady(command, 600), "done\n")
+
+    def test_a_crash_is_an_error_and_not_a_timeout(self):
+        with self.assertRaisesRegex(common.Trouble, "exit -9: why"):
+            inprocess.run_until_steady(["sh", "-c", "echo why >&2; kill -9 $$"], 600)
+
+    def test_an_unfinished_step_is_a_lower_bound(self):
+        output = {"peer": "memberlist", "crash_all_dead_median_s": -1}
+        self.assertEqual(inprocess.figures(output, ("crash_all_dead_median_s", "return_all_s")),
+                         {"crash_all_dead_median_s": ">60"})
+
+
+class Page(InFolder):
+    def test_a_row_has_medians_ranges_ratio_and_target(self):
+        self.add("daemons", "sotto", "join_s", [0.3, 0.9, 0.4])
+        self.add("daemons", "serf", "join_s", [1.0, 1.0, 1.0])
+        self.add("nodes", "sotto", "rss_bytes_per_node", [300e3] * 3)
+        self.add("nodes", "memberlist", "rss_bytes_per_node", [400e3] * 3)
+        text = self.text()
+        self.assertIn("| 0.40 s (0.30–0.90) | serf: 1.00 s | 0.40 × | 0.5 ×, met |", text)
+        self.assertIn("| 300 KB | memberlist: 400 KB | 0.75 × | 0.5 ×, **missed** |", text)
+        self.assertIn("| – | serf: – | – | 4.5 s |", text)
+        self.assertIn("memberlist one; serf one; sotto one.", text)
+
+    def test_a_timeout_is_never_shown_as_a_time(self):
+        self.add("large", "sotto", "join_converge_s", [3.0, ">120", 3.0])
+        self.add("large", "memberlist", "join_converge_s", [">30"] * 3)
+        self.add("nodes", "sotto", "join_converge_s", [">120"] * 3)
+        self.add("nodes", "memberlist", "join_converge_s", [">120"] * 3)
+        text = self.text()
+        self.assertIn("| 3.00 s (3.00–over 120) | memberlist: over 30 s | under 0.10 × |", text)
+        self.assertIn("| over 120 s | memberlist: over 120 s | – | 0.8 ×, **missed** |", text)
+        found = page.problems(self.results, Plan())
+        self.assertEqual(found["large", "sotto"], "reached the time limit in join_converge_s")
+        self.assertNotIn(("large", "memberlist"), found)
+
+    def test_missing_failed_and_disturbed_runs_are_marked(self):
+        self.add("daemons", "sotto", "join_s", [1.0, 1.0])
+        self.add("nodes", "sotto", "join_cpu_s", [1.0] * 3, is_busy=True)
+        self.results.add_failure(self.series("daemons", "serf"))
+        text = self.text()
+        self.assertIn("2 of 3 runs:** daemons/sotto.", text)
+        self.assertIn("a busy machine:** nodes/sotto.", text)
+        self.assertIn("a run failed and is left out:** daemons/serf.", text)
+
+    def test_text_outside_the_markers_is_kept(self):
+        self.page.write_text("before\n<!-- compare: begin -->\nstale\n<!-- compare: end -->\nafter")
+        text = self.text()
+        self.assertTrue(text.startswith("before\n<!-- compare: begin -->"))
+        self.assertIn("<!-- compare: end -->\nafter", text)
+        self.assertNotIn("stale", text)
+        self.assertEqual(self.text(), text)
 
     def test_numbers_are_short(self):
-        self.assertEqual([chart.short(x) for x in (0, 0.1234, 1.204, 12.34, 207.3, None)],
-                         ["0", "0.123", "1.2", "12.3", "207", "–"])
+        self.assertEqual([cells.number(x, "s") for x in (0, 0.1234, 9.999, 12.34, 1207.3)],
+                         ["0", "0.12", "10.0", "12.3", "1,207"])
+
+
+class Sessions(InFolder):
+    def main(self, measure, *arguments):
+        argv = ["compare", "--page", str(self.page), *arguments]
+        with (unittest.mock.patch("sys.argv", argv), unittest.mock.patch("os.geteuid", lambda: 0),
+              unittest.mock.patch.object(common, "install"),
+              contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO())):
+            return session.main("", ["frames", "many/deaf", "many/mute"], measure)
+
+    def frames(self, outcomes, *arguments, content="one"):
+        """Each measurement takes the next outcome."""
+        measure_one = unittest.mock.Mock(side_effect=outcomes)
+
+        def measure(current):
+            for _, series in current.missing([self.series("frames", content=content)]):
+                current.record(series, measure_one)
+        return self.main(measure, "--only", "frames", *arguments), measure_one.call_count
+
+    def test_a_failed_run_exits_1_and_only_that_run_is_repeated(self):
+        self.assertEqual(self.frames([{}, common.Trouble("broken"), {}]), (1, 3))
+        self.assertEqual(self.frames([], "--render"), (1, 0))
+        self.assertEqual(self.frames([{}]), (0, 1))
+        self.assertEqual(self.frames([], "--render"), (0, 0))
+
+    def test_a_changed_program_and_fresh_start_again(self):
+        self.assertEqual(self.frames([{}] * 3), (0, 3))
+        self.assertEqual(self.frames([]), (0, 0))
+        self.assertEqual(self.frames([{}] * 3, "--fresh"), (0, 3))
+        self.assertEqual(self.frames([{}] * 3, content="two"), (0, 3))
+        self.assertEqual(len(Results(self.results.path).runs("frames", "sotto")), 3)
+
+    def test_without_results_there_is_no_page(self):
+        self.assertEqual(self.main(self.fail, "--render"), 1)
+        self.assertFalse(self.page.exists())
+
+    def test_a_damaged_results_file_is_kept(self):
+        self.results.path.parent.mkdir()
+        self.results.path.write_text("{")
+        self.assertEqual(self.main(self.fail), 1)
+        self.assertEqual(self.results.path.read_text(), "{")
+
+    def test_a_group_selects_its_parts(self):
+        parts = ["large", "largest", "many/deaf", "many/mute", "own-cache"]
+        self.assertEqual(session.parse("", parts, []).only, parts[:-1])
+        self.assertEqual(session.parse("", parts, ["--only", "many", "large"]).only,
+                         ["large", "many/deaf", "many/mute"])
 
 
 if __name__ == "__main__":

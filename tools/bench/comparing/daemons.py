@@ -1,4 +1,4 @@
-"""One run of sottod or serf as daemons: the join, idle cost, events, a kill and a partition.
+"""One run of sottod or serf as daemons: the join, idle cost, events, a partition and a kill.
 
 Membership is read from the log files. Polling the APIs would load the daemons, and serf's event
 stream delays member events by a second or more to coalesce them.
@@ -49,14 +49,10 @@ class Log:
 
     def __init__(self, path: pathlib.Path, name: str,
                  parse: Callable[[str], tuple[str, str] | None]) -> None:
-        self.path, self._name, self._parse = path, name, parse
-        self.deaths: list[str] = []
-        self.reset()
-
-    def reset(self) -> None:
-        """Call it when the daemon starts with an empty log."""
+        self.path, self._parse = path, parse
         self._offset = 0
-        self._alive = {self._name}
+        self._alive = {name}
+        self.deaths: list[str] = []
 
     def alive(self) -> set[str]:
         if self.path.stat().st_size > self._offset:
@@ -105,7 +101,7 @@ class Daemons:
         self.names: list[str] = cluster.names
         self.logs = [Log(pathlib.Path(cluster.folder, f"{name}.log"), name, cluster.parse)
                      for name in self.names]
-        self.processes: dict[int, subprocess.Popen[bytes]] = {}
+        self.processes: list[subprocess.Popen[bytes]] = []
 
     def start(self, nodes: range) -> float:
         """Starts the nodes at one instant, and returns it. Until then, each waits in a shell."""
@@ -114,11 +110,10 @@ class Daemons:
                        if not key.startswith("SOTTO_")}
         for node in nodes:
             argv = ["sh", "-c", 'echo; read line; exec "$@"', "sh", *self._cluster.argv(node)]
-            self.logs[node].reset()
             with self.logs[node].path.open("wb") as log:
-                self.processes[node] = subprocess.Popen(
+                self.processes.append(subprocess.Popen(
                     self._cluster.command(node, argv), stdin=gate, stdout=log, stderr=log,
-                    env=environment, preexec_fn=die_with_us)
+                    env=environment, preexec_fn=die_with_us))
         os.close(gate)
         clusters.Cluster.wait(lambda: all(self.logs[node].path.stat().st_size for node in nodes),
                               LIMIT_S)
@@ -133,15 +128,15 @@ class Daemons:
             return time_until(self.logs, [set(self.names)] * len(self.names), began)
 
     def check(self) -> None:
-        for process, log in zip(self.processes.values(), self.logs):
+        for process, log in zip(self.processes, self.logs):
             if process.poll() is not None:
                 raise Trouble(f"{log.path.stem} exited with {process.returncode}:\n"
                               + log.path.read_text(errors="replace")[-1500:])
 
     def close(self) -> None:
-        for process in self.processes.values():
+        for process in self.processes:
             process.kill()
-        for process in self.processes.values():
+        for process in self.processes:
             process.wait()
 
 
@@ -191,7 +186,7 @@ def _events(api: Api, nodes: int) -> Run:
 
 
 def _kill(daemons: Daemons) -> Run:
-    """Kills the last daemon, and restarts it once all others have declared it dead."""
+    """This step is last, because sotto would delay the log line of the victim's second return."""
     victim = len(daemons.names) - 1
     name, others = daemons.names[victim], daemons.logs[:victim]
     began = time.monotonic()
@@ -201,9 +196,6 @@ def _kill(daemons: Daemons) -> Run:
                                        LIMIT_S)
     run: Run = {"kill_first_s": time.monotonic() - began if is_noticed else over(LIMIT_S)}
     run["kill_all_s"] = time_until(others, [set(daemons.names[:victim])] * victim, began)
-    for log in others:
-        log.deaths = [member for member in log.deaths if member != name]
-    run["rejoin_s"] = daemons.join(range(victim, victim + 1))
     return run
 
 
@@ -252,12 +244,13 @@ def measure(name: str, plan: Plan) -> Run:
         daemons.check()
         if isinstance(run["join_s"], str):
             return run
-        pids = [process.pid for process in daemons.processes.values()]
+        pids = [process.pid for process in daemons.processes]
         time.sleep(plan.daemon_rest_s)
         run.update(_idle(pids, network, plan.daemon_idle_s))
         run.update(_events(api, plan.daemons))
-        run.update(_kill(daemons))
-        time.sleep(plan.daemon_rest_s / 2)
         run.update(_partition(daemons, network))
         daemons.check()
+        if not isinstance(run["recovery_s"], str):
+            time.sleep(plan.daemon_rest_s)
+            run.update(_kill(daemons))
         return run

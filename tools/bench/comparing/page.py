@@ -52,9 +52,8 @@ _DAEMONS = [Row(title, "daemons", field, unit) for title, field, unit in (
     ("A user event reaches the median node", "event_one_s", "s"),
     ("The first node detects `kill -9`", "kill_first_s", "s"),
     ("All nodes detect `kill -9`", "kill_all_s", "s"),
-    ("The killed daemon restarts and rejoins", "rejoin_s", "s"),
     ("Recovery after the partition", "recovery_s", "s"),
-    ("False deaths", "false_deaths", ""))]
+    ("False deaths, up to the end of that recovery", "false_deaths", ""))]
 _NODES = [Row(title, "nodes", field, unit) for title, field, unit in (
     ("Idle CPU per node", "steady_cpu_ms_per_node_s", "ms/s"),
     ("Idle traffic per node, with headers", "steady_bytes_per_node_s", "B/s"),
@@ -183,7 +182,7 @@ def comparisons(results: Results, plan: Plan) -> list[str]:
     return [
         f"### {plan.daemons} daemons", "",
         f"The idle period starts {plan.daemon_rest_s} s after the join and lasts "
-        f"{plan.daemon_idle_s} s. Each run has one kill.", "",
+        f"{plan.daemon_idle_s} s. Each run ends with one kill.", "",
         *_comparison(results, _DAEMONS), "",
         f"### {plan.nodes} library nodes, with a cache per node", "",
         f"The idle period starts {plan.node_rest_s} s after the join and lasts "

@@ -1,26 +1,35 @@
 """Tests of the faults' own parts: what is read off the logs, what counts, and the page."""
 
 import os
+import pathlib
 import sys
+import tempfile
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from faulting import clusters, report, troubles  # noqa: E402
+from comparing.plan import Plan  # noqa: E402
+from comparing.programs import Program  # noqa: E402
+from comparing.results import Results, Series  # noqa: E402
+from faulting import clusters, lasting, report, troubles  # noqa: E402
+
+
+def section(part, runs):
+    with tempfile.TemporaryDirectory() as folder:
+        results = Results(pathlib.Path(folder, "results.json"))
+        for run in runs:
+            results.add(Series(part, Program("sotto", __file__, "")), run, False)
+        return "\n".join(report.section(results, Plan()))
 
 
 class FaultFigures(unittest.TestCase):
     NAMES = ["n1", "n2", "n3"]
 
-    class Isolated:
-        key, title, what, seconds = "isolated", "isolated", "alone", 60
-        victim, sides, measures = 2, None, ["innocents", "victim", "dropped", "alone", "healed"]
+    Isolated = lasting.Fault("isolated", "", print, 2, is_unreachable=True, is_alone=True)
+    Split = lasting.Fault("split", "", print, None, ((0,), (1, 2)))
 
-    class Split:
-        victim, sides = None, [[0], [1, 2]]
-
-    def figures(self, fault, *said, healed=1.25):
+    def figures(self, fault, *said):
         events = [clusters.Event(at, observer, kind, member) for at, observer, kind, member in said]
-        return report.figures(fault, self.NAMES, events, 100.0, 160.0, healed)
+        return lasting.figures(fault, self.NAMES, events, 100.0, 60)
 
     def test_the_lines_of_both_logs_are_read(self):
         serf, sotto = clusters.Serf("", []), clusters.Sotto("", [])
@@ -42,26 +51,26 @@ class FaultFigures(unittest.TestCase):
 
     def test_who_may_be_called_dead_by_whom(self):
         run = self.figures(self.Isolated, (105.0, "n1", "dead", "n3"),
-                           (107.04, "n2", "dead", "n3"), (120.0, "n3", "dead", "n1"),
+                           (107.0, "n2", "dead", "n3"), (120.0, "n3", "dead", "n1"),
                            (130.0, "n1", "dead", "n2"), (140.0, "n1", "alive", "n3"),
                            (161.0, "n2", "dead", "n1"))
-        self.assertEqual(run["innocents"], 1)
-        self.assertEqual((run["victim_dead"], run["victim_back"], run["by_victim"]), (2, 1, 1))
-        self.assertEqual((run["dropped"], run["emptied"]), (7.0, None))
+        self.assertEqual(run, {"false_deaths": 1, "victim_deaths": 2, "victim_returns": 1,
+                               "deaths_by_victim": 1, "refutations": 0, "detected_s": 7.0,
+                               "isolated_s": ">60", "emptied_s": ">60"})
 
     def test_in_a_split_only_the_own_side_is_innocent(self):
         run = self.figures(self.Split, (101.0, "n1", "dead", "n2"), (102.0, "n1", "dead", "n3"),
                            (103.0, "n2", "dead", "n1"), (104.0, "n2", "dead", "n3"))
-        self.assertEqual((run["innocents"], run["dropped"]), (1, None))
+        self.assertEqual((run["false_deaths"], run["detected_s"]), (1, ">60"))
         run = self.figures(self.Split, (101.0, "n1", "dead", "n2"), (102.0, "n1", "dead", "n3"),
                            (103.0, "n2", "dead", "n1"), (104.5, "n3", "dead", "n1"))
-        self.assertEqual((run["innocents"], run["dropped"]), (0, 4.5))
+        self.assertEqual((run["false_deaths"], run["detected_s"]), (0, 4.5))
 
-    def test_the_page_shows_every_run_and_what_was_not_run(self):
-        run = self.figures(self.Isolated, (108.0, "n3", "isolated", "n3"))
-        page = report.page([self.Isolated], {"isolated/sotto": [run, run]}, ["today"])
-        self.assertIn("| isolated | not run | 8.0 (never) · 8.0 (never) |", page)
-        self.assertIn("| isolated | not run | 1.2 · 1.2 |", page)
+    def test_the_page_shows_the_range_and_what_was_not_run(self):
+        runs = [self.figures(self.Isolated, (at, "n3", "isolated", "n3")) for at in (107, 108, 110)]
+        text = section("network/isolated", runs)
+        self.assertIn("| sotto | over 60 s | 8.00 s (7.00–10.0) | over 60 s |", text)
+        self.assertIn("| serf | – | – | – |", text)
 
 
 class TroubleFigures(unittest.TestCase):
@@ -73,22 +82,20 @@ class TroubleFigures(unittest.TestCase):
 
     def test_known_is_when_the_last_of_the_others_says_so(self):
         run = self.figures((102.0, "n1", "n3"), (103.5, "n2", "n3"), (109.0, "n1", "n3"))
-        self.assertEqual(run, troubles.Run(3.5, 2, 0, True))
+        self.assertEqual(run, troubles.Trial(3.5, 2, 0, True))
 
     def test_not_by_all_is_not_known(self):
         run = self.figures((102.0, "n1", "n3"), (103.0, "n3", "n1"), (104.0, "n1", "n2"))
-        self.assertEqual(run, troubles.Run(None, 1, 1, True))
+        self.assertEqual(run, troubles.Trial(None, 1, 1, True))
 
     def test_the_table_tells_what_was_missed_and_whom_it_cost(self):
-        runs = [troubles.Run(3.0, 2, 0, True),
-                troubles.Run(4.0, 2, 1, True),
-                troubles.Run(None, 1, 0, True)]
-        self.assertEqual(troubles.cell(runs, False),
-                         "3.5 / 4.0, 1 of 3 not detected by all; 1 false deaths")
-        self.assertEqual(troubles.cell(runs[:1], True), "dead in 1 of 1")
-        self.assertIn("| process killed | `kill -9` | 5 | not run | "
-                      "3.0 / 3.0 |",
-                      troubles.section({"killed/5/sotto": runs[:1]}, [5]))
+        trials = [troubles.Trial(3.0, 2, 0, True), troubles.Trial(4.0, 2, 1, True),
+                  troubles.Trial(None, 0, 0, False)]
+        killed, paused = troubles.TROUBLES[0], troubles.TROUBLES[-1]
+        self.assertIn("| 5 | 4.00 s; runs without recovery: 1 | – | – | over 45 / – | 1 / – | 3 /",
+                      section("few/killed", [troubles.summarise(killed, trials)]))
+        self.assertIn("| 20 | dead in 2 trials | – |",
+                      section("many/paused", [troubles.summarise(paused, trials[:2])]))
 
 
 if __name__ == "__main__":
