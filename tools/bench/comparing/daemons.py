@@ -29,6 +29,7 @@ from faulting.hosts import die_with_us
 EVENTS = 10
 EVENT_LIMIT_S = 10
 POLL_S = 0.002
+_QUIET_S = 6  # ext4 without a journal creates files slowly for 5 s after a deletion
 KINDS: dict[str, type[clusters.Sotto] | type[clusters.Serf]] = {"sotto": clusters.Sotto,
                                                                 "serf": clusters.Serf}
 
@@ -236,7 +237,7 @@ def measure(name: str, plan: Plan) -> Run:
         os.sync()  # otherwise the daemons' first fsync would also write the files of the setup
         daemons = stack.enter_context(contextlib.closing(Daemons(cluster)))
         daemons.start(range(1))
-        time.sleep(2)
+        time.sleep(_QUIET_S)
         daemons.check()
         api = _api(name, folder, network)
         api.listen(0).close()  # fails unless the contact is up
@@ -253,4 +254,4 @@ def measure(name: str, plan: Plan) -> Run:
         if not isinstance(run["recovery_s"], str):
             time.sleep(plan.daemon_rest_s)
             run.update(_kill(daemons))
-        return run
+    return run

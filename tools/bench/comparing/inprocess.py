@@ -85,7 +85,7 @@ def _cache_flags(program: Program, is_shared: bool) -> list[str]:
 
 
 def measure_nodes(program: Program, plan: Plan) -> Run:
-    flags = [f"--nodes={plan.nodes}", f"--kill={plan.kills}", f"--steady={plan.node_idle_s}s",
+    flags = [f"--nodes={plan.nodes}", "--kill=1", f"--steady={plan.node_idle_s}s",
              *_cache_flags(program, is_shared=False)]
     return _measure(program, flags, plan.node_rest_s, JOIN_LIMIT_S, _FIELDS)
 

@@ -62,7 +62,7 @@ _NODES = [Row(title, "nodes", field, unit) for title, field, unit in (
     ("A broadcast reaches all nodes", "broadcast_all_median_s", "s"),
     ("The first node detects a crash", "crash_first_dead_median_s", "s"),
     ("All nodes detect a crash", "crash_all_dead_median_s", "s"),
-    ("The crashed nodes restart and rejoin", "return_all_s", "s"),
+    ("The crashed node restarts and rejoins", "return_all_s", "s"),
     ("False deaths", "false_dead_events", ""))]
 _LARGE_COLUMNS = (("Join", "join_converge_s", "s"), ("CPU time of the join", "join_cpu_s", "s"),
                   ("Resident memory per node", "rss_bytes_per_node", "KB"),
@@ -186,12 +186,12 @@ def comparisons(results: Results, plan: Plan) -> list[str]:
         *_comparison(results, _DAEMONS), "",
         f"### {plan.nodes} library nodes, with a cache per node", "",
         f"The idle period starts {plan.node_rest_s} s after the join and lasts "
-        f"{plan.node_idle_s} s. Each run has {plan.kills} crashes.", "",
+        f"{plan.node_idle_s} s. Each run has one crash.", "",
         *_comparison(results, _NODES), "",
         "### Larger clusters of library nodes", "",
-        "Memory and broadcasts are measured a few seconds after the join. Without a shared cache, "
-        f"a join is abandoned after {plan.attempt_s} s. Such a join has overloaded this machine, "
-        "which says little about the same cluster on separate hosts.", "",
+        "Memory and broadcasts are measured a few seconds after the join. memberlist's join is "
+        f"abandoned after {plan.attempt_s} s. At these sizes all nodes compete for the same cores, "
+        "so an unfinished join says little about the same cluster on separate hosts.", "",
         *_large(results, plan), "",
         "### One frame", "",
         "The time to encrypt and decrypt one frame with a 256-bit key, beside bare AES-GCM on a "

@@ -11,14 +11,14 @@ class Plan(NamedTuple):
     runs: int = 3
     daemons: int = 32
     daemon_rest_s: int = 10  # between the join and the idle measurement
-    daemon_idle_s: int = 15
+    daemon_idle_s: int = 10
     nodes: int = 100
-    node_rest_s: int = 30
+    node_rest_s: int = 20
     node_idle_s: int = 10
-    kills: int = 2
     large: int = 500
     largest: int = 1000
-    attempt_s: int = 30  # for a large join that may never finish
+    attempt_s: int = 25  # for memberlist's large joins, which overload a small machine
+    own_cache_s: int = 60  # the same for sotto with a cache per node
     many_hosts: int = 20
     few_hosts: int = 5
     trials: int = 8  # of each single-node fault in each run, at most one for each host
@@ -28,5 +28,5 @@ class Plan(NamedTuple):
 
 
 QUICK = Plan(runs=1, daemons=6, daemon_rest_s=1, daemon_idle_s=2, nodes=12, node_rest_s=1,
-             node_idle_s=2, kills=1, large=20, largest=40, many_hosts=5, few_hosts=3, trials=1,
+             node_idle_s=2, large=20, largest=40, many_hosts=5, few_hosts=3, trials=1,
              fault_s=15)

@@ -17,7 +17,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache",
                      "sotto", "bench")
 sys.path.append(str(ROOT / "tools"))
-from package import build, bundled, machine, prefix  # type: ignore[import]  # noqa: E402
+from package import build, bundled, machine, prefix  # noqa: E402
 
 _MEMBERLIST_SOURCE = ROOT / "tools/bench/memberlist"
 # Each script runs in Debian 13, and leaves /out/program and /out/version.

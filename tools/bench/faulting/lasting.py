@@ -15,7 +15,7 @@ OTHERS = range(5)
 class Fault(NamedTuple):
     key: str
     title: str
-    begin: Callable[[Any], None]  # receives the HostNetwork
+    begin: Callable[[Any], Any]  # receives the HostNetwork
     victim: int | None = VICTIM
     sides: tuple[tuple[int, ...], ...] = ()
     is_unreachable: bool = False  # the others should declare the victim dead

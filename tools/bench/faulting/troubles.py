@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple, Protocol
 
 from comparing.plan import Plan
-from comparing.results import Run, median, over, rank
+from comparing.results import Figure, Run, median, over, rank
 
 KNOWN_S_MAX = 45
 HEAL_S_MAX = 60
@@ -154,7 +154,8 @@ def summarise(trouble: Trouble, trials: Sequence[Trial]) -> Run:
     if trouble.seconds:
         run["fatal_trials"] = sum(trial.deaths > 0 for trial in trials)
     else:
-        times = [over(KNOWN_S_MAX) if trial.known is None else trial.known for trial in trials]
+        times: list[Figure] = [over(KNOWN_S_MAX) if trial.known is None else trial.known
+                               for trial in trials]
         run.update(median_s=median(times), worst_s=max(times, key=rank))
     if not all(trial.healed for trial in trials):
         run["recovery_s"] = over(HEAL_S_MAX)
