@@ -144,6 +144,15 @@ class Page(InFolder):
         self.assertIn("a busy machine:** nodes/sotto.", text)
         self.assertIn("a run failed and is left out:** daemons/serf.", text)
 
+    def test_the_output_of_the_frame_benchmark_reaches_the_page(self):
+        rows = [{"session": "pooled", "key_bits": bits, "size": 64, "seal_ns": bits, "open_ns": 44,
+                 "openssl_seal_ns": 120, "openssl_open_ns": 80, "allocations": 0.0}
+                for bits in (256, 128)]
+        with unittest.mock.patch.object(inprocess, "run", return_value=json.dumps(rows)):
+            run = inprocess.measure_frames(Program("sotto", "frame", ""))
+        self.results.add(self.series("frames"), run, False)
+        self.assertIn("| pooled | 64 | 300 ns | 200 ns | 1.50 × | 0 |", self.text())
+
     def test_text_outside_the_markers_is_kept(self):
         self.page.write_text("before\n<!-- compare: begin -->\nstale\n<!-- compare: end -->\nafter")
         text = self.text()
