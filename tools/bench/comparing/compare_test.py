@@ -135,6 +135,23 @@ class Page(InFolder):
         self.assertEqual(found["large", "sotto"], "reached the time limit in join_converge_s")
         self.assertNotIn(("large", "memberlist"), found)
 
+    def test_stalled_joins_of_memberlist_do_not_meet_a_target(self):
+        self.add("nodes", "sotto", "join_converge_s", [3.0] * 3)
+        self.add("nodes", "memberlist", "join_converge_s", [70.0, 80.0])
+        text = self.text()
+        self.assertIn("| 0.04 × | 0.8 × |", text)
+        self.assertIn("no target counts as met", text)
+        self.add("nodes", "memberlist", "join_converge_s", [2.0])
+        text = self.text()
+        self.assertIn("| memberlist: 2.00 s | 1.50 × | 0.8 ×, **missed** |", text)
+        self.assertIn("stalled in 2 of 3 runs (70.0 s, 80.0 s)", text)
+
+    def test_a_serf_run_that_ended_early_is_reported(self):
+        self.add("daemons", "serf", "kill_all_s", [9.0, 9.0])
+        self.assertNotIn("serf reached a time limit", self.text())
+        self.add("daemons", "serf", "recovery_s", [">60"])
+        self.assertIn("serf reached a time limit in 1 of", self.text())
+
     def test_missing_failed_and_disturbed_runs_are_marked(self):
         self.add("daemons", "sotto", "join_s", [1.0, 1.0])
         self.add("nodes", "sotto", "join_cpu_s", [1.0] * 3, is_busy=True)

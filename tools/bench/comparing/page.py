@@ -6,12 +6,13 @@ from typing import NamedTuple
 from comparing import cells
 from comparing.common import write_section
 from comparing.plan import OPTIONAL, Plan
-from comparing.results import Figure, Results, median, rank
+from comparing.results import Figure, Results, Run, median, rank
 from faulting import report
 
 PEERS = {"daemons": "serf", "nodes": "memberlist", "large": "memberlist", "largest": "memberlist",
          **dict.fromkeys(report.PARTS, "serf")}
 _MAY_BE_UNFINISHED = ("emptied_s",)  # an isolated node is slow to declare deaths, by design
+_STALL_S = 20  # a longer join of memberlist in the part "nodes" has waited for a state exchange
 
 
 class Row(NamedTuple):
@@ -87,17 +88,29 @@ def problems(results: Results, plan: Plan) -> dict[tuple[str, str], str]:
     return found
 
 
+def _stalled(results: Results, part: str) -> list[Run]:
+    """The peer's runs whose join waited for a timer. They would flatter sotto's ratios."""
+    return [run for run in results.runs(part, PEERS[part])
+            if part == "nodes" and rank(run.get("join_converge_s", 0)) > rank(_STALL_S)]
+
+
 def _both(results: Results, row: Row) -> tuple[list[Figure], list[Figure]]:
+    """The peer's stalled runs count only if it has no others."""
+    runs, stalled = results.runs(row.part, PEERS[row.part]), _stalled(results, row.part)
+    counted = [run for run in runs if run not in stalled] or runs
     return (cells.values(results, row.part, "sotto", row.field),
-            cells.values(results, row.part, PEERS[row.part], row.field))
+            [run[row.field] for run in counted if row.field in run])
 
 
-def _target(row: Row, ours: list[Figure], theirs: list[Figure]) -> str:
+def _target(results: Results, row: Row) -> str:
+    ours, theirs = _both(results, row)
     is_met = None  # unknown
     if row.target_ratio is not None:
         text = f"{row.target_ratio:g} ×"
         if found := cells.ratio(ours, theirs):
             is_met = found[1] <= row.target_ratio or (None if found[0] else False)
+        if is_met and _stalled(results, row.part) == results.runs(row.part, PEERS[row.part]):
+            is_met = None
     elif row.target_s is not None:
         text = f"{row.target_s:g} s"
         if ours:
@@ -121,6 +134,16 @@ def _warnings(results: Results, plan: Plan) -> Iterator[str]:
     for text, keys in grouped.items():
         more = f" and {len(keys) - 4} more" if len(keys) > 4 else ""
         yield f"- **Warning, {text}:** {', '.join(keys[:4])}{more}."
+    if stalled := _stalled(results, "nodes"):
+        total = len(results.runs("nodes", "memberlist"))
+        times = ", ".join(cells.cell([run["join_converge_s"]], "s") for run in stalled)
+        effect = ("Its figures leave those runs out." if len(stalled) < total
+                  else "The ratios therefore favour sotto, and no target counts as met.")
+        yield (f"- memberlist's join of {plan.nodes} nodes stalled in {len(stalled)} of {total} "
+               f"runs ({times}). {effect}")
+    if cut_short := sum("kill_all_s" not in run for run in results.runs("daemons", "serf")):
+        yield (f"- serf reached a time limit in {cut_short} of its daemon runs. The later steps of "
+               "those runs are missing from its figures.")
     if plan != Plan():
         yield "- **Warning:** this is a smoke test, and too small to quote."
 
@@ -139,7 +162,7 @@ def summary(results: Results, plan: Plan) -> list[str]:
         ours, theirs = _both(results, row)
         rows.append([row.title.format(**plan._asdict()), cells.cell(ours, row.unit),
                      f"{PEERS[row.part]}: {cells.cell(theirs, row.unit)}",
-                     cells.ratio_cell(ours, theirs), _target(row, ours, theirs)])
+                     cells.ratio_cell(ours, theirs), _target(results, row)])
     return [f"Each figure is the median of {plan.runs} runs, with the range in parentheses. Lower "
             "is better. The ratio is sotto's median divided by the peer's. The targets are the "
             "project's goals.", "",

@@ -115,6 +115,8 @@ def parse(description: str, parts: Sequence[str], arguments: Sequence[str]) -> a
 def main(description: str, parts: Sequence[str], measure: Callable[[Session], None]) -> int:
     flags = parse(description, parts, sys.argv[1:])
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # nohup ignores it
+        signal.signal(signal.SIGHUP, signal.default_int_handler)
     try:
         session = Session(flags)
         try:
