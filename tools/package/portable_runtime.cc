@@ -30,6 +30,7 @@ namespace {
 // The host's openssl.cnf is written for the host's OpenSSL. It can name algorithms that the bundled
 // version lacks, and provider modules that it cannot load.
 // Ciphers come from the default provider, so the table of their legacy names is not filled.
+// Without it, OpenSSL cannot decrypt a PEM key with a DEK-Info header. sotto refuses such keys.
 __attribute__((constructor(101))) void InitBundledOpenSsl() {
   OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ADD_ALL_CIPHERS, nullptr);
 }
