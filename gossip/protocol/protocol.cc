@@ -50,6 +50,12 @@ void Protocol::HandleBootPersistFailed(Instant now, uint32_t boot_number) {
 
 void Protocol::HandleStreamAck(Instant now, uint64_t nonce) { router_->At(now).OnStreamAck(nonce); }
 
+StatementRef Protocol::AccusationForStream(std::string_view member) const {
+  const MemberEntry* entry = router_->members.FindLiving(member);
+  if (!entry || !router_->ctx.options.quick_checks) return nullptr;
+  return router_->gossip.AccusationAbout(*entry);
+}
+
 void Protocol::HandleStreamUnsent(Instant now, uint64_t nonce) {
   router_->At(now).detector.prober().OnStreamUnsent(nonce);
 }

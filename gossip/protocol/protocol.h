@@ -81,6 +81,10 @@ class Protocol {
   void HandleBootPersisted(Instant now, uint32_t boot_number);
   void HandleBootPersistFailed(Instant now, uint32_t boot_number);
   void HandleStreamAck(Instant now, uint64_t nonce);
+  // The accusation of `member`, or null unless it is suspect. After an ack over a stream, the driver
+  // sends it over that stream, asks for the member's own statement, and passes the reply to
+  // HandleSyncTable. This lets a member refute although its datagrams are lost.
+  StatementRef AccusationForStream(std::string_view member) const;
   // The stream of this ping was not begun: this machine refused it (EPERM, ENETUNREACH, EMFILE, …),
   // so that it says nothing about the member. A peer that refuses or is silent needs no report.
   void HandleStreamUnsent(Instant now, uint64_t nonce);

@@ -108,6 +108,8 @@ void ProtocolRouter::Fire(TimerId timer) {
       return detector.prober().OnProbeTimeout(timer.id);
     case TimerKind::kProbeEnd:
       return detector.prober().OnProbeEnd(timer.id);
+    case TimerKind::kLookAhead:
+      return detector.prober().OnLookAheadTimer();
     case TimerKind::kRelayNack:
       return detector.relay().OnNackTimer(timer.id);
     case TimerKind::kRelayEnd:
@@ -116,7 +118,7 @@ void ProtocolRouter::Fire(TimerId timer) {
     case TimerKind::kMember:
       return peers.OnMemberTimer(*members.Find(number));
     case TimerKind::kWarn:
-      return detector.suspicions().OnWarnTimer(*members.Find(number));
+      return detector.OnWarnTimer(*members.Find(number));
     case TimerKind::kWatchTick:
       return detector.prober().OnRingTimer();
     case TimerKind::kProbeTick:
@@ -224,10 +226,12 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
     if (const auto* ping = std::get_if<Ping>(&message)) {
       if (spend(pings)) acks.emplace_back(MakeAck(ping->nonce));
     } else if (const auto* ack = std::get_if<Ack>(&message)) {
+      from.answered = ctx.now;
       OnAck(from, *ack);
     } else if (const auto* request = std::get_if<IndirectPing>(&message)) {
       if (spend(relays)) detector.relay().OnIndirectPing(from, *request);
     } else if (const auto* nack = std::get_if<Nack>(&message)) {
+      from.answered = ctx.now;
       detector.prober().OnNack(from, nack->nonce);
     } else if (const auto* want = std::get_if<WantOwner>(&message)) {
       if (spend(wants)) gossip.OnWantOwner(from, want->name);

@@ -74,7 +74,7 @@ Network::Fate Network::Draw(uint32_t from, uint32_t to) {
     delay = delay_.Between(quality.delay_min, quality.delay_max);
   }
   fate.cut = IsCut(from, to);
-  if (!lost && !fate.cut) fate.copies = doubled ? 2 : 1;
+  if (!lost && !fate.cut && !quality.drops_datagrams) fate.copies = doubled ? 2 : 1;
   return fate;
 }
 

@@ -23,6 +23,10 @@ struct LinkQuality {
   int duplicate_percent = 0;
   Duration delay_min = Duration::Micros(200);
   Duration delay_max = Duration::Millis(1);
+  // Every datagram is lost, and streams pass.
+  bool drops_datagrams = false;
+  // Added to each message of a stream, as on an overloaded machine. The kernel accepts at once.
+  Duration stream_delay;
 };
 
 class Network {

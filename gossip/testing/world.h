@@ -239,6 +239,8 @@ class World {
   void ServerGetsTable(const std::shared_ptr<Exchange>& exchange);
   void ClientGetsTombstones(const std::shared_ptr<Exchange>& exchange);
   void StreamPing(Node& client, const SendStreamPing& ping);
+  // Continues an acked stream ping as the node does (Protocol::AccusationForStream).
+  void FetchRefutation(const std::shared_ptr<Exchange>& exchange);
   void TellOfHost(const Exchange& exchange, const Statement& to, bool takes);
   void CompareEvents(const std::shared_ptr<Exchange>& exchange, SyncOutcome outcome,
                      uint64_t their_events, uint64_t their_clock);

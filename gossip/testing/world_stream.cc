@@ -76,8 +76,9 @@ void World::Continue(const std::shared_ptr<Exchange>& exchange, int legs,
                      std::function<void()> step) {
   Duration delay;
   for (int i = 0; i < legs; ++i) {
-    delay += i % 2 == 0 ? network_.StreamDelay(exchange->client, exchange->server)
-                        : network_.StreamDelay(exchange->server, exchange->client);
+    const uint32_t from = i % 2 == 0 ? exchange->client : exchange->server;
+    const uint32_t to = i % 2 == 0 ? exchange->server : exchange->client;
+    delay += network_.StreamDelay(from, to) + network_.Quality(from, to).stream_delay;
   }
   After(delay, [this, exchange, step = std::move(step)] { Resumed(exchange, step); });
 }
@@ -319,8 +320,10 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
   exchange->server = *address;
   exchange->server_process = At(*address).process;
   exchange->deadline = now_ + kWholeDeadline;
-  if (!PathStands(*exchange)) return;
-  const bool takes = At(*address).core != nullptr && !At(*address).refusals_forged;
+  // A firewall that rejects inbound traffic needs only the way back.
+  const bool is_rejected = At(*address).refusals_forged && !network_.IsCut(*address, client.index);
+  if (!is_rejected && !PathStands(*exchange)) return;
+  const bool takes = At(*address).core != nullptr && !is_rejected;
   TellOfHost(*exchange, *ping.to, takes);
   if (!takes) return;
   if (At(*address).identity.boot_id != ping.to->alive->boot_id) return;
@@ -329,6 +332,28 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
           [](Protocol& core, Instant now) { core.HandleDialled(now); });
     Node& here = At(exchange->client);
     Input(here, "ack", [&](Protocol& core, Instant now) { core.HandleStreamAck(now, nonce); });
+    FetchRefutation(exchange);
+  });
+}
+
+void World::FetchRefutation(const std::shared_ptr<Exchange>& exchange) {
+  const auto deliver = [this](Node& to, const Node& from, const StatementRef& statement) {
+    const Source source{from.name, from.identity.boot_id};
+    Note(to, "stream statement", from.index, nullptr, Describe(*statement));
+    Input(to, "statement", [&](Protocol& core, Instant now) {
+      core.HandleSyncTable(now, source, to.Verified(SyncTable{{statement}, {}}));
+    });
+  };
+  Node& client = At(exchange->client);
+  Node& server = At(exchange->server);
+  const StatementRef accusation = client.core->AccusationForStream(server.name);
+  if (!accusation) return;
+  Continue(exchange, 1, [this, exchange, &client, &server, accusation, deliver] {
+    deliver(server, client, accusation);
+    const StatementRef owner = server.core->Find(server.name)->owner;
+    Continue(exchange, 1, [&client, &server, owner, deliver] {
+      if (owner) deliver(client, server, owner);
+    });
   });
 }
 

@@ -50,7 +50,7 @@ class Faults : public DaemonTest {
   }
 
   // Waits until no node has reported a pause or any other event for 5 s. While the daemons start, a
-  // TLS handshake can take longer than a probe, and a node that only TCP reaches is declared dead.
+  // TLS handshake can take longer than a probe, which causes suspicions.
   void AwaitQuiet() const {
     lab_->WaitUntil(Seconds(45), [this] {
       const std::vector<int64_t> before = NextEvents();

@@ -125,13 +125,31 @@ TEST_F(Check, ARefusalByItselfConcludesNothing) {
   EXPECT_EQ(d.StateOf("a"), MemberState::kAlive);
 }
 
-TEST_F(Check, AFrameOfTheAccusedEndsWhatItsHostHasSaid) {
+TEST_F(Check, AReplyOfTheAccusedOverridesARefusal) {
   d.Accuse("b", "a", Inc(1));
   HostSays(false);
   d.RunFor(Duration::Seconds(1));
-  d.Receive("a", {});  // a firewall refuses, and the process lives
-  d.RunFor(Duration::Millis(600));
+  d.Answer("a");  // a firewall refuses streams, and datagrams pass
+  d.RunFor(Duration::Seconds(2));
   EXPECT_EQ(d.StateOf("a"), MemberState::kSuspect);
+}
+
+TEST_F(Check, PingsOfAMemberThatNeverRepliesDoNotOverrideARefusal) {
+  d.Accuse("b", "a", Inc(1));
+  HostSays(false);
+  for (int i = 0; i < 11; ++i) {
+    d.RunFor(Duration::Millis(200));
+    d.Receive("a", {{Ping{1}}, {}});
+  }
+  EXPECT_EQ(d.StateOf("a"), MemberState::kDead);
+}
+
+TEST_F(Check, OnlyASuspectGetsAnAccusationOverAStream) {
+  EXPECT_EQ(d.core.AccusationForStream("a"), nullptr);
+  d.Accuse("b", "a", Inc(1));
+  ASSERT_NE(d.core.AccusationForStream("a"), nullptr);
+  EXPECT_EQ(d.core.AccusationForStream("a")->subject, "a");
+  EXPECT_EQ(d.core.AccusationForStream("unknown"), nullptr);
 }
 
 TEST_F(Check, ARefusalOfAFormerProcessSaysNothing) {

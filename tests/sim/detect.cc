@@ -73,6 +73,14 @@ constexpr FaultRow kFaultRows[] = {
     {"process killed and back after 0.3 s", Fault::kRestarted, 0, Duration::Millis(300)},
     {"process killed and back after 2 s", Fault::kRestarted, 0, Duration::Seconds(2)},
     {"streams to one that runs are refused, 10 % loss", Fault::kRefusedThoughItRuns, 10, {}},
+    {"split in halves", Fault::kSplitInHalves, 0, {}},
+    {"inbound traffic dropped", Fault::kInboundDropped, 0, {}},
+    {"inbound traffic rejected", Fault::kInboundRejected, 0, {}},
+    {"UDP sends refused, slow streams", Fault::kUdpSendsRefused, 0, {}},
+    {"outbound UDP dropped, slow streams", Fault::kUdpOutboundDropped, 0, {}},
+    {"inbound UDP dropped, slow streams", Fault::kUdpInboundDropped, 0, {}},
+    {"all UDP dropped, slow streams", Fault::kUdpDropped, 0, {}},
+    {"receives from only one member", Fault::kOneInboundLink, 0, {}},
 };
 
 std::string FaultName(const FaultRow& row, uint32_t nodes, const Settings& settings,

@@ -19,6 +19,15 @@ enum class Fault : uint8_t {
   kRestarted,            // killed, and started again after `away`
   kKillAfterHeal,        // killed 2 s after a partition of a minute has healed
   kRefusedThoughItRuns,  // for a minute, every stream to it: by a firewall, or by a liar on the way
+  kSplitInHalves,        // until each node lists the whole other half as dead
+  kInboundDropped,       // the process runs, and its packets still arrive
+  kInboundRejected,      // the same, but its firewall resets each stream
+  // The next four last a minute. Streams work, but each ping over one takes longer than a probe.
+  kUdpSendsRefused,
+  kUdpOutboundDropped,
+  kUdpInboundDropped,
+  kUdpDropped,
+  kOneInboundLink,  // for a minute, it receives from only one member and sends to all
 };
 
 struct DetectionCase {

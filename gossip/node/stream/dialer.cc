@@ -30,20 +30,19 @@ void Dialer::Perform(const SendStreamPing& action) {
     context.protocol().HandleStreamHost(SteadyNow(), to->subject, to->alive->boot_id, accepts);
     context.RunActions();
   });
+  const auto on_ack = context.IfRunning([&context, nonce = action.nonce] {
+    context.protocol().HandleStreamAck(SteadyNow(), nonce);
+    context.RunActions();
+  });
   const auto report = [&context, nonce = action.nonce](const std::exception_ptr& error,
                                                        const StreamPingResult& result) {
     // An exception means a lack of memory or threads, which is a local failure too.
-    if (error || result.unsent) {
-      context.protocol().HandleStreamUnsent(SteadyNow(), nonce);
-    } else if (result.rtt) {
-      context.protocol().HandleStreamAck(SteadyNow(), nonce);
-    } else {
-      return;
-    }
+    if (!error && !result.unsent) return;
+    context.protocol().HandleStreamUnsent(SteadyNow(), nonce);
     context.RunActions();
   };
   boost::asio::co_spawn(context.executor(),
-                        RunStreamPing(sessions_.Hold(), std::move(target), action.nonce),
+                        RunStreamPing(sessions_.Hold(), std::move(target), action.nonce, on_ack),
                         context.IfRunning(report));
 }
 
@@ -53,7 +52,7 @@ void Dialer::Ping(const Statement& alive, std::function<void(std::optional<Durat
     done(error ? std::nullopt : result.rtt);
   };
   boost::asio::co_spawn(sessions_.context.executor(),
-                        RunStreamPing(sessions_.Hold(), TargetOf(alive), 1),
+                        RunStreamPing(sessions_.Hold(), TargetOf(alive), 1, nullptr),
                         sessions_.context.IfAlive(report));
 }
 

@@ -40,6 +40,37 @@ awaitable<std::optional<Duration>> TimePing(std::shared_ptr<Conversation> talk, 
   co_return SteadyNow() - sent_at;
 }
 
+awaitable<absl::Status> ApplyStatements(std::shared_ptr<Conversation> talk, StreamStatements told) {
+  absl::StatusOr<std::vector<StatementRef>> verified =
+      co_await talk->Resolve(std::move(told.statements));
+  if (!verified.ok()) co_return verified.status();
+  SyncTable table;
+  table.statements = *std::move(verified);
+  talk->context().protocol().HandleSyncTable(SteadyNow(), talk->peer(), table);
+  talk->context().RunActions();
+  co_return absl::OkStatus();
+}
+
+// Gives a suspect its accusation and fetches the refutation, because its datagrams may be lost.
+awaitable<void> FetchRefutation(std::shared_ptr<Conversation> talk) {
+  NodeContext& context = talk->context();
+  const StatementRef accusation = context.protocol().AccusationForStream(talk->peer().name);
+  if (!accusation) co_return;
+  StreamStatements accusations;
+  accusations.statements.push_back(accusation->bytes);
+  StreamMessage told = std::move(accusations);
+  absl::Status status = co_await talk->Send(std::move(told));
+  if (!status.ok()) co_return;
+  WantStatement want;
+  want.name = talk->peer().name;
+  StreamMessage request = std::move(want);
+  status = co_await talk->Send(std::move(request));
+  if (!status.ok()) co_return;
+  absl::StatusOr<StreamMessage> answer = co_await talk->Next();
+  auto* reply = answer.ok() ? std::get_if<StreamStatements>(&*answer) : nullptr;
+  if (reply != nullptr) status = co_await ApplyStatements(talk, std::move(*reply));
+}
+
 awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReason reason,
                                    bool by_ids) {
   NodeContext& context = talk->context();
@@ -148,7 +179,7 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
 }
 
 awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
-                                          uint64_t nonce) {
+                                          uint64_t nonce, std::function<void()> on_ack) {
   absl::Status status;
   StreamPingResult result;
   std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &status);
@@ -158,6 +189,10 @@ awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget ta
     co_return result;
   }
   if (!talk->is_self()) result.rtt = co_await TimePing(talk, nonce);
+  if (result.rtt && on_ack) {
+    on_ack();
+    co_await FetchRefutation(talk);
+  }
   co_await Finish(talk);
   co_return result;
 }
@@ -234,14 +269,7 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     co_return co_await AnswerEventRows(talk, std::move(*events));
   }
   if (auto* told = std::get_if<StreamStatements>(&message)) {
-    absl::StatusOr<std::vector<StatementRef>> verified =
-        co_await talk->Resolve(std::move(told->statements));
-    if (!verified.ok()) co_return verified.status();
-    SyncTable table;
-    table.statements = *std::move(verified);
-    protocol.HandleSyncTable(SteadyNow(), talk->peer(), table);
-    context.RunActions();
-    co_return absl::OkStatus();
+    co_return co_await ApplyStatements(talk, std::move(*told));
   }
   if (const auto* ping = std::get_if<StreamPing>(&message)) {
     StreamMessage ack = StreamAck{ping->nonce, protocol.set_hash().low};

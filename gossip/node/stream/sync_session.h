@@ -8,6 +8,7 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -29,8 +30,11 @@ struct StreamPingResult {
   std::optional<Duration> rtt;  // nothing: no answer
   bool unsent = false;          // this machine did not even let the connection out
 };
+// A probe passes `on_ack`, which runs as soon as the ack arrives. If the member is suspect, the
+// same stream then fetches its refutation.
 boost::asio::awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
-                                                       uint64_t nonce);
+                                                       uint64_t nonce,
+                                                       std::function<void()> on_ack);
 // Dials and fetches certificates, into the node's cache.
 boost::asio::awaitable<void> RunCertificateFetch(SessionPartsRef parts, StreamTarget target,
                                                  std::vector<Hash256> hashes);

@@ -90,6 +90,22 @@ bool FailureDetector::OnVerdict(MemberEntry& member) {
   return verdicts <= 2;
 }
 
+void FailureDetector::OnWarnTimer(MemberEntry& member) {
+  suspicions_.OnWarnTimer(member);
+  const Suspicion& suspicion = *member.suspicion;
+  const std::string& self = ctx_.self.name();
+  if (!ctx_.options.quick_checks || !ctx_.self.IsParticipating()) return;
+  if (member.host->says == HostSays::kTakes) {
+    // Only streams may work, and the member may have delayed its refutation. One node retries.
+    if (suspicion.begun_by() != self) return;
+    ctx_.actions.push_back(SendStreamPing{member.alive, ctx_.nonce_rng.Next()});
+  } else if (member.host->said_at > member.answered && suspicion.WouldCount(self)) {
+    // This node's check failed, but was void because of its health score. A partition raises the
+    // score for a moment, and a small cluster needs every accuser.
+    prober_.Check(member);
+  }
+}
+
 void FailureDetector::OnPause(Duration unseen) {
   prober_.OnPause(unseen);
   relay_.CloseAll();

@@ -35,6 +35,8 @@ class FailureDetector {
   // be null. With `forward`, an accusation that has an effect is gossiped.
   void OnAccusation(MemberEntry& member, const StatementRef& accusation, const MemberEntry* source,
                     bool forward);
+  // The member is still suspect, and its refutation is overdue.
+  void OnWarnTimer(MemberEntry& member);
   // The process did not run for a while. The clock does not show the time `unseen`.
   void OnPause(Duration unseen);
 

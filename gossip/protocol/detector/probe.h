@@ -16,8 +16,9 @@ struct Probe {
   uint32_t member = 0;
   BootId boot_id;
   Instant started;
-  bool is_check = false;  // because others accuse it: nobody else is asked (Prober::Check)
-  bool unsent = false;    // this machine refused the ping
+  bool is_check = false;       // because others accuse it: nobody else is asked (Prober::Check)
+  bool is_look_ahead = false;  // one of a batch along the ring (Prober::OnLookAheadTimer)
+  bool unsent = false;         // this machine refused the ping
   bool indirect = false;  // the ping was not answered in time: others are asked, and a stream tried
   bool stream_unsent = false;  // and the stream
   struct Asked {

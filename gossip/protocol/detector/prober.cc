@@ -9,6 +9,17 @@ namespace sotto {
 namespace {
 
 constexpr Duration kAppPingTimeout = Duration::Minutes(1);
+// The successor and all but one of these can be accused at once, which is the default burst.
+constexpr size_t kLookAheadMembers = 16;
+// Probe intervals between two look-aheads. It limits their traffic under packet loss or overload.
+constexpr int kLookAheadIntervals = 5;
+
+// Updates what `_sotto/reach` reports.
+void NoteProbed(MemberEntry& member) {
+  member.asked = true;
+  if (member.probes_since_datagram < UINT8_MAX) ++member.probes_since_datagram;
+  if (member.probes_since_stream < UINT8_MAX) ++member.probes_since_stream;
+}
 
 }  // namespace
 
@@ -29,6 +40,35 @@ void Prober::OnRingTimer() {
   ctx_.Arm(TimerKind::kWatchTick, ctx_.now + WatchPace(ctx_.options));
   if (!ctx_.self.IsParticipating()) return;
   if (MemberEntry* successor = members_.NextOnRing()) StartProbe(*successor);
+}
+
+// When many members fail at once, those behind a silent successor have lost their watcher. Probing
+// them in turn would take one ring tick each. A late random probe starts this too, because its
+// failure raises the health score. The pings carry no broadcasts, which might be wasted.
+void Prober::OnLookAheadTimer() {
+  if (ctx_.now < look_ahead_after_ || !health_.MayAccuse() || health_.local_health().score() > 0) {
+    return;
+  }
+  look_ahead_after_ = ctx_.now + ctx_.options.probe_interval * kLookAheadIntervals;
+  // The relays have time to reply, and the next ring probe can skip the new suspects.
+  const Duration round = ctx_.options.probe_timeout + NackAfter(ctx_.options);
+  for (MemberEntry* member : members_.RingSuccessors(1 + kLookAheadMembers)) {
+    if (probes_.IsProbing(member->number)) continue;
+    const uint64_t nonce = OpenWithTimers(*member, round);
+    probes_.Get(nonce).is_look_ahead = true;
+    gossip_.Send(*member, {{Ping{nonce}}, {}});
+  }
+}
+
+// Whether `member` precedes the first successor that has replied. That successor watches the rest
+// of the ring. If none has replied, this node is the likelier cause.
+bool Prober::IsInSilentRun(const MemberEntry& member, Instant since) const {
+  bool is_passed = false;
+  for (const MemberEntry* next : members_.RingSuccessors(1 + kLookAheadMembers)) {
+    if (next->answered >= since) return is_passed;
+    is_passed = is_passed || next == &member;
+  }
+  return false;
 }
 
 // Random probes find what the ring misses: one-way links, and a member whose watcher has failed.
@@ -63,21 +103,32 @@ uint64_t Prober::Open(const MemberEntry& member, bool is_check) {
 Probe Prober::Close(uint64_t nonce) {
   ctx_.Cancel(TimerKind::kProbeTimeout, nonce);
   ctx_.Cancel(TimerKind::kProbeEnd, nonce);
+  ctx_.Cancel(TimerKind::kLookAhead, nonce);
   return probes_.Take(nonce).value();
 }
 
-void Prober::StartProbe(MemberEntry& member) {
+Duration Prober::TimeoutOf(const MemberEntry& member) const {
   const ProtocolOptions& options = ctx_.options;
-  ++ctx_.counters.probes;
-  const uint64_t nonce = Open(member, false);
-  member.asked = true;
-  if (member.probes_since_datagram < UINT8_MAX) ++member.probes_since_datagram;
-  if (member.probes_since_stream < UINT8_MAX) ++member.probes_since_stream;
   const Duration timeout =
       options.quick_checks ? FirstTimeout(options, member.rtt) : options.probe_timeout;
-  ctx_.Arm(TimerKind::kProbeTimeout, ctx_.now + timeout * health_.TimeoutFactor(), nonce);
-  ctx_.Arm(TimerKind::kProbeEnd, ctx_.now + health_.ProbeRound(), nonce);
+  return timeout * health_.TimeoutFactor();
+}
+
+uint64_t Prober::OpenWithTimers(const MemberEntry& member, Duration round) {
+  ++ctx_.counters.probes;
+  const uint64_t nonce = Open(member, false);
+  ctx_.Arm(TimerKind::kProbeTimeout, ctx_.now + TimeoutOf(member), nonce);
+  ctx_.Arm(TimerKind::kProbeEnd, ctx_.now + round, nonce);
+  return nonce;
+}
+
+void Prober::StartProbe(MemberEntry& member) {
+  const uint64_t nonce = OpenWithTimers(member, health_.ProbeRound());
+  NoteProbed(member);
   gossip_.SendMessages(member, {Ping{nonce}});
+  if (!ctx_.options.quick_checks) return;
+  // After a single lost datagram, a relayed ack arrives before this timer and cancels it.
+  ctx_.Arm(TimerKind::kLookAhead, ctx_.now + TimeoutOf(member) * 3 / 2, nonce);
 }
 
 // At most one check per probe interval. The ping carries the accusation to the accused.
@@ -99,7 +150,13 @@ void Prober::OnProbeTimeout(uint64_t nonce) {
   Probe& probe = probes_.Get(nonce);
   if (!probe.unsent && health_.NoteSent()) suspicions_.ExtendAll();
   MemberEntry* target = members_.FindLiving(probe.member);
+  if (probe.is_look_ahead && (!target || !IsInSilentRun(*target, probe.started))) {
+    ++ctx_.counters.probes_voided;
+    Close(nonce);
+    return;
+  }
   if (!target) return;
+  if (probe.is_look_ahead) NoteProbed(*target);
   probe.indirect = true;
   if (!probe.is_check) {
     if (!target->knows_us && ctx_.now >= target->hello_after) {
@@ -135,7 +192,8 @@ void Prober::OnProbeEnd(uint64_t nonce) {
   }
   const bool host_responded = member->host->said_at >= probe.started;
   const bool is_refused = host_responded && member->host->says == HostSays::kRefuses;
-  if (probe.indirect && !probe.stream_unsent && !host_responded && member->heard < probe.started) {
+  if (probe.indirect && !probe.stream_unsent && !host_responded &&
+      member->answered < probe.started) {
     suspicions_.NoteHostSilent(*member);
   }
   // An unhealthy node accuses only after asking relays, and a check asks none. In a large cluster,
@@ -166,6 +224,8 @@ void Prober::OnProbeEnd(uint64_t nonce) {
 
 // A healthy relay sends at least a nack, so each missing nack counts against this node.
 void Prober::LowerOwnHealth(const Probe& probe) {
+  // The probe that started the look-ahead counts this event.
+  if (probe.is_look_ahead) return;
   const bool expects_nacks = ctx_.options.lifeguard.nacks && !probe.relays.empty();
   const auto silent = std::ranges::count_if(probe.relays, [this](const Probe::Asked& asked) {
     const MemberEntry* relay = members_.FindLiving(asked.relay);
@@ -232,7 +292,10 @@ void Prober::OnNack(const MemberEntry& from, uint64_t nonce) {
 void Prober::OnStreamAck(uint64_t nonce) {
   const Probe* probe = probes_.Find(nonce);
   if (!probe) return;
-  if (MemberEntry* member = members_.Find(probe->member)) member->probes_since_stream = 0;
+  if (MemberEntry* member = members_.Find(probe->member)) {
+    member->probes_since_stream = 0;
+    member->answered = ctx_.now;
+  }
   NoteReply();
   Succeed(nonce);
 }

@@ -33,6 +33,8 @@ class Prober {
   void RemoveTarget(const MemberEntry& member) { order_.Remove(member.number); }
   // Probes this node's successor on the ring.
   void OnRingTimer();
+  // A probe has had no reply so far, so this probes the next members on the ring.
+  void OnLookAheadTimer();
   // Probes the next member in the random order.
   void OnRandomTimer();
   // Runs the next random probe early, to collect another member's set hash.
@@ -71,7 +73,10 @@ class Prober {
   };
 
   uint64_t Open(const MemberEntry& member, bool is_check);
+  uint64_t OpenWithTimers(const MemberEntry& member, Duration round);
   Probe Close(uint64_t nonce);
+  Duration TimeoutOf(const MemberEntry& member) const;
+  bool IsInSilentRun(const MemberEntry& member, Instant since) const;
   void Succeed(uint64_t nonce);
   bool IsObsolete(const Probe& probe, const MemberEntry& member) const;
   void LowerOwnHealth(const Probe& probe);
@@ -86,6 +91,7 @@ class Prober {
   ProbeOrder order_;
   Probes probes_;
   Instant random_probe_after_;
+  Instant look_ahead_after_;
   std::map<uint64_t, AppPing> app_pings_;  // by nonce
 };
 

@@ -16,6 +16,11 @@ std::optional<Probe> Probes::Take(uint64_t nonce) {
   return std::move(node.mapped());
 }
 
+bool Probes::IsProbing(uint32_t member) const {
+  return std::any_of(probes_.begin(), probes_.end(),
+                     [member](const auto& entry) { return entry.second.member == member; });
+}
+
 std::vector<uint64_t> Probes::BegunUntil(Instant latest) const {
   std::vector<uint64_t> nonces;
   for (const auto& [nonce, probe] : probes_) {

@@ -23,6 +23,7 @@ class Probes {
   Probe& Get(uint64_t nonce) { return probes_.at(nonce); }
   std::optional<Probe> Take(uint64_t nonce);
 
+  bool IsProbing(uint32_t member) const;
   std::vector<uint64_t> BegunUntil(Instant latest) const;
   // Of this member, whose ping left this machine and was not answered in time.
   std::vector<uint64_t> Unanswered(uint32_t member) const;

@@ -125,10 +125,11 @@ Instant Suspicions::DeadlineOf(const MemberEntry& member) const {
 
 // The host's response to a stream separates three cases. A refusal means that the process is gone.
 // Silence means that the host is gone. An accepted stream without an ack means that the process is
-// stalled and may recover, so that case never ends early.
+// stalled and may recover, so that case never ends early. Only a reply overrides the host's
+// response, because a member that receives nothing still sends pings and gossip.
 Instant Suspicions::EarlyDeadlineOf(const MemberEntry& member) const {
   const Suspicion& suspicion = *member.suspicion;
-  if (!ctx_.options.quick_checks || member.heard >= member.host->said_at ||
+  if (!ctx_.options.quick_checks || member.answered >= member.host->said_at ||
       health_.HasKeyErrors() || health_.IsMute()) {
     return Instant::Never();
   }
@@ -148,9 +149,9 @@ Instant Suspicions::EarlyDeadlineOf(const MemberEntry& member) const {
     return std::max(
         {suspicion.held_until(), suspicion.start() + wait, member.host->refused_since + wait / 2});
   }
-  // A slow member would still send some traffic.
+  // A slow member would still send late replies.
   const bool is_silent =
-      member.host->says == HostSays::kNothing && member.heard < suspicion.start() && others >= 2;
+      member.host->says == HostSays::kNothing && member.answered < suspicion.start() && others >= 2;
   const bool is_enough = accusers >= suspicion.bounds().accusers || verdicts >= 2;
   if (!is_silent || !is_enough || health_.IsDoubtful()) return Instant::Never();
   const Duration wait = SilentPatience(ctx_.options);
@@ -189,7 +190,7 @@ void Suspicions::NoteHostResponse(MemberEntry& member, bool accepts) {
   HostWord& host = member.host.Edit();
   if (accepts) {
     host.says = HostSays::kTakes;
-  } else if (host.says != HostSays::kRefuses || member.heard >= host.refused_since) {
+  } else if (host.says != HostSays::kRefuses || member.answered >= host.refused_since) {
     host.says = HostSays::kRefuses;
     host.refused_since = ctx_.now;
   }

@@ -19,6 +19,15 @@ constexpr RateLimit kWants = RateLimit::PerSecond(32, 16);
 constexpr RateLimit kDatagramsOut = RateLimit::PerSecond(256, 256);
 constexpr RateLimit kDatagramsIn = RateLimit::PerSecond(512, 512);
 
+// Each broadcast has a limited number of transmissions. In a partition, the silent suspects would
+// use up so many that reachable members miss it. They get their accusations with the pings.
+bool WastesBroadcasts(const ProtocolOptions& options, const Membership& members,
+                      const MemberEntry& member) {
+  return member.suspicion && member.heard < member.suspicion->start() && options.quick_checks &&
+         options.lifeguard.buddy && members.suspects() >= 2 &&
+         members.suspects() < members.living().size();
+}
+
 }  // namespace
 
 // ---- broadcasts ---------------------------------------------------------------------------------
@@ -62,10 +71,11 @@ void Disseminator::OnTimer() {
   const size_t bytes = std::max(share, options.packet_bytes_max);
   const std::vector<MemberEntry*>& living = members_.living();
   const auto draw = [&] { return living[ctx_.gossip_rng.Below(living.size())]->number; };
-  bool has_sent = false;
+  bool is_spreading = false;
   for (const uint32_t number : circle_.Pick(static_cast<size_t>(options.gossip_fanout),
                                             living.size(), draw, ctx_.gossip_rng)) {
-    has_sent |= GossipTo(*members_.Find(number), bytes, true);
+    MemberEntry& member = *members_.Find(number);
+    is_spreading |= WastesBroadcasts(options, members_, member) || GossipTo(member, bytes, true);
   }
   // Gossip to a dead member does not count as a transmission.
   if (!dead_.empty()) {
@@ -74,7 +84,7 @@ void Disseminator::OnTimer() {
   }
   ArmGossip();
   // Two rounds reach nearly all members.
-  if (has_sent && queue_.HoldsPressing(2 * options.gossip_fanout)) HurryGossip();
+  if (is_spreading && queue_.HoldsPressing(2 * options.gossip_fanout)) HurryGossip();
 }
 
 bool Disseminator::GossipTo(MemberEntry& member, size_t bytes, bool count) {
@@ -156,6 +166,7 @@ void Disseminator::SendMessages(MemberEntry& member, std::vector<Message> messag
     packet.statements.push_back(accusation);
     member.limits.Edit().tell_after = ctx_.now + ctx_.options.probe_interval / 2;
   }
+  if (WastesBroadcasts(ctx_.options, members_, member)) return Send(member, std::move(packet));
   for (StatementRef& statement : queue_.Take({.bytes = bytes_max - std::min(bytes_max, used),
                                  .entries_max = kStatementsPerPacket,
                                  .transmit_limit = TransmitLimit(),

@@ -36,7 +36,7 @@ inline uint64_t RingPlaceOf(std::string_view name) {
 enum class HostSays : uint8_t { kNothing, kTakes, kRefuses };
 
 struct HostWord {
-  HostSays says = HostSays::kNothing;  // means something if it is younger than `heard`
+  HostSays says = HostSays::kNothing;  // means something if it is younger than `answered`
   Instant said_at;
   Instant refused_since;
   Instant asked_again;
@@ -94,6 +94,8 @@ struct MemberEntry {
   uint8_t probes_since_stream = UINT8_MAX;
 
   Instant heard;  // when its present process was last heard, or else heard of
+  // When that process last replied, which shows that it also receives. It starts like `heard`.
+  Instant answered;
   Instant hello_after;
   std::optional<Duration> rtt;
   std::optional<uint64_t> view;  // set hash of its last ack

@@ -76,16 +76,22 @@ std::vector<MemberEntry*> Membership::PickLiving(size_t count, const MemberEntry
 
 MemberEntry* Membership::NextOnRing() {
   if (next_on_ring_) return next_on_ring_;
-  MemberEntry*& next = next_on_ring_;
+  for (MemberEntry* member : RingSuccessors(1)) next_on_ring_ = member;
+  return next_on_ring_;
+}
+
+std::vector<MemberEntry*> Membership::RingSuccessors(size_t count) const {
+  // Unsigned distances wrap around, as the ring does.
+  const auto is_nearer = [this](const MemberEntry* a, const MemberEntry* b) {
+    return a->ring_place - own_.ring_place < b->ring_place - own_.ring_place;
+  };
+  std::vector<MemberEntry*> nearest;
   for (MemberEntry* member : living_) {
     if (member->state == MemberState::kSuspect) continue;
-    // Unsigned distances wrap around, as the ring does.
-    if (next == nullptr ||
-        member->ring_place - own_.ring_place < next->ring_place - own_.ring_place) {
-      next = member;
-    }
+    nearest.insert(std::ranges::upper_bound(nearest, member, is_nearer), member);
+    if (nearest.size() > count) nearest.pop_back();
   }
-  return next;
+  return nearest;
 }
 
 StatementRef Membership::StatementOf(const MemberEntry& member) const {
@@ -149,7 +155,7 @@ void Membership::AdoptAlive(MemberEntry& member, const StatementRef& alive) {
   if (&member != &own_ && (!member.alive || member.alive->alive->boot_id != boot_id)) {
     table_.SetBoot(member, boot_id);
     member.knows_us = false;
-    member.heard = ctx_.now;
+    member.heard = member.answered = ctx_.now;
     member.hello_after = ctx_.now;
     member.rtt.reset();
     member.view.reset();

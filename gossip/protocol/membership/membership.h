@@ -89,6 +89,8 @@ class Membership {
   std::vector<MemberEntry*> PickLiving(size_t count, const MemberEntry* except);
   // This node's successor on the ring. It skips suspects, or nobody would watch their successors.
   MemberEntry* NextOnRing();
+  // The next `count` members on the ring that are not suspect, nearest first.
+  std::vector<MemberEntry*> RingSuccessors(size_t count) const;
   // The member's own highest statement. For this node it is its Alive, null after it left, and the
   // other process's statement after a name conflict.
   StatementRef StatementOf(const MemberEntry& member) const;
