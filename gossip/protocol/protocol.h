@@ -81,8 +81,8 @@ class Protocol {
   void HandleBootPersisted(Instant now, uint32_t boot_number);
   void HandleBootPersistFailed(Instant now, uint32_t boot_number);
   void HandleStreamAck(Instant now, uint64_t nonce);
-  // The accusation of `member`, or null unless it is suspect. After an ack over a stream, the driver
-  // sends it over that stream, asks for the member's own statement, and passes the reply to
+  // The accusation of `member`, or null unless it is suspect. After an ack over a stream, the
+  // driver sends it over that stream, asks for the member's own statement, and passes the reply to
   // HandleSyncTable. This lets a member refute although its datagrams are lost.
   StatementRef AccusationForStream(std::string_view member) const;
   // The stream of this ping was not begun: this machine refused it (EPERM, ENETUNREACH, EMFILE, …),

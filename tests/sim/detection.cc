@@ -14,7 +14,7 @@ constexpr Duration kPatience = Duration::Minutes(2);
 // A ping over a new stream has six messages, so it takes 1.2 s.
 constexpr Duration kSlowStreamDelay = Duration::Millis(200);
 
-// Whether each node that is not `lost`, or with `is_mutual` each node, lists the other side as dead.
+// Whether the nodes that are not `lost` list the others as dead, and with `is_mutual` vice versa.
 bool IsKnownToAll(const World& world, const std::vector<bool>& lost, bool is_mutual) {
   for (uint32_t observer = 0; observer < world.size(); ++observer) {
     if (lost[observer] && !is_mutual) continue;
