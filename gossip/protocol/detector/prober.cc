@@ -9,7 +9,8 @@ namespace sotto {
 namespace {
 
 constexpr Duration kAppPingTimeout = Duration::Minutes(1);
-// The successor and all but one of these can be accused at once, which is the default burst.
+// Members pinged after the successor. One must reply, so a look-ahead accuses at most this many,
+// which equals the default `accusation_burst`.
 constexpr size_t kLookAheadMembers = 16;
 // Probe intervals between two look-aheads. It limits their traffic under packet loss or overload.
 constexpr int kLookAheadIntervals = 5;
@@ -44,7 +45,8 @@ void Prober::OnRingTimer() {
 
 // When many members fail at once, those behind a silent successor have lost their watcher. Probing
 // them in turn would take one ring tick each. A late random probe starts this too, because its
-// failure raises the health score. The pings carry no broadcasts, which might be wasted.
+// failure would raise the health score and block the look-ahead of the next ring probe. The pings
+// carry no broadcasts, because many of them may be lost.
 void Prober::OnLookAheadTimer() {
   if (ctx_.now < look_ahead_after_ || !health_.MayAccuse() || health_.local_health().score() > 0) {
     return;
