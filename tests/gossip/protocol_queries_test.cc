@@ -2,6 +2,7 @@
 // them.
 #include <gtest/gtest.h>
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -206,6 +207,38 @@ TEST(ProtocolQueries, AreAskedOnceAckedAndAnswered) {
   EXPECT_TRUE(me.SentStatements(StatementKind::kAnswer, "me", "b").empty());
   EXPECT_EQ(me.Finish(me.core.PrepareAnswer(me.now, query->hash, "43")), SayVerdict::kUnknown)
       << "once";
+}
+
+// How long the member `name` of a cluster of this size holds back its answer.
+Duration DelayOfAnswer(const std::string& name, size_t members, uint32_t timeout_ms = 5'000,
+                       QueryFilter filter = {}) {
+  CoreDriver me({.name = name});
+  for (size_t i = 1; i < members; ++i) {
+    me.Meet("m" + std::to_string(i));
+    me.Answer("m" + std::to_string(i));
+  }
+  const Instant asked = me.now;
+  const StatementRef query = QueryOf("m1", 3, "load", std::move(filter), 0, timeout_ms);
+  me.Tell("m1", query);
+  EXPECT_EQ(me.Finish(me.core.PrepareAnswer(me.now, query->hash, "42")), SayVerdict::kOk);
+  while (me.SentStatements(StatementKind::kAnswer, name, "m1").empty() &&
+         me.now - asked < Duration::Millis(timeout_ms)) {
+    me.RunFor(Duration::Millis(1));
+  }
+  return me.now - asked;
+}
+
+TEST(ProtocolQueries, OnlyALargeClusterSpreadsItsAnswersOverTime) {
+  std::set<Duration> delays;
+  for (const std::string name : {"a", "b", "c", "d", "e", "f"}) {
+    EXPECT_EQ(DelayOfAnswer(name, 256), Duration());
+    EXPECT_EQ(DelayOfAnswer(name, 456, 5'000, {{name}, {}}), Duration()) << "with a filter";
+    EXPECT_LE(DelayOfAnswer(name, 456, 20), Duration::Millis(15)) << "before the timeout";
+    delays.insert(DelayOfAnswer(name, 456));
+  }
+  EXPECT_GE(delays.size(), 5u);
+  EXPECT_GT(*delays.rbegin(), Duration::Millis(50));
+  EXPECT_LE(*delays.rbegin(), Duration::Millis(100));
 }
 
 TEST(ProtocolQueries, AnAnswerIsSentAgainUntilItsReceipt) {

@@ -1,11 +1,13 @@
 #include "gossip/protocol/events/queries.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/fixed_point.h"
 #include "gossip/protocol/reach.h"
 
@@ -258,8 +260,11 @@ void Queries::OnAnswerSigned(const StatementRef& statement) {
   const auto& answer = std::get<SaidAnswer>(*statement->said);
   const HeardQueries::Open* open = received_.Find(host_.now(), answer.query);
   if (!open) return;
-  const int relays = std::get<SaidQuery>(*open->query->said).relays;
-  outbox_.Add(host_.now(), statement, relays, open->deadline, host_.options().probe_timeout);
+  const auto& query = std::get<SaidQuery>(*open->query->said);
+  const Instant arrived = open->deadline - Duration::Millis(query.timeout_ms);
+  const Duration delay = AnswerDelay(query, host_.members().LivingCount(), *host_.self().alive);
+  outbox_.Add(std::max(host_.now(), arrived + delay), statement, query.relays, open->deadline,
+              host_.options().probe_timeout);
   if (!answer.is_ack) received_.Close(answer.query);
   SendAnswers();
 }
