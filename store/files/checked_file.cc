@@ -10,6 +10,8 @@ namespace sotto {
 namespace {
 
 constexpr size_t kChecksumLineBytes = sizeof("crc32 00000000\n") - 1;
+// The largest file is a full roster (store/keys/roster.h), with up to 200 bytes for each host.
+constexpr size_t kCheckedFileBytesMax = size_t{32} << 20;
 
 std::string ChecksumLine(std::string_view text) {
   return absl::StrFormat("crc32 %08x\n", Crc32(text));
@@ -46,7 +48,7 @@ absl::StatusOr<std::string> CheckedBody(std::string_view header, std::string_vie
 }
 
 absl::StatusOr<std::string> ReadCheckedFile(const std::string& path, std::string_view header) {
-  const absl::StatusOr<std::string> text = ReadPlainFile(path);
+  const absl::StatusOr<std::string> text = ReadPlainFile(path, kCheckedFileBytesMax);
   if (ErrorCode(text.status()) == "FILE_MISSING") return text.status();
   if (!text.ok()) return Corrupt(std::string(text.status().message()));
   absl::StatusOr<std::string> body = CheckedBody(header, *text);

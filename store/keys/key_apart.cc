@@ -18,6 +18,7 @@ namespace sotto {
 namespace {
 
 constexpr char kApartHeader[] = "sotto-apart 1";
+constexpr size_t kApartFileBytesMax = (KeyApart::kNamesMax + 1) * (kMemberNameBytesMax + 1);
 
 std::string FormatNames(const std::set<std::string>& names) {
   if (names.empty()) return {};
@@ -35,7 +36,7 @@ absl::Status Unwritable(absl::StatusCode code, const std::string& why) {
 KeyApart::KeyApart(const std::string& folder)
     : path_(folder.empty() ? std::string() : absl::StrCat(folder, "/apart")) {
   if (path_.empty()) return;
-  const absl::StatusOr<std::string> text = ReadPlainFile(path_);
+  const absl::StatusOr<std::string> text = ReadPlainFile(path_, kApartFileBytesMax);
   if (!text.ok()) return;
   on_disk_ = *text;
   const std::vector<std::string> lines = absl::StrSplit(*text, '\n');

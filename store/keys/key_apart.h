@@ -12,13 +12,14 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "gossip/protocol/options.h"
 
 namespace sotto {
 
 class KeyApart {
  public:
-  // More say nothing new; the first by name are kept.
-  static constexpr size_t kNamesMax = 1'024;
+  // A full member table. Of more names, the first in sorted order are kept.
+  static constexpr size_t kNamesMax = ProtocolOptions().members_max;
 
   // Reads the file; a missing one has no names. Empty `folder`: nothing is kept.
   explicit KeyApart(const std::string& folder);

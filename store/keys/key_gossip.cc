@@ -1,21 +1,31 @@
 #include "store/keys/key_gossip.h"
 
 #include <algorithm>
+#include <iterator>
+#include <set>
 #include <utility>
 
 #include "crypto/pki/removal.h"
+#include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/keys/key_fetch.h"
 
 namespace sotto {
 namespace {
 
 constexpr int64_t kSeekPauseMinMs = 1'000;
 constexpr int64_t kSeekPauseMaxMs = 60'000;
-// A held question is answered in time for its sender, at the first step after this.
-constexpr int64_t kHoldMs = 550;
 constexpr size_t kHeldMax = 32;
 constexpr int64_t kWaitsValidMs = 12'000;
+
+// The member to connect to, for a key or marks that `sender` has announced.
+std::string ChooseSource(const std::set<std::string>& live, const std::string& sender) {
+  if (live.size() <= kAllFetchFromSenderMax) return sender;
+  Rng rng(RandomSeed64().value_or(1));
+  if (FetchesFromSender(live.size(), rng)) return sender;
+  return *std::next(live.begin(), static_cast<std::ptrdiff_t>(rng.Below(live.size())));
+}
 
 }  // namespace
 
@@ -106,9 +116,11 @@ bool KeyGossip::OnKeysAsked(uint64_t generation) {
 bool KeyGossip::OnKeyTold(KeyId id, std::string_view member) {
   if (!context_.own_store || context_.agent->ring().Find(id) != nullptr) return false;
   removals_.OnAnnounced(id, member);
+  // In a larger cluster, AnswerHeld chooses the member to connect to.
+  const bool fetches_now = context_.roster.Get().live.size() <= kAllFetchFromSenderMax;
   const std::lock_guard lock(mutex_);
   wanted_id_ = id;
-  return true;
+  return fetches_now;
 }
 
 void KeyGossip::SeekMissing() {
@@ -180,6 +192,7 @@ bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
   KeyQuery asked = DecodeKeyQuery(query.payload);
   const bool is_own = query.from == context_.options.node;
   const bool is_done = IsDone(asked);
+  const int64_t hold_ms = is_done ? 0 : FetchTime(context_.roster.Get().live.size()).millis();
   const int64_t now_ms = context_.host.SteadyMs();
   const std::lock_guard lock(mutex_);
   if (!is_own) {
@@ -193,7 +206,7 @@ bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
   }
   // Without the database the next step may take until its deadline.
   if (is_done || context_.store_away || held_.size() >= kHeldMax) return false;
-  held_.push_back({query.id, query.from, std::move(asked), now_ms + kHoldMs});
+  held_.push_back({query.id, query.from, std::move(asked), now_ms + hold_ms});
   context_.host.Wake(KeyWake::kAsked);
   return true;
 }
@@ -206,7 +219,7 @@ void KeyGossip::AnswerHeld() {
   for (Held& one : held) {
     const bool is_done = IsDone(one.query);
     if (!is_done && one.from != context_.options.node && NeedsMember(one.query)) {
-      context_.host.SeekKeys(one.from);
+      context_.host.SeekKeys(ChooseSource(context_.roster.Get().live, one.from));
     }
     if (is_done || context_.host.SteadyMs() >= one.until_ms) {
       context_.host.Answer(

@@ -1,5 +1,6 @@
 #include "store/keys/key_keeper.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -7,6 +8,8 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
+#include "gossip/protocol/event.h"
+#include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/said.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/schema.h"
@@ -16,6 +19,19 @@ namespace {
 
 constexpr std::chrono::seconds kSchemaDeadline{5};
 constexpr int64_t kDestroyWithinMs = 10'000;
+// An operator's request waits for two queries, and `sotto` gives the request 15 s. A query that is
+// still open then goes on collecting answers.
+constexpr int64_t kAwaitAnswersMaxMs = 6'000;
+
+int64_t ExtraAskMs(const NodeView& view) {
+  const auto live = std::ranges::count_if(
+      view.members, [](const MemberInfo& member) { return IsLiving(member.state); });
+  return ExtraQueryTime(static_cast<size_t>(live)).millis();
+}
+
+int64_t AwaitAnswersMs(const NodeView& view) {
+  return std::min(2 * KeyHost::kAskTimeoutMs + ExtraAskMs(view), kAwaitAnswersMaxMs);
+}
 
 }  // namespace
 
@@ -102,13 +118,13 @@ bool KeyKeeper::Await(int64_t timeout_ms, const std::function<bool()>& is_done) 
 void KeyKeeper::AskAndWait(const KeyQuery& query) {
   KeySurvey& survey = reconciler_.survey();
   const uint64_t number = survey.Ask(query);
-  Await(2 * kAskTimeoutMs, [&] { return !survey.IsOpen(number); });
+  Await(AwaitAnswersMs(*View()), [&] { return !survey.IsOpen(number); });
 }
 
 void KeyKeeper::AwaitAnswers() {
   KeySurvey& survey = reconciler_.survey();
   const uint64_t number = survey.AnyOpen();
-  Await(2 * kAskTimeoutMs, [&] { return !survey.IsOpen(number); });
+  Await(AwaitAnswersMs(*View()), [&] { return !survey.IsOpen(number); });
 }
 
 absl::Status KeyKeeper::DestroyOlderKeys() {
@@ -169,8 +185,9 @@ absl::Status KeyKeeper::Ask(uint64_t number, std::string payload, std::vector<st
   QueryParams params;
   params.name = std::string(kKeysQueryName);
   params.payload = std::move(payload);
+  params.timeout =
+      std::chrono::milliseconds(kAskTimeoutMs + (names.empty() ? ExtraAskMs(*View()) : 0));
   params.filter.names = std::move(names);
-  params.timeout = std::chrono::milliseconds(kAskTimeoutMs);
   params.acks = false;
   const auto on_reply = [weak = weak_from_this()](const QueryReply& reply) {
     const std::shared_ptr<KeyKeeper> self = weak.lock();

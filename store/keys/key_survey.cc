@@ -12,7 +12,6 @@ namespace {
 // How long questions repeat an activation or a removal.
 constexpr int64_t kRepeatActivationMs = 30'000;
 constexpr int64_t kRepeatRemovalMs = 15'000;
-constexpr size_t kAnswersMax = 4'096;
 constexpr size_t kRemovedMax = 16;  // as many as earlier releases take at once
 
 }  // namespace
@@ -111,15 +110,18 @@ void KeySurvey::OnAnswer(const std::string& member, const std::string& payload) 
   if (!claim) return;
   const int64_t now_ms = context_.host.UnixMs();
   const std::lock_guard lock(mutex_);
-  if (answers_.size() >= kAnswersMax) answers_ = FreshAnswers(answers_, now_ms);
   answers_[member] = {*claim, now_ms};
-  if (unrecorded_.size() < kAnswersMax) unrecorded_[member] = {*claim, now_ms};
+  unrecorded_[member] = {*claim, now_ms};
 }
 
 void KeySurvey::OnEnd(uint64_t number) {
   {
     const std::lock_guard lock(mutex_);
     open_.erase(number);
+    // This bounds both maps, because only a live member can answer, and only an open query.
+    const int64_t now_ms = context_.host.UnixMs();
+    answers_ = FreshAnswers(answers_, now_ms);
+    unrecorded_ = FreshAnswers(unrecorded_, now_ms);
   }
   context_.host.Wake(KeyWake::kNow);
 }

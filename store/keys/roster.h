@@ -26,12 +26,14 @@
 #include "absl/status/status.h"
 #include "crypto/pki/eviction.h"
 #include "gossip/node.h"
+#include "gossip/protocol/options.h"
 
 namespace sotto {
 
 class Roster {
  public:
-  static constexpr size_t kHostsMax = 4'096;
+  // A full member table, and as many hosts again that the table no longer shows.
+  static constexpr size_t kHostsMax = 2 * ProtocolOptions().members_max;
 
   struct Options {
     std::string state_dir;  // empty: nothing is stored

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/protocol/events/answer_pace.h"
 
 namespace sotto {
 namespace {
@@ -137,7 +138,10 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
   if (leads || (is_worn && plan.step == RotationStep::kPrepare)) return plan;
   // The leader may use another store, and then does not clean this one.
   if (NotSharing(rows, living).empty()) return {};
-  return PlanRemoval(rows, settled, now_ms, sharing);
+  plan = PlanRemoval(rows, settled, now_ms, sharing);
+  if (!plan.asks || living.size() <= kUnpacedMembersMax) return plan;
+  // The key expires on all members at once. They take turns, or each would query all the others.
+  return PlanRemoval(rows, settled, now_ms - TakeOverDelayMs(rank), sharing);
 }
 
 // Nothing: the newest key has no mark.

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
+#include "store/keys/unmet.h"
 
 namespace sotto {
 namespace {
@@ -118,10 +119,10 @@ RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>
   plan.waits_for = Lacking(rows, living, next.generation);
   if (!plan.waits_for.empty()) {
     if (now_ms - next.created_ms > kSpreadPatienceMs) {
-      plan.blocked = Blocked("KEY_SPREAD_STALLED",
-                             absl::StrCat("the new key (generation ", next.generation,
-                                          ") has not reached ", absl::StrJoin(plan.waits_for, ", "),
-                                          ". Run `sotto keys status` to see why"));
+      plan.blocked =
+          Blocked("KEY_SPREAD_STALLED",
+                  absl::StrCat("the new key (generation ", next.generation, ") has not reached ",
+                               NameList(plan.waits_for), ". Run `sotto keys status` to see why"));
     }
     return plan;
   }
@@ -163,7 +164,7 @@ absl::Status CheckShared(const KeyRows& rows, const std::vector<LivingMember>& l
   std::vector<std::string> here;
   std::vector<std::string> programs;
   for (const std::string& name : apart) {
-    if (!IsListed(living, name) || sharing.takers.contains(name)) continue;
+    if (sharing.takers.contains(name) || !IsListed(living, name)) continue;
     if (!sharing.programs.contains(name)) {
       here.push_back(name);
     } else if (!absl::c_linear_search(skip, name)) {
@@ -300,7 +301,7 @@ RotationPlan PlanRemoval(const KeyRows& rows, const std::vector<LivingMember>& l
     plan.blocked = Blocked("KEY_STILL_NEEDED",
                            absl::StrCat("the old cluster key of generation ", overdue->generation,
                                         " is kept past its retention time, because ",
-                                        absl::StrJoin(names, ", "), " may still encrypt with it"));
+                                        NameList(names), " may still encrypt with it"));
   }
   return plan;
 }

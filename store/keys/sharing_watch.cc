@@ -6,6 +6,7 @@
 
 #include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/event.h"
+#include "gossip/protocol/options.h"
 #include "store/cluster_key.h"
 
 namespace sotto {
@@ -13,7 +14,7 @@ namespace {
 
 // A member writes its row every minute, and at its looks alone.
 constexpr int64_t kRowFreshMs = 180'000;
-constexpr size_t kNamesMax = 4'096;
+constexpr size_t kNamesMax = ProtocolOptions().members_max;
 // Every node of a cluster may ask after the same member. Who has not answered is asked again soon,
 // and then ever more rarely.
 constexpr int64_t kAskAgainMs = 600'000;

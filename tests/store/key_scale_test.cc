@@ -1,0 +1,203 @@
+// Key management on one node of a cluster with thousands of members, each with its own database.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_format.h"
+#include "store/keys/key_keeper.h"
+#include "store/keys/key_reconciler.h"
+#include "store/open_store.h"
+#include "tests/support/status_matchers.h"
+#include "tests/support/temp_dir.h"
+
+namespace sotto {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::SizeIs;
+
+constexpr char kCluster[] = "edge";
+constexpr size_t kLarge = 9'000;
+
+// The names have the maximum length, so that the state files exceed a megabyte.
+std::string NameOf(size_t rank) { return absl::StrFormat("%0128d", rank); }
+
+class LargeCluster final : public KeyHost {
+ public:
+  LargeCluster(size_t members, size_t own_rank) {
+    const auto claims = std::make_shared<const AliveClaims>(AliveClaims{.software = "0.2.0"});
+    for (size_t rank = 0; rank < members; ++rank) {
+      MemberInfo& member = view_->members.emplace_back();
+      member.name = NameOf(rank);
+      member.claims = claims;
+      member.is_self = rank == own_rank;
+    }
+    const std::string url = "sqlite://" + dir.File("keys.db");
+    SOTTO_EXPECT_OK(ImportClusterKey(*OpenSystemsTable(url, {.create = true}).value(),
+                                     *DrawClusterKey(kCluster, 1), {}, false));
+    database_ = OpenDatabase(url).value();
+    SOTTO_EXPECT_OK(OpenKeyTable(database_, kCluster));  // creates the schema
+    table_ = std::make_shared<KeyTable>(database_, kCluster, [this] { return now_ms; });
+    KeyOptions options{.cluster = kCluster, .node = NameOf(own_rank)};
+    options.sharing.one_machine = true;
+    options.sharing.state_dir = options.roster.state_dir = dir.path();
+    const auto agent =
+        std::make_shared<KeyAgent>(KeyAgent::Options{kCluster, options.node}, NodeKeys());
+    SOTTO_EXPECT_OK(table_->Adopt({}, "test"));
+    SOTTO_EXPECT_OK(agent->Look(*table_).status);
+    keys = std::make_unique<KeyReconciler>(options, this, agent);
+    keys->Step();
+  }
+
+  KeyRows Rows() const { return table_->Read().value(); }
+  KeyId Prepare() { return keys->driver().Prepare(*table_, {nullptr, true, "test"}).value().id; }
+  // The members from `first` to before `end` answer that they hold the key, and then a step runs.
+  void Hold(KeyId key, size_t first, size_t end) {
+    const std::string claim = EncodeKeyClaim({.held = 2,
+                                              .sealing = 1,
+                                              .held_id = key,
+                                              .sealing_id = Rows().keys[0].id,
+                                              .takes_keys = true});
+    for (size_t rank = first; rank < end; ++rank) keys->survey().OnAnswer(NameOf(rank), claim);
+    keys->survey().OnEnd(last_query);
+    keys->Step();
+  }
+
+  int64_t UnixMs() const override { return now_ms; }
+  int64_t SteadyMs() const override { return now_ms; }
+  void Wake(KeyWake) override {}
+  void Log(const LogRecord&) override {}
+  std::shared_ptr<Database> database() const override { return database_; }
+  absl::StatusOr<std::shared_ptr<KeyTable>> Table() override { return table_; }
+  std::shared_ptr<const NodeView> View() const override { return view_; }
+  Counters Count() const override { return {}; }
+  int64_t AdmittedMsOf(const std::string&) const override { return 1; }
+  absl::Status RefreshKeys() override { return absl::OkStatus(); }
+  void SeekKeys(std::string_view member) override { sought.emplace_back(member); }
+  absl::Status Ask(uint64_t number, std::string, std::vector<std::string>) override {
+    last_query = number;
+    return absl::OkStatus();
+  }
+  void Answer(const QueryId&, std::string_view) override { ++answers; }
+
+  TempDir dir;
+  int64_t now_ms = 1'764'000'000'000;
+  uint64_t last_query = 0;
+  int answers = 0;
+  std::vector<std::string> sought;
+  std::unique_ptr<KeyReconciler> keys;
+
+ private:
+  const std::shared_ptr<NodeView> view_ = std::make_shared<NodeView>();
+  std::shared_ptr<Database> database_;
+  std::shared_ptr<KeyTable> table_;
+};
+
+TEST(KeysAtScale, EveryHostIsRememberedAcrossARestart) {
+  const LargeCluster cluster(kLarge, 0);
+  const Roster roster({cluster.dir.path()});
+  SOTTO_EXPECT_OK(roster.damage());
+  EXPECT_EQ(roster.Down().size(), kLarge - 1);
+  EXPECT_EQ(KeyApart(cluster.dir.path()).names().size(), kLarge - 1);
+}
+
+TEST(KeysAtScale, ARotationWaitsForTheLastMember) {
+  LargeCluster cluster(kLarge, 0);
+  const KeyId key = cluster.Prepare();
+  cluster.now_ms += 61'000;
+  cluster.keys->Step();
+  EXPECT_THAT(std::string(cluster.keys->Report().blocked.message()), HasSubstr("8994 more"));
+  cluster.Hold(key, 1, kLarge - 1);
+  EXPECT_THAT(cluster.keys->Report().waits_for, ElementsAre(NameOf(kLarge - 1)));
+  EXPECT_NE(cluster.Rows().active()->id, key);
+  cluster.Hold(key, kLarge - 1, kLarge);
+  EXPECT_EQ(cluster.Rows().active()->id, key);
+}
+
+TEST(KeysAtScale, TheLastMemberToAnswerCanStillRefuseKeys) {
+  LargeCluster cluster(kLarge, 0);
+  cluster.Hold(cluster.Rows().active()->id, 1, kLarge - 1);
+  SOTTO_EXPECT_OK(cluster.keys->CheckReach(cluster.Rows()));
+  cluster.keys->survey().OnAnswer(NameOf(kLarge - 1), EncodeKeyClaim({.held = 1, .sealing = 1}));
+  EXPECT_THAT(cluster.keys->CheckReach(cluster.Rows()), HasCode("STORE_NOT_SHARED"));
+}
+
+TEST(KeysAtScale, ExpiredAnswersAreDropped) {
+  LargeCluster cluster(10, 0);
+  cluster.Hold(cluster.Rows().active()->id, 1, 10);
+  EXPECT_THAT(cluster.keys->survey().Answers(), SizeIs(9));
+  cluster.now_ms += kKeyAnswerFreshMs;
+  cluster.keys->survey().OnEnd(cluster.last_query);
+  cluster.now_ms -= kKeyAnswerFreshMs;  // answers that were only hidden would show again
+  EXPECT_THAT(cluster.keys->survey().Answers(), SizeIs(0));
+}
+
+// Member 0 announces a key that this node cannot get. Returns whether it connects at once.
+bool Announce(LargeCluster& cluster) {
+  const KeyQuery query{.generation = 2, .hold = KeyId{7}};
+  const bool connects = cluster.keys->gossip().OnKeyTold(*query.hold, NameOf(0));
+  EXPECT_TRUE(cluster.keys->gossip().AnswersLater(
+      {NameOf(0), std::string(kKeysQueryName), EncodeKeyQuery(query)}));
+  return connects;
+}
+
+TEST(KeysAtScale, OnlyASmallClusterFetchesEveryKeyFromItsSender) {
+  LargeCluster small(129, 5), large(130, 5);
+  EXPECT_TRUE(Announce(small));
+  EXPECT_FALSE(Announce(large));
+  for (int attempt = 0; attempt < 400; ++attempt) {
+    small.keys->gossip().AnswerHeld();
+    large.keys->gossip().AnswerHeld();
+  }
+  EXPECT_EQ(small.sought, std::vector<std::string>(400, NameOf(0)));
+  // The choice is random. About 52 attempts go to the sender, with a standard deviation of 7.
+  ASSERT_THAT(large.sought, SizeIs(400));
+  EXPECT_GT(std::ranges::count(large.sought, NameOf(0)), 10);
+  EXPECT_GT(std::set(large.sought.begin(), large.sought.end()).size(), 80u);
+}
+
+TEST(KeysAtScale, AMemberOfALargeClusterTriesLongerBeforeItAnswers) {
+  for (const auto& [members, tries_ms] : {std::pair(256, 550), std::pair(1'256, 1'050)}) {
+    LargeCluster cluster(members, 5);
+    Announce(cluster);
+    cluster.now_ms += tries_ms - 1;
+    cluster.keys->gossip().AnswerHeld();
+    EXPECT_EQ(cluster.answers, 0);
+    ++cluster.now_ms;
+    cluster.keys->gossip().AnswerHeld();
+    EXPECT_EQ(cluster.answers, 1);
+  }
+}
+
+// The seconds from the old key's expiry until the member with this rank queries the others.
+int SecondsUntilRemovalQuery(size_t members, size_t rank) {
+  LargeCluster cluster(members, rank);
+  cluster.Hold(cluster.Prepare(), 0, members);
+  const int64_t expiry_ms = cluster.Rows().keys[0].retire_at_ms;
+  EXPECT_GT(expiry_ms, cluster.now_ms);
+  const uint64_t before = cluster.last_query;
+  cluster.keys->survey().OnEnd(before);
+  int seconds = 0;
+  for (; seconds < 60; ++seconds) {
+    cluster.now_ms = expiry_ms + seconds * 1'000;
+    cluster.keys->Step();
+    if (cluster.last_query != before) break;
+  }
+  return seconds;
+}
+
+TEST(KeysAtScale, MembersOfALargeClusterTakeTurnsToAskAboutAnExpiredKey) {
+  EXPECT_EQ(SecondsUntilRemovalQuery(256, 23), 0);
+  EXPECT_EQ(SecondsUntilRemovalQuery(257, 23), 22);
+  EXPECT_EQ(SecondsUntilRemovalQuery(257, 43), 32);
+}
+
+}  // namespace
+}  // namespace sotto
