@@ -26,7 +26,8 @@ OPENSSL = ("cmd/sottod/process.cc", "cmd/web/web_tls.cc", "gossip/network/stream
            "tests/", "tools/bench/allocations.cc", "tools/bench/openssl_gcm.cc",
            "tools/package/portable_runtime.cc")
 # Headers that may show Asio, Beast or protobuf: the shell's own, which no public one includes.
-HEAVY_HEADERS = ("cmd/sottod/", "gossip/network/", "gossip/node/", "tests/")
+HEAVY_HEADERS = ("cmd/sottod/", "gossip/network/", "gossip/node/", "tests/",
+                 "tools/bench/crowd/")
 SQL = ("store/", "tests/", "cmd/sotto/commands/store")
 
 _CORE_WORDS = re.compile(

@@ -13,13 +13,13 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from package import build, contents, machine, staging  # noqa: E402
 
-BENCH = ("//tools/bench:cluster", "tools/bench/cluster")
+BENCH = {f"//tools/bench:{name}": f"tools/bench/{name}" for name in ("cluster", "crowd")}
 
 
 def main(directory: str) -> None:
-    built = staging.build_all("fastbuild", machine.native(), BENCH[0])
+    built = staging.build_all("fastbuild", machine.native(), *BENCH)
     files = [path for _, _, path in build.PROGRAMS]
-    files += [staging.MANUAL[1], staging.WEB[1], BENCH[1]]
+    files += [staging.MANUAL[1], staging.WEB[1], *BENCH.values()]
     files += [build.archive("", library) + suffix
               for library in contents.LIBRARIES for suffix in (".a", ".links")]
     for path in files:

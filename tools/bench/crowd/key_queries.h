@@ -1,0 +1,44 @@
+// How the simulated members handle the real node's key queries (docs/rotation.md).
+//
+// They act as members with a database each. They take their timing and their choice of a source
+// from the production code, and keep their keys in memory.
+// Threads: the event loop of `sockets`. Ownership: all arguments are borrowed.
+#ifndef SOTTO_TOOLS_BENCH_CROWD_KEY_QUERIES_H_
+#define SOTTO_TOOLS_BENCH_CROWD_KEY_QUERIES_H_
+
+#include <cstdint>
+#include <set>
+
+#include "store/keys/key_marks.h"
+#include "tools/bench/crowd/datagrams.h"
+#include "tools/bench/crowd/members.h"
+#include "tools/bench/crowd/sockets.h"
+#include "tools/bench/crowd/streams.h"
+
+namespace sotto::crowd {
+
+class KeyQueries {
+ public:
+  KeyQueries(Members& members, Sockets& sockets, Datagrams& datagrams, Streams& streams)
+      : members_(members), sockets_(sockets), datagrams_(datagrams), streams_(streams) {}
+
+  // Delivers the first copy of a key query to every member that it addresses.
+  void OnQuery(const StatementRef& query);
+
+ private:
+  void Handle(Member& member, const StatementRef& query, Instant arrived);
+  void Seek(Member& member, KeyId key);
+  void Answer(Member& member, const Statement& query, Instant arrived);
+  void SendAnswers(Member& member);
+
+  Members& members_;
+  Sockets& sockets_;
+  Datagrams& datagrams_;
+  Streams& streams_;
+  const uint64_t leak_digest_ = KeyMarks().LeakDigest();
+  std::set<Hash256> seen_;
+};
+
+}  // namespace sotto::crowd
+
+#endif  // SOTTO_TOOLS_BENCH_CROWD_KEY_QUERIES_H_
