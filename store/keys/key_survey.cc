@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gossip/protocol/event.h"
+#include "gossip/protocol/events/answer_pace.h"
 
 namespace sotto {
 namespace {
@@ -63,7 +64,10 @@ bool KeySurvey::HasNews() const {
 
 uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   if (names.size() > kFilterNamesMax / 8) names.clear();  // a longer filter may not fit
-  Open ask{EncodeKeyQuery(query), std::move(names)};
+  // `waits_for` does not change the answers. A large cluster is not asked twice at once for it.
+  KeyQuery compared = query;
+  if (context_.host.View()->members.size() > kUnpacedMembersMax) compared.waits_for.clear();
+  const Open ask{EncodeKeyQuery(compared), std::move(names)};
   std::unique_lock lock(mutex_);
   for (const auto& [number, open] : open_) {
     if (open.payload == ask.payload && open.names == ask.names) return number;
@@ -72,7 +76,7 @@ uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   open_[number] = ask;
   asked_ms_ = context_.host.SteadyMs();
   lock.unlock();
-  const absl::Status status = context_.host.Ask(number, std::move(ask.payload), ask.names);
+  const absl::Status status = context_.host.Ask(number, EncodeKeyQuery(query), ask.names);
   lock.lock();
   ask_log_.Report(context_.host, "keys_not_asked", status, LogLevel::kInfo);
   if (!status.ok()) {

@@ -52,6 +52,19 @@ TEST_F(PeerKeeperTest, KeepsTheLivingAndTheDeadAndDropsWhoHasGone) {
   EXPECT_EQ(Book()->Peers().back().name, "gw-5") << "the dead count as seen when they died";
 }
 
+TEST_F(PeerKeeperTest, FillsTheBookWithLiveMembersOfALargeCluster) {
+  Keep()->Note(WithView(MakeSnapshot(), [](NodeView& view) {
+                 MemberInfo member = view.members[1];
+                 for (int i = 1'000; i < 4'000; ++i) {
+                   member.name = "m" + std::to_string(i);
+                   view.members.push_back(member);
+                 }
+               }).view);
+  const std::set<std::string> names = Names();
+  ASSERT_EQ(names.size(), PeerBook::kPeersMax);
+  EXPECT_EQ(*names.begin(), "m" + std::to_string(4'000 - PeerBook::kPeersMax));
+}
+
 TEST_F(PeerKeeperTest, FromItsOwnGoodbyeOnNobodyGoes) {
   const auto keeper = Keep();
   keeper->Note(View());

@@ -61,5 +61,17 @@ TEST(SignerRecords, TheLongestIdleMakesRoom) {
   EXPECT_TRUE(records.IsDiscredited(kStart, "second"));
 }
 
+TEST(SignerRecords, RecordsInTheirInitialStateMakeRoomFirst) {
+  SignerRecords records(1, 1'000);
+  for (int i = 0; i < SignerRecords::kOutcomes; ++i) records.Refuted(kStart, "liar");
+  Instant now = kStart;
+  for (size_t i = 0; i < 3 * SignerRecords::kSignersMax; ++i) {
+    now += Duration::Micros(500);
+    ASSERT_TRUE(records.TakeToken(now, "n" + std::to_string(i + 1)));
+    ASSERT_EQ(records.TakeToken(now, "n" + std::to_string(i)), i == 0) << "its token is spent";
+  }
+  EXPECT_TRUE(records.IsDiscredited(now, "liar"));
+}
+
 }  // namespace
 }  // namespace sotto

@@ -139,6 +139,16 @@ TEST(KeysAtScale, ExpiredAnswersAreDropped) {
   EXPECT_THAT(cluster.keys->survey().Answers(), SizeIs(0));
 }
 
+TEST(KeysAtScale, ALargeClusterIsNotAskedTheSameTwiceAtOnce) {
+  for (const size_t members : {256, 257}) {
+    const LargeCluster cluster(members, 0);
+    KeySurvey& survey = cluster.keys->survey();
+    const uint64_t first = survey.Ask({.generation = 2, .waits_for = {"a"}});
+    EXPECT_EQ(survey.Ask({.generation = 2}) == first, members == 257);
+    EXPECT_NE(survey.Ask({.generation = 3}), first);
+  }
+}
+
 // Member 0 announces a key that this node cannot get. Returns whether it connects at once.
 bool Announce(LargeCluster& cluster) {
   const KeyQuery query{.generation = 2, .hold = KeyId{7}};

@@ -29,6 +29,13 @@ SignerRecords::Record& SignerRecords::RecordOf(Instant now, std::string_view sig
   auto it = records_.find(signer);
   if (it == records_.end()) {
     if (records_.size() >= kSignersMax) {
+      // These equal a new record. Dropping them all saves a search for each of the next signers.
+      std::erase_if(records_, [&](const auto& entry) {
+        const bool has_all_tokens = entry.second.bucket.Wait(now, {limit_.token, 1}) == Duration();
+        return has_all_tokens && entry.second.refuted_in_a_row == 0;
+      });
+    }
+    if (records_.size() >= kSignersMax) {
       records_.erase(std::min_element(records_.begin(), records_.end(), [](auto& a, auto& b) {
         return a.second.used_at < b.second.used_at;
       }));

@@ -6,7 +6,8 @@
 // passed since the last refutation, or one of its accusations has come true. It must end by itself:
 // a healed partition makes half of the cluster look like liars to the other half.
 //
-// Ownership: values. Bounded: kSignersMax, the one idle for longest makes room.
+// Ownership: values. Bounded: kSignersMax. Records in their initial state make room first, and then
+// the one that was idle for longest.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_SIGNER_RECORD_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_SIGNER_RECORD_H_
 

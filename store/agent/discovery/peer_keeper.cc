@@ -85,12 +85,16 @@ void PeerKeeper::ApplyNews() {
 void PeerKeeper::Apply(const NodeView& view, bool leaving) {
   const int64_t now_s = UnixSeconds();
   bool has_company = false;
+  auto living_left = static_cast<size_t>(std::ranges::count_if(
+      view.members, [](const MemberInfo& one) { return !one.is_self && IsLiving(one.state); }));
   for (const MemberInfo& member : view.members) {
     if (member.is_self) continue;
     const bool is_gone =
         member.state == MemberState::kLeft || member.state == MemberState::kForgotten;
     const bool is_living = IsLiving(member.state);
     has_company = has_company || is_living;
+    // The later live members would displace this one, and each displacement searches the book.
+    if (is_living && living_left-- > PeerBook::kPeersMax) continue;
     if (is_living || (member.state == MemberState::kDead && !book_->Contains(member.name))) {
       const int64_t ago_s = is_living ? 0 : (view.now - member.since).nanos() / 1'000'000'000;
       book_->Set({member.name, member.claims->addresses, now_s - ago_s});
