@@ -72,9 +72,8 @@ def main(arguments: list[str]) -> int:
                                  programs.benchmark("crowd", flags.programs))
         for members in flags.members:
             runs[members] = measure.run(found, members, flags.seconds, say)
-        version = programs.sotto(found.sottod, flags.programs is not None).version
-        footer = "One run of {} on {date}. The machine has {cores} cores of {cpu}."
-        lines = [*table(runs), "", footer.format(version, **machine)]
+        footer = "One run at commit {commit:.7} on {date}, with {cores} cores of {cpu}."
+        lines = [*table(runs), "", footer.format_map(machine)]
         say.end()
         print("\n".join(lines))
         common.write_section(flags.out, BEGIN, END, lines)
