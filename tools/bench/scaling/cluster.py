@@ -77,8 +77,8 @@ class Cluster:
         return common.Trouble(f"{program} exited:\n{tail}")
 
     def sotto(self, *arguments: str) -> str:
-        return common.run([self._programs.sotto, *self._config, *arguments], 180,
-                          cwd=self._directory, env=self._environment, stdin=subprocess.DEVNULL)
+        return str(common.run([self._programs.sotto, *self._config, *arguments], 180,
+                              cwd=self._directory, env=self._environment, stdin=subprocess.DEVNULL))
 
     def report(self, command: bytes = b"") -> dict[str, Any]:
         """Sends the crowd a command, if any, and reads its next report (crowd/main.cc)."""

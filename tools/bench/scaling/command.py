@@ -1,5 +1,7 @@
 """The command line of tools/bench/scale, and its table."""
 
+# mypy: allow-untyped-calls
+
 import argparse
 import sys
 
