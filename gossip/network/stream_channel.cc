@@ -121,9 +121,9 @@ absl::Status StreamChannel::Explain(std::string_view what, const error_code& ec)
                     absl::StrCat(action, ": ", ec.message()));
 }
 
-awaitable<absl::Status> StreamChannel::Handshake() {
+awaitable<absl::Status> StreamChannel::Handshake(std::chrono::seconds timeout) {
   const auto self = shared_from_this();
-  Arm(kHandshakeTimeout);
+  Arm(timeout);
   error_code ec;
   const auto side = is_server_ ? asio::ssl::stream_base::server : asio::ssl::stream_base::client;
   co_await stream_.async_handshake(side, redirect_error(use_awaitable, ec));
@@ -258,6 +258,19 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
     const absl::Status status = co_await ReadFrame();
     if (!status.ok()) co_return status;
   }
+}
+
+awaitable<void> StreamChannel::AwaitInput(std::chrono::seconds timeout) {
+  const auto self = shared_from_this();
+  Arm(timeout);
+  error_code ignored;
+  co_await stream_.lowest_layer().async_wait(tcp::socket::wait_read,
+                                             redirect_error(use_awaitable, ignored));
+}
+
+void StreamChannel::CancelWait() {
+  error_code ignored;
+  stream_.lowest_layer().cancel(ignored);
 }
 
 awaitable<void> StreamChannel::Shutdown() {

@@ -37,7 +37,7 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
                                                std::string expected_name);
   ~StreamChannel();
 
-  boost::asio::awaitable<absl::Status> Handshake();
+  boost::asio::awaitable<absl::Status> Handshake(std::chrono::seconds timeout = kHandshakeTimeout);
   boost::asio::awaitable<absl::Status> WritePreamble(std::string bytes);
   boost::asio::awaitable<absl::StatusOr<std::string>> ReadPreamble();
 
@@ -49,9 +49,15 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   // The longest message that Read() takes; at first kStreamMessageBytesMax.
   void LimitMessages(size_t bytes) { message_bytes_max_ = bytes; }
   size_t message_limit() const { return message_bytes_max_; }
+  // Frees the memory that earlier messages needed.
+  void ReleaseBuffers() { received_.shrink_to_fit(); }
   // Lets each following step take so long, within the whole's timeout; the one under way too.
   void AllowSteps(std::chrono::steady_clock::duration step);
   std::chrono::steady_clock::time_point whole_end() const { return whole_end_; }
+
+  // Waits until the peer sends or closes, or until CancelWait(). The timeout closes the stream.
+  boost::asio::awaitable<void> AwaitInput(std::chrono::seconds timeout);
+  void CancelWait();
 
   // Says goodbye by TLS within a second, then closes.
   boost::asio::awaitable<void> Shutdown();

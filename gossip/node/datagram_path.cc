@@ -34,7 +34,8 @@ void DatagramPath::Receive(const Endpoint& from, std::span<const uint8_t> datagr
   NodeStats& stats = context_.stats();
   stats.udp_bytes_received += datagram.size();
   const Instant now = SteadyNow();
-  const OpenedFrame frame = cipher_.Open(now, datagram, plain_buffer_);
+  std::array<uint8_t, kDatagramBytesMax + 1> plaintext;
+  const OpenedFrame frame = cipher_.Open(now, datagram, plaintext);
   if (frame.drop != DropReason::kNone) {
     CountDrop(frame.drop, from, frame.key_id);
     if (frame.drop == DropReason::kUnknownKey) keys_.NoteUnknownKey(frame.key_id);
@@ -231,9 +232,9 @@ bool DatagramPath::Send(const Statement& to, std::string_view plaintext, bool he
     ++stats.send_errors;
     return false;
   }
-  const absl::StatusOr<size_t> size =
-      cipher_.Seal({to.alive->boot_id, to.alive->x25519_public}, hello,
-                   internal::BytesOf(plaintext), seal_buffer_);
+  std::array<uint8_t, kDatagramBytesMax> frame;
+  const absl::StatusOr<size_t> size = cipher_.Seal({to.alive->boot_id, to.alive->x25519_public},
+                                                   hello, internal::BytesOf(plaintext), frame);
   if (!size.ok()) {
     context_.reporter().Log(
         LogLevel::kError, "seal_failed",
@@ -242,7 +243,7 @@ bool DatagramPath::Send(const Statement& to, std::string_view plaintext, bool he
   }
   ++(hello ? stats.hellos_sent : stats.frames_sent);
   stats.udp_bytes_sent += *size;
-  const bool is_sent = transport_.Send(*endpoint, std::span(seal_buffer_).first(*size));
+  const bool is_sent = transport_.Send(*endpoint, std::span(frame).first(*size));
   stats.send_errors += !is_sent;
   return is_sent;
 }

@@ -85,8 +85,6 @@ class DatagramPath {
   // Members that sent a forged statement. Their statements are ignored until the given time.
   std::map<std::string, Instant> distrusted_;
   std::array<DropLog, kDropReasons> drop_logs_;
-  std::array<uint8_t, kDatagramBytesMax + 1> plain_buffer_;
-  std::array<uint8_t, kDatagramBytesMax> seal_buffer_;
 };
 
 }  // namespace sotto

@@ -54,7 +54,8 @@ std::string LeaderOf(const std::vector<MemberInfo>& members) {
 }
 
 const std::shared_ptr<const AliveClaims>& NoClaims() {
-  static const auto kNone = std::make_shared<const AliveClaims>();
+  // It has no owner, so a copy changes no counter. Every row of every view starts with a copy.
+  static const std::shared_ptr<const AliveClaims> kNone(std::shared_ptr<void>(), new AliveClaims());
   return kNone;
 }
 

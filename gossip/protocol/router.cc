@@ -101,7 +101,17 @@ void ProtocolRouter::FireDueTimers() {
   while (const auto timer = ctx.timers.TakeDue(ctx.now)) Fire(*timer);
 }
 
+bool ProtocolRouter::PostponeProbe(TimerKind kind) {
+  const bool is_probe = kind == TimerKind::kWatchTick || kind == TimerKind::kProbeTick;
+  if (!is_probe || !sync.join().PostponesProbes()) return false;
+  ctx.Arm(kind, ctx.now + ctx.options.probe_interval);
+  // This node sends nothing while it waits for a sync, so silence does not mean isolation.
+  if (sync.join().IsSyncing()) health.Start();
+  return true;
+}
+
 void ProtocolRouter::Fire(TimerId timer) {
+  if (PostponeProbe(timer.kind)) return;
   const auto number = static_cast<uint32_t>(timer.id);
   switch (timer.kind) {
     case TimerKind::kProbeTimeout:

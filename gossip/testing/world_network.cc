@@ -105,6 +105,7 @@ void World::Transmit(Node& from, const SendPacket& send) {
     Note(from, "hello", *to);
     Post(std::make_shared<Datagram>(std::move(hello)));
   }
+  if (send.packet.messages.empty() && send.packet.statements.empty()) return;
   frame.packet = std::make_shared<Packet>(send.packet);
   frame.counter = ++from.counters[frame.to_boot];
   Note(from, "send", *to, frame.packet);

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <numeric>
 #include <vector>
 
 namespace sotto {
@@ -10,8 +11,9 @@ namespace {
 
 constexpr Duration kSettle = Duration::Millis(200);
 
-// In settling times: the pauses after a contact's answers, whose hashes these are.
-std::vector<int64_t> Pauses(size_t members, const std::vector<uint64_t>& hashes) {
+// In multiples of `unit`: the pauses after a contact's answers, whose hashes these are.
+std::vector<int64_t> Pauses(size_t members, const std::vector<uint64_t>& hashes,
+                            Duration unit = kSettle) {
   Joining joining(kSettle, Duration::Seconds(8));
   joining.Begin(Instant());
   std::vector<int64_t> pauses;
@@ -20,22 +22,32 @@ std::vector<int64_t> Pauses(size_t members, const std::vector<uint64_t>& hashes)
     joining.Ask(1, 7);
     joining.Take(Instant(), 7, 1, hash, 0);
     joining.Close();
-    pauses.push_back(joining.ContactPause(members).nanos() / kSettle.nanos());
+    pauses.push_back(joining.ContactPause(members).nanos() / unit.nanos());
   }
   return pauses;
 }
 
 TEST(Joining, AsksAContactThatChangesLessOftenWhereManyMayAsk) {
   const std::vector<uint64_t> changing = {1, 2, 3, 4, 5, 6, 7};
-  EXPECT_EQ(Pauses(40, changing), (std::vector<int64_t>{1, 1, 1, 1, 1, 1, 1}));
+  EXPECT_EQ(Pauses(249, changing), (std::vector<int64_t>{1, 1, 1, 1, 1, 1, 1}));
   EXPECT_EQ(Pauses(600, changing), (std::vector<int64_t>{1, 2, 3, 3, 3, 3, 3}));
   EXPECT_EQ(Pauses(60'000, changing), (std::vector<int64_t>{1, 2, 3, 4, 5, 5, 5}));
 }
 
-TEST(Joining, AsksAContactAtRestAsSoonInAClusterOfAnySize) {
-  const std::vector<uint64_t> still = {9, 9, 9};
-  EXPECT_EQ(Pauses(40, still), (std::vector<int64_t>{1, 2, 4}));
-  EXPECT_EQ(Pauses(60'000, still), Pauses(40, still));
+TEST(Joining, AsksAContactAtRestAsSoonInAnyLargeCluster) {
+  const std::vector<uint64_t> still = {9, 9, 9, 9};
+  EXPECT_EQ(Pauses(256, still), (std::vector<int64_t>{1, 2, 4, 4}));
+  EXPECT_EQ(Pauses(60'000, still), Pauses(256, still));
+}
+
+TEST(Joining, AsksSoonerInASmallClusterUntilManyChangesSuggestALargeOne) {
+  const Duration milli = Duration::Millis(1);
+  EXPECT_EQ(Pauses(3, {9, 9, 9, 9}, milli), (std::vector<int64_t>{25, 50, 100, 200}));
+  EXPECT_EQ(Pauses(120, {9, 9}, milli), (std::vector<int64_t>{100, 200}));
+  std::vector<uint64_t> changing(32);
+  std::iota(changing.begin(), changing.end(), 1);
+  EXPECT_EQ(Pauses(3, changing, milli).front(), 25);
+  EXPECT_EQ(Pauses(3, changing, milli).back(), 200);
 }
 
 // In seconds: how long a contact is asked while so many members more are known in each.

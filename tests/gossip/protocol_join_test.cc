@@ -15,14 +15,16 @@
 namespace sotto::testing {
 namespace {
 
-// One that has joined through "a" and knows `others` besides.
+// A node that has joined and knows "a" and `others`. By default its contact has not announced itself
+// yet, so it cannot be asked.
 class Joiner : public ::testing::Test {
  protected:
-  explicit Joiner(std::vector<std::string> names = {"b", "c", "d", "e"})
+  explicit Joiner(std::vector<std::string> names = {"b", "c", "d", "e"},
+                  std::string_view contact_name = "starting")
       : others(std::move(names)), d({.contacts = 1}) {
     SyncTable table{{d.AliveOf("a", Inc(1))}, {}};
     for (const std::string& name : others) table.statements.push_back(d.AliveOf(name, Inc(1)));
-    const Source contact = SourceOf("a");
+    const Source contact = SourceOf(contact_name);
     d.core.HandleSyncTable(d.now, contact, table);
     d.Settle();
     d.FinishSync(SyncReason::kJoin, SyncOutcome::kMerged, &contact);
@@ -157,15 +159,16 @@ TEST_F(Joiner, EndsAfterAFewSyncsWhateverOthersShow) {
 
 // ---- among many -------------------------------------------------------------------------------
 
-std::vector<std::string> Crowd() {
+std::vector<std::string> Crowd(int size = 40, const std::string& prefix = "m") {
   std::vector<std::string> names;
-  for (int i = 0; i < 40; ++i) names.push_back("m" + std::to_string(i));
+  names.reserve(static_cast<size_t>(size));
+  for (int i = 0; i < size; ++i) names.push_back(prefix + std::to_string(i));
   return names;
 }
 
 class JoinerAmongMany : public Joiner {
  protected:
-  JoinerAmongMany() : Joiner(Crowd()) {}
+  explicit JoinerAmongMany(int size = 40) : Joiner(Crowd(size), "a") {}
 
   // Answers the next ping to the contact.
   void ContactShows(uint64_t hash) {
@@ -187,6 +190,23 @@ class JoinerAmongMany : public Joiner {
     }
   }
   uint64_t Own() const { return d.core.set_hash().low; }
+  uint64_t Probes() const { return d.core.counters().probes; }
+  std::set<std::string> Greeted() const {
+    std::set<std::string> greeted;
+    for (const auto& sent : d.sent) {
+      if (sent.hello) greeted.insert(sent.to);
+    }
+    return greeted;
+  }
+  void FinishSyncWithContact(const std::vector<std::string>& newcomers) {
+    SyncTable table;
+    for (const std::string& name : newcomers) table.statements.push_back(d.AliveOf(name, Inc(1)));
+    const Source contact = SourceOf("a");
+    d.core.HandleSyncTable(d.now, contact, table);
+    d.Settle();
+    d.FinishSync(SyncReason::kJoinAgain, SyncOutcome::kMerged, &contact);
+    d.Forget();
+  }
   bool PassesOn(std::string_view newcomer, std::string_view told_by) {
     d.Forget();
     d.Tell(told_by, d.AliveOf(newcomer, Inc(1)));
@@ -268,6 +288,94 @@ TEST_F(JoinerAmongMany, DoesNotWaitForAContactForEver) {
   EXPECT_GE(d.now, latest - Duration::Seconds(1));
   for (int i = 0; i < 3'000 && SyncsAgain() == 0; ++i) d.RunFor(Duration::Millis(1));
   EXPECT_EQ(SyncsAgain(), 1u);
+}
+
+TEST_F(JoinerAmongMany, GreetsOnlyItsContact) { EXPECT_EQ(Greeted(), std::set<std::string>{"a"}); }
+
+TEST_F(JoinerAmongMany, KeepsAContactThatAnswersLate) {
+  ContactShows(1);
+  for (uint64_t hash = 2; hash < 8; ++hash) {
+    d.Forget();
+    while (Pings().size() < 2) d.RunFor(Duration::Millis(1));
+    ASSERT_EQ(Pings()[1].first, "a") << "the question is repeated";
+    Ack(Pings()[0], hash);
+    EXPECT_TRUE(d.SentStatements(StatementKind::kAlive, d.core.own_alive()->subject).empty());
+  }
+  EXPECT_EQ(SyncsAgain(), 0u);
+}
+
+TEST_F(JoinerAmongMany, ProbesOnTimeIfItsContactAgrees) {
+  AnswerAll(d.options.probe_interval * 6 / 5, [this](const std::string&) { return Own(); });
+  EXPECT_GE(Probes(), 1u);
+}
+
+TEST_F(JoinerAmongMany, PostponesProbesWhileItWaitsForTheTableButNotForEver) {
+  ContactShows(1);
+  ContactShows(1);
+  ASSERT_EQ(SyncsAgain(), 1u);
+  const uint64_t before = Probes();
+  d.RunUntil(announced + d.options.join_settle_max - kNanosecond);
+  EXPECT_EQ(Probes(), before);
+  EXPECT_TRUE(Pings().size() <= 1) << "no census either";
+  EXPECT_FALSE(d.core.standing().isolated);
+  d.RunFor(d.options.probe_interval + kNanosecond);
+  EXPECT_GT(Probes(), before);
+}
+
+TEST_F(JoinerAmongMany, ProbesAgainIfItsContactFallsSilent) {
+  ContactShows(1);
+  const uint64_t before = Probes();
+  d.RunFor(Duration::Seconds(3));
+  EXPECT_GT(Probes(), before);
+}
+
+TEST_F(JoinerAmongMany, LetsOtherJoinersFetchTheTableBeforeItComparesWithThem) {
+  ContactShows(1);
+  ContactShows(1);
+  FinishSyncWithContact(Crowd(960, "n"));
+  const auto only_contact_agrees = [this](const std::string& from) {
+    return from == "a" ? Own() : Own() + 1;
+  };
+  const uint64_t before = Probes();
+  AnswerAll(Duration::Seconds(4), only_contact_agrees);
+  EXPECT_EQ(SyncsAgain(), 1u);
+  EXPECT_EQ(Probes(), before);
+  AnswerAll(Duration::Millis(2'500), only_contact_agrees);
+  EXPECT_EQ(SyncsAgain(), 2u);
+  EXPECT_GT(Probes(), before);
+}
+
+// ---- among few --------------------------------------------------------------------------------
+
+class JoinerAmongFew : public JoinerAmongMany {
+ protected:
+  JoinerAmongFew() : JoinerAmongMany(4) {}
+};
+
+TEST_F(JoinerAmongFew, GreetsEveryMemberAtOnce) {
+  EXPECT_EQ(Greeted(), (std::set<std::string>{"a", "m0", "m1", "m2", "m3"}));
+  EXPECT_EQ(d.SentStatements(StatementKind::kAlive, d.core.own_alive()->subject).size(), 1u);
+}
+
+TEST_F(JoinerAmongFew, SyncsWithItsContactWithinHalfASettlingTime) {
+  ContactShows(1);
+  ContactShows(1);
+  EXPECT_EQ(SyncsAgain(), 1u);
+  EXPECT_LE(d.now - announced, d.options.join_settle / 2);
+}
+
+TEST_F(JoinerAmongFew, EndsWhenItsContactAndOthersAgree) {
+  AnswerAll(Duration::Seconds(3), [this](const std::string&) { return Own(); });
+  EXPECT_EQ(SyncsAgain(), 0u);
+  EXPECT_TRUE(PassesOn("late", "m1"));
+}
+
+TEST_F(JoinerAmongFew, DoesNotTakeItsContactsWordAlone) {
+  AnswerAll(Duration::Seconds(3),
+            [this](const std::string& from) { return from == "a" ? Own() : Own() + 1; });
+  ASSERT_EQ(SyncsAgain(), 1u);
+  EXPECT_NE(std::get<StatementRef>(d.Syncs(SyncReason::kJoinAgain).front().call.target)->subject,
+            "a");
 }
 
 TEST(JoinerWhoseFirstDialFailed, DoesNotTellTheClusterItsOwnTable) {

@@ -349,6 +349,7 @@ TEST_F(AntiEntropyPart, AJoinerIsCaughtUpWhenAMemberHasTheSameHash) {
   Activate();
   const MemberEntry& a = AddAlive("a");
   sync.join().OnContactAnswered("a");
+  EXPECT_TRUE(Take<SendPacket>().at(0).hello);
   RunTo(TimerKind::kJoinAgain);
   sync.join().OnTimer();
   const uint64_t nonce = std::get<Ping>(Take<SendPacket>().at(0).packet.messages.at(0)).nonce;

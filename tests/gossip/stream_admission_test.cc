@@ -43,5 +43,30 @@ TEST(StreamAdmission, IsFullOnceNoAddressFindsAPlace) {
   EXPECT_FALSE(admission.IsFull());
 }
 
+TEST(StreamAdmission, StartsNoHandshakeThatWouldEndInABusyReply) {
+  StreamAdmission admission;
+  std::vector<StreamAdmission::Place> places;
+  places.reserve(StreamAdmission::kKnownMax + 1);
+  for (size_t i = 0; i < StreamAdmission::kKnownMax / 2; ++i) {
+    places.push_back(admission.AdmitAddress("10.0.0." + std::to_string(i)));
+    places.push_back(admission.AdmitName("node-" + std::to_string(i)));
+  }
+  EXPECT_FALSE(admission.IsFull()) << "idle streams and strangers do not stop the listener";
+  places.push_back(admission.AdmitName("one-more"));
+  EXPECT_TRUE(admission.IsFull());
+}
+
+TEST(StreamAdmission, IdleStreamsGetAtMostHalfThePlaces) {
+  StreamAdmission admission;
+  std::vector<StreamAdmission::Place> places;
+  while (admission.HasRoomForIdle()) {
+    places.push_back(admission.AdmitName("node-" + std::to_string(places.size())));
+    ASSERT_TRUE(places.back());
+  }
+  EXPECT_EQ(places.size(), StreamAdmission::kKnownMax / 2 + 1);
+  places.pop_back();
+  EXPECT_TRUE(admission.HasRoomForIdle());
+}
+
 }  // namespace
 }  // namespace sotto

@@ -52,11 +52,26 @@ class SyncSession : public NodeTest {
     return RunUntil([&] { return *succeeded; });
   }
 
+  // Syncs through the server's own listener, as the sync driver does.
+  bool SyncAndKeep(NodeCore& client, NodeCore& server, SyncReason reason) {
+    const StatementRef& alive = server.parts().context.protocol().own_alive();
+    if (!RunUntil([&] { return alive != nullptr; })) return false;
+    const auto succeeded = std::make_shared<bool>(false);
+    asio::co_spawn(client.parts().context.executor(),
+                   RunSync(client.parts().sessions.Hold(), client.parts().dialer.TargetOf(*alive),
+                           reason, /*by_ids=*/false, &kept_),
+                   [succeeded](const std::exception_ptr&, const SyncResult& result) {
+                     *succeeded = Succeeded(result.outcome);
+                   });
+    return RunUntil([&] { return *succeeded; });
+  }
+
+  KeptStream& kept() { return kept_; }
+
   bool ComesToKnow(NodeCore& host, size_t members) {
     return RunUntil([&] { return host.parts().views.View()->members.size() == members; });
   }
 
- private:
   bool RunUntil(const std::function<bool()>& condition) {
     return Eventually([&] {
       io_.poll();
@@ -64,7 +79,9 @@ class SyncSession : public NodeTest {
     });
   }
 
+ private:
   MessageInbox inbox_{nullptr, nullptr};  // these tests send no messages
+  KeptStream kept_;
   asio::io_context io_;
   std::vector<std::shared_ptr<NodeCore>> hosts_;
 };
@@ -74,6 +91,62 @@ TEST_F(SyncSession, AJoinEarnsOneHelloAndNoOtherSyncDoes) {
   ASSERT_TRUE(Sync(AddHost("member"), contact, SyncReason::kRoutine));
   EXPECT_EQ(contact->parts().cipher.hellos_expected(), 0u);
   ASSERT_TRUE(Sync(AddHost("joiner"), contact, SyncReason::kJoin));
+  EXPECT_EQ(contact->parts().cipher.hellos_expected(), 1u);
+}
+
+uint64_t Dials(NodeCore& host) { return host.parts().Stats().tls_dialed; }
+
+TEST_F(SyncSession, AJoinerNeedsOneHandshakeForAllSyncsWithItsContact) {
+  const auto contact = AddHost("contact");
+  const auto joiner = AddHost("joiner");
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin));
+  EXPECT_GT(joiner->parts().Stats().sync_bytes_received, 0u);
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoinAgain));  // the hashes are equal
+  ASSERT_TRUE(Sync(AddHost("later"), contact, SyncReason::kJoin));
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoinAgain));
+  EXPECT_TRUE(ComesToKnow(*joiner, 3));
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kState));
+  EXPECT_EQ(Dials(*joiner), 1u);
+}
+
+// A routine sync may be after a key, which passes only when a stream opens.
+TEST_F(SyncSession, AKeptStreamNeitherServesNorBlocksOtherSyncs) {
+  const auto contact = AddHost("contact");
+  const auto joiner = AddHost("joiner");
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin));
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kRoutine));
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoinAgain));
+  EXPECT_EQ(Dials(*joiner), 2u);
+  ASSERT_TRUE(SyncAndKeep(*joiner, *AddHost("other"), SyncReason::kJoinAgain));
+  EXPECT_EQ(Dials(*joiner), 3u);
+}
+
+TEST_F(SyncSession, AJoinerDialsAgainIfItsContactHasClosedTheStream) {
+  const auto contact = AddHost("contact");
+  const auto joiner = AddHost("joiner");
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin));
+  contact->parts().trust.CloseStreams();
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoinAgain));
+  EXPECT_EQ(Dials(*joiner), 2u);
+  EXPECT_EQ(joiner->parts().Stats().syncs_failed, 0u);
+}
+
+TEST_F(SyncSession, AStreamEarnsOneHelloHoweverOftenItJoins) {
+  const auto contact = AddHost("contact");
+  const auto joiner = AddHost("joiner");
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin));
+  const auto talk = kept().Take(contact->parts().cipher.identity()->boot_id());
+  ASSERT_NE(talk, nullptr);
+  SyncRequest request;
+  request.reason = SyncReason::kJoin;
+  const auto executor = joiner->parts().context.executor();
+  bool is_answered = false;
+  asio::co_spawn(executor, talk->Send(request), asio::detached);
+  asio::co_spawn(executor, talk->Next(),
+                 [&](const std::exception_ptr&, const absl::StatusOr<StreamMessage>& answer) {
+                   is_answered = answer.ok();
+                 });
+  ASSERT_TRUE(RunUntil([&] { return is_answered; }));
   EXPECT_EQ(contact->parts().cipher.hellos_expected(), 1u);
 }
 

@@ -51,6 +51,7 @@ struct Flags {
   bool log = false;
   bool json = false;
   bool phases = false;
+  bool join_only = false;
 };
 
 // "20s", "500ms", "1m" or a bare number of seconds; negative if it is none of them.
@@ -96,6 +97,11 @@ class Bench {
     if (!created.ok()) return created;
     SetLoss(flags_.loss);
     Join();
+    if (flags_.join_only) {
+      FalseDeaths();
+      progress_.Clear();
+      return absl::OkStatus();
+    }
     Rest("rest after the join", flags_.rest_s);
     Steady();
     const absl::Status told = Messages();
@@ -150,6 +156,7 @@ class Bench {
       sum.hellos_sent += stats.hellos_sent;
       sum.udp_bytes_sent += stats.udp_bytes_sent;
       sum.tls_dialed += stats.tls_dialed;
+      sum.sync_bytes_sent += stats.sync_bytes_sent;
       sum.syncs_merged += stats.syncs_merged;
       sum.syncs_equal += stats.syncs_equal;
       sum.syncs_busy += stats.syncs_busy;
@@ -171,6 +178,7 @@ class Bench {
             {"send_errors", sum.send_errors},
             {"drops", drops},
             {"tls_dialed", sum.tls_dialed},
+            {"sync_bytes_sent", sum.sync_bytes_sent},
             {"syncs_merged", sum.syncs_merged},
             {"syncs_equal", sum.syncs_equal},
             {"syncs_busy", sum.syncs_busy},
@@ -354,7 +362,8 @@ int Main(int argc, char** argv) {
                "each node verifies every certificate and statement for itself");
   app.add_flag("--log", flags.log, "print what the nodes log to standard error");
   app.add_flag("--phases", flags.phases, "say on standard error when the steady period begins");
-  app.add_flag("--json", flags.json, "print one JSON object instead of a line");
+  CLI::Option* json = app.add_flag("--json", flags.json, "print one JSON object instead of a line");
+  app.add_flag("--join-only", flags.join_only, "stop after the join")->needs(json);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

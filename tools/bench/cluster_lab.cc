@@ -9,6 +9,9 @@
 #include <utility>
 #include <variant>
 
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "crypto/pki/authority.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
@@ -141,8 +144,10 @@ std::string ClusterLab::NameOf(size_t index) {
 }
 
 size_t ClusterLab::IndexOf(const std::string& name) {
+  absl::string_view number = name;
   size_t index = SIZE_MAX;
-  return std::sscanf(name.c_str(), "node-%zu", &index) == 1 ? index : SIZE_MAX;
+  return absl::ConsumePrefix(&number, "node-") && absl::SimpleAtoi(number, &index) ? index
+                                                                                   : SIZE_MAX;
 }
 
 absl::Status ClusterLab::Prepare(const std::function<void(size_t)>& progress) {
@@ -170,7 +175,8 @@ NodeOptions ClusterLab::OptionsOf(size_t index) const {
   NodeOptions options;
   options.cluster = kLabCluster;
   options.name = NameOf(index);
-  options.bind = {"127.0.0.1:0"};
+  // One address per node, as real hosts have: a contact limits the handshakes of each address.
+  options.bind = {absl::StrCat("127.1.", index / 250, ".", index % 250 + 1, ":0")};
   if (index > 0) options.join = {contact_};
   options.tags = {{"role", "web"}};
   options.protocol = ProtocolOptions::Lan();

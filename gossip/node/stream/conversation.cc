@@ -243,8 +243,8 @@ awaitable<absl::Status> Conversation::OpenAsClient(Preamble* theirs) {
   co_return status;
 }
 
-awaitable<absl::Status> Conversation::Open() {
-  absl::Status status = co_await channel_->Handshake();
+awaitable<absl::Status> Conversation::Open(std::chrono::seconds handshake_timeout) {
+  absl::Status status = co_await channel_->Handshake(handshake_timeout);
   if (!status.ok()) co_return status;
   // What the handshake has proven is worth keeping: statements of this node will name it.
   const auto released =
@@ -487,6 +487,14 @@ awaitable<absl::StatusOr<Conversation::Table>> Conversation::ReceiveTable(SyncRo
   }
 }
 
+void Conversation::CountTraffic() {
+  NodeStats& stats = parts_->context.stats();
+  stats.sync_bytes_sent += channel_->payload_sent() - counted_sent_;
+  stats.sync_bytes_received += channel_->payload_received() - counted_received_;
+  counted_sent_ = channel_->payload_sent();
+  counted_received_ = channel_->payload_received();
+}
+
 std::vector<std::string> RawOf(const std::vector<StatementRef>& statements) {
   std::vector<std::string> raw;
   raw.reserve(statements.size());
@@ -512,7 +520,7 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
       StreamChannel::Create(*std::move(socket), parts->trust.tls(), false, target.expected_name);
   parts->trust.TrackStream(channel);
   auto talk = std::make_shared<Conversation>(parts, channel, false);
-  *status = co_await talk->Open();
+  *status = co_await talk->Open(target.handshake_timeout);
   if (status->ok()) co_return talk;
   channel->Close();
   if (ErrorCode(*status) == "TLS_REFUSED_REVOKED") {
@@ -528,8 +536,7 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
 
 awaitable<void> Finish(std::shared_ptr<Conversation> talk) {
   NodeStats& stats = talk->context().stats();
-  stats.sync_bytes_sent += talk->channel().payload_sent();
-  stats.sync_bytes_received += talk->channel().payload_received();
+  talk->CountTraffic();
   const DropReason drop = talk->channel().last_drop();
   if (drop != DropReason::kNone) ++stats.drops[static_cast<size_t>(drop)];
   co_await talk->channel().Shutdown();

@@ -8,6 +8,7 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -43,6 +44,8 @@ struct StreamTarget {
   std::string text;           // for the log: "gw-2", or a contact as it is written
   // Told what the host's kernel says: it takes the stream, or refuses it at every address.
   std::function<void(bool takes)> on_host{};
+  std::chrono::seconds handshake_timeout = StreamChannel::kHandshakeTimeout;
+  BootId process{};  // of the member; zero for a contact
 };
 
 // One authenticated conversation, either side.
@@ -59,7 +62,8 @@ class Conversation {
         is_server_(is_server) {}
 
   // Handshake, preambles, keys. Afterwards peer() is who the certificate says it is.
-  boost::asio::awaitable<absl::Status> Open();
+  boost::asio::awaitable<absl::Status> Open(
+      std::chrono::seconds handshake_timeout = StreamChannel::kHandshakeTimeout);
 
   boost::asio::awaitable<absl::Status> Send(StreamMessage message);
   // The next message; requests for certificates are answered on the way.
@@ -84,6 +88,9 @@ class Conversation {
   boost::asio::awaitable<absl::StatusOr<std::vector<StatementRef>>> Resolve(
       std::vector<std::string> raw);
   boost::asio::awaitable<absl::Status> FetchCertificates(std::vector<Hash256> hashes);
+
+  // Adds the bytes that passed since the last call to the node's statistics.
+  void CountTraffic();
 
   const Source& peer() const { return peer_; }
   // Messages written to the other end so far.
@@ -124,6 +131,8 @@ class Conversation {
   int evicted_told_ = 0;      // preambles of it
   int messages_ = 0;
   int sent_ = 0;
+  uint64_t counted_sent_ = 0;
+  uint64_t counted_received_ = 0;
   std::deque<StreamMessage> aside_;
 };
 

@@ -19,6 +19,7 @@ StreamTarget Dialer::TargetOf(const Statement& alive) const {
   StreamTarget target;
   target.expected_name = alive.subject;
   target.text = alive.subject;
+  target.process = alive.alive->boot_id;
   for (const Endpoint& endpoint : alive.alive->addresses) AddRoute(endpoint, &target);
   return target;
 }

@@ -45,8 +45,14 @@ class StreamAdmission {
     std::string key_;
   };
 
-  // No place is left for an address, whichever it is.
-  bool IsFull() const { return unknown_->total >= kUnknownMax; }
+  // No place is left for any address, or so many members are being served that another handshake
+  // would end in a busy reply. Peers without a certificate cannot cause the second case alone.
+  bool IsFull() const {
+    return unknown_->total >= kUnknownMax ||
+           (!HasRoomForIdle() && known_->total + unknown_->total >= kKnownMax);
+  }
+  // Whether a member's stream may stay open between two syncs. Half the places are kept for work.
+  bool HasRoomForIdle() const { return known_->total <= kKnownMax / 2; }
   // Empty places when a cap is reached.
   Place AdmitAddress(const std::string& address);
   Place AdmitName(const std::string& name);

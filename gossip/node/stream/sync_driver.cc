@@ -103,7 +103,7 @@ awaitable<void> SyncDriver::Sync(SessionPartsRef held, StartSync action) {
   if (is_name) {
     result = co_await SyncWithAny(held, target, action);
   } else if (result.status.ok() && !context_.stopped()) {
-    result = co_await RunSync(held, target, action.reason, action.by_ids);
+    result = co_await RunSync(held, target, action.reason, action.by_ids, &kept_);
   }
   if (context_.stopped()) co_return;
   // A name that resolves only to this node may get more records, so the protocol must retry it.
@@ -157,7 +157,7 @@ awaitable<SyncResult> SyncDriver::SyncWithAny(SessionPartsRef held, StreamTarget
     if (context_.stopped()) break;
     if (LeadsTo(route, advertised_) || LeadsTo(route, bound_)) continue;
     target.routes.assign(1, route);
-    SyncResult result = co_await RunSync(held, target, action.reason, action.by_ids);
+    SyncResult result = co_await RunSync(held, target, action.reason, action.by_ids, &kept_);
     if (Succeeded(result.outcome) || result.outcome == SyncOutcome::kBusy) co_return result;
     // A refusal tells the operator more than a connection error does.
     if (result.outcome != SyncOutcome::kSelf && best.outcome != SyncOutcome::kRefused) {

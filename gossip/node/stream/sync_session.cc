@@ -28,6 +28,8 @@ constexpr uint32_t kBusyRetryMs = 1'000;
 // How long one that comes in a rush waits for its turn, rather than dial again.
 constexpr std::chrono::milliseconds kTurnWait{3'000};
 constexpr std::chrono::milliseconds kTurnLook{50};
+// In a mass join, a connection waits in the contact's listen queue. A redial would go to its end.
+constexpr std::chrono::seconds kJoinHandshakeTimeout{10};
 
 awaitable<std::optional<Duration>> TimePing(std::shared_ptr<Conversation> talk, uint64_t nonce) {
   const Instant sent_at = SteadyNow();
@@ -132,24 +134,25 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
   co_return result;
 }
 
-}  // namespace
-
-// ---- the client's side --------------------------------------------------------------------------
-
-awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncReason reason,
-                              bool by_ids) {
-  const auto begun = std::chrono::steady_clock::now();
-  SyncResult result;
-  std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &result.status);
-  std::string tls;
-  if (talk) {
-    tls = talk->channel().tls_description();
-    result = co_await SyncAsClient(talk, reason, by_ids);
-    co_await Finish(talk);
-  } else if (IsRefusal(result.status)) {
-    result.outcome = SyncOutcome::kRefused;
+// Keeps a joining node's stream for its next sync, and closes any other.
+awaitable<void> EndSync(std::shared_ptr<Conversation> talk, SyncOutcome outcome, KeptStream* kept) {
+  bool keeps = kept != nullptr && Succeeded(outcome) && talk->peer().name != talk->context().name();
+  if (keeps && outcome != SyncOutcome::kMerged) {  // a merge has sent it already
+    StreamMessage done = SyncDone{};
+    const absl::Status sent = co_await talk->Send(std::move(done));
+    keeps = sent.ok();
   }
-  NodeStats& stats = parts->context.stats();
+  if (keeps) {
+    kept->Keep(talk);
+  } else {
+    co_await Finish(talk);
+  }
+}
+
+void ReportSync(NodeContext& context, const SyncResult& result, SyncReason reason,
+                const std::string& target, const std::string& tls,
+                std::chrono::steady_clock::time_point begun) {
+  NodeStats& stats = context.stats();
   const bool merged = result.outcome == SyncOutcome::kMerged;
   const bool equal = result.outcome == SyncOutcome::kEqual;
   stats.syncs_merged += merged;
@@ -158,7 +161,7 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
   stats.syncs_failed += !merged && !equal && result.outcome != SyncOutcome::kBusy &&
                         result.outcome != SyncOutcome::kSelf;
   std::vector<std::pair<std::string, std::string>> fields = {
-      {"peer", result.answered ? result.peer.name : target.text},
+      {"peer", result.answered ? result.peer.name : target},
       {"reason", std::string(ToString(reason))}};
   if (!tls.empty()) fields.emplace_back("tls", tls);
   if (merged || equal) {
@@ -167,14 +170,52 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
     fields.emplace_back(
         "ms", absl::StrCat(std::chrono::duration_cast<std::chrono::milliseconds>(took).count()));
     const LogLevel level = reason == SyncReason::kState ? LogLevel::kDebug : LogLevel::kInfo;
-    parts->context.reporter().Log(level, "sync", std::move(fields));
+    context.reporter().Log(level, "sync", std::move(fields));
   } else if (result.outcome != SyncOutcome::kSelf) {
     fields.emplace_back("code", ErrorCode(result.status));
     fields.emplace_back("error", std::string(result.status.message()));
     const bool no = result.outcome == SyncOutcome::kRefused;
-    parts->context.reporter().Log(no ? LogLevel::kWarn : LogLevel::kInfo,
-                                  no ? "sync_refused" : "sync_failed", std::move(fields));
+    context.reporter().Log(no ? LogLevel::kWarn : LogLevel::kInfo,
+                           no ? "sync_refused" : "sync_failed", std::move(fields));
   }
+}
+
+}  // namespace
+
+// ---- the client's side --------------------------------------------------------------------------
+
+awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncReason reason,
+                              bool by_ids, KeptStream* kept) {
+  const auto begun = std::chrono::steady_clock::now();
+  const bool is_join = reason == SyncReason::kJoin || reason == SyncReason::kJoinAgain;
+  // Other syncs may be after keys or evictions, which pass only when a stream opens.
+  const bool may_reuse = reason == SyncReason::kJoinAgain || reason == SyncReason::kState;
+  SyncResult result;
+  std::shared_ptr<Conversation> talk;
+  if (kept != nullptr && may_reuse) talk = kept->Take(target.process);
+  if (talk) {
+    result = co_await SyncAsClient(talk, reason, by_ids);
+    if (result.outcome == SyncOutcome::kUnreachable) {  // the peer has probably closed it
+      talk->channel().Close();
+      co_await Finish(talk);
+      talk.reset();
+      result = SyncResult();
+    }
+  }
+  if (!talk && !parts->context.stopped()) {
+    if (is_join) target.handshake_timeout = kJoinHandshakeTimeout;
+    if (!is_join) kept = nullptr;
+    talk = co_await Dial(parts, target, &result.status);
+    if (talk) result = co_await SyncAsClient(talk, reason, by_ids);
+  }
+  std::string tls;
+  if (talk) {
+    tls = talk->channel().tls_description();
+    co_await EndSync(talk, result.outcome, kept);
+  } else if (IsRefusal(result.status)) {
+    result.outcome = SyncOutcome::kRefused;
+  }
+  ReportSync(parts->context, result, reason, target.text, tls, begun);
   co_return result;
 }
 
@@ -227,16 +268,17 @@ awaitable<StreamAdmission::Place> AwaitSync(std::shared_ptr<Conversation> talk,
   co_return place;
 }
 
-// Answers one request. OK to go on; CANCELLED when the client is done.
+// Answers one request. OK to go on.
 awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage message,
                                MessageInbox* inbox, StreamAdmission* admission,
-                               StreamAdmission::Place* sync_place) {
+                               StreamAdmission::Place* sync_place, bool is_first_sync) {
   NodeContext& context = talk->context();
   Protocol& protocol = context.protocol();
   if (const auto* request = std::get_if<SyncRequest>(&message)) {
     if (!*sync_place) {
       *sync_place = co_await AwaitSync(talk, admission);
-      if (*sync_place && request->reason == SyncReason::kJoin) talk->cipher().ExpectHello();
+      const bool is_joiner = is_first_sync && request->reason == SyncReason::kJoin;
+      if (*sync_place && is_joiner) talk->cipher().ExpectHello();
     }
     if (!*sync_place) {
       StreamMessage busy = StreamBusy{kBusyRetryMs};
@@ -285,7 +327,31 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     StreamMessage answer = std::move(statements);
     co_return co_await talk->Send(std::move(answer));
   }
-  co_return absl::CancelledError();  // SyncDone, or something out of place: the stream has ended
+  co_return absl::CancelledError();  // an unexpected message ends the stream
+}
+
+// Answers requests until the stream ends.
+awaitable<void> AnswerAll(std::shared_ptr<Conversation> talk, MessageInbox* inbox,
+                          StreamAdmission* admission) {
+  StreamAdmission::Place sync_place;
+  bool is_first_sync = true;
+  while (true) {
+    absl::StatusOr<StreamMessage> message = co_await talk->Next();
+    if (!message.ok()) co_return;
+    if (std::holds_alternative<SyncDone>(*message)) {
+      // A joining node may sync again on this stream.
+      if (!sync_place || !admission->HasRoomForIdle()) co_return;
+      sync_place = StreamAdmission::Place();
+      is_first_sync = false;
+      talk->channel().LimitMessages(kStreamRequestBytesMax);
+      talk->channel().ReleaseBuffers();
+      talk->CountTraffic();
+      continue;
+    }
+    const absl::Status status =
+        co_await Answer(talk, *std::move(message), inbox, admission, &sync_place, is_first_sync);
+    if (!status.ok()) co_return;
+  }
 }
 
 }  // namespace
@@ -320,7 +386,6 @@ awaitable<void> ServeStream(SessionPartsRef parts, MessageInbox* inbox, tcp::soc
   *place = StreamAdmission::Place();  // from here on it counts by name
   channel->LimitMessages(kStreamRequestBytesMax);
   StreamAdmission::Place by_name = admission->AdmitName(talk->peer().name);
-  StreamAdmission::Place sync_place;
   if (!by_name) {
     StreamMessage busy = StreamBusy{kBusyRetryMs};
     status = co_await talk->Send(std::move(busy));
@@ -328,11 +393,7 @@ awaitable<void> ServeStream(SessionPartsRef parts, MessageInbox* inbox, tcp::soc
     parts->context.reporter().Log(
         LogLevel::kInfo, "stream_accepted",
         {{"peer", talk->peer().name}, {"address", remote}, {"tls", channel->tls_description()}});
-    while (status.ok()) {
-      absl::StatusOr<StreamMessage> message = co_await talk->Next();
-      if (!message.ok()) break;
-      status = co_await Answer(talk, *std::move(message), inbox, admission.get(), &sync_place);
-    }
+    co_await AnswerAll(talk, inbox, admission.get());
   }
   co_await Finish(talk);
 }

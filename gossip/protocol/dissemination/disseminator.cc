@@ -134,10 +134,18 @@ bool Disseminator::FitsPacket(const Statement& statement) const {
 
 void Disseminator::Send(MemberEntry& member, Packet packet) {
   if (!ctx_.self.IsActive() || !member.alive) return;
-  const bool hello =
-      !member.knows_us && ctx_.now >= member.hello_after && (member.must_hello || !IsKnownToAll());
+  const bool hello = NeedsHello(member);
   if (hello) member.hello_after = ctx_.now + kHelloEvery;
   ctx_.actions.push_back(SendPacket{member.alive, std::move(packet), hello});
+}
+
+void Disseminator::SendHello(MemberEntry& member) {
+  if (NeedsHello(member)) Send(member, {});
+}
+
+bool Disseminator::NeedsHello(const MemberEntry& member) const {
+  if (member.knows_us || ctx_.now < member.hello_after) return false;
+  return member.must_hello || !IsKnownToAll();
 }
 
 // If the last acks show this node's hash, all members very likely hold its Alive and need no hello.

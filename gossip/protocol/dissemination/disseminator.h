@@ -48,6 +48,8 @@ class Disseminator {
   // Sends the packet as it is.
   void Send(MemberEntry& member, Packet packet);
   void SendStatement(MemberEntry& member, const StatementRef& statement);
+  // Sends only a hello, unless the member knows this node or has just got one.
+  void SendHello(MemberEntry& member);
   // Piggybacks an accusation of the receiver and as many broadcasts as fit.
   void SendMessages(MemberEntry& member, std::vector<Message> messages);
   // Sends the member's newest statement to an outdated process of that name, described by `to`.
@@ -72,6 +74,7 @@ class Disseminator {
   void HurryGossip();
   // False if nothing was queued for the member.
   bool GossipTo(MemberEntry& member, size_t bytes, bool count);
+  bool NeedsHello(const MemberEntry& member) const;
   bool IsKnownToAll() const;
 
   ProtocolContext& ctx_;

@@ -128,6 +128,7 @@ MemberEntry* Membership::OldestUnlisted() const {
 
 MemberEntry& Membership::Add(std::string_view name, std::string_view accuser) {
   MemberEntry& member = table_.Add(name);
+  if (accuser.empty()) return member;  // its own statement lists it at once
   unlisted_.emplace(member.number, accuser);
   ctx_.Arm(TimerKind::kMember, ctx_.now + kUnlistedKeep, member.number);
   return member;

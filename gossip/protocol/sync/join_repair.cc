@@ -1,5 +1,6 @@
 #include "gossip/protocol/sync/join_repair.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -19,13 +20,17 @@ void JoinRepair::OnContactAnswered(std::string_view name) {
   const bool is_joining = !has_contact_answered_ || !ctx_.self.announced || joining_.is_under_way();
   const MemberEntry* member = members_.FindOther(name);
   if (is_joining && member) joining_.AddContact(member->number);
-  if (!std::exchange(has_contact_answered_, true) && ctx_.self.announced) Begin();
+  if (!std::exchange(has_contact_answered_, true) && ctx_.self.announced) {
+    Begin();
+    GreetMembers();
+  }
 }
 
 bool JoinRepair::OnAnnounced(bool is_new_name) {
   if (has_contact_answered_) Begin();
   // The contacts get the Alive directly, because other joiners compare with them.
   for (MemberEntry* contact : LivingContacts()) gossip_.SendStatement(*contact, ctx_.self.alive);
+  if (has_contact_answered_) GreetMembers();
   if (!is_new_name || !ReliesOnContact()) return true;
   joining_.LeaveUntold();
   return false;
@@ -33,7 +38,16 @@ bool JoinRepair::OnAnnounced(bool is_new_name) {
 
 void JoinRepair::Begin() {
   joining_.Begin(ctx_.now);
-  CompareAfter(ctx_.options.join_settle);
+  if (!ReliesOnContact()) return CompareAfter(ctx_.options.join_settle);
+  joining_.NoteMembers(ctx_.now, members_.LivingCount());
+  CompareAfter(joining_.ContactPause(members_.LivingCount()));
+}
+
+// A hello carries the Alive and the certificate and needs no key agreement. In a small cluster,
+// one to each member is faster and cheaper than gossip.
+void JoinRepair::GreetMembers() {
+  if (!IsSmallCluster()) return;
+  for (MemberEntry* member : members_.living()) gossip_.SendHello(*member);
 }
 
 void JoinRepair::Finish() {
@@ -67,7 +81,9 @@ void JoinRepair::NoteView(bool agrees) {
 
 void JoinRepair::CompareAfter(Duration wait) {
   joining_.Close();
-  const Duration jitter = ctx_.sync_rng.Between(Duration(), ctx_.options.join_settle / 2);
+  const Duration most =
+      ReliesOnContact() ? std::min(wait, ctx_.options.join_settle) : ctx_.options.join_settle;
+  const Duration jitter = ctx_.sync_rng.Between(Duration(), most / 2);
   ctx_.Arm(TimerKind::kJoinAgain, ctx_.now + wait + jitter);
 }
 
@@ -147,6 +163,7 @@ void JoinRepair::SyncWith(const MemberEntry& member) {
 
 void JoinRepair::OnSyncFinished(const OpenSync& sync) {
   is_caught_up_ = true;
+  if (IsMassJoin()) joining_.NoteMembers(ctx_.now, members_.LivingCount());
   if (const std::optional<Duration> pause = joining_.SyncEnded(sync.learned)) {
     return CompareAfter(*pause);
   }

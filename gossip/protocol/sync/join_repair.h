@@ -1,5 +1,6 @@
-// Finds what this node missed while it joined. It compares set hashes with a few members and syncs
-// with one that differs. joining.h has the rules. This class sends the pings and arms the timer.
+// Finds what this node missed while it joined. It compares set hashes with its contact and a few
+// members, and syncs with one that differs. joining.h has the rules. This class sends the pings and
+// arms the timer.
 //
 // Ownership: it owns the progress of the join. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_SYNC_JOIN_REPAIR_H_
@@ -43,9 +44,15 @@ class JoinRepair {
   // ---- mass joins
   // Whether many other nodes may be joining through the same contact.
   bool IsMassJoin() const {
-    return joining_.is_under_way() && members_.living().size() >= Joining::kCrowd;
+    return ReliesOnContact() || (joining_.is_under_way() && !IsSmallCluster());
   }
-  bool ReliesOnContact() const { return IsMassJoin() && joining_.GoesByContact(); }
+  // This holds at any size, because the first table does not show how many others are joining.
+  bool ReliesOnContact() const { return joining_.GoesByContact(); }
+  // Joiners are busy verifying tables. Probes of them would time out, and each would cost relays
+  // and a TLS handshake.
+  bool PostponesProbes() const { return joining_.IsCatchingUp(ctx_.now); }
+  // No question to the contact is due, so this node expects no datagram.
+  bool IsSyncing() const { return !ctx_.timers.IsArmed({TimerKind::kJoinAgain, 0}); }
   // Whether this node should not gossip the first statement of `member`, which `source` sent.
   bool LeavesGossipToOthers(const MemberEntry& member, const MemberEntry* source) const;
   // A member introduced itself before any gossip about it arrived.
@@ -62,7 +69,9 @@ class JoinRepair {
   void OnSyncFinished(const OpenSync& sync);
 
  private:
+  bool IsSmallCluster() const { return members_.living().size() < Joining::kCrowd; }
   void Begin();
+  void GreetMembers();
   void Finish();
   void CompareAfter(Duration wait);
   void CompareWith(Joining::With with, const std::vector<MemberEntry*>& asked);

@@ -9,7 +9,10 @@ void Joining::Begin(Instant now) {
   latest_ = now + settle_max_;
   syncs_ = fruitless_ = still_ = unanswered_ = 0;
   begun_ = now;
-  moved_ = members_ = 0;
+  moved_ = changes_ = members_ = first_members_ = 0;
+  contact_differs_ = false;
+  agreed_since_ = Instant::Never();
+  asked_.clear();
   is_under_way_ = is_contact_asked_ = true;
 }
 
@@ -39,6 +42,10 @@ bool Joining::AsksContact(Instant now, bool unanswered) {
   return is_contact_asked_;
 }
 
+bool Joining::IsCatchingUp(Instant now) const {
+  return GoesByContact() && now < latest_ && (contact_differs_ || HasGrown());
+}
+
 void Joining::LoseContact() {
   is_contact_asked_ = false;
   is_contact_lost_ = true;
@@ -50,12 +57,15 @@ void Joining::NoteMembers(Instant now, size_t members) {
   if (is_contact_asked_ && members_ > 0 && members > members_) {
     latest_ = std::min(now + settle_max_, begun_ + settle_max_ * kGrowingMax);
   }
+  if (members_ == 0) first_members_ = members;
   members_ = std::max(members_, members);
 }
 
 Instant Joining::CompareAt(Instant changed) const { return std::min(changed + settle_, latest_); }
 
 void Joining::Open(With with, uint64_t own_hash) {
+  // A busy contact answers late. Its answer to an earlier question still counts.
+  if (with != With::kContact || with_ != With::kContact) asked_.clear();
   is_open_ = true;
   with_ = with;
   own_hash_ = own_hash;
@@ -64,7 +74,7 @@ void Joining::Open(With with, uint64_t own_hash) {
 Joining::Answer Joining::Take(Instant now, uint32_t from, uint64_t nonce, uint64_t their_hash,
                               uint64_t own_hash) {
   const auto it = asked_.find(nonce);
-  if (it == asked_.end() || it->second != from) return Answer::kNotAsked;
+  if (!is_open_ || it == asked_.end() || it->second != from) return Answer::kNotAsked;
   asked_.erase(it);
   if (with_ == With::kContact) return TakeContacts(now, their_hash, own_hash);
   if (own_hash != own_hash_ && now < latest_) return Answer::kOutdated;
@@ -76,25 +86,42 @@ Joining::Answer Joining::Take(Instant now, uint32_t from, uint64_t nonce, uint64
 // Ours may have changed since we asked, for it goes on changing.
 Joining::Answer Joining::TakeContacts(Instant now, uint64_t their_hash, uint64_t own_hash) {
   const bool moves = std::exchange(contact_hash_, their_hash) != their_hash;
+  asked_.clear();
   still_ = moves ? 0 : still_ + 1;
   moved_ = moves ? moved_ + 1 : 0;
-  if (their_hash == own_hash) {
-    is_contact_asked_ = still_ < kStill;
-    return is_contact_asked_ ? Answer::kAskAgain : Answer::kAskOthers;
+  changes_ += moves ? 1 : 0;
+  contact_differs_ = their_hash != own_hash;
+  if (contact_differs_) {
+    agreed_since_ = Instant::Never();
+    // A sync just before the deadline shows whether the cluster is growing, which extends it.
+    return moves && now < latest_ - settle_max_ / 8 ? Answer::kAskAgain : Answer::kDiffers;
   }
-  return moves && now < latest_ ? Answer::kAskAgain : Answer::kDiffers;
+  agreed_since_ = moves ? now : std::min(agreed_since_, now);
+  // Members that are still waiting for the contact's table would differ and cause needless syncs.
+  const int64_t queue = HasGrown() ? static_cast<int64_t>(members_) / kSyncsPerSettle : 0;
+  is_contact_asked_ = now - agreed_since_ < settle_ * std::max<int64_t>(kAgreedSettles, queue);
+  return is_contact_asked_ ? Answer::kAskAgain : Answer::kAskOthers;
+}
+
+// All joiners together ask the contact at about the same rate, whatever their number is.
+Duration Joining::Pace(size_t members) const {
+  const size_t askers = std::clamp(members + changes_ * kMembersPerChange, kCrowd, kPaceMembers);
+  return settle_ * static_cast<int64_t>(askers) / static_cast<int64_t>(kPaceMembers);
 }
 
 Duration Joining::ContactPause(size_t members) const {
-  if (still_ > 0) return settle_ * (int64_t{1} << still_);
-  return settle_ * static_cast<int64_t>(std::min({moved_, 1 + members / kPauseMembers, kPauseMax}));
+  const Duration pace = Pace(members);
+  if (still_ > 0) {
+    return std::min(pace * (int64_t{1} << std::min(still_, 5)), settle_ * kStillPauseMax);
+  }
+  const size_t most = std::min(1 + members / kPauseMembers, kPauseMax);
+  return pace * static_cast<int64_t>(std::clamp<size_t>(moved_, 1, most));
 }
 
 std::optional<size_t> Joining::Close() {
   if (!is_open_) return std::nullopt;
   const size_t agreed = agreed_;
   is_open_ = false;
-  asked_.clear();
   agreed_ = 0;
   return agreed;
 }
@@ -110,6 +137,7 @@ std::optional<Duration> Joining::SyncEnded(bool has_learned) {
   if (syncs_ >= kSyncsMax) return std::nullopt;
   // One that brings nothing has helped the other, or nobody: ever more rarely.
   fruitless_ = has_learned ? 0 : fruitless_ + 1;
+  if (has_learned && GoesByContact()) return Pace(members_);
   return settle_ * (int64_t{1} << std::min(fruitless_, 5));
 }
 

@@ -4,7 +4,7 @@
 // some. So a joiner whose table has been still for a moment asks a few members for the hash of
 // theirs, and syncs with one that differs, until nobody differs any more.
 //
-// Among many, others may be joining by the same contact at this moment. Few tables are whole then,
+// Others may be joining through the same contact at this moment. Few tables are complete then,
 // but all of them tell the contact: it alone is asked at first, and a sync waits until its table is
 // still. The others are asked once it has agreed a few times, or does not answer, or won't come to
 // rest: it may be joining itself, or lie.
@@ -43,7 +43,7 @@ class Joining {
   void MeetStranger() { ++strangers_; }
   bool HasMissedCrowd(bool ack_agrees);
 
-  // So many members are a crowd.
+  // The smallest number of other members in a large cluster, and of newcomers in a mass join.
   static constexpr size_t kCrowd = 32;
   // By number; those that have answered.
   void AddContact(uint32_t member);
@@ -51,6 +51,9 @@ class Joining {
   // Whether a contact is asked next. `unanswered`: the last question was.
   bool AsksContact(Instant now, bool unanswered);
   bool GoesByContact() const { return is_contact_asked_ && !contacts_.empty(); }
+  // Whether the contact's table is ahead of this node's, or other joiners are probably still
+  // fetching it.
+  bool IsCatchingUp(Instant now) const;
   // None of them lives.
   void LoseContact();
   // Others join by this node, and leave news of themselves to it.
@@ -82,8 +85,8 @@ class Joining {
   // How many have agreed; nothing: none was open.
   std::optional<size_t> Close();
 
-  // Before the contact is asked again. While its table goes on changing, longer among many
-  // `members`: they may all ask.
+  // The wait before the next question to the contact. It grows with the number of `members`,
+  // because they may all be asking.
   Duration ContactPause(size_t members) const;
 
   // ---- syncs that came of it --------------------------------------------------------------------
@@ -95,21 +98,32 @@ class Joining {
   static constexpr size_t kStrangers = 2;
   static constexpr int kSyncsMax = 8;
   static constexpr int kContactSyncsMax = kSyncsMax - 2;  // the rest are left for others
-  // An agreement with a contact that has been still for so many answers is the last.
-  static constexpr int kStill = 3;
+  // The others are asked once the contact has agreed for this many times `settle`.
+  static constexpr int kAgreedSettles = 6;
+  // After a mass join, the contact can serve about this many syncs per `settle`.
+  static constexpr int64_t kSyncsPerSettle = 50;
+  // The longest pause between questions to an unchanged contact, in multiples of `settle`.
+  static constexpr int kStillPauseMax = 4;
   static constexpr int kUnansweredMax = 3;
   // A growing cluster's contact is waited for up to so many times `settle_max`.
   static constexpr int kGrowingMax = 3;
+  // From this many members on, the shortest pause is a full `settle`.
+  static constexpr size_t kPaceMembers = 256;
+  // Each change of the contact's hash counts as this many members that this node does not know yet.
+  static constexpr size_t kMembersPerChange = 8;
   // For each so many members the pause may grow by another `settle`, up to the limit.
   static constexpr size_t kPauseMembers = 250;
   static constexpr size_t kPauseMax = 5;
 
+  Duration Pace(size_t members) const;
+  bool HasGrown() const { return members_ >= first_members_ + kCrowd; }
   Answer TakeContacts(Instant now, uint64_t their_hash, uint64_t own_hash);
 
   Duration settle_, settle_max_;
   Instant latest_;  // then tables are compared although they still change
   Instant begun_;
   size_t members_ = 0;  // the most that were noted
+  size_t first_members_ = 0;
   bool is_under_way_ = false;
   std::vector<uint32_t> contacts_;
   bool is_contact_asked_ = false;
@@ -121,6 +135,9 @@ class Joining {
   uint64_t contact_hash_ = 0;  // in its last answer
   int still_ = 0;              // so many answers in a row had no other
   size_t moved_ = 0;           // so many had another
+  size_t changes_ = 0;         // all answers with another hash than the previous one
+  bool contact_differs_ = false;
+  Instant agreed_since_;
   bool is_open_ = false;
   With with_ = With::kSome;
   uint64_t own_hash_ = 0;
