@@ -15,8 +15,8 @@
 namespace sotto::testing {
 namespace {
 
-// A node that has joined and knows "a" and `others`. By default its contact has not announced itself
-// yet, so it cannot be asked.
+// A node that has joined and knows "a" and `others`. By default its contact has not announced
+// itself yet, so it cannot be asked.
 class Joiner : public ::testing::Test {
  protected:
   explicit Joiner(std::vector<std::string> names = {"b", "c", "d", "e"},
@@ -376,6 +376,27 @@ TEST_F(JoinerAmongFew, DoesNotTakeItsContactsWordAlone) {
   ASSERT_EQ(SyncsAgain(), 1u);
   EXPECT_NE(std::get<StatementRef>(d.Syncs(SyncReason::kJoinAgain).front().call.target)->subject,
             "a");
+}
+
+TEST(JoinerWithTwoContacts, AsksOneThatDiffersUntilItsTableIsStill) {
+  CoreDriver d({.contacts = 2});
+  for (const char* name : {"a", "b"}) {
+    const Source contact{name, d.Peer(name).boot_id};
+    d.core.HandleSyncTable(d.now, contact, {{d.AliveOf(name, Inc(1))}, {}});
+    d.Settle();
+    d.FinishSync(SyncReason::kJoin, SyncOutcome::kMerged, &contact);
+  }
+  std::vector<std::string> asked;
+  while (asked.size() < 10) {
+    d.Forget();
+    d.RunFor(Duration::Millis(1));
+    if (d.SentMessages<Ping>() == 0) continue;
+    const CoreDriver::Sent sent = d.sent.back();
+    asked.push_back(sent.to);
+    const uint64_t nonce = std::get<Ping>(sent.packet.messages.at(0)).nonce;
+    d.Receive(sent.to, {{Ack{nonce, asked.size(), 0}}, {}});
+  }
+  EXPECT_EQ(asked, std::vector<std::string>(10, asked.front()));
 }
 
 TEST(JoinerWhoseFirstDialFailed, DoesNotTellTheClusterItsOwnTable) {

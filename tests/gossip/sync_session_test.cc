@@ -66,7 +66,7 @@ class SyncSession : public NodeTest {
     return RunUntil([&] { return *succeeded; });
   }
 
-  KeptStream& kept() { return kept_; }
+  KeptStreams& kept() { return kept_; }
 
   bool ComesToKnow(NodeCore& host, size_t members) {
     return RunUntil([&] { return host.parts().views.View()->members.size() == members; });
@@ -81,7 +81,7 @@ class SyncSession : public NodeTest {
 
  private:
   MessageInbox inbox_{nullptr, nullptr};  // these tests send no messages
-  KeptStream kept_;
+  KeptStreams kept_;
   asio::io_context io_;
   std::vector<std::shared_ptr<NodeCore>> hosts_;
 };
@@ -118,6 +118,7 @@ TEST_F(SyncSession, AKeptStreamNeitherServesNorBlocksOtherSyncs) {
   ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoinAgain));
   EXPECT_EQ(Dials(*joiner), 2u);
   ASSERT_TRUE(SyncAndKeep(*joiner, *AddHost("other"), SyncReason::kJoinAgain));
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoinAgain));
   EXPECT_EQ(Dials(*joiner), 3u);
 }
 

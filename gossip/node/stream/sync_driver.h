@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "gossip/base/member.h"
 #include "gossip/node/stream/conversation.h"
-#include "gossip/node/stream/kept_stream.h"
+#include "gossip/node/stream/kept_streams.h"
 #include "gossip/node/stream/session_parts.h"
 #include "gossip/node/sync_result.h"
 #include "gossip/protocol/action.h"
@@ -48,7 +48,7 @@ class SyncDriver {
   Joiner& joiner_;
   const std::vector<Endpoint> bound_;
   const std::vector<Endpoint> advertised_;
-  KeptStream kept_;
+  KeptStreams kept_;
   bool is_sweeping_ = false;
 };
 

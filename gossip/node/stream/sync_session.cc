@@ -135,7 +135,8 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
 }
 
 // Keeps a joining node's stream for its next sync, and closes any other.
-awaitable<void> EndSync(std::shared_ptr<Conversation> talk, SyncOutcome outcome, KeptStream* kept) {
+awaitable<void> EndSync(std::shared_ptr<Conversation> talk, SyncOutcome outcome,
+                        KeptStreams* kept) {
   bool keeps = kept != nullptr && Succeeded(outcome) && talk->peer().name != talk->context().name();
   if (keeps && outcome != SyncOutcome::kMerged) {  // a merge has sent it already
     StreamMessage done = SyncDone{};
@@ -185,7 +186,7 @@ void ReportSync(NodeContext& context, const SyncResult& result, SyncReason reaso
 // ---- the client's side --------------------------------------------------------------------------
 
 awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncReason reason,
-                              bool by_ids, KeptStream* kept) {
+                              bool by_ids, KeptStreams* kept) {
   const auto begun = std::chrono::steady_clock::now();
   const bool is_join = reason == SyncReason::kJoin || reason == SyncReason::kJoinAgain;
   // Other syncs may be after keys or evictions, which pass only when a stream opens.

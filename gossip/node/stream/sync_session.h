@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/node/stream/conversation.h"
-#include "gossip/node/stream/kept_stream.h"
+#include "gossip/node/stream/kept_streams.h"
 #include "gossip/node/stream/message_inbox.h"
 #include "gossip/node/stream/stream_admission.h"
 #include "gossip/node/sync_result.h"
@@ -26,7 +26,7 @@ namespace sotto {
 // Dials and syncs. With `kept`, a joining node reuses its stream to `target.process`. Never throws.
 boost::asio::awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target,
                                            SyncReason reason, bool by_ids,
-                                           KeptStream* kept = nullptr);
+                                           KeptStreams* kept = nullptr);
 // Dials and pings; how long the ack took, once the stream stood.
 struct StreamPingResult {
   std::optional<Duration> rtt;  // nothing: no answer

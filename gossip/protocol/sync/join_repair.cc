@@ -7,6 +7,16 @@
 #include <utility>
 
 namespace sotto {
+namespace {
+
+// The contact that answered last, if its hash differed. Only its next answer can show that its
+// table has stopped changing.
+MemberEntry* LastDiffering(const std::vector<MemberEntry*>& contacts, uint64_t own_hash) {
+  MemberEntry* last = *std::ranges::max_element(contacts, {}, &MemberEntry::viewed);
+  return last->view && *last->view != own_hash ? last : nullptr;
+}
+
+}  // namespace
 
 // ---- progress -----------------------------------------------------------------------------------
 
@@ -97,9 +107,10 @@ void JoinRepair::OnTimer() {
   }
   if (IsMassJoin()) joining_.NoteMembers(ctx_.now, members_.LivingCount());
   if (IsMassJoin() && joining_.AsksContact(ctx_.now, agreed.has_value())) {
-    // A random choice lets the joiners carry differences between several contacts.
     if (const std::vector<MemberEntry*> contacts = LivingContacts(); !contacts.empty()) {
-      MemberEntry* contact = contacts[ctx_.sync_rng.Below(contacts.size())];
+      MemberEntry* contact = agreed ? nullptr : LastDiffering(contacts, members_.hash().low);
+      // A random choice lets the joiners carry differences between several contacts.
+      if (!contact) contact = contacts[ctx_.sync_rng.Below(contacts.size())];
       if (agreed) contact->hello_after = ctx_.now;  // the last hello may be lost
       return CompareWith(Joining::With::kContact, {contact});
     }

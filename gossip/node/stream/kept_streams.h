@@ -1,0 +1,36 @@
+// Keeps a joining node's streams open for a moment, so that its next sync with the same member
+// needs no TLS handshake (decision 0015).
+//
+// The peer decides whether the stream stays open. A busy peer and an older release close it.
+// Ownership: a coroutine owns each stream and keeps the node's parts alive. This object belongs to
+// those parts. Threads: the node's strand. Errors: none; the caller dials if it gets no stream.
+#ifndef SOTTO_GOSSIP_NODE_STREAM_KEPT_STREAMS_H_
+#define SOTTO_GOSSIP_NODE_STREAM_KEPT_STREAMS_H_
+
+#include <boost/asio/awaitable.hpp>
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "gossip/base/member.h"
+#include "gossip/node/stream/conversation.h"
+
+namespace sotto {
+
+class KeptStreams {
+ public:
+  // `talk` is between two syncs. If too many streams are kept, the oldest is closed.
+  void Keep(const std::shared_ptr<Conversation>& talk);
+  // A kept stream to this process, or null.
+  std::shared_ptr<Conversation> Take(const BootId& peer);
+
+ private:
+  boost::asio::awaitable<void> CloseWhenIdle(std::shared_ptr<Conversation> talk, uint64_t id);
+
+  std::map<uint64_t, std::weak_ptr<Conversation>> kept_;  // each Keep() uses a new id
+  uint64_t next_id_ = 0;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_STREAM_KEPT_STREAMS_H_
