@@ -26,7 +26,7 @@ TEST(Determinism, AnotherSeedAnotherDigest) {
 TEST(Determinism, AFailureSaysHowToReplayIt) {
   Scenario broken{"broken", "fails on purpose", 3, 1, [](World& world) {
                     world.StartAll();
-                    world.RunFor(Duration::Seconds(3));
+                    world.RunFor(Duration::Seconds(1));
                     world.Fail("scenario", "on purpose", {0, 2});
                     world.RunFor(Duration::Seconds(3));
                   }};
@@ -35,11 +35,11 @@ TEST(Determinism, AFailureSaysHowToReplayIt) {
   EXPECT_NE(result.report.find("replay: tools/sim --scenario=broken --seed=77 --nodes=3"),
             std::string::npos)
       << result.report;
-  EXPECT_NE(result.report.find("at 3000 ms"), std::string::npos) << result.report;
+  EXPECT_NE(result.report.find("at 1000 ms"), std::string::npos) << result.report;
   EXPECT_NE(result.report.find("n0 boot"), std::string::npos) << result.report;
   EXPECT_NE(result.report.find("n2 event: announced"), std::string::npos) << result.report;
   EXPECT_EQ(result.report.find("n1 boot"), std::string::npos) << "n1 is not concerned";
-  EXPECT_EQ(result.virtual_time, Duration::Seconds(3)) << "a failure stops the run";
+  EXPECT_EQ(result.virtual_time, Duration::Seconds(1)) << "a failure stops the run";
 }
 
 }  // namespace

@@ -36,6 +36,41 @@ void JoinAtOnce(World& world) {
   world.Expect(world.Agreed(), "still agreed: " + world.WhyNotAgreed());
 }
 
+// Joiners follow their contact and do not gossip about each other.
+void JoinCheaply(World& world) {
+  world.ForbidSuspicions(true);
+  world.Start(0, {});
+  world.RunFor(Duration::Seconds(2));
+  for (uint32_t i = 1; i < world.size(); ++i) world.Start(i, {0});
+  world.ExpectAgreement(Duration::Millis(250), "join at once");
+  world.RunFor(Duration::Seconds(5));
+  const WorldCounters& counters = world.counters();
+  const uint64_t nodes = world.size();
+  world.Expect(counters.syncs_merged + counters.syncs_equal <= 2 * nodes, "two syncs per joiner");
+  world.Expect(counters.datagrams <= 50 * nodes, "50 datagrams per joiner, probes included");
+}
+
+// The joiners start within a second, so that some get a small table and some a large one.
+void JoinDuringLoss(World& world) {
+  world.ForbidFalseDeaths(true);
+  LinkQuality lossy;
+  lossy.loss_percent = 30;
+  world.network().SetAll(lossy);
+  world.Start(0, {});
+  for (uint32_t i = 1; i < world.size(); ++i) {
+    world.RunFor(Duration::Seconds(1) / world.size());
+    world.Start(i, {0});
+  }
+  // Suspicions and refutations keep changing the set hashes, so only the members are compared.
+  const auto all_know_all = [&world] {
+    for (uint32_t i = 0; i < world.size(); ++i) {
+      if (world.core(i).Members().size() < world.size()) return false;
+    }
+    return true;
+  };
+  world.Expect(world.RunUntil(all_know_all, Duration::Seconds(60)), "every node knows all members");
+}
+
 // Each by the one before it, who is still joining itself.
 void JoinInAChain(World& world) {
   world.ForbidFalseDeaths(true);
@@ -246,6 +281,8 @@ const std::vector<Scenario>& MembershipScenarios() {
   static const std::vector<Scenario> kScenarios = {
       {"quiet", "without faults nobody is ever suspected", 16, 1, Quiet},
       {"join", "64 join one contact at once, and nobody dies of it", 64, 2, JoinAtOnce},
+      {"join_cost", "32 join in a quarter of a second with few messages", 32, 2, JoinCheaply},
+      {"join_loss", "a mass join converges at 30% packet loss", 64, 2, JoinDuringLoss},
       {"join_chain", "each joins by one that is joining", 64, 2, JoinInAChain},
       {"join_crowd", "old members miss nobody of a crowd", 100, 2, CrowdJoinsCluster},
       {"pair", "two that start at once with one contact meet at once", 2, 2, OneContactForAll},
