@@ -92,6 +92,7 @@ struct ProtocolOptions {
   // A joiner compares its table with a few members once it has been still for this long, and syncs
   // with one that has another, until it finds none. A gossip interval: news still on its way would
   // have come. The second: it does so at the latest then, although its table still changes.
+  // The pauses between its questions to the contact also scale with `join_settle`.
   Duration join_settle = Duration::Millis(200);
   Duration join_settle_max = Duration::Seconds(8);
   // First and last delay between attempts to reach a contact or a dead member; doubled each time,
