@@ -19,9 +19,6 @@ namespace {
 
 constexpr std::chrono::seconds kSchemaDeadline{5};
 constexpr int64_t kDestroyWithinMs = 10'000;
-// An operator's request waits for two queries, and `sotto` gives the request 15 s. A query that is
-// still open then goes on collecting answers.
-constexpr int64_t kAwaitAnswersMaxMs = 6'000;
 
 int64_t ExtraAskMs(const NodeView& view) {
   const auto live = std::ranges::count_if(
@@ -29,8 +26,10 @@ int64_t ExtraAskMs(const NodeView& view) {
   return ExtraQueryTime(static_cast<size_t>(live)).millis();
 }
 
-int64_t AwaitAnswersMs(const NodeView& view) {
-  return std::min(2 * KeyHost::kAskTimeoutMs + ExtraAskMs(view), kAwaitAnswersMaxMs);
+int64_t AwaitAnswersMs(const NodeView& view, std::chrono::steady_clock::time_point deadline) {
+  const int64_t left_ms =
+      (deadline - std::chrono::steady_clock::now()) / std::chrono::milliseconds(1);
+  return std::min(2 * KeyHost::kAskTimeoutMs + ExtraAskMs(view), left_ms);
 }
 
 }  // namespace
@@ -115,16 +114,16 @@ bool KeyKeeper::Await(int64_t timeout_ms, const std::function<bool()>& is_done) 
   }
 }
 
-void KeyKeeper::AskAndWait(const KeyQuery& query) {
+void KeyKeeper::AskAndWait(const KeyQuery& query, std::chrono::steady_clock::time_point deadline) {
   KeySurvey& survey = reconciler_.survey();
   const uint64_t number = survey.Ask(query);
-  Await(AwaitAnswersMs(*View()), [&] { return !survey.IsOpen(number); });
+  Await(AwaitAnswersMs(*View(), deadline), [&] { return !survey.IsOpen(number); });
 }
 
-void KeyKeeper::AwaitAnswers() {
+void KeyKeeper::AwaitAnswers(std::chrono::steady_clock::time_point deadline) {
   KeySurvey& survey = reconciler_.survey();
   const uint64_t number = survey.AnyOpen();
-  Await(AwaitAnswersMs(*View()), [&] { return !survey.IsOpen(number); });
+  Await(AwaitAnswersMs(*View(), deadline), [&] { return !survey.IsOpen(number); });
 }
 
 absl::Status KeyKeeper::DestroyOlderKeys() {

@@ -7,6 +7,7 @@
 #define SOTTO_STORE_KEYS_KEY_KEEPER_H_
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -37,10 +38,11 @@ class KeyKeeper final : public KeyHost, public std::enable_shared_from_this<KeyK
   KeyAgent& agent() { return *reconciler_.context().agent; }
   KeyReport Report() const;
 
-  // Sends the question and waits for the answers, about a second at most.
-  void AskAndWait(const KeyQuery& query);
-  // Waits for the answers to the question that is under way, if there is one.
-  void AwaitAnswers();
+  // Sends the query and waits until it ends, or until `deadline`. A query that is still open then
+  // goes on collecting answers.
+  void AskAndWait(const KeyQuery& query, std::chrono::steady_clock::time_point deadline);
+  // Waits in the same way for the query that is under way, if there is one.
+  void AwaitAnswers(std::chrono::steady_clock::time_point deadline);
   // Destroys every key but the table's active one on this node, and waits until that is on disk.
   // STATE_UNWRITABLE, KEY_NOT_DESTROYED, DB_*.
   absl::Status DestroyOlderKeys();

@@ -180,7 +180,7 @@ absl::StatusOr<double> RotationLab::Rotate() {
     if (!rows.ok()) return;
     KeyQuery query = keeper.reconciler().survey().QueryFor(*rows);
     query.generation = generation;
-    keeper.AskAndWait(query);
+    keeper.AskAndWait(query, std::chrono::steady_clock::now() + std::chrono::seconds(12));
     asked = Clock::now();
   };
   const absl::Status spread = Await(number + ", spreading", [&] {

@@ -24,6 +24,8 @@ using Clock = std::chrono::steady_clock;
 
 // A progress display asks twice a second; the members are asked once.
 constexpr std::chrono::milliseconds kAskAgain{900};
+// How long one request waits for all its queries together. `sotto` gives a request 15 s.
+constexpr std::chrono::seconds kAnswersWithin{12};
 // As long a refusal is told of in the status.
 constexpr int64_t kMismatchMs = 600'000;
 
@@ -48,7 +50,7 @@ absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
 KeyOperations::KeyOperations(KeyKeeper* keeper, Node* node, std::string store_url)
     : keeper_(keeper), keys_(keeper->reconciler()), node_(node), store_url_(std::move(store_url)) {}
 
-void KeyOperations::Ask(KeyTable* table, bool is_news) {
+void KeyOperations::Ask(KeyTable* table, bool is_news, Clock::time_point deadline) {
   const std::lock_guard lock(ask_mutex_);
   const auto read = [table] {
     absl::StatusOr<KeyRows> rows = table == nullptr ? KeyRows() : table->Read();
@@ -64,10 +66,10 @@ void KeyOperations::Ask(KeyTable* table, bool is_news) {
     KeyQuery query = keys_.survey().QueryFor(rows);
     // A generation makes the members that share the table read it.
     if (is_news && query.generation == 0) query.generation = active;
-    keeper_->AskAndWait(query);
+    keeper_->AskAndWait(query, deadline);
     asked_ = Clock::now();
   } else {
-    keeper_->AwaitAnswers();
+    keeper_->AwaitAnswers(deadline);
   }
   if (table != nullptr) keys_.survey().RecordAnswers(read(), *table);
 }
@@ -75,6 +77,7 @@ void KeyOperations::Ask(KeyTable* table, bool is_news) {
 // ---- what there is ------------------------------------------------------------------------------
 
 absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
   KeyOverview out;
   const std::shared_ptr<const NodeView> view = node_->View();
   keys_.context().UpdateRoster(*view);
@@ -92,7 +95,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : keeper_->Table();
   absl::StatusOr<KeyRows> rows = table.ok() ? ReadShared(**table) : table.status();
   if (ask) {
-    Ask(rows.ok() ? table->get() : nullptr, /*is_news=*/false);
+    Ask(rows.ok() ? table->get() : nullptr, /*is_news=*/false, deadline);
     if (table.ok()) rows = ReadShared(**table);
   }
   if (rows.ok() && rows->keys.empty()) {
@@ -269,7 +272,8 @@ absl::StatusOr<KeyRows> KeyOperations::ReadShared(KeyTable& table) const {
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared& prepared,
-                                                       KeyTable& table) {
+                                                       KeyTable& table,
+                                                       Clock::time_point deadline) {
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.Read());
   PrepareOutcome out;
   out.generation = prepared.generation;
@@ -282,17 +286,18 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
     out.active_id = row.id;
   }
   if (const KeyRow* next = rows.Find(out.generation)) out.kek = KekText(next->value);
-  Ask(&table, /*is_news=*/true);
+  Ask(&table, /*is_news=*/true, deadline);
   return out;
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
   // The answers tell who cannot receive keys.
-  Ask(table.get(), /*is_news=*/false);
+  Ask(table.get(), /*is_news=*/false, deadline);
   if (!keys_.CheckReach(rows, order.skip).ok()) {
-    Ask(table.get(), /*is_news=*/true);
+    Ask(table.get(), /*is_news=*/true, deadline);
     SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
   }
   const KeyRow* newest = rows.newest_usable();
@@ -302,19 +307,20 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
       const KeyTable::Prepared prepared,
       is_marked ? keys_.driver().Replace(*table, order.actor, order.skip)
                 : keys_.driver().Prepare(*table, {nullptr, order.automatic, order.actor}));
-  return Describe(prepared, *table);
+  return Describe(prepared, *table, deadline);
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
   if (order.leaked) {
     SOTTO_RETURN_IF_ERROR(keys_.cleanup().Begin({order.lock_out.begin(), order.lock_out.end()}));
   }
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
   // The members get the marks before the new key.
-  Ask(table.get(), /*is_news=*/true);
+  Ask(table.get(), /*is_news=*/true, deadline);
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared,
                          keys_.driver().Replace(*table, order.actor, order.skip));
-  return Describe(prepared, *table);
+  return Describe(prepared, *table, deadline);
 }
 
 // Members with a store of their own have no row here; what they say counts, by the key's id.
@@ -338,6 +344,7 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
 }
 
 absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadShared(*table));
   ActivateOrder order = asked;
@@ -347,7 +354,7 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   }
   std::vector<LivingMember> living = keys_.survey().Living(rows);
   if (!Lacking(rows, living, order.generation).empty()) {
-    Ask(table.get(), /*is_news=*/false);
+    Ask(table.get(), /*is_news=*/false, deadline);
     SOTTO_ASSIGN_OR_RETURN(rows, ReadShared(*table));
     living = keys_.survey().Living(rows);
   }
@@ -363,7 +370,7 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   params.without = order.skip;
   SOTTO_RETURN_IF_ERROR(table->Activate(keeper_->agent().policy(), params));
   if (row != nullptr) keys_.survey().NoteActivated(row->id);
-  Ask(table.get(), /*is_news=*/true);
+  Ask(table.get(), /*is_news=*/true, deadline);
   return absl::OkStatus();
 }
 
@@ -409,16 +416,17 @@ absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order)
 }
 
 absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
   // A live member's row may be older than what it does.
-  Ask(table.get(), /*is_news=*/false);
+  Ask(table.get(), /*is_news=*/false, deadline);
   absl::Status status = TryRemove(*table, order);
   if (ErrorCode(status) == "KEY_STILL_NEEDED") {
-    Ask(table.get(), /*is_news=*/true);
+    Ask(table.get(), /*is_news=*/true, deadline);
     status = TryRemove(*table, order);
   }
   SOTTO_RETURN_IF_ERROR(status);
-  Ask(table.get(), /*is_news=*/true);
+  Ask(table.get(), /*is_news=*/true, deadline);
   return absl::OkStatus();
 }
 
@@ -457,6 +465,7 @@ absl::Status KeyOperations::CheckNotSplit() const {
 
 absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
                                                                 const std::string& actor) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
   bool repaired = false;
   const absl::Status not_split = CheckNotSplit();
@@ -465,10 +474,10 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
         keeper_->agent().policy(), Held(), keys_.context().options.rotation.retire_after_ms, actor);
     repaired = status.ok();
     if (!status.ok() && ErrorCode(status) != "KEY_STATE") return status;
-    if (repaired) Ask(table.get(), /*is_news=*/true);
+    if (repaired) Ask(table.get(), /*is_news=*/true, deadline);
   }
   // Whoever has another store says by the key's id what it holds.
-  Ask(table.get(), /*is_news=*/false);
+  Ask(table.get(), /*is_news=*/false, deadline);
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table->Read());
   std::vector<KeyCheck> checks;
   const auto add = [&](std::string name, absl::Status status) {

@@ -2,6 +2,7 @@
 #ifndef SOTTO_STORE_AGENT_KEYS_KEY_OPERATIONS_H_
 #define SOTTO_STORE_AGENT_KEYS_KEY_OPERATIONS_H_
 
+#include <chrono>
 #include <mutex>
 #include <string>
 #include <utility>
@@ -31,9 +32,11 @@ class KeyOperations final : public KeyAdmin {
 
  private:
   // Gets the members' answers, and tells them what the table holds. With `is_news` false, answers
-  // of the last second are good enough. `table` null: the database is down.
-  void Ask(KeyTable* table, bool is_news);
-  absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table);
+  // of the last second are good enough. `table` null: the database is down. All queries of one
+  // request share its `deadline`.
+  void Ask(KeyTable* table, bool is_news, std::chrono::steady_clock::time_point deadline);
+  absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table,
+                                          std::chrono::steady_clock::time_point deadline);
   void AddUnmet(const KeyRows& rows, KeyOverview* out) const;
   void AddObstacles(const KeyRows& rows, const KeyReport& report, KeyOverview* out) const;
   void AddKeys(const KeyRows& rows, bool removed, KeyOverview* out) const;
