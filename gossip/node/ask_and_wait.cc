@@ -1,16 +1,22 @@
 #include "gossip/node/ask_and_wait.h"
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <utility>
 
+#include "gossip/protocol/event.h"
+#include "gossip/protocol/events/answer_pace.h"
+
 namespace sotto {
 namespace {
 
 // The node ends a query by itself; this is for one that ends before.
 constexpr std::chrono::milliseconds kMargin{1'000};
+// An eviction waits for two queries, and `sotto` gives a request 15 s.
+constexpr Duration kExtraTimeMax = Duration::Seconds(5);
 
 // Shared with the node's callbacks, which may come when nobody waits any more.
 struct Asking {
@@ -21,10 +27,21 @@ struct Asking {
 
 }  // namespace
 
+std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParams& params) {
+  if (params.filter != QueryFilter()) return params.timeout;
+  const auto live = std::ranges::count_if(
+      view.members, [](const MemberInfo& member) { return IsLiving(member.state); });
+  const Duration extra = std::min(ExtraQueryTime(static_cast<size_t>(live)), kExtraTimeMax);
+  return params.timeout + std::chrono::milliseconds(extra.millis());
+}
+
 absl::Status AskAndWait(Node& node, QueryParams params, const QueryReplyCallback& on_answer,
-                        const std::stop_token& stop) {
+                        const std::stop_token& stop, ExtraTime extra) {
   const auto asking = std::make_shared<Asking>();
-  const std::chrono::milliseconds patience = params.timeout + kMargin;
+  const std::chrono::milliseconds given = params.timeout;
+  if (extra != ExtraTime::kNone) params.timeout = ExtendedTimeout(*node.View(), params);
+  const bool returns_early = extra == ExtraTime::kNotAwaited && params.timeout > given;
+  const std::chrono::milliseconds patience = returns_early ? given : params.timeout + kMargin;
   params.acks = false;
   const absl::StatusOr<QueryId> begun = node.Query(
       std::move(params),

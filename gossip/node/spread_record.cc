@@ -36,7 +36,7 @@ std::vector<std::string> LiveMembers(const Node& node) {
 }  // namespace
 
 absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
-                                          std::chrono::milliseconds timeout) {
+                                          std::chrono::milliseconds timeout, ExtraTime extra) {
   if (!lines.empty()) SOTTO_RETURN_IF_ERROR(node.MergeRecord(lines));
   QueryParams ask;
   ask.name = std::string(kEvictedQueryName);
@@ -52,7 +52,7 @@ absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
     if (std::all_of(asked.begin(), asked.end(), has_answered)) all_answered.request_stop();
   };
   // If the query is refused, for example by the rate limit, every member counts as pending.
-  AskAndWait(node, std::move(ask), on_answer, all_answered.get_token()).IgnoreError();
+  AskAndWait(node, std::move(ask), on_answer, all_answered.get_token(), extra).IgnoreError();
   RecordSpread spread;
   for (std::string& name : LiveMembers(node)) {
     const std::string answer = answers[name];

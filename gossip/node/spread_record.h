@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "gossip/node.h"
+#include "gossip/node/ask_and_wait.h"
 
 namespace sotto {
 
@@ -26,7 +27,8 @@ struct RecordSpread {
 // fit a query, ask whether the members have the same record as this node; those that differ fetch
 // it. A member of release de741cc confirms eviction lines only. Codes of Node::MergeRecord.
 absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
-                                          std::chrono::milliseconds timeout);
+                                          std::chrono::milliseconds timeout,
+                                          ExtraTime extra = ExtraTime::kAwaited);
 
 }  // namespace sotto
 

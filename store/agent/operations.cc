@@ -136,8 +136,9 @@ absl::StatusOr<ReachReport> AskReach(Node& node, std::chrono::milliseconds timeo
   params.name = "_sotto/reach";
   params.timeout = timeout;
   std::vector<QueryReply> answers;
-  SOTTO_RETURN_IF_ERROR(AskAndWait(node, std::move(params),
-                                   [&](const QueryReply& reply) { answers.push_back(reply); }));
+  SOTTO_RETURN_IF_ERROR(AskAndWait(
+      node, std::move(params), [&](const QueryReply& reply) { answers.push_back(reply); }, {},
+      ExtraTime::kNone));
   return ReadReach(std::move(living), answers);
 }
 

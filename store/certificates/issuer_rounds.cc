@@ -164,6 +164,7 @@ void IssuerRounds::KeepEvicted(const Issuer& issuer, std::span<const Certificate
   tell.name = std::string(kEvictedQueryName);
   tell.payload = std::move(lines);
   tell.timeout = kAskTimeout;
+  tell.timeout = ExtendedTimeout(*node_->View(), tell);
   // Who misses it hears of it from any member; and there is a next round.
   node_->Query(std::move(tell), nullptr, nullptr).status().IgnoreError();
 }

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/ask_and_wait.h"
 #include "gossip/node/spread_record.h"
 #include "gossip/protocol/said.h"
 #include "store/certificates/evicted_file.h"
@@ -55,7 +56,7 @@ absl::Status RevokeReplaced(Node& node, const Issuer& issuer, const CertificateI
       const std::string entry,
       issuer.SignEntry(member.cluster, ReplacementEntry(trust->record(), member.name, until_ms)));
   // A member that misses the query gets the lines from the new host, or from any other member.
-  return SpreadRecord(node, eviction + entry, kSpreadWithin).status();
+  return SpreadRecord(node, eviction + entry, kSpreadWithin, ExtraTime::kNotAwaited).status();
 }
 
 absl::Status PublishLines(Node& node, const std::string& lines) {
@@ -65,6 +66,7 @@ absl::Status PublishLines(Node& node, const std::string& lines) {
   query.payload = absl::StrCat(lines.size() <= kLinesBytesMax ? lines : "",
                                std::string(kRecordDigestPrefix), node.Trust()->record().Digest());
   query.timeout = kSpreadWithin;
+  query.timeout = ExtendedTimeout(*node.View(), query);
   query.acks = false;
   // If the rate limit refuses the query, a TLS connection carries the record.
   if (!node.Query(std::move(query), nullptr, nullptr).ok()) node.SeekKeys();

@@ -23,6 +23,7 @@ inline bool FetchesFromSender(size_t others, Rng& rng) {
 }
 
 // How long a member tries. Then it answers the query anyway, so that the answer arrives in time.
+// Only queries without a filter name a key or marks to fetch, and these have the extra time.
 inline Duration FetchTime(size_t others) {
   return Duration::Millis(550) + AnswerWindow(others + 1);
 }

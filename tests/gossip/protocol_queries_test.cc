@@ -233,12 +233,19 @@ TEST(ProtocolQueries, OnlyALargeClusterSpreadsItsAnswersOverTime) {
   for (const std::string name : {"a", "b", "c", "d", "e", "f"}) {
     EXPECT_EQ(DelayOfAnswer(name, 256), Duration());
     EXPECT_EQ(DelayOfAnswer(name, 456, 5'000, {{name}, {}}), Duration()) << "with a filter";
-    EXPECT_LE(DelayOfAnswer(name, 456, 20), Duration::Millis(15)) << "before the timeout";
+    EXPECT_LE(DelayOfAnswer(name, 456, 1'020), Duration::Millis(15)) << "before the timeout";
     delays.insert(DelayOfAnswer(name, 456));
   }
   EXPECT_GE(delays.size(), 5u);
   EXPECT_GT(*delays.rbegin(), Duration::Millis(50));
   EXPECT_LE(*delays.rbegin(), Duration::Millis(100));
+}
+
+TEST(ProtocolQueries, AShortQueryThatArrivesLateIsAnsweredAtOnce) {
+  for (const std::string name : {"a", "b", "c"}) {
+    EXPECT_EQ(DelayOfAnswer(name, 456, 500), Duration());
+    EXPECT_EQ(DelayOfAnswer(name, 456, 1'000), Duration()) << "the key query of release de741cc";
+  }
 }
 
 TEST(ProtocolQueries, AnAnswerIsSentAgainUntilItsReceipt) {

@@ -17,6 +17,8 @@ namespace sotto {
 
 // This many answers fit into a socket buffer of Linux's default size.
 inline constexpr size_t kUnpacedMembersMax = 256;
+// The time that gossip needs to deliver a query to all members of a large cluster.
+inline constexpr Duration kQueryDeliveryTime = Duration::Seconds(1);
 
 // The time that all members need to answer, at 2,000 answers a second.
 inline Duration AnswerWindow(size_t members) {
@@ -25,7 +27,10 @@ inline Duration AnswerWindow(size_t members) {
 }
 
 // What a sender adds to its timeout, so that the members can use the whole window.
-inline Duration ExtraQueryTime(size_t members) { return AnswerWindow(members) * 4 / 3; }
+inline Duration ExtraQueryTime(size_t members) {
+  if (members <= kUnpacedMembersMax) return {};
+  return kQueryDeliveryTime + AnswerWindow(members) * 4 / 3;
+}
 
 // How long after a query's arrival the member with this Alive answers. The member keeps its
 // position from one query to the next, so repeated queries refresh its answer at even intervals.
@@ -33,8 +38,10 @@ inline Duration ExtraQueryTime(size_t members) { return AnswerWindow(members) * 
 inline Duration AnswerDelay(const SaidQuery& query, size_t members, const Statement& alive) {
   if (query.filter != QueryFilter()) return {};
   constexpr int64_t kSlots = 1 << 16;
-  const Duration window =
-      std::min(AnswerWindow(members), Duration::Millis(query.timeout_ms) * 3 / 4);
+  // The sender's timeout began before the query arrived here.
+  const Duration left =
+      std::max(Duration::Millis(query.timeout_ms) - kQueryDeliveryTime, Duration());
+  const Duration window = std::min(AnswerWindow(members), left * 3 / 4);
   return window * static_cast<int64_t>(PrefixOf(alive.hash) % kSlots) / kSlots;
 }
 

@@ -144,7 +144,7 @@ HeardQueries::Open* HeardQueries::Find(Instant now, const QueryKey& query) {
 
 // ---- outbox -------------------------------------------------------------------------------------
 
-void AnswerOutbox::Add(Instant now, StatementRef answer, int relays, Instant deadline,
+void AnswerOutbox::Add(Instant due, StatementRef answer, int relays, Instant deadline,
                        Duration interval) {
   const auto& said = std::get<SaidAnswer>(*answer->said);
   const auto ack = entries_.find({said.query, true});
@@ -156,7 +156,7 @@ void AnswerOutbox::Add(Instant now, StatementRef answer, int relays, Instant dea
     return;
   }
   entries_.insert_or_assign({said.query, said.is_ack},
-                            Entry{std::move(answer), relays, deadline, now, interval, 0});
+                            Entry{std::move(answer), relays, deadline, due, interval, 0});
 }
 
 void AnswerOutbox::DropOf(std::string_view origin) {

@@ -138,9 +138,9 @@ class AnswerOutbox {
     int sends = 0;  // this one included
   };
 
-  // Sends `answer` at once, and again after `interval`, doubled each time up to kSlowestIntervals
+  // Sends `answer` at `due`, and again after `interval`, doubled each time up to kSlowestIntervals
   // of them, until `deadline` or kSendsMax. An answer takes the place of its query's ack.
-  void Add(Instant now, StatementRef answer, int relays, Instant deadline, Duration interval);
+  void Add(Instant due, StatementRef answer, int relays, Instant deadline, Duration interval);
   // Its origin has it.
   void Confirm(uint64_t prefix, std::string_view origin);
   // Its origin is dead or has left.
