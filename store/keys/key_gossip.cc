@@ -126,7 +126,7 @@ bool KeyGossip::OnKeyTold(KeyId id, std::string_view member) {
 void KeyGossip::SeekMissing() {
   const NodeKeys ring = context_.agent->ring();
   std::unique_lock lock(mutex_);
-  // A held question fetches from its sender, which is sure to have the key.
+  // AnswerHeld fetches the key for a held query.
   if (!held_.empty()) return;
   const uint64_t generation = std::exchange(wanted_generation_, 0);
   const std::optional<KeyId> id = std::exchange(wanted_id_, std::nullopt);
@@ -198,7 +198,8 @@ bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
   if (!is_own) {
     Sight(&reports_.announced, asked.hold);
     Sight(&reports_.ordered, asked.use);
-    Sight(&reports_.settled, asked.settled);
+    // A repeated report also covers the members that joined since the first one.
+    if (asked.settled) reports_.settled = {*asked.settled, now_ms};
   }
   if (!is_own && (!asked.waits_for.empty() || asked.use || asked.settled)) {
     reports_.waits_for = asked.waits_for;

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "gossip/protocol/events/answer_pace.h"
+
 namespace sotto {
 namespace {
 
@@ -69,7 +72,16 @@ bool KeyRemovals::ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTabl
   }
   // The removal would lock out a host that is down. That takes an operator's command here.
   if (!removal->is_abandoned && !context_.roster.Get().dead.empty()) return false;
-  if (row->state == KeyState::kRetired) {
+  if (row->state == KeyState::kRetired &&
+      context_.host.View()->members.size() > kUnpacedMembersMax) {
+    // The sender has asked all members. In a large cluster, each member cannot repeat that.
+    const absl::Status removed = table.Remove({row->generation,
+                                               {},
+                                               absl::StrCat("order (", removal->by, ")"),
+                                               context_.sharing.Get().apart});
+    // On failure the next step tries again.
+    if (removed.ok()) context_.host.Wake(KeyWake::kNow);
+  } else if (row->state == KeyState::kRetired) {
     row->retire_at_ms = std::min(row->retire_at_ms, table.Now());
   }
   if (row->state != KeyState::kRemoved) return false;

@@ -1,6 +1,7 @@
 #include "store/keys/rotation_driver.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -19,6 +20,23 @@ constexpr int64_t kOrderWaitMs = 1'500;
 bool IsAboutReach(const absl::Status& blocked) {
   const std::string code = ErrorCode(blocked);
   return code == "STORE_NOT_SHARED" || code == "PEERS_NOT_REACHED";
+}
+
+bool HasExpiredMarkedKey(const KeyRows& rows, const KeyMarks& marks, int64_t now_ms) {
+  return std::ranges::any_of(rows.keys, [&](const KeyRow& key) {
+    return key.state == KeyState::kRetired && key.retire_at_ms <= now_ms &&
+           marks.Of(key.id) != KeyMark::kNone;
+  });
+}
+
+// Whether every other member encrypts with this key. Programs that manage their own do not count.
+bool AllEncryptWith(const KeyRow& key, const std::vector<LivingMember>& living,
+                    const KeyContext& context) {
+  const std::set<std::string> programs = context.sharing.Get().programs;
+  return std::ranges::all_of(living, [&](const LivingMember& one) {
+    return one.sealing == key.generation || one.name == context.options.node ||
+           programs.contains(one.name);
+  });
 }
 
 }  // namespace
@@ -140,6 +158,10 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
   if (NotSharing(rows, living).empty()) return {};
   plan = PlanRemoval(rows, settled, now_ms, sharing);
   if (!plan.asks || living.size() <= kUnpacedMembersMax) return plan;
+  // An outsider may have a marked key, so it is removed without a turn and without a query.
+  if (HasExpiredMarkedKey(rows, context_.ledger.marks(), now_ms)) {
+    return PlanRemoval(rows, {}, now_ms, sharing);
+  }
   // The key expires on all members at once. They take turns, or each would query all the others.
   return PlanRemoval(rows, settled, now_ms - TakeOverDelayMs(rank), sharing);
 }
@@ -290,6 +312,13 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& row
                                         context_.sharing.Get().apart,
                                         /*is_forced=*/true}));
     if (!context_.is_apart) survey_.Ask({generation});  // wakes the members that share the table
+    // If this member had to ask a large cluster, it shares the result, and the others need no turn.
+    const bool has_asked = survey_.Answers().size() > living.size() / 2;
+    const KeyRow& active = *rows.active();
+    if (context_.is_apart && living.size() > kUnpacedMembersMax && has_asked &&
+        AllEncryptWith(active, WithSettled(living, rows), context_)) {
+      survey_.Ask({.generation = active.generation, .settled = active.id});
+    }
   }
   context_.host.Log(
       {LogLevel::kInfo, event, {{"generation", absl::StrCat(generation)}, {"why", plan.why}}});

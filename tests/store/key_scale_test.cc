@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <set>
 #include <string>
@@ -10,6 +11,8 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
+#include "gossip/node/ask_and_wait.h"
+#include "gossip/protocol/events/answer_pace.h"
 #include "store/keys/key_keeper.h"
 #include "store/keys/key_reconciler.h"
 #include "store/open_store.h"
@@ -39,6 +42,7 @@ class LargeCluster final : public KeyHost {
       member.claims = claims;
       member.is_self = rank == own_rank;
     }
+    view_->now = Instant() + Duration::Minutes(600);
     const std::string url = "sqlite://" + dir.File("keys.db");
     SOTTO_EXPECT_OK(ImportClusterKey(*OpenSystemsTable(url, {.create = true}).value(),
                                      *DrawClusterKey(kCluster, 1), {}, false));
@@ -69,6 +73,19 @@ class LargeCluster final : public KeyHost {
     keys->survey().OnEnd(last_query);
     keys->Step();
   }
+  // Rotates the key, and returns the old one.
+  KeyRow Rotate() {
+    Hold(Prepare(), 0, view_->members.size());
+    now_ms += 31'000;  // the activation is no longer announced
+    keys->Step();      // records that this node uses the new key
+    keys->survey().OnEnd(last_query);
+    return Rows().keys[0];
+  }
+  bool IsOldKeyRemoved() const { return Rows().keys[0].state == KeyState::kRemoved; }
+  void Receive(const std::string& payload) {
+    keys->gossip().AnswersLater({NameOf(0), std::string(kKeysQueryName), payload});
+  }
+  void Rejoin(size_t rank) { view_->members[rank].since = view_->now; }
 
   int64_t UnixMs() const override { return now_ms; }
   int64_t SteadyMs() const override { return now_ms; }
@@ -81,7 +98,9 @@ class LargeCluster final : public KeyHost {
   int64_t AdmittedMsOf(const std::string&) const override { return 1; }
   absl::Status RefreshKeys() override { return absl::OkStatus(); }
   void SeekKeys(std::string_view member) override { sought.emplace_back(member); }
-  absl::Status Ask(uint64_t number, std::string, std::vector<std::string>) override {
+  absl::Status Ask(uint64_t number, std::string payload, std::vector<std::string> names) override {
+    last_payload = std::move(payload);
+    last_filter = std::move(names);
     last_query = number;
     return absl::OkStatus();
   }
@@ -90,6 +109,8 @@ class LargeCluster final : public KeyHost {
   TempDir dir;
   int64_t now_ms = 1'764'000'000'000;
   uint64_t last_query = 0;
+  std::string last_payload;
+  std::vector<std::string> last_filter;
   int answers = 0;
   std::vector<std::string> sought;
   std::unique_ptr<KeyReconciler> keys;
@@ -207,6 +228,103 @@ TEST(KeysAtScale, MembersOfALargeClusterTakeTurnsToAskAboutAnExpiredKey) {
   EXPECT_EQ(SecondsUntilRemovalQuery(256, 23), 0);
   EXPECT_EQ(SecondsUntilRemovalQuery(257, 23), 22);
   EXPECT_EQ(SecondsUntilRemovalQuery(257, 43), 32);
+}
+
+TEST(KeysAtScale, AnOrderedRemovalNeedsNeitherATurnNorAQuery) {
+  for (const size_t rank : {0, 299}) {
+    LargeCluster cluster(300, rank);
+    const KeyRow old = cluster.Rotate();
+    const uint64_t before = cluster.last_query;
+    cluster.keys->gossip().OnKeyRemoved(old.id, NameOf(7));
+    cluster.keys->Step();
+    EXPECT_TRUE(cluster.IsOldKeyRemoved());
+    cluster.keys->Step();
+    EXPECT_EQ(cluster.keys->context().ledger.marks().Of(old.id), KeyMark::kDestroyed);
+    EXPECT_EQ(cluster.last_query, before);
+  }
+}
+
+TEST(KeysAtScale, AnExposedOrLeakedKeyExpiresWithoutATurnOrAQuery) {
+  for (const KeyMark mark : {KeyMark::kExposed, KeyMark::kLeaked}) {
+    LargeCluster cluster(300, 299);
+    KeyLedger& ledger = cluster.keys->context().ledger;
+    const KeyRow old = cluster.Rotate();
+    KeyMarks marks;
+    marks.Raise({old.id, mark, 1});
+    cluster.keys->gossip().MergeHistory(marks.Text());
+    ASSERT_EQ(ledger.marks().Of(old.id), mark);
+    const uint64_t before = cluster.last_query;
+    cluster.now_ms = old.retire_at_ms - 1;
+    cluster.keys->Step();
+    EXPECT_FALSE(cluster.IsOldKeyRemoved());
+    ++cluster.now_ms;
+    cluster.keys->Step();
+    EXPECT_TRUE(cluster.IsOldKeyRemoved());
+    EXPECT_EQ(cluster.last_query, before);
+  }
+}
+
+TEST(KeysAtScale, TheFirstMemberToAskEndsAnExpiryForTheOthers) {
+  LargeCluster first(300, 0), last(300, 299);
+  first.now_ms = first.Rotate().retire_at_ms;
+  first.keys->Step();
+  EXPECT_FALSE(first.IsOldKeyRemoved());
+  const KeyId active = first.Rows().active()->id;
+  const std::string claim = EncodeKeyClaim(
+      {.held = 2, .sealing = 2, .held_id = active, .sealing_id = active, .takes_keys = true});
+  for (size_t rank = 1; rank < 300; ++rank) first.keys->survey().OnAnswer(NameOf(rank), claim);
+  first.keys->survey().OnEnd(first.last_query);
+  first.keys->Step();
+  EXPECT_TRUE(first.IsOldKeyRemoved());
+  EXPECT_EQ(DecodeKeyQuery(first.last_payload).settled, active);
+
+  // A member has joined since the rotation's own report, so that report is not enough.
+  const KeyRow old = last.Rotate();
+  const std::string report = EncodeKeyQuery({.settled = last.Rows().active()->id});
+  const uint64_t before = last.last_query;
+  last.Receive(report);
+  last.Rejoin(7);
+  last.now_ms = old.retire_at_ms;
+  last.keys->Step();
+  EXPECT_FALSE(last.IsOldKeyRemoved());
+  last.Receive(report);
+  last.keys->Step();
+  EXPECT_TRUE(last.IsOldKeyRemoved());
+  EXPECT_EQ(last.last_query, before);
+}
+
+TEST(KeysAtScale, AQueryThatNamesAKeyHasNoFilter) {
+  LargeCluster cluster(300, 0);
+  cluster.keys->survey().Ask({}, {"a"});
+  EXPECT_THAT(cluster.last_filter, ElementsAre("a"));
+  cluster.keys->survey().Ask({.hold = KeyId{7}}, {"a"});
+  EXPECT_THAT(cluster.last_filter, SizeIs(0));
+}
+
+TEST(QueriesAtScale, OnlyAnUnfilteredQueryOfALargeClusterGetsExtraTime) {
+  NodeView view;
+  QueryParams params{.timeout = std::chrono::milliseconds(1'500)};
+  for (const auto& [members, timeout_ms] :
+       {std::pair(256, 1'500), std::pair(1'756, 3'500), std::pair(10'000, 6'500)}) {
+    view.members.resize(members);
+    EXPECT_EQ(ExtendedTimeout(view, params).count(), timeout_ms);
+  }
+  params.filter.names = {"a"};
+  EXPECT_EQ(ExtendedTimeout(view, params).count(), 1'500);
+}
+
+TEST(QueriesAtScale, AQueryThatArrivesASecondLateIsAnsweredInTime) {
+  Statement last_slot;
+  last_slot.hash.bytes.fill(0xff);
+  for (const size_t members : {257, 1'000, 10'000}) {
+    for (const uint32_t timeout_ms : {1'001, 1'500, 2'000, 6'500}) {
+      SaidQuery query;
+      query.timeout_ms = timeout_ms;
+      const Duration delay = AnswerDelay(query, members, last_slot);
+      EXPECT_GT(delay, Duration());
+      EXPECT_LT(Duration::Seconds(1) + delay, Duration::Millis(timeout_ms));
+    }
+  }
 }
 
 }  // namespace
