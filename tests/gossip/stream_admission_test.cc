@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace sotto {
@@ -51,21 +52,49 @@ TEST(StreamAdmission, StartsNoHandshakeThatWouldEndInABusyReply) {
     places.push_back(admission.AdmitAddress("10.0.0." + std::to_string(i)));
     places.push_back(admission.AdmitName("node-" + std::to_string(i)));
   }
-  EXPECT_FALSE(admission.IsFull()) << "idle streams and strangers do not stop the listener";
+  EXPECT_FALSE(admission.IsFull()) << "unauthenticated connections alone do not stop the listener";
   places.push_back(admission.AdmitName("one-more"));
   EXPECT_TRUE(admission.IsFull());
 }
 
-TEST(StreamAdmission, IdleStreamsGetAtMostHalfThePlaces) {
-  StreamAdmission admission;
+// Opens streams that become idle, until one must close. Returns two places for each idle stream.
+std::vector<StreamAdmission::Place> FillWithIdleStreams(StreamAdmission& admission) {
   std::vector<StreamAdmission::Place> places;
-  while (admission.HasRoomForIdle()) {
-    places.push_back(admission.AdmitName("node-" + std::to_string(places.size())));
+  for (size_t i = 0; i < StreamAdmission::kKnownMax; ++i) {
+    const std::string name = "idle-" + std::to_string(i);
+    StreamAdmission::Place by_name = admission.AdmitName(name);
+    StreamAdmission::Place idle = admission.AdmitIdle(name);
+    if (!idle) break;
+    places.push_back(std::move(by_name));
+    places.push_back(std::move(idle));
+  }
+  return places;
+}
+
+TEST(StreamAdmission, IdleStreamsAreLimited) {
+  StreamAdmission admission;
+  EXPECT_EQ(FillWithIdleStreams(admission).size() / 2, StreamAdmission::kKnownMax / 2);
+  EXPECT_TRUE(admission.AdmitIdle("after they have closed"));
+}
+
+TEST(StreamAdmission, IdleStreamsDoNotStopTheListener) {
+  StreamAdmission admission;
+  std::vector<StreamAdmission::Place> places = FillWithIdleStreams(admission);
+  places.push_back(admission.AdmitName("active"));
+  for (size_t i = 0; i < StreamAdmission::kUnknownPerAddressMax; ++i) {
+    places.push_back(admission.AdmitAddress("10.0.0.1"));
+  }
+  EXPECT_FALSE(admission.IsFull());
+}
+
+TEST(StreamAdmission, IdleStreamsLeaveAllPlacesToActiveOnes) {
+  StreamAdmission admission;
+  std::vector<StreamAdmission::Place> places = FillWithIdleStreams(admission);
+  for (size_t i = 0; i < StreamAdmission::kKnownMax; ++i) {
+    places.push_back(admission.AdmitName("node-" + std::to_string(i)));
     ASSERT_TRUE(places.back());
   }
-  EXPECT_EQ(places.size(), StreamAdmission::kKnownMax / 2 + 1);
-  places.pop_back();
-  EXPECT_TRUE(admission.HasRoomForIdle());
+  EXPECT_FALSE(admission.AdmitName("one-more"));
 }
 
 }  // namespace

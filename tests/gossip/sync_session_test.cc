@@ -3,7 +3,9 @@
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/ip/udp.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/use_awaitable.hpp>
 
 #include "gossip/node/node_core.h"
 #include "tests/gossip/node_fixture.h"
@@ -23,11 +25,40 @@ class SyncSession : public NodeTest {
     io_.poll();
   }
 
-  std::shared_ptr<NodeCore> AddHost(const std::string& name) {
+  std::shared_ptr<NodeCore> AddHost(const std::string& name) { return AddHost(Options(name)); }
+  std::shared_ptr<NodeCore> AddHost(const NodeOptions& options) {
     const auto host = hosts_.emplace_back(
-        NodeCore::Create(Options(name), io_, std::make_shared<CallbackRunner>(io_)).value());
+        NodeCore::Create(options, io_, std::make_shared<CallbackRunner>(io_)).value());
     asio::post(host->parts().context.executor(), [host] { host->Begin(); });
     return host;
+  }
+
+  // The host advertises a port that serves streams and discards datagrams. It rarely probes.
+  std::shared_ptr<NodeCore> AddTcpOnlyHost(const std::string& name) {
+    const auto loopback = asio::ip::address_v4::loopback();
+    asio::ip::udp::socket sink(io_, asio::ip::udp::v4());
+    tcp::acceptor acceptor(io_);
+    for (boost::system::error_code in_use = asio::error::address_in_use; in_use;) {
+      acceptor = tcp::acceptor(io_, tcp::endpoint(loopback, 0));
+      sink.bind({loopback, acceptor.local_endpoint().port()}, in_use);
+    }
+    NodeOptions options = Options(name);
+    options.advertise = {AddressText(acceptor.local_endpoint())};
+    options.protocol.probe_interval = Duration::Minutes(10);
+    const auto host = AddHost(options);
+    asio::co_spawn(host->parts().context.executor(),
+                   ServeAll(host, std::move(acceptor), std::move(sink)), asio::detached);
+    return host;
+  }
+
+  asio::awaitable<void> ServeAll(std::shared_ptr<NodeCore> host, tcp::acceptor acceptor,
+                                 asio::ip::udp::socket /*sink*/) {
+    while (true) {
+      tcp::socket socket = co_await acceptor.async_accept(asio::use_awaitable);
+      co_await ServeStream(host->parts().sessions.Hold(), &inbox_, std::move(socket),
+                           std::make_shared<StreamAdmission>(),
+                           std::make_shared<StreamAdmission::Place>());
+    }
   }
 
   bool Sync(const std::shared_ptr<NodeCore>& client, const std::shared_ptr<NodeCore>& server,
@@ -52,18 +83,36 @@ class SyncSession : public NodeTest {
     return RunUntil([&] { return *succeeded; });
   }
 
-  // Syncs through the server's own listener, as the sync driver does.
-  bool SyncAndKeep(NodeCore& client, NodeCore& server, SyncReason reason) {
+  // Syncs through the server's advertised address, as the sync driver does. No other handler runs
+  // between `before` and the sync, so the client cannot notice what `before` did to a kept stream.
+  using Step = std::function<asio::awaitable<void>()>;
+  SyncResult SyncAfter(const Step& before, NodeCore& client, NodeCore& server, SyncReason reason) {
     const StatementRef& alive = server.parts().context.protocol().own_alive();
-    if (!RunUntil([&] { return alive != nullptr; })) return false;
-    const auto succeeded = std::make_shared<bool>(false);
-    asio::co_spawn(client.parts().context.executor(),
-                   RunSync(client.parts().sessions.Hold(), client.parts().dialer.TargetOf(*alive),
-                           reason, /*by_ids=*/false, &kept_),
-                   [succeeded](const std::exception_ptr&, const SyncResult& result) {
-                     *succeeded = Succeeded(result.outcome);
-                   });
-    return RunUntil([&] { return *succeeded; });
+    if (!RunUntil([&] { return alive != nullptr; })) return {};
+    const auto result = std::make_shared<std::optional<SyncResult>>();
+    asio::co_spawn(client.parts().context.executor(), StepAndSync(before, &client, alive, reason),
+                   [result](const std::exception_ptr&, const SyncResult& got) { *result = got; });
+    EXPECT_TRUE(RunUntil([&] { return result->has_value(); }));
+    return result->value_or(SyncResult());
+  }
+  bool SyncAndKeep(NodeCore& client, NodeCore& server, SyncReason reason) {
+    return Succeeded(SyncAfter(nullptr, client, server, reason).outcome);
+  }
+
+  asio::awaitable<SyncResult> StepAndSync(Step before, NodeCore* client, StatementRef alive,
+                                          SyncReason reason) {
+    if (before) co_await before();
+    StreamTarget target = client->parts().dialer.TargetOf(*alive);
+    co_return co_await RunSync(client->parts().sessions.Hold(), std::move(target), reason,
+                               /*by_ids=*/false, &kept_);
+  }
+
+  // Makes `host` encrypt with a new key. It keeps the first key only if `keeps_old` is set.
+  void UseNewKey(NodeCore& host, bool keeps_old) {
+    const ClusterKeyRef key = ClusterKey::Create(KeyBytes(2, 32), kCluster, 2).value();
+    std::vector<ClusterKeyRef> keys = {key};
+    if (keeps_old) keys.push_back(Options("any").keys.front());
+    ASSERT_TRUE(host.parts().keys.SetKeys(keys, key->id()).ok());
   }
 
   KeptStreams& kept() { return kept_; }
@@ -95,6 +144,7 @@ TEST_F(SyncSession, AJoinEarnsOneHelloAndNoOtherSyncDoes) {
 }
 
 uint64_t Dials(NodeCore& host) { return host.parts().Stats().tls_dialed; }
+BootId BootOf(NodeCore& host) { return host.parts().cipher.identity()->boot_id(); }
 
 TEST_F(SyncSession, AJoinerNeedsOneHandshakeForAllSyncsWithItsContact) {
   const auto contact = AddHost("contact");
@@ -109,7 +159,7 @@ TEST_F(SyncSession, AJoinerNeedsOneHandshakeForAllSyncsWithItsContact) {
   EXPECT_EQ(Dials(*joiner), 1u);
 }
 
-// A routine sync may be after a key, which passes only when a stream opens.
+// A routine sync may need a key, which is exchanged only when a stream opens.
 TEST_F(SyncSession, AKeptStreamNeitherServesNorBlocksOtherSyncs) {
   const auto contact = AddHost("contact");
   const auto joiner = AddHost("joiner");
@@ -126,17 +176,92 @@ TEST_F(SyncSession, AJoinerDialsAgainIfItsContactHasClosedTheStream) {
   const auto contact = AddHost("contact");
   const auto joiner = AddHost("joiner");
   ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin));
-  contact->parts().trust.CloseStreams();
-  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoinAgain));
+  const Step close = [&]() -> asio::awaitable<void> {
+    contact->parts().trust.CloseStreams();
+    co_return;
+  };
+  EXPECT_TRUE(Succeeded(SyncAfter(close, *joiner, *contact, SyncReason::kJoinAgain).outcome));
   EXPECT_EQ(Dials(*joiner), 2u);
   EXPECT_EQ(joiner->parts().Stats().syncs_failed, 0u);
+}
+
+TEST_F(SyncSession, AnInvalidReplyOnAKeptStreamIsReportedWithoutARedial) {
+  const auto contact = AddHost("contact");
+  const auto joiner = AddHost("joiner");
+  ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin));
+  const auto talk = kept().Take(BootOf(*contact));
+  ASSERT_NE(talk, nullptr);
+  // The sync reads the ack of this ping as its reply.
+  const Step ping = [&]() -> asio::awaitable<void> {
+    StreamMessage message = StreamPing{1};
+    const absl::Status sent = co_await talk->Send(std::move(message));
+    if (sent.ok()) kept().Keep(talk);
+  };
+  const SyncResult result = SyncAfter(ping, *joiner, *contact, SyncReason::kJoinAgain);
+  EXPECT_EQ(ErrorCode(result.status), "STREAM_MALFORMED");
+  EXPECT_EQ(Dials(*joiner), 1u);
+}
+
+TEST_F(SyncSession, RepeatedJoinsKeepOneStream) {
+  const auto contact = AddHost("contact");
+  const auto joiner = AddHost("joiner");
+  for (size_t i = 0; i < 2 * StreamAdmission::kKnownPerNameMax; ++i) {
+    ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin)) << i;
+  }
+  EXPECT_NE(kept().Take(BootOf(*contact)), nullptr);
+  EXPECT_EQ(kept().Take(BootOf(*contact)), nullptr);
+}
+
+TEST_F(SyncSession, NeitherEndReusesAStreamWhoseKeyItHasRemoved) {
+  for (const bool joiner_removes : {true, false}) {
+    const auto contact = AddHost("contact");
+    const auto joiner = AddHost("joiner");
+    ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin));
+    UseNewKey(*joiner, /*keeps_old=*/!joiner_removes);
+    UseNewKey(*contact, /*keeps_old=*/joiner_removes);
+    ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoinAgain));
+    EXPECT_EQ(Dials(*joiner), 2u) << joiner_removes;
+  }
+}
+
+TEST_F(SyncSession, AStreamIsNotTrustedAfterThePeersCertificateExpires) {
+  const auto contact = AddHost("contact");
+  ASSERT_TRUE(SyncAndKeep(*AddHost("joiner"), *contact, SyncReason::kJoin));
+  const auto talk = kept().Take(BootOf(*contact));
+  ASSERT_NE(talk, nullptr);
+  EXPECT_TRUE(talk->IsStillTrusted(now_ + 86'000));
+  EXPECT_FALSE(talk->IsStillTrusted(now_ + 172'800));
+}
+
+TEST_F(SyncSession, ASuspectThatOnlyTcpReachesRefutesOverTheStream) {
+  const auto prober = AddTcpOnlyHost("prober");
+  const auto suspect = AddTcpOnlyHost("suspect");
+  NodeContext& context = prober->parts().context;
+  Protocol& protocol = context.protocol();
+  ASSERT_TRUE(RunUntil([&] { return protocol.own_alive() != nullptr; }));
+  ASSERT_TRUE(SyncAndKeep(*prober, *suspect, SyncReason::kRoutine));
+  ASSERT_TRUE(ComesToKnow(*suspect, 2));
+  const MemberInfo before = protocol.Find("suspect").value();
+
+  StatementDraft draft;
+  draft.kind = StatementKind::kSuspect;
+  draft.subject = "suspect";
+  draft.incarnation = before.incarnation;
+  protocol.HandleStatement(SteadyNow(), prober->parts().signer.Sign(draft).value());
+  context.RunActions();
+  ASSERT_EQ(protocol.Find("suspect")->state, MemberState::kSuspect);
+
+  prober->parts().dialer.Perform(SendStreamPing{before.owner, 1});
+  ASSERT_TRUE(RunUntil([&] { return protocol.Find("suspect")->state == MemberState::kAlive; }));
+  EXPECT_GT(protocol.Find("suspect")->incarnation, before.incarnation);
+  EXPECT_EQ(prober->parts().Stats().udp_bytes_received, 0u);
 }
 
 TEST_F(SyncSession, AStreamEarnsOneHelloHoweverOftenItJoins) {
   const auto contact = AddHost("contact");
   const auto joiner = AddHost("joiner");
   ASSERT_TRUE(SyncAndKeep(*joiner, *contact, SyncReason::kJoin));
-  const auto talk = kept().Take(contact->parts().cipher.identity()->boot_id());
+  const auto talk = kept().Take(BootOf(*contact));
   ASSERT_NE(talk, nullptr);
   SyncRequest request;
   request.reason = SyncReason::kJoin;

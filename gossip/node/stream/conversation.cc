@@ -163,6 +163,7 @@ absl::Status Conversation::BeginSealed(const Preamble& preamble) {
   absl::StatusOr<std::unique_ptr<StreamSealer>> sealer = StreamSealer::Create(
       key, identity_->boot_id(), peer_.boot_id, parts_->cipher.NextStreamSequence());
   if (!sealer.ok()) return sealer.status();
+  key_ids_ = {key->id(), we_hold ? named->id() : key->id()};
   const bool is_newer = we_hold && named->generation() > ring.sealing()->generation();
   if (is_newer) SOTTO_RETURN_IF_ERROR(unproven_.Install(named));
   channel_->BeginSealed(*std::move(sealer),
@@ -493,6 +494,13 @@ void Conversation::CountTraffic() {
   stats.sync_bytes_received += channel_->payload_received() - counted_received_;
   counted_sent_ = channel_->payload_sent();
   counted_received_ = channel_->payload_received();
+}
+
+bool Conversation::IsStillTrusted(int64_t now_unix_s) const {
+  const auto is_held = [this](KeyId id) { return parts_->cipher.keyring().Find(id) != nullptr; };
+  const Certificate& certificate = *channel_->peer().certificate;
+  return absl::c_all_of(key_ids_, is_held) &&
+         parts_->trust.store()->Verify(certificate, {}, CertificateRole::kNode, now_unix_s).ok();
 }
 
 std::vector<std::string> RawOf(const std::vector<StatementRef>& statements) {

@@ -91,6 +91,8 @@ class Conversation {
 
   // Adds the bytes that passed since the last call to the node's statistics.
   void CountTraffic();
+  // Whether this node still holds the stream's keys, and the peer's certificate is still valid.
+  bool IsStillTrusted(int64_t now_unix_s) const;
 
   const Source& peer() const { return peer_; }
   // Messages written to the other end so far.
@@ -134,6 +136,7 @@ class Conversation {
   uint64_t counted_sent_ = 0;
   uint64_t counted_received_ = 0;
   std::deque<StreamMessage> aside_;
+  std::vector<KeyId> key_ids_;  // the keys of both directions
 };
 
 // Connects, and opens a conversation; null with `*status` set if that failed.

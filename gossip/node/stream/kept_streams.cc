@@ -5,15 +5,26 @@
 #include <chrono>
 #include <cstddef>
 
+#include "gossip/base/clock.h"
+
 namespace sotto {
 namespace {
 
 constexpr std::chrono::seconds kKeepIdle{3};
 constexpr size_t kKeptStreamsMax = 4;
 
+// A stream near its time limit would fail in the middle of the next sync.
+bool IsReusable(Conversation& talk) {
+  const auto time_left = talk.channel().whole_end() - std::chrono::steady_clock::now();
+  return talk.channel().is_open() && time_left >= StreamChannel::kStepTimeout &&
+         talk.IsStillTrusted(UnixSeconds());
+}
+
 }  // namespace
 
 void KeptStreams::Keep(const std::shared_ptr<Conversation>& talk) {
+  // The peer allows only a few streams per name, and probes and messages need them too.
+  if (const auto previous = Remove(talk->peer().boot_id)) previous->channel().Close();
   if (kept_.size() == kKeptStreamsMax) {
     if (const auto oldest = kept_.begin()->second.lock()) oldest->channel().Close();
     kept_.erase(kept_.begin());
@@ -25,11 +36,21 @@ void KeptStreams::Keep(const std::shared_ptr<Conversation>& talk) {
 }
 
 std::shared_ptr<Conversation> KeptStreams::Take(const BootId& peer) {
+  std::shared_ptr<Conversation> talk = Remove(peer);
+  if (!talk) return nullptr;
+  if (!IsReusable(*talk)) {
+    talk->channel().Close();
+    return nullptr;
+  }
+  talk->channel().CancelWait();
+  return talk;
+}
+
+std::shared_ptr<Conversation> KeptStreams::Remove(const BootId& peer) {
   for (auto it = kept_.begin(); it != kept_.end(); ++it) {
     std::shared_ptr<Conversation> talk = it->second.lock();
     if (!talk || talk->peer().boot_id != peer) continue;
     kept_.erase(it);
-    talk->channel().CancelWait();
     return talk;
   }
   return nullptr;

@@ -19,12 +19,14 @@ namespace sotto {
 
 class KeptStreams {
  public:
-  // `talk` is between two syncs. If too many streams are kept, the oldest is closed.
+  // `talk` is between two syncs. It replaces a kept stream to the same process. If too many streams
+  // are kept, the oldest is closed.
   void Keep(const std::shared_ptr<Conversation>& talk);
-  // A kept stream to this process, or null.
+  // A kept stream to this process, or null if there is none that is still usable and trusted.
   std::shared_ptr<Conversation> Take(const BootId& peer);
 
  private:
+  std::shared_ptr<Conversation> Remove(const BootId& peer);
   boost::asio::awaitable<void> CloseWhenIdle(std::shared_ptr<Conversation> talk, uint64_t id);
 
   std::map<uint64_t, std::weak_ptr<Conversation>> kept_;  // each Keep() uses a new id

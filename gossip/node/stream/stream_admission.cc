@@ -32,16 +32,27 @@ StreamAdmission::Place StreamAdmission::Admit(const std::shared_ptr<Count>& coun
   return Place(count, key);
 }
 
+bool StreamAdmission::IsFull() const {
+  const size_t active = known_->total - idle_->total;
+  return unknown_->total >= kUnknownMax ||
+         (active > kKnownMax / 2 && active + unknown_->total >= kKnownMax);
+}
+
 StreamAdmission::Place StreamAdmission::AdmitAddress(const std::string& address) {
   return Admit(unknown_, address, kUnknownMax, kUnknownPerAddressMax);
 }
 
 StreamAdmission::Place StreamAdmission::AdmitName(const std::string& name) {
-  return Admit(known_, name, kKnownMax, kKnownPerNameMax);
+  return Admit(known_, name, kKnownMax + idle_->total, kKnownPerNameMax);
 }
 
 StreamAdmission::Place StreamAdmission::AdmitSync(const std::string& name) {
   return Admit(syncs_, name, kSyncsMax, 1);
+}
+
+StreamAdmission::Place StreamAdmission::AdmitIdle(const std::string& name) {
+  if (known_->total > kKnownMax / 2) return {};
+  return Place(idle_, name);
 }
 
 }  // namespace sotto

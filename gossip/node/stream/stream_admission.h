@@ -24,7 +24,7 @@ class StreamAdmission {
  public:
   static constexpr size_t kUnknownMax = 256;
   static constexpr size_t kUnknownPerAddressMax = 128;
-  static constexpr size_t kKnownMax = 256;
+  static constexpr size_t kKnownMax = 256;  // idle streams are not counted
   static constexpr size_t kKnownPerNameMax = 4;
   static constexpr size_t kSyncsMax = 128;  // hundreds may join at once
 
@@ -46,18 +46,17 @@ class StreamAdmission {
   };
 
   // No place is left for any address, or so many members are being served that another handshake
-  // would end in a busy reply. Peers without a certificate cannot cause the second case alone.
-  bool IsFull() const {
-    return unknown_->total >= kUnknownMax ||
-           (!HasRoomForIdle() && known_->total + unknown_->total >= kKnownMax);
-  }
-  // Whether a member's stream may stay open between two syncs. Half the places are kept for work.
-  bool HasRoomForIdle() const { return known_->total <= kKnownMax / 2; }
+  // would end in a busy reply. Idle streams and peers without a certificate cannot cause the second
+  // case.
+  bool IsFull() const;
   // Empty places when a cap is reached.
   Place AdmitAddress(const std::string& address);
   Place AdmitName(const std::string& name);
   // One at a time for each name: a sync may hold a table of 160 MB.
   Place AdmitSync(const std::string& name);
+  // Marks a stream that has a place by name as idle between two syncs. Empty if the stream must
+  // close, because more than half of kKnownMax are open.
+  Place AdmitIdle(const std::string& name);
 
  private:
   static Place Admit(const std::shared_ptr<Count>& count, const std::string& key, size_t total_max,
@@ -66,6 +65,7 @@ class StreamAdmission {
   const std::shared_ptr<Count> unknown_ = std::make_shared<Count>();
   const std::shared_ptr<Count> known_ = std::make_shared<Count>();
   const std::shared_ptr<Count> syncs_ = std::make_shared<Count>();
+  const std::shared_ptr<Count> idle_ = std::make_shared<Count>();  // a subset of known_
 };
 
 }  // namespace sotto

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/secure_random.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/node/stream/message_session.h"
 #include "gossip/node/stream/sync_events.h"
@@ -134,6 +135,12 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
   co_return result;
 }
 
+// Only then can a new connection succeed where a kept stream has failed.
+bool IsConnectionLost(const absl::Status& status) {
+  const std::string code = ErrorCode(status);
+  return code == "STREAM_CLOSED" || code == "STREAM_FAILED" || code == "TLS_PEER_CLOSED";
+}
+
 // Keeps a joining node's stream for its next sync, and closes any other.
 awaitable<void> EndSync(std::shared_ptr<Conversation> talk, SyncOutcome outcome,
                         KeptStreams* kept) {
@@ -189,14 +196,14 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
                               bool by_ids, KeptStreams* kept) {
   const auto begun = std::chrono::steady_clock::now();
   const bool is_join = reason == SyncReason::kJoin || reason == SyncReason::kJoinAgain;
-  // Other syncs may be after keys or evictions, which pass only when a stream opens.
+  // Other syncs may need keys or evictions, which are exchanged only when a stream opens.
   const bool may_reuse = reason == SyncReason::kJoinAgain || reason == SyncReason::kState;
   SyncResult result;
   std::shared_ptr<Conversation> talk;
   if (kept != nullptr && may_reuse) talk = kept->Take(target.process);
   if (talk) {
     result = co_await SyncAsClient(talk, reason, by_ids);
-    if (result.outcome == SyncOutcome::kUnreachable) {  // the peer has probably closed it
+    if (IsConnectionLost(result.status)) {
       talk->channel().Close();
       co_await Finish(talk);
       talk.reset();
@@ -335,13 +342,17 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
 awaitable<void> AnswerAll(std::shared_ptr<Conversation> talk, MessageInbox* inbox,
                           StreamAdmission* admission) {
   StreamAdmission::Place sync_place;
+  StreamAdmission::Place idle_place;
   bool is_first_sync = true;
   while (true) {
     absl::StatusOr<StreamMessage> message = co_await talk->Next();
     if (!message.ok()) co_return;
+    if (idle_place && !talk->IsStillTrusted(UnixSeconds())) co_return;
+    idle_place = StreamAdmission::Place();
     if (std::holds_alternative<SyncDone>(*message)) {
       // A joining node may sync again on this stream.
-      if (!sync_place || !admission->HasRoomForIdle()) co_return;
+      if (sync_place) idle_place = admission->AdmitIdle(talk->peer().name);
+      if (!idle_place) co_return;
       sync_place = StreamAdmission::Place();
       is_first_sync = false;
       talk->channel().LimitMessages(kStreamRequestBytesMax);
