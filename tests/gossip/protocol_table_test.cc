@@ -116,6 +116,21 @@ TEST(Table, WantOwnerIsAnsweredWithTheOwnersWord) {
   EXPECT_EQ(d.SentStatements(StatementKind::kAlive, "me", "b").size(), 1u);
 }
 
+TEST(Table, InALargeClusterWantOwnerAboutADeadMemberIsAnsweredWithTwoVerdicts) {
+  CoreDriver d;
+  d.Meet("a");
+  for (int i = 0; i < 120; ++i) {
+    d.Meet("m" + std::to_string(i));
+    d.Answer("m" + std::to_string(i));
+  }
+  for (const char* by : {"m1", "m2", "m3"}) d.Accuse(by, "a", Inc(1), StatementKind::kDead);
+  d.RunFor(Duration::Seconds(30));
+  ASSERT_EQ(d.StateOf("a"), MemberState::kDead);
+  d.Forget();
+  d.Receive("m4", {{WantOwner{"a"}}, {}});
+  EXPECT_EQ(d.SentStatements(StatementKind::kDead, "a", "m4").size(), 2u);
+}
+
 TEST(Table, AnAccusationBelowIsIgnored) {
   CoreDriver d;
   d.Meet({"a", "b"});

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "gossip/protocol/fixed_point.h"
+#include "gossip/protocol/probe_times.h"
 
 namespace sotto {
 namespace {
@@ -201,6 +202,14 @@ void Disseminator::OnWantOwner(MemberEntry& from, std::string_view name) {
     return;
   }
   SendStatement(from, owner);
+  // In a large cluster, most members check a suspect only after two verdicts. Gossip about those
+  // ends early, because a node that has declared the death no longer forwards them.
+  if (member->state != MemberState::kDead || members_.rows().size() <= kCheckersMax) return;
+  int verdicts = 0;
+  for (const StatementRef& accusation : member->row.Effective()) {
+    if (accusation->kind == StatementKind::kDead && ++verdicts <= 2)
+      SendStatement(from, accusation);
+  }
 }
 
 // ---- accusations --------------------------------------------------------------------------------
