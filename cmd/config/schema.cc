@@ -243,10 +243,12 @@ constexpr KeySpec kSchema[] = {
                               "if broadcasts are pending"),
     Time<&P::join_settle>("gossip.join_settle", kMs, kHour,
                           "how long a joining node's member list must be unchanged before it is "
-                          "compared with other members' lists"),
+                          "compared with other members' lists; also scales the pauses between its "
+                          "polls of the seed node"),
     Time<&P::join_settle_max>("gossip.join_settle_max", kMs, kHour,
                               "maximum delay before a joining node compares its member list, even "
-                              "if the list is still changing"),
+                              "if the list is still changing; also limits how long it postpones "
+                              "probes; up to three times as long while the cluster grows"),
     Time<&P::retry_min>(
         "gossip.retry_min", 10 * kMs, kDay,
         "initial delay before retrying a seed node or dead member; doubles after each attempt"),

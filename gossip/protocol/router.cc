@@ -102,11 +102,16 @@ void ProtocolRouter::FireDueTimers() {
 }
 
 bool ProtocolRouter::PostponeProbe(TimerKind kind) {
-  const bool is_probe = kind == TimerKind::kWatchTick || kind == TimerKind::kProbeTick;
-  if (!is_probe || !sync.join().PostponesProbes()) return false;
+  const JoinRepair& join = sync.join();
+  // A late ack is normal among joiners, so this look-ahead is dropped.
+  if (kind == TimerKind::kLookAhead) return join.PostponesProbes();
+  if (kind != TimerKind::kWatchTick && kind != TimerKind::kProbeTick) return false;
+  // Without quick checks there is no ring, and the random probes are the only ones.
+  const bool is_essential = kind == TimerKind::kWatchTick || !ctx.options.quick_checks;
+  if (!(is_essential ? join.PostponesRingProbes() : join.PostponesProbes())) return false;
   ctx.Arm(kind, ctx.now + ctx.options.probe_interval);
   // This node sends nothing while it waits for a sync, so silence does not mean isolation.
-  if (sync.join().IsSyncing()) health.Start();
+  if (is_essential && join.IsSyncing()) health.Start();
   return true;
 }
 

@@ -69,7 +69,7 @@ struct ProtocolRouter {
   // Creates an extension with its host, and routes to it from now on.
   template <typename T, typename... Args>
   T& AddExtension(Args&... args);
-  // True if the timer would start a probe, and a mass join has moved it to a later time.
+  // True if the timer would start a probe, and a join has postponed or dropped it.
   bool PostponeProbe(TimerKind kind);
   void Fire(TimerId timer);
   // `source` may be null. With `quiet`, the statement is not gossiped. True if a row changed.

@@ -2,6 +2,7 @@
 // that differs (docs/decisions/0015).
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <functional>
 #include <set>
 #include <string>
@@ -10,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "gossip/protocol/membership/member_entry.h"
 #include "tests/gossip/core_driver.h"
 
 namespace sotto::testing {
@@ -57,7 +59,7 @@ class Joiner : public ::testing::Test {
   Instant announced;
 };
 
-TEST_F(Joiner, ComparesWithThreeOnceItsTableIsStill) {
+TEST_F(Joiner, ComparesWithThreeOnceItsTableIsStable) {
   d.RunUntil(announced + d.options.join_settle - kNanosecond);
   EXPECT_TRUE(Pings().empty());
   RunToComparison();
@@ -182,6 +184,10 @@ class JoinerAmongMany : public Joiner {
     }
     FAIL() << "the contact is not asked";
   }
+  // The contact's hash changes several times, as in a mass join.
+  void ContactShowsGrowth() {
+    for (uint64_t hash = 1; hash <= 4; ++hash) ContactShows(hash);
+  }
   // Answers all pings for so long; `shown` says what hash a member shows.
   void AnswerAll(Duration time, const std::function<uint64_t(const std::string&)>& shown) {
     for (const Instant end = d.now + time; d.now < end; d.RunFor(Duration::Millis(1))) {
@@ -215,7 +221,7 @@ class JoinerAmongMany : public Joiner {
   }
 };
 
-TEST_F(JoinerAmongMany, SyncsWithItsContactOnceThatOnesTableIsStill) {
+TEST_F(JoinerAmongMany, SyncsWithItsContactOnceTheContactsHashIsStable) {
   ContactShows(1);
   ContactShows(2);
   EXPECT_EQ(SyncsAgain(), 0u) << "others are joining by it";
@@ -293,8 +299,8 @@ TEST_F(JoinerAmongMany, DoesNotWaitForAContactForEver) {
 TEST_F(JoinerAmongMany, GreetsOnlyItsContact) { EXPECT_EQ(Greeted(), std::set<std::string>{"a"}); }
 
 TEST_F(JoinerAmongMany, KeepsAContactThatAnswersLate) {
-  ContactShows(1);
-  for (uint64_t hash = 2; hash < 8; ++hash) {
+  ContactShowsGrowth();
+  for (uint64_t hash = 5; hash < 11; ++hash) {
     d.Forget();
     while (Pings().size() < 2) d.RunFor(Duration::Millis(1));
     ASSERT_EQ(Pings()[1].first, "a") << "the question is repeated";
@@ -309,9 +315,9 @@ TEST_F(JoinerAmongMany, ProbesOnTimeIfItsContactAgrees) {
   EXPECT_GE(Probes(), 1u);
 }
 
-TEST_F(JoinerAmongMany, PostponesProbesWhileItWaitsForTheTableButNotForEver) {
-  ContactShows(1);
-  ContactShows(1);
+TEST_F(JoinerAmongMany, PostponesProbesInAMassJoinButNotForEver) {
+  ContactShowsGrowth();
+  ContactShows(4);
   ASSERT_EQ(SyncsAgain(), 1u);
   const uint64_t before = Probes();
   d.RunUntil(announced + d.options.join_settle_max - kNanosecond);
@@ -322,8 +328,31 @@ TEST_F(JoinerAmongMany, PostponesProbesWhileItWaitsForTheTableButNotForEver) {
   EXPECT_GT(Probes(), before);
 }
 
-TEST_F(JoinerAmongMany, ProbesAgainIfItsContactFallsSilent) {
+TEST_F(JoinerAmongMany, ALoneJoinerSuspectsACrashedSuccessorWhileItWaitsForTheTable) {
   ContactShows(1);
+  ContactShows(1);
+  ASSERT_EQ(SyncsAgain(), 1u);
+  const std::string successor = std::ranges::min(
+      others, {}, [](const std::string& name) { return RingPlaceOf(name) - RingPlaceOf("me"); });
+  d.Answer(others);
+  d.Answer("a");
+  d.Answer(successor, false);
+  const uint64_t before = Probes();
+  d.RunFor(Duration::Millis(2'500));
+  EXPECT_EQ(d.Signed(StatementKind::kSuspect, successor), 1u);
+  EXPECT_LE(Probes() - before, 3u) << "no look-ahead";
+}
+
+TEST_F(JoinerAmongMany, ALoneJoinerReportsIsolationWhileItWaitsForTheTable) {
+  ContactShows(1);
+  ContactShows(1);
+  ASSERT_EQ(SyncsAgain(), 1u);
+  d.RunFor(Duration::Seconds(8));
+  EXPECT_TRUE(d.core.standing().isolated);
+}
+
+TEST_F(JoinerAmongMany, ProbesAgainIfItsContactFallsSilent) {
+  ContactShowsGrowth();
   const uint64_t before = Probes();
   d.RunFor(Duration::Seconds(3));
   EXPECT_GT(Probes(), before);
@@ -378,14 +407,62 @@ TEST_F(JoinerAmongFew, DoesNotTakeItsContactsWordAlone) {
             "a");
 }
 
-TEST(JoinerWithTwoContacts, AsksOneThatDiffersUntilItsTableIsStill) {
-  CoreDriver d({.contacts = 2});
-  for (const char* name : {"a", "b"}) {
-    const Source contact{name, d.Peer(name).boot_id};
-    d.core.HandleSyncTable(d.now, contact, {{d.AliveOf(name, Inc(1))}, {}});
-    d.Settle();
-    d.FinishSync(SyncReason::kJoin, SyncOutcome::kMerged, &contact);
+TEST_F(JoinerAmongFew, AnnouncesItselfAndSyncsWithAnotherIfItsContactIsSilent) {
+  d.Forget();
+  d.RunFor(d.options.probe_timeout * 5);
+  EXPECT_FALSE(d.SentStatements(StatementKind::kAlive, "me").empty());
+  EXPECT_EQ(SyncsAgain(), 1u);
+}
+
+TEST_F(JoinerAmongFew, ComparesWithThreeOthersIfItsContactLeaves) {
+  d.Tell("m0", FakeLeave(d.Peer("a"), Inc(1)));
+  d.Forget();
+  RunToComparison();
+  const auto pings = Pings();
+  ASSERT_GE(pings.size(), 3u);
+  EXPECT_EQ(d.SentMessages<Ping>("a"), 0u);
+  for (const auto& ping : pings) Ack(ping, Own() + 1);
+  EXPECT_EQ(SyncsAgain(), 1u);
+}
+
+class JoinerWithTwoContacts : public ::testing::Test {
+ protected:
+  JoinerWithTwoContacts() : d({.contacts = 2}) {
+    for (const char* name : {"a", "b"}) {
+      const Source contact{name, d.Peer(name).boot_id};
+      d.core.HandleSyncTable(d.now, contact, {{d.AliveOf(name, Inc(1))}, {}});
+      d.Settle();
+      d.FinishSync(SyncReason::kJoin, SyncOutcome::kMerged, &contact);
+    }
   }
+
+  CoreDriver d;
+};
+
+TEST_F(JoinerWithTwoContacts, FollowsTheOtherIfOneLeaves) {
+  d.Tell("b", FakeLeave(d.Peer("a"), Inc(1)));
+  d.Meet(Crowd(4));
+  for (int answer = 0; answer < 2; ++answer) {
+    d.Forget();
+    while (d.SentMessages<Ping>() == 0) d.RunFor(Duration::Millis(1));
+    ASSERT_EQ(d.sent.back().to, "b");
+    const uint64_t nonce = std::get<Ping>(d.sent.back().packet.messages.at(0)).nonce;
+    d.Receive("b", {{Ack{nonce, 1, 0}}, {}});
+  }
+  const auto syncs = d.Syncs(SyncReason::kJoinAgain);
+  ASSERT_EQ(syncs.size(), 1u);
+  EXPECT_EQ(std::get<StatementRef>(syncs.front().call.target)->subject, "b");
+}
+
+TEST_F(JoinerWithTwoContacts, AnnouncesItselfAndSyncsIfBothAreSilent) {
+  d.Meet(Crowd(4));
+  d.Forget();
+  d.RunFor(d.options.probe_timeout * 5);
+  EXPECT_FALSE(d.SentStatements(StatementKind::kAlive, "me").empty());
+  EXPECT_EQ(d.Syncs(SyncReason::kJoinAgain).size(), 1u);
+}
+
+TEST_F(JoinerWithTwoContacts, AsksOneThatDiffersUntilItsHashIsStable) {
   std::vector<std::string> asked;
   while (asked.size() < 10) {
     d.Forget();

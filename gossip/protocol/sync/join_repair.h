@@ -51,6 +51,8 @@ class JoinRepair {
   // Joiners are busy verifying tables. Probes of them would time out, and each would cost relays
   // and a TLS handshake.
   bool PostponesProbes() const { return joining_.IsCatchingUp(ctx_.now); }
+  // No other member watches this node's successor, so ring probes wait only in a mass join.
+  bool PostponesRingProbes() const { return PostponesProbes() && joining_.SeesCrowd(); }
   // No question to the contact is due, so this node expects no datagram.
   bool IsSyncing() const { return !ctx_.timers.IsArmed({TimerKind::kJoinAgain, 0}); }
   // Whether this node should not gossip the first statement of `member`, which `source` sent.

@@ -54,6 +54,9 @@ class Joining {
   // Whether the contact's table is ahead of this node's, or other joiners are probably still
   // fetching it.
   bool IsCatchingUp(Instant now) const;
+  // Whether the cluster has grown by kCrowd members since the first table. Until the next sync,
+  // only the changes of the contact's hash show that.
+  bool SeesCrowd() const { return HasGrown() || changes_ * kMembersPerChange >= kCrowd; }
   // None of them lives.
   void LoseContact();
   // Others join by this node, and leave news of themselves to it.
