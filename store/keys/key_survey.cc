@@ -64,8 +64,6 @@ bool KeySurvey::HasNews() const {
 
 uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   if (names.size() > kFilterNamesMax / 8) names.clear();  // a longer filter may not fit
-  // A query with a filter gets no extra time, so members could not fetch anything for it.
-  if (query.hold || query.use || query.leak_digest != 0) names.clear();
   // `waits_for` does not change the answers. A large cluster is not asked twice at once for it.
   KeyQuery compared = query;
   if (context_.host.View()->members.size() > kUnpacedMembersMax) compared.waits_for.clear();

@@ -207,8 +207,8 @@ void Disseminator::OnWantOwner(MemberEntry& from, std::string_view name) {
   if (member->state != MemberState::kDead || members_.rows().size() <= kCheckersMax) return;
   int verdicts = 0;
   for (const StatementRef& accusation : member->row.Effective()) {
-    if (accusation->kind == StatementKind::kDead && ++verdicts <= 2)
-      SendStatement(from, accusation);
+    if (accusation->kind != StatementKind::kDead) continue;
+    if (++verdicts <= 2) SendStatement(from, accusation);
   }
 }
 
