@@ -11,7 +11,6 @@ import json
 import os
 import re
 import signal
-import statistics
 import subprocess
 import tempfile
 import time
@@ -21,6 +20,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 CLUSTER = os.environ.get("SOTTO_CLUSTER", f"{ROOT}/bazel-bin/tools/bench/cluster")
 MEASURED_S = 10
 WINDOW_S = 5
+SETTLE_S = 2
+WINDOWS_MAX = 40
 
 CALLS_PER_DATAGRAM = 3.9
 ALLOCATIONS_PER_DATAGRAM = 31
@@ -31,10 +32,10 @@ INSTRUCTIONS_PER_NODE_S = 350_000
 class Bench:
     """A cluster that has come to rest, for as long as the block lasts."""
 
-    def __init__(self, nodes, *prefix, spare_s=5):
+    def __init__(self, nodes, *prefix, spare_s=5, flags=()):
         self.nodes = nodes
         command = [*prefix, CLUSTER, "--nodes", str(nodes), "--rest", "5s", "--kill", "0",
-                   "--steady", f"{MEASURED_S + spare_s}s", "--phases", "--json"]
+                   "--steady", f"{MEASURED_S + spare_s}s", "--phases", "--json", *flags]
         self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, text=True,
                                         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
@@ -59,14 +60,18 @@ def callgrind(bench, command):
 
 
 def instructions_per_second(bench, dump):
-    """Counts for one window. `dump` is the file that callgrind writes next."""
+    """Counts for one window; None if it had TLS. `dump` is the file that callgrind writes next."""
+    time.sleep(SETTLE_S)  # the previous command has stalled the process
     callgrind(bench, "--zero")
     began = time.monotonic()
     time.sleep(WINDOW_S)
     callgrind(bench, "--dump")
     lasted = time.monotonic() - began
     with open(dump, encoding="utf-8") as file:
-        return int(re.search(r"^totals: (\d+)", file.read(), re.M).group(1)) / lasted
+        profile = file.read()
+    if re.search(r"^c?fn=\(\d+\) SSL_", profile, re.M):
+        return None
+    return int(re.search(r"^totals: (\d+)", profile, re.M).group(1)) / lasted
 
 
 class Rest(unittest.TestCase):
@@ -101,17 +106,18 @@ class Rest(unittest.TestCase):
                      "system calls for a datagram")
 
     def test_instructions(self):
-        # Valgrind stalls the process when it starts to count. Probes then time out and are repeated
-        # over TLS, and one handshake costs as much as 2.5 s of the whole idle cluster. So the first
-        # window is discarded. The median of the others also ignores one stall of the machine.
+        # Under valgrind on a busy machine, probes time out and are repeated over TLS. One handshake
+        # costs as much as 2.5 s of the whole idle cluster. So only a window without one counts.
         with tempfile.TemporaryDirectory() as folder:
             valgrind = ("valgrind", "--tool=callgrind", "--instr-atstart=no",
                         f"--callgrind-out-file={folder}/out")
-            with Bench(20, *valgrind, spare_s=120) as bench:
+            with Bench(20, *valgrind, spare_s=600, flags=["--agree-keys"]) as bench:
                 callgrind(bench, "--instr=on")
-                rates = [instructions_per_second(bench, f"{folder}/out.{number}")
-                         for number in range(1, 5)]
-        self.at_most(statistics.median(rates[1:]) / bench.nodes, INSTRUCTIONS_PER_NODE_S,
+                windows = (instructions_per_second(bench, f"{folder}/out.{number}")
+                           for number in range(1, WINDOWS_MAX + 1))
+                rate = next((rate for rate in windows if rate is not None), None)
+        self.assertIsNotNone(rate, f"each of {WINDOWS_MAX} windows had a TLS handshake")
+        self.at_most(rate / bench.nodes, INSTRUCTIONS_PER_NODE_S,
                      "instructions of a node in a second")
 
 

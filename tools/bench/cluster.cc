@@ -52,6 +52,7 @@ struct Flags {
   bool json = false;
   bool phases = false;
   bool join_only = false;
+  bool agree_keys = false;
 };
 
 // "20s", "500ms", "1m" or a bare number of seconds; negative if it is none of them.
@@ -102,6 +103,7 @@ class Bench {
       progress_.Clear();
       return absl::OkStatus();
     }
+    if (flags_.agree_keys) AgreeKeys();
     Rest("rest after the join", flags_.rest_s);
     Steady();
     const absl::Status told = Messages();
@@ -125,6 +127,16 @@ class Bench {
     for (Clock::time_point now = Clock::now(); now < end; now = Clock::now()) {
       progress_.Say(absl::StrFormat("%s: %.0f s", what, Seconds(end - now)));
       std::this_thread::sleep_for(std::min<Clock::duration>(end - now, seconds(1)));
+    }
+  }
+
+  // The first datagram between two nodes costs a key agreement. Random probes would otherwise spread
+  // that cost over the first minutes.
+  void AgreeKeys() {
+    for (size_t from = 0; from < n(); ++from) {
+      for (size_t to = 0; to < from; ++to) {
+        lab_.node(from).SendDatagram(ClusterLab::NameOf(to), "-").IgnoreError();
+      }
     }
   }
 
@@ -360,6 +372,8 @@ int Main(int argc, char** argv) {
       ->check(CLI::IsMember({16, 24, 32}));
   app.add_flag("--no-shared-cache", flags.no_shared_cache,
                "each node verifies every certificate and statement for itself");
+  app.add_flag("--agree-keys", flags.agree_keys,
+               "after the join, send one datagram between each pair of nodes");
   app.add_flag("--log", flags.log, "print what the nodes log to standard error");
   app.add_flag("--phases", flags.phases, "say on standard error when the steady period begins");
   CLI::Option* json = app.add_flag("--json", flags.json, "print one JSON object instead of a line");
