@@ -65,11 +65,17 @@ TEST(FailoverTest, AnotherTakesOverWhenTheActiveOneCrashes) {
   }
 }
 
+// Separates the active node from the majority: alone for odd seeds, and with one peer for even ones.
+void CutOffTheActiveNode(Services& services, uint64_t seed) {
+  if (seed % 2 == 1) return services.cluster().Partition({{0}, {1, 2, 3, 4}});
+  services.cluster().Partition({{0, 1}, {2, 3, 4}});
+}
+
 TEST(FailoverTest, APartitionNeverMakesTwoActive) {
-  for (uint64_t seed = 1; seed <= 10; ++seed) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
     Services services(seed, 15s);
     ASSERT_TRUE(services.BecomesActive()) << services.cluster().Report();
-    services.cluster().Partition({{0, 1}, {2, 3, 4}});
+    CutOffTheActiveNode(services, seed);
     EXPECT_EQ(1, services.MostActive(90s)) << services.cluster().Report();
     EXPECT_EQ(1, services.Active()) << "the larger side has one\n" << services.cluster().Report();
     services.cluster().Heal();
@@ -84,7 +90,7 @@ TEST(FailoverTest, WithoutTheWaitAPartitionMakesTwoActive) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     Services services(seed, 0s);
     ASSERT_TRUE(services.BecomesActive()) << services.cluster().Report();
-    services.cluster().Partition({{0, 1}, {2, 3, 4}});
+    CutOffTheActiveNode(services, seed);
     twice += services.MostActive(90s) > 1;
   }
   EXPECT_GT(twice, 0);
