@@ -65,7 +65,7 @@ TEST(FailoverTest, AnotherTakesOverWhenTheActiveOneCrashes) {
   }
 }
 
-// Separates the active node from the majority: alone for odd seeds, and with one peer for even ones.
+// Separates the active node from the majority: alone for odd seeds, with one peer for even ones.
 void CutOffTheActiveNode(Services& services, uint64_t seed) {
   if (seed % 2 == 1) return services.cluster().Partition({{0}, {1, 2, 3, 4}});
   services.cluster().Partition({{0, 1}, {2, 3, 4}});

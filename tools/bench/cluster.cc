@@ -130,8 +130,8 @@ class Bench {
     }
   }
 
-  // The first datagram between two nodes costs a key agreement. Random probes would otherwise spread
-  // that cost over the first minutes.
+  // The first datagram between two nodes costs a key agreement. Random probes would otherwise
+  // spread that cost over the first minutes.
   void AgreeKeys() {
     for (size_t from = 0; from < n(); ++from) {
       for (size_t to = 0; to < from; ++to) {
