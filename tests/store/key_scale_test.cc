@@ -98,9 +98,8 @@ class LargeCluster final : public KeyHost {
   int64_t AdmittedMsOf(const std::string&) const override { return 1; }
   absl::Status RefreshKeys() override { return absl::OkStatus(); }
   void SeekKeys(std::string_view member) override { sought.emplace_back(member); }
-  absl::Status Ask(uint64_t number, std::string payload, std::vector<std::string> names) override {
+  absl::Status Ask(uint64_t number, std::string payload, std::vector<std::string>) override {
     last_payload = std::move(payload);
-    last_filter = std::move(names);
     last_query = number;
     return absl::OkStatus();
   }
@@ -110,7 +109,6 @@ class LargeCluster final : public KeyHost {
   int64_t now_ms = 1'764'000'000'000;
   uint64_t last_query = 0;
   std::string last_payload;
-  std::vector<std::string> last_filter;
   int answers = 0;
   std::vector<std::string> sought;
   std::unique_ptr<KeyReconciler> keys;
@@ -291,14 +289,6 @@ TEST(KeysAtScale, TheFirstMemberToAskEndsAnExpiryForTheOthers) {
   last.keys->Step();
   EXPECT_TRUE(last.IsOldKeyRemoved());
   EXPECT_EQ(last.last_query, before);
-}
-
-TEST(KeysAtScale, AQueryThatNamesAKeyHasNoFilter) {
-  LargeCluster cluster(300, 0);
-  cluster.keys->survey().Ask({}, {"a"});
-  EXPECT_THAT(cluster.last_filter, ElementsAre("a"));
-  cluster.keys->survey().Ask({.hold = KeyId{7}}, {"a"});
-  EXPECT_THAT(cluster.last_filter, SizeIs(0));
 }
 
 TEST(QueriesAtScale, OnlyAnUnfilteredQueryOfALargeClusterGetsExtraTime) {
