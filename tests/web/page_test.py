@@ -228,7 +228,9 @@ class PageTest(unittest.TestCase):
                                                 for row in told["data"]}.items()
         wait_for("gw-1 knows", node_knows, 30)
         wait_for("the page knows", lambda: self.state_of("gw-3") == "dead", 2)
-        wait_for("the tab shows it", lambda: self.driver.title.endswith("degraded, 1 dead"))
+        # gw-3 is a lock voter, so gw-1 warns too.
+        wait_for("the tab shows it",
+                 lambda: self.driver.title.endswith("degraded, 1 dead, node warning"))
         self.page.go("members/gw-3")
         self.page.expect("#suspicions", "Declared dead", "reported suspect")
         self.page.expect("#instances", "web member dead")
