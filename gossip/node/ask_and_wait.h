@@ -20,13 +20,13 @@ std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParam
 // What happens with the time that ExtendedTimeout adds.
 enum class ExtraTime : uint8_t {
   kAwaited,     // the caller waits for it
-  kNotAwaited,  // the query stays open for it, but the caller has a deadline of its own
+  kNotAwaited,  // the query stays open for it, but the caller does not wait for it
   kNone,        // none is added, because the user chose the timeout
 };
 
-// Returns when all have answered or `params.timeout`, which has to be set, and the extra time have
-// passed. `on_answer` is called for each answer, one at a time on a thread of the node's, and never
-// after the return. No acks are asked for. Whoever requests `stop` ends the wait.
+// Returns when all members have answered, or when `params.timeout` and the extra time have passed.
+// The caller must set that timeout. A thread of the node calls `on_answer` for one answer at a
+// time, and never after the return. The query requests no acks. A request on `stop` ends the wait.
 absl::Status AskAndWait(Node& node, QueryParams params, const QueryReplyCallback& on_answer,
                         const std::stop_token& stop = {}, ExtraTime extra = ExtraTime::kAwaited);
 
