@@ -5,9 +5,12 @@ import contextlib
 import functools
 import os
 import pathlib
+import select
 import shutil
 import socket
+import socketserver
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
@@ -45,6 +48,34 @@ def free_port() -> int:
 def listens(port: int) -> bool:
     with socket.socket() as one:
         return one.connect_ex(("127.0.0.1", port)) == 0
+
+
+@contextlib.contextmanager
+def relay(port: int, before_answer: Callable[[bytes], None]) -> Iterator[int]:
+    """A TCP relay to `port`; yields its own port. Before it passes on a part of an answer, it
+    calls `before_answer` with the connection's latest request line."""
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            line = b""
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as web:
+                while True:
+                    source = select.select([self.request, web], [], [])[0][0]
+                    data = source.recv(65536)
+                    if not data:
+                        return
+                    if source is web:
+                        before_answer(line)
+                    elif data.startswith((b"GET ", b"POST ")):
+                        line = data.partition(b" HTTP/")[0]
+                    (self.request if source is web else web).sendall(data)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield server.server_address[1]
+        finally:
+            server.shutdown()
 
 
 class Browser:

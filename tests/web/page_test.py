@@ -20,12 +20,13 @@ import ssl
 import subprocess
 import tempfile
 import textwrap
+import threading
 import time
 import unittest
 import urllib.parse
 import urllib.request
 
-from page_support import (HOSTILE, ROOT, SOTTO, SOTTOD, WEB, Browser, free_port, listens,
+from page_support import (HOSTILE, ROOT, SOTTO, SOTTOD, WEB, Browser, free_port, listens, relay,
                           shared_browser, wait_for)
 from selenium.webdriver.common.by import By
 # unittest runs the imported classes too.
@@ -304,6 +305,31 @@ class PageTest(unittest.TestCase):
         answer.read()  # to its end; a stream that goes on would run into the timeout
         for one in (web, stream, other):
             one.close()
+
+    def test_7_a_slow_logout_is_not_cancelled(self):
+        """The session ends before the answer to the logout, which waits for the disk."""
+        logging_out, noticed = threading.Event(), threading.Event()
+        later = []
+
+        def hold_logout(line):
+            if line == b"POST /logout":
+                logging_out.set()
+                noticed.wait(60)
+            elif logging_out.is_set():
+                later.append(line)
+                # After the session's 401, the page either reloads or opens its stream again.
+                reacts = line.startswith((b"GET /api/stream", b"GET /login"))
+                if reacts and b"GET /api/session" in later:
+                    noticed.set()
+
+        with relay(self.cluster.port, hold_logout) as port:
+            self.driver.execute_cdp_cmd("Network.clearBrowserCookies", {})
+            self.log_in(f"http://127.0.0.1:{port}")
+            wait_for("the page is shown", lambda: self.state_of("gw-1") == "alive")
+            self.page.click("form button")
+            wait_for("the login form is shown", lambda: "/login" in self.driver.current_url, 60)
+            self.assertTrue(noticed.is_set())
+            self.assertEqual(self.driver.get_cookies(), [])
 
     def test_8_behind_nginx(self):
         with open(f"{ROOT}/docs/web-ui.md", encoding="utf-8") as file:

@@ -5,7 +5,7 @@ import {attention, clusterVerdict, inState, lockProblems, nodeLevel, services, u
 import {h, render} from "./dom.js";
 import {count, dateTime, sentence} from "./format.js";
 import {href, route} from "./router.js";
-import {nodes, outage, part, reachSummary, resource, start} from "./store.js";
+import {nodes, onLogOut, outage, part, reachSummary, resource, start} from "./store.js";
 import {eventsView} from "./view-events.js";
 import {keysView} from "./view-keys.js";
 import {hasLocks, locksView} from "./view-locks.js";
@@ -68,7 +68,7 @@ function drawSidebar(current, verdict) {
           h("small", {}, `node ${outage() ? "not responding" : status.health}`))),
       h("button.plain", {id: "theme", onclick: toggleTheme, title: "Switch between dark and light",
         "aria-label": "Switch between dark and light"}, icon("theme")),
-      user && h("form", {method: "post", action: "logout"}, h("button.plain",
+      user && h("form", {method: "post", action: "logout", onsubmit: onLogOut}, h("button.plain",
         {title: `Log out ${user}`, "aria-label": `Log out ${user}`}, icon("logout")))));
 }
 

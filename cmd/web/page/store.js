@@ -21,6 +21,7 @@ let openedAt = 0;
 let receivedAt = 0;
 let hiddenAt = null;  // by the daemon's clock; null while the tab is visible
 let isLost = false;
+let isLoggingOut = false;
 let onChange = () => {};
 
 export const part = (name) => nodes[0][name]?.data;
@@ -104,12 +105,17 @@ function onPart(message) {
   onChange();
 }
 
+// A logout ends the session before its answer arrives. A reload would then cancel the request.
+export function onLogOut() {
+  isLoggingOut = true;
+}
+
 async function onStreamError() {
   disconnect();
   isLost = true;
   onChange();
   const response = await fetch("api/session").catch(() => null);
-  if (response?.status === 401) location.reload();  // the session has ended
+  if (response?.status === 401 && !isLoggingOut) location.reload();  // the session has ended
   else setTimeout(connect, RETRY_MS);
 }
 
