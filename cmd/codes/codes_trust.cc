@@ -67,8 +67,10 @@ constexpr CodeInfo kTrustPages[] = {
      "Remove the private key from the file, or run `chmod 0600 FILE`. Never distribute the CA "
      "private key with ca.crt."},
     {"CERT_KEY_KIND", "The certificate's key type is not supported.",
-     "Node certificates need an EC P-256 or Ed25519 key. RSA and other curves are not supported.",
-     "Issue a new certificate with `sotto certs issue NAME`."},
+     "Node certificates need an EC P-256 or Ed25519 key. So does a CA that signs an eviction or a "
+     "CA rotation. RSA and other curves are not supported.",
+     "For a node, issue a new certificate with `sotto certs issue NAME`. For an RSA CA, revoke the "
+     "certificate instead of evicting, or change the CA manually. See docs/certificates.md."},
     {"CERT_KEY_MISMATCH", "The private key does not match the certificate.",
      "sync.tls.cert and sync.tls.key were not issued together.",
      "Install a matching certificate and key, or issue a new pair with `sotto certs issue NAME`."},
