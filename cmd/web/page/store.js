@@ -8,6 +8,7 @@ const PARTS = ["status", "trouble", "errors", "members", "services", "keys", "ke
 const STREAM_SILENT_MS = 10000;
 const STATUS_SILENT_MS = 12000;
 const RETRY_MS = 3000;
+const LOGOUT_WAIT_MS = 60000;
 const REFETCH_MS = 1000;
 const HIDDEN_POLL_MS = 30000;
 const REACH_AGE_MAX_S = 60;
@@ -21,7 +22,7 @@ let openedAt = 0;
 let receivedAt = 0;
 let hiddenAt = null;  // by the daemon's clock; null while the tab is visible
 let isLost = false;
-let isLoggingOut = false;
+let logoutAt = 0;
 let onChange = () => {};
 
 export const part = (name) => nodes[0][name]?.data;
@@ -107,7 +108,7 @@ function onPart(message) {
 
 // A logout ends the session before its answer arrives. A reload would then cancel the request.
 export function onLogOut() {
-  isLoggingOut = true;
+  logoutAt = Date.now();
 }
 
 async function onStreamError() {
@@ -115,6 +116,7 @@ async function onStreamError() {
   isLost = true;
   onChange();
   const response = await fetch("api/session").catch(() => null);
+  const isLoggingOut = Date.now() - logoutAt < LOGOUT_WAIT_MS;
   if (response?.status === 401 && !isLoggingOut) location.reload();  // the session has ended
   else setTimeout(connect, RETRY_MS);
 }
