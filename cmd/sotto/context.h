@@ -30,6 +30,10 @@ class ApiClient;
 
 namespace sotto::cli {
 
+// The default timeout of a request for which the daemon queries all members. In a large cluster,
+// the daemon waits up to 12 s for them.
+inline constexpr double kQueryTimeoutS = 15;
+
 using api::ApiClient;
 
 enum class Format { kTable, kWide, kJson, kJsonl, kTsv };

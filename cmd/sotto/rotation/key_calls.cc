@@ -6,8 +6,7 @@
 namespace sotto::cli {
 namespace {
 
-// The daemon waits for members (2 s) and for the database (5 s).
-constexpr double kLookTimeoutS = 10;
+// The daemon waits for the members, up to 12 s in a large cluster, and for the database.
 constexpr double kStepTimeoutS = 15;
 
 absl::StatusOr<PreparedKey> ReadPrepared(
@@ -38,7 +37,7 @@ KeyStatus ReadKeyStatus(const api::Response<api::KeyStatus>& response) {
 }
 
 absl::StatusOr<KeyStatus> ApiKeyCalls::Look(bool ask) {
-  client_.set_timeout_s(kLookTimeoutS);
+  client_.set_timeout_s(kStepTimeoutS);
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client_.Call(api::kGetKeyStatus, {.ask = ask}));
   return ReadKeyStatus(envelope);
 }

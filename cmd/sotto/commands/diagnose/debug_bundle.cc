@@ -207,9 +207,12 @@ int Collect(Context& context, std::string out) {
                                    "cannot create a temporary directory in /tmp"));
   }
   Bundle bundle(folder.path() + "/files");
+  const ApiClient patient(client->socket_path(), context.TimeoutOr(kQueryTimeoutS));
   api::Response<api::Status> status;
   for (const auto& [file, target] : BundleRequests()) {
-    auto got = client->Get(target);
+    // The key status takes a query of all members. A hung daemon does not get that extra time.
+    const bool is_query = file == "keys.json" && !status.json.is_null();
+    auto got = (is_query ? patient : *client).Get(target);
     if (got.ok()) DropPayloads(&*got);
     // A node that does not answer is what one wants to know, too.
     bundle.Add(file, got.ok() ? JsonPretty(*got) : std::string(got.status().message()));

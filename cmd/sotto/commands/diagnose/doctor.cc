@@ -255,7 +255,8 @@ class Doctor {
   }
 
   Finding LookAtKey() {
-    const auto keys = client_.Call(api::kGetKeyStatus, {.ask = true});
+    const ApiClient patient(client_.socket_path(), context_.TimeoutOr(kQueryTimeoutS));
+    const auto keys = patient.Call(api::kGetKeyStatus, {.ask = true});
     if (!keys.ok()) return FailureOf(keys.status());
     const auto& data = keys->data;
     std::vector<std::string> behind;

@@ -33,9 +33,6 @@ absl::StatusOr<std::optional<int64_t>> ParseRetireAfter(const std::string& text)
 // Words that members can be called. INVALID_ARGUMENT USAGE.
 absl::Status CheckMemberWords(const std::vector<std::string>& names);
 
-// The daemon asks members for 2 s and its database for 5 s.
-inline constexpr double kLookTimeoutS = 10;
-
 // The most member names that one line lists.
 inline constexpr size_t kHolderNamesMax = 4;
 

@@ -75,7 +75,7 @@ std::string NoteText(const api::Key& row) {
 int ListKeys(Context& context, bool removed) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kLookTimeoutS));
+  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   const auto envelope = client->Call(api::kGetKeys, {.ask = true, .removed = removed});
   if (!envelope.ok()) return context.Fail(envelope.status());
   // Scripts read the TSV field names, so those stay as they were released.
@@ -117,7 +117,7 @@ int ListKeys(Context& context, bool removed) {
 int RunHistory(Context& context, int64_t limit) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kLookTimeoutS));
+  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   const auto envelope = client->Call(api::kGetKeyHistory, {.limit = limit});
   if (!envelope.ok()) return context.Fail(envelope.status());
   using Change = api::KeyChange;
@@ -139,7 +139,7 @@ int RunHistory(Context& context, int64_t limit) {
 int RunVerify(Context& context, bool repair) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(15));
+  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   const auto envelope = client->Call(api::kPostKeyVerify, {.repair = repair});
   if (!envelope.ok()) return context.Fail(envelope.status());
   const std::vector<api::KeyCheck>& checks = envelope->data;

@@ -241,7 +241,7 @@ int WaitForKeys(Context& context, ApiClient& client) {
   const auto elapsed = [&] { return pause.Now() - begin; };
   Progress progress(context);
   while (true) {
-    client.set_timeout_s(std::clamp(timeout_s - elapsed(), 0.05, kLookTimeoutS));
+    client.set_timeout_s(std::clamp(timeout_s - elapsed(), 0.05, kQueryTimeoutS));
     const auto envelope = client.Call(api::kGetKeyStatus, {.ask = true});
     std::vector<std::string> pending;
     if (envelope.ok()) {
@@ -272,7 +272,7 @@ int RunStatus(Context& context, bool wait) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   if (wait) return WaitForKeys(context, *client);
-  client->set_timeout_s(context.TimeoutOr(kLookTimeoutS));
+  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   const auto envelope = client->Call(api::kGetKeyStatus, {.ask = true});
   if (!envelope.ok()) return context.Fail(envelope.status());
   return ShowStatus(context, *envelope);

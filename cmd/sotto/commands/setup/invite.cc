@@ -78,8 +78,9 @@ absl::StatusOr<api::InviteRequest> BodyOf(const InviteFlags& flags) {
 int Create(Context& context, const InviteFlags& flags) {
   const absl::StatusOr<api::InviteRequest> body = BodyOf(flags);
   if (!body.ok()) return context.Fail(body.status());
-  const auto client = context.Client();
+  auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
+  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   const auto envelope = client->Call(api::kPostInvite, *body);
   if (!envelope.ok()) return context.Fail(envelope.status());
   const api::Invitation& data = envelope->data;
@@ -196,9 +197,10 @@ int RunInvite(Context& context, const InviteFlags& flags) {
   if (actions > 1 || !flags.group.empty()) {
     return context.Fail(InviteUsage("use only one of --group, --list, --revoke and --revoke-all"));
   }
-  const auto client = context.Client();
+  auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   if (flags.list) return List(context, *client);
+  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   return revoke_all ? RevokeAll(context, *client) : Revoke(context, *client, flags.revoke);
 }
 
