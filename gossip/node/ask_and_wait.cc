@@ -25,13 +25,18 @@ struct Asking {
   bool is_over = false;
 };
 
+size_t CountLive(const NodeView& view) {
+  return static_cast<size_t>(std::ranges::count_if(
+      view.members, [](const MemberInfo& member) { return IsLiving(member.state); }));
+}
+
 }  // namespace
+
+bool IsLargeCluster(const NodeView& view) { return CountLive(view) > kUnpacedMembersMax; }
 
 std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParams& params) {
   if (params.filter != QueryFilter()) return params.timeout;
-  const auto live = std::ranges::count_if(
-      view.members, [](const MemberInfo& member) { return IsLiving(member.state); });
-  const Duration extra = std::min(ExtraQueryTime(static_cast<size_t>(live)), kExtraTimeMax);
+  const Duration extra = std::min(ExtraQueryTime(CountLive(view)), kExtraTimeMax);
   return params.timeout + std::chrono::milliseconds(extra.millis());
 }
 

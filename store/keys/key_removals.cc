@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/protocol/events/answer_pace.h"
+#include "gossip/node/ask_and_wait.h"
 
 namespace sotto {
 namespace {
@@ -72,9 +72,8 @@ bool KeyRemovals::ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTabl
   }
   // The removal would lock out a host that is down. That takes an operator's command here.
   if (!removal->is_abandoned && !context_.roster.Get().dead.empty()) return false;
-  if (row->state == KeyState::kRetired &&
-      context_.host.View()->members.size() > kUnpacedMembersMax) {
-    // The sender has asked all members. In a large cluster, each member cannot repeat that.
+  if (row->state == KeyState::kRetired && IsLargeCluster(*context_.host.View())) {
+    // The sender has asked all members. A query from every member would overload the cluster.
     const absl::Status removed = table.Remove({row->generation,
                                                {},
                                                absl::StrCat("order (", removal->by, ")"),

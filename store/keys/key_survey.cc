@@ -4,8 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
-#include "gossip/protocol/events/answer_pace.h"
 
 namespace sotto {
 namespace {
@@ -66,7 +66,7 @@ uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   if (names.size() > kFilterNamesMax / 8) names.clear();  // a longer filter may not fit
   // `waits_for` does not change the answers. A large cluster is not asked twice at once for it.
   KeyQuery compared = query;
-  if (context_.host.View()->members.size() > kUnpacedMembersMax) compared.waits_for.clear();
+  if (IsLargeCluster(*context_.host.View())) compared.waits_for.clear();
   const Open ask{EncodeKeyQuery(compared), std::move(names)};
   std::unique_lock lock(mutex_);
   for (const auto& [number, open] : open_) {

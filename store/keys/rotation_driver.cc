@@ -151,17 +151,20 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
       (rank <= kDeputies && IsLongOverdue(rows, context_.options.rotation, now_ms) &&
        overdue_.ElapsedMs(active->id, context_.host.SteadyMs()) > TakeOverDelayMs(rank));
   const std::vector<LivingMember> settled = WithSettled(living, rows);
+  const bool is_large = living.size() > kUnpacedMembersMax;
+  // An outsider may have a marked key, so it is removed without a turn and without a query.
+  if (is_large && HasExpiredMarkedKey(rows, context_.ledger.marks(), now_ms) &&
+      PlanRemoval(rows, settled, now_ms, sharing).asks) {
+    RotationPlan removal = PlanRemoval(rows, {}, now_ms, sharing);
+    if (removal.step == RotationStep::kRemove) return removal;
+  }
   RotationPlan plan =
       PlanRotation(rows, settled, context_.options.rotation, now_ms, is_worn, sharing);
   if (leads || (is_worn && plan.step == RotationStep::kPrepare)) return plan;
   // The leader may use another store, and then does not clean this one.
   if (NotSharing(rows, living).empty()) return {};
   plan = PlanRemoval(rows, settled, now_ms, sharing);
-  if (!plan.asks || living.size() <= kUnpacedMembersMax) return plan;
-  // An outsider may have a marked key, so it is removed without a turn and without a query.
-  if (HasExpiredMarkedKey(rows, context_.ledger.marks(), now_ms)) {
-    return PlanRemoval(rows, {}, now_ms, sharing);
-  }
+  if (!plan.asks || !is_large) return plan;
   // The key expires on all members at once. They take turns, or each would query all the others.
   return PlanRemoval(rows, settled, now_ms - TakeOverDelayMs(rank), sharing);
 }

@@ -85,6 +85,7 @@ class LargeCluster final : public KeyHost {
   void Receive(const std::string& payload) {
     keys->gossip().AnswersLater({NameOf(0), std::string(kKeysQueryName), payload});
   }
+  void Leave(size_t rank) { view_->members[rank].state = MemberState::kLeft; }
   void Rejoin(size_t rank) { view_->members[rank].since = view_->now; }
 
   int64_t UnixMs() const override { return now_ms; }
@@ -242,9 +243,24 @@ TEST(KeysAtScale, AnOrderedRemovalNeedsNeitherATurnNorAQuery) {
   }
 }
 
+TEST(KeysAtScale, MembersThatLeftDoNotMakeAClusterLarge) {
+  LargeCluster cluster(300, 1);
+  const KeyRow old = cluster.Rotate();
+  for (size_t rank = 100; rank < 300; ++rank) cluster.Leave(rank);
+  const uint64_t before = cluster.last_query;
+  cluster.keys->gossip().OnKeyRemoved(old.id, NameOf(7));
+  cluster.keys->Step();
+  cluster.keys->Step();
+  EXPECT_FALSE(cluster.IsOldKeyRemoved());
+  EXPECT_GT(cluster.last_query, before);
+}
+
 TEST(KeysAtScale, AnExposedOrLeakedKeyExpiresWithoutATurnOrAQuery) {
-  for (const KeyMark mark : {KeyMark::kExposed, KeyMark::kLeaked}) {
-    LargeCluster cluster(300, 299);
+  for (const auto& [mark, rank] : {std::pair(KeyMark::kExposed, 0),
+                                   {KeyMark::kExposed, 299},
+                                   {KeyMark::kLeaked, 0},
+                                   {KeyMark::kLeaked, 299}}) {
+    LargeCluster cluster(300, rank);
     KeyLedger& ledger = cluster.keys->context().ledger;
     const KeyRow old = cluster.Rotate();
     KeyMarks marks;

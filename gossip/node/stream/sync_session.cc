@@ -135,7 +135,7 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
   co_return result;
 }
 
-// Only then can a new connection succeed where a kept stream has failed.
+// A new connection helps only if the kept one was lost.
 bool IsConnectionLost(const absl::Status& status) {
   const std::string code = ErrorCode(status);
   return code == "STREAM_CLOSED" || code == "STREAM_FAILED" || code == "TLS_PEER_CLOSED";
