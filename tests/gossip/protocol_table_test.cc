@@ -116,10 +116,10 @@ TEST(Table, WantOwnerIsAnsweredWithTheOwnersWord) {
   EXPECT_EQ(d.SentStatements(StatementKind::kAlive, "me", "b").size(), 1u);
 }
 
-TEST(Table, InALargeClusterWantOwnerAboutADeadMemberIsAnsweredWithTwoVerdicts) {
+TEST(Table, WantOwnerAboutADeadMemberIsAnsweredWithTwoVerdicts) {
   CoreDriver d;
   d.Meet("a");
-  for (int i = 0; i < 120; ++i) {
+  for (int i = 0; i < 8; ++i) {
     d.Meet("m" + std::to_string(i));
     d.Answer("m" + std::to_string(i));
   }

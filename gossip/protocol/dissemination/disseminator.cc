@@ -4,7 +4,6 @@
 #include <string>
 
 #include "gossip/protocol/fixed_point.h"
-#include "gossip/protocol/probe_times.h"
 
 namespace sotto {
 namespace {
@@ -202,9 +201,9 @@ void Disseminator::OnWantOwner(MemberEntry& from, std::string_view name) {
     return;
   }
   SendStatement(from, owner);
-  // In a large cluster, most members check a suspect only after two verdicts. Gossip about those
-  // ends early, because a node that has declared the death no longer forwards them.
-  if (member->state != MemberState::kDead || members_.rows().size() <= kCheckersMax) return;
+  // Two verdicts replace the accusations that a node has missed. Gossip about verdicts ends early,
+  // because a node that has declared the death no longer forwards them.
+  if (member->state != MemberState::kDead) return;
   int verdicts = 0;
   for (const StatementRef& accusation : member->row.Effective()) {
     if (accusation->kind != StatementKind::kDead) continue;
