@@ -130,6 +130,19 @@ TEST(Isolation, SuspicionsRunToTheirMaximum) {
   EXPECT_EQ(d.StateOf("a"), MemberState::kDead);
 }
 
+TEST(Isolation, DelayedAccusationsLeaveTimeForTheRefutationBehindThem) {
+  CoreDriver d;
+  d.Meet({"a", "b", "c", "d", "e"});
+  d.Accuse("b", "a", Inc(1));
+  d.RunFor(Duration::Seconds(10));
+  ASSERT_TRUE(d.core.standing().isolated);
+  for (const char* by : {"c", "d"}) d.Accuse(by, "a", Inc(1));
+  d.RunFor(d.options.probe_interval - kNanosecond);
+  d.Tell("a", d.AliveOf("a", Inc(1, 1)));
+  EXPECT_EQ(d.Count(EventKind::kDied, "a"), 0U);
+  EXPECT_EQ(d.StateOf("a"), MemberState::kAlive);
+}
+
 TEST(Isolation, EndsWithTheFirstWordAndTheUnsignedSuspicionIsThenTold) {
   CoreDriver d;
   d.Meet({"a", "b"});

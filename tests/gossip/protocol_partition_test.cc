@@ -1,5 +1,5 @@
-// What a node does when many members fall silent at once: the look-ahead along the ring, and the
-// broadcasts that it saves for reachable members.
+// What a node does when many members fall silent at once: the look-ahead along the ring, the
+// broadcasts that it saves for reachable members, and the accusers that a small side needs.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -90,6 +90,49 @@ TEST_F(ManySilent, SilentSuspectsGetOnlyTheirOwnAccusations) {
     }
   }
   EXPECT_GE(to_reachable, lost.size() * 8) << "all transmissions of each accusation";
+}
+
+// Of eight members, this node reaches only "a" and "b". Four accusers are the usual requirement.
+class SmallSide : public ::testing::Test {
+ protected:
+  SmallSide() {
+    d_.Meet({"a", "b"});
+    d_.Meet(lost_);
+    d_.Answer({"a", "b"});
+    d_.RunFor(Duration::Millis(1));  // meeting a member counts as its reply
+  }
+
+  void AccuseLostMembers(const std::string& accuser) {
+    for (const std::string& name : lost_) d_.Accuse(accuser, name, Inc(1));
+  }
+
+  CoreDriver d_;
+  const std::vector<std::string> lost_ = {"v", "w", "x", "y", "z"};
+};
+
+TEST_F(SmallSide, TheAccusationsOfAllItsMembersAreEnough) {
+  AccuseLostMembers("a");
+  AccuseLostMembers("b");
+  d_.RunFor(Duration::Millis(1'900));
+  EXPECT_EQ(d_.Count(EventKind::kDied), 0U);
+  d_.RunFor(Duration::Millis(200));
+  EXPECT_EQ(d_.Count(EventKind::kDied), lost_.size());
+}
+
+TEST_F(SmallSide, AMemberThatDoesNotAccuseKeepsTheNormalTimeoutUntilItIsSuspect) {
+  AccuseLostMembers("a");
+  d_.RunFor(Duration::Seconds(6));
+  EXPECT_EQ(d_.Count(EventKind::kDied), 0U);
+  d_.Accuse("a", "b", Inc(1));
+  d_.RunFor(Duration::Millis(1));
+  EXPECT_EQ(d_.Count(EventKind::kDied), lost_.size());
+}
+
+TEST_F(SmallSide, ASuspectsAccusationDoesNotReplaceThatOfAnUnsuspectedMember) {
+  AccuseLostMembers("a");
+  d_.Accuse("b", "a", Inc(1));
+  d_.RunFor(Duration::Seconds(6));
+  EXPECT_EQ(d_.Count(EventKind::kDied), 0U);
 }
 
 }  // namespace

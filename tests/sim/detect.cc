@@ -3,7 +3,7 @@
 // are ill.
 //
 //   detect [faults] [lifeguard] [rapid] [--whole] [--results FILE] [--threads N]
-//          [--seeds N] [--nodes 3,5,10,32]
+//          [--seeds N] [--nodes 3,5,10,32] [--settings now,fast] [--only TEXT]
 //
 // Without --whole, a part of the Lifeguard paper's grid and smaller clusters: within an hour on two
 // cores. With --results, a run that was broken off goes on where it was.
@@ -13,7 +13,9 @@
 #include <cstdint>
 #include <cstdio>
 #include <map>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -46,7 +48,18 @@ struct Arguments {
   uint64_t seeds = 100;
   std::vector<uint32_t> nodes = {3, 5, 10, 32};
   int threads = 2;
+  std::vector<std::string> settings;  // empty: all
+  std::string only;                   // a part of the name of each fault to measure
 };
+
+std::vector<Settings> ChosenSettings(const Arguments& arguments) {
+  std::vector<Settings> chosen = AllSettings();
+  std::erase_if(chosen, [&](const Settings& settings) {
+    return !arguments.settings.empty() &&
+           std::ranges::count(arguments.settings, settings.name) == 0;
+  });
+  return chosen;
+}
 
 // ---- faults -------------------------------------------------------------------------------------
 
@@ -56,6 +69,9 @@ struct FaultRow {
   uint32_t loss_percent;
   Duration away;
   bool half_former = false;
+  uint32_t minority = 0;
+  bool awaits_minority = true;
+  std::optional<Duration> after_heal;
 };
 
 constexpr FaultRow kFaultRows[] = {
@@ -74,6 +90,20 @@ constexpr FaultRow kFaultRows[] = {
     {"process killed and back after 2 s", Fault::kRestarted, 0, Duration::Seconds(2)},
     {"streams to one that runs are refused, 10 % loss", Fault::kRefusedThoughItRuns, 10, {}},
     {"split in halves", Fault::kSplitInHalves, 0, {}},
+    {"split in thirds", Fault::kSplitInThirds, 0, {}},
+    {.name = "split in thirds right after a partition has healed",
+     .fault = Fault::kSplitInThirds,
+     .after_heal = Duration()},
+    {.name = "split in thirds 5 s after a partition has healed",
+     .fault = Fault::kSplitInThirds,
+     .after_heal = Duration::Seconds(5)},
+    {.name = "2 members split off", .fault = Fault::kMinorityCutOff, .minority = 2},
+    {.name = "3 members split off", .fault = Fault::kMinorityCutOff, .minority = 3},
+    {.name = "5 members split off", .fault = Fault::kMinorityCutOff, .minority = 5},
+    {.name = "5 members split off, on the large side",
+     .fault = Fault::kMinorityCutOff,
+     .minority = 5,
+     .awaits_minority = false},
     {"inbound traffic dropped", Fault::kInboundDropped, 0, {}},
     {"inbound traffic rejected", Fault::kInboundRejected, 0, {}},
     {"UDP sends refused, slow streams", Fault::kUdpSendsRefused, 0, {}},
@@ -97,6 +127,9 @@ Figures MeasureFault(const FaultRow& row, uint32_t nodes, const Settings& settin
   what.loss_percent = row.loss_percent;
   what.away = row.away;
   what.half_former = row.half_former;
+  what.minority = row.minority;
+  what.awaits_minority = row.awaits_minority;
+  what.after_heal = row.after_heal;
   what.seeds = seeds;
   what.protocol = settings.protocol;
   const DetectionResult result = MeasureDetection(what);
@@ -123,12 +156,21 @@ std::string Told(const Figures& figures) {
   return told;
 }
 
+// The cluster sizes at which to measure a row.
+std::vector<uint32_t> SizesOf(const FaultRow& row, const Arguments& arguments) {
+  if (std::string_view(row.name).find(arguments.only) == std::string_view::npos) return {};
+  std::vector<uint32_t> sizes = arguments.nodes;
+  std::erase_if(sizes, [&](uint32_t nodes) { return nodes <= 2 * row.minority; });
+  return sizes;
+}
+
 bool ShowFaults(FigureFile& file, const Arguments& arguments) {
-  std::vector<Settings> all = AllSettings();
-  all.pop_back();  // plain SWIM is no release of anybody's
+  std::vector<Settings> all = ChosenSettings(arguments);
+  // No release behaves like plain SWIM.
+  std::erase_if(all, [](const Settings& settings) { return !settings.protocol.lifeguard.nacks; });
   std::vector<Measurement> wanted;
   for (const FaultRow& row : kFaultRows) {
-    for (const uint32_t nodes : arguments.nodes) {
+    for (const uint32_t nodes : SizesOf(row, arguments)) {
       for (const Settings& settings : all) {
         wanted.push_back({FaultName(row, nodes, settings, arguments.seeds),
                           [=] { return MeasureFault(row, nodes, settings, arguments.seeds); }});
@@ -136,11 +178,16 @@ bool ShowFaults(FigureFile& file, const Arguments& arguments) {
     }
   }
   file.Complete(wanted, arguments.threads);
-  std::puts("| what happened | members | now | `patience = \"fast\"` | first release |");
-  std::puts("|---|---|---|---|---|");
+  std::string header = "| what happened | members |";
+  std::string rule = "|---|---|";
+  for (const Settings& settings : all) {
+    header += std::string(" ") + settings.name + " |";
+    rule += "---|";
+  }
+  std::printf("%s\n%s\n", header.c_str(), rule.c_str());
   bool sound = true;
   for (const FaultRow& row : kFaultRows) {
-    for (const uint32_t nodes : arguments.nodes) {
+    for (const uint32_t nodes : SizesOf(row, arguments)) {
       std::printf("| %s | %u |", row.name, nodes);
       for (const Settings& settings : all) {
         const Figures& figures = *file.Find(FaultName(row, nodes, settings, arguments.seeds));
@@ -183,7 +230,7 @@ bool ShowLifeguard(FigureFile& file, const Arguments& arguments) {
   std::vector<Measurement> wanted;
   // By settings and number of ill members.
   std::map<std::pair<std::string, uint32_t>, std::vector<std::string>> parts;
-  for (const Settings& settings : AllSettings()) {
+  for (const Settings& settings : ChosenSettings(arguments)) {
     for (const uint32_t ill : grid.ill) {
       for (const int64_t blocked : grid.blocked_ms) {
         for (const int64_t free : grid.free_ms) {
@@ -212,7 +259,7 @@ bool ShowLifeguard(FigureFile& file, const Arguments& arguments) {
   std::puts("| settings | members blocked | healthy ones called dead | … by healthy ones |");
   std::puts("|---|---|---|---|");
   bool sound = true;
-  for (const Settings& settings : AllSettings()) {
+  for (const Settings& settings : ChosenSettings(arguments)) {
     uint64_t all = 0, all_by_well = 0;
     for (const uint32_t ill : grid.ill) {
       uint64_t deaths = 0, by_well = 0;
@@ -249,7 +296,7 @@ bool ShowRapid(FigureFile& file, const Arguments& arguments) {
   };
   std::vector<Measurement> wanted;
   for (const Row& row : kRows) {
-    for (const Settings& settings : AllSettings()) {
+    for (const Settings& settings : ChosenSettings(arguments)) {
       const DeafMembers what{.nodes = nodes,
                              .ill = ill,
                              .lost_percent = row.lost_percent,
@@ -266,7 +313,7 @@ bool ShowRapid(FigureFile& file, const Arguments& arguments) {
   const double pairs = static_cast<double>(ill) * (nodes - ill);
   bool sound = true;
   for (const Row& row : kRows) {
-    for (const Settings& settings : AllSettings()) {
+    for (const Settings& settings : ChosenSettings(arguments)) {
       const Figures& figures = *file.Find(name_of(row, settings));
       sound = sound && figures[4] == 0;
       std::printf("| %s | %s | %llu | %.2f | %.2f |\n", row.name, settings.name,
@@ -294,6 +341,10 @@ int main(int argc, char** argv) {
   app.add_option("--nodes", arguments.nodes, "sizes for the faults")
       ->delimiter(',')
       ->check(CLI::Range(2, 10'000));
+  app.add_option("--settings", arguments.settings, "the settings to compare; by default all")
+      ->delimiter(',')
+      ->check(CLI::IsMember({"now", "fast", "first release", "plain SWIM"}));
+  app.add_option("--only", arguments.only, "measure only the faults whose name contains this text");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

@@ -14,16 +14,53 @@ constexpr Duration kPatience = Duration::Minutes(2);
 // A ping over a new stream has six messages, so it takes 1.2 s.
 constexpr Duration kSlowStreamDelay = Duration::Millis(200);
 
-// Whether the nodes that are not `lost` list the others as dead, and with `is_mutual` vice versa.
-bool IsKnownToAll(const World& world, const std::vector<bool>& lost, bool is_mutual) {
+// The side of a fault that each node is on. A single victim is on side 1.
+using Sides = std::vector<uint32_t>;
+
+// Whether side 0 lists all other nodes as dead. With `is_mutual`, every side must do so.
+bool IsKnownToAll(const World& world, const Sides& sides, bool is_mutual) {
   for (uint32_t observer = 0; observer < world.size(); ++observer) {
-    if (lost[observer] && !is_mutual) continue;
+    if (sides[observer] != 0 && !is_mutual) continue;
     for (uint32_t member = 0; member < world.size(); ++member) {
-      if (lost[member] == lost[observer]) continue;
+      if (sides[member] == sides[observer]) continue;
       if (world.StateAt(observer, world.name(member)) != MemberState::kDead) return false;
     }
   }
   return true;
+}
+
+// Splits off groups of these sizes. The remaining nodes are side 0.
+Sides Split(World& world, const std::vector<uint32_t>& sizes) {
+  // The names fix the ring, so each seed draws other groups.
+  std::vector<uint32_t> nodes(world.size());
+  std::iota(nodes.begin(), nodes.end(), 0);
+  world.rng().Shuffle(std::span<uint32_t>(nodes));
+  Sides sides(world.size());
+  auto next = nodes.begin();
+  for (uint32_t group = 0; group < sizes.size(); ++group) {
+    for (uint32_t i = 0; i < sizes[group]; ++i) sides[*next++] = group + 1;
+  }
+  std::vector<std::vector<uint32_t>> groups(sizes.size() + 1);
+  for (const uint32_t node : nodes) groups[sides[node]].push_back(node);
+  world.network().Split(groups);
+  return sides;
+}
+
+// The groups that a fault splits off. Empty unless the fault is a partition.
+std::vector<uint32_t> GroupSizes(const DetectionCase& what) {
+  if (what.fault == Fault::kSplitInHalves) return {what.nodes / 2};
+  if (what.fault == Fault::kSplitInThirds) return {what.nodes / 3, (what.nodes + 1) / 3};
+  if (what.fault == Fault::kMinorityCutOff) return {what.minority};
+  return {};
+}
+
+void SplitAndHeal(World& world, Duration rest) {
+  const Sides sides = Split(world, {world.size() * 3 / 8});
+  world.Expect(world.RunUntil([&] { return IsKnownToAll(world, sides, true); }, kPatience),
+               "the earlier partition is detected");
+  world.network().MendAll();
+  world.ExpectAgreement(world.HealBound(), "healed");
+  world.RunFor(rest);
 }
 
 void PartForAMinute(World& world) {
@@ -36,39 +73,33 @@ void PartForAMinute(World& world) {
   world.RunFor(Duration::Seconds(2));
 }
 
-// Starts a lasting fault. Returns which nodes it separates from the others.
-std::vector<bool> CutOff(World& world, Fault fault, uint32_t victim) {
-  std::vector<bool> lost(world.size());
-  lost[victim] = true;
-  if (fault == Fault::kSplitInHalves) {
-    // The names fix the ring, so each seed draws other halves.
-    std::vector<uint32_t> nodes(world.size());
-    std::iota(nodes.begin(), nodes.end(), 0);
-    world.rng().Shuffle(std::span<uint32_t>(nodes));
-    const auto middle = nodes.begin() + world.size() / 2;
-    world.network().Split({{nodes.begin(), middle}, {middle, nodes.end()}});
-    for (uint32_t i = 0; i < world.size(); ++i) lost[nodes[i]] = i < world.size() / 2;
-  } else if (fault == Fault::kInboundDropped || fault == Fault::kInboundRejected) {
+Sides CutOff(World& world, Fault fault, uint32_t victim) {
+  if (fault == Fault::kInboundDropped || fault == Fault::kInboundRejected) {
     for (uint32_t i = 0; i < world.size(); ++i) world.network().CutOneWay(i, victim);
     world.ForgeRefusals(victim, fault == Fault::kInboundRejected);
   } else {
     if (fault == Fault::kHostGone) world.network().Isolate(victim);
     world.Crash(victim);
   }
-  return lost;
+  Sides sides(world.size());
+  sides[victim] = 1;
+  return sides;
 }
 
 // Only deaths within one side are false.
-void MeasureLastingFault(World& world, Fault fault, uint32_t victim, DetectionResult* result) {
+void MeasureLastingFault(World& world, const DetectionCase& what, uint32_t victim,
+                         DetectionResult* result) {
   const Instant begun = world.now();
-  const std::vector<bool> lost = CutOff(world, fault, victim);
-  std::map<std::string, bool> is_lost;
-  for (uint32_t i = 0; i < world.size(); ++i) is_lost[world.name(i)] = lost[i];
+  const std::vector<uint32_t> sizes = GroupSizes(what);
+  const bool is_partition = !sizes.empty();
+  const Sides sides = is_partition ? Split(world, sizes) : CutOff(world, what.fault, victim);
+  std::map<std::string, uint32_t> side_of;
+  for (uint32_t i = 0; i < world.size(); ++i) side_of[world.name(i)] = sides[i];
   world.Watch([&](uint32_t node, const Event& event) {
-    result->false_deaths += event.kind == EventKind::kDied && is_lost[event.member] == lost[node];
+    result->false_deaths += event.kind == EventKind::kDied && side_of[event.member] == sides[node];
   });
-  const bool is_mutual = fault == Fault::kSplitInHalves;
-  if (world.RunUntil([&] { return IsKnownToAll(world, lost, is_mutual); }, kPatience)) {
+  const bool is_mutual = is_partition && what.awaits_minority;
+  if (world.RunUntil([&] { return IsKnownToAll(world, sides, is_mutual); }, kPatience)) {
     result->times.push_back(world.now() - begun);
   } else {
     ++result->missed;
@@ -126,15 +157,18 @@ void Run(World& world, const DetectionCase& what, DetectionResult* result) {
   quality.loss_percent = what.loss_percent;
   world.network().SetAll(quality);
   if (what.fault == Fault::kKillAfterHeal) PartForAMinute(world);
+  if (what.after_heal) SplitAndHeal(world, *what.after_heal);
   const uint32_t victim = static_cast<uint32_t>(world.rng().Below(world.size()));
   switch (what.fault) {
     case Fault::kProcessKilled:
     case Fault::kHostGone:
     case Fault::kKillAfterHeal:
     case Fault::kSplitInHalves:
+    case Fault::kSplitInThirds:
+    case Fault::kMinorityCutOff:
     case Fault::kInboundDropped:
     case Fault::kInboundRejected:
-      return MeasureLastingFault(world, what.fault, victim, result);
+      return MeasureLastingFault(world, what, victim, result);
     default:
       return MeasureHarmlessFault(world, what, victim, result);
   }

@@ -4,6 +4,7 @@
 #define SOTTO_TESTS_SIM_DETECTION_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,8 @@ enum class Fault : uint8_t {
   kKillAfterHeal,        // killed 2 s after a partition of a minute has healed
   kRefusedThoughItRuns,  // for a minute, every stream to it: by a firewall, or by a liar on the way
   kSplitInHalves,        // until each node lists the whole other half as dead
+  kSplitInThirds,        // the same with three parts
+  kMinorityCutOff,       // the same with `minority` nodes on one side
   kInboundDropped,       // the process runs, and its packets still arrive
   kInboundRejected,      // the same, but its firewall resets each stream
   // The next four last a minute. Streams work, but each ping over one takes longer than a probe.
@@ -36,6 +39,9 @@ struct DetectionCase {
   uint32_t loss_percent = 0;
   Duration away = Duration::Seconds(4);
   bool half_former = false;  // every second member has the settings of the first release
+  uint32_t minority = 2;
+  bool awaits_minority = true;         // false: a partition is measured only on its largest side
+  std::optional<Duration> after_heal;  // the fault starts this long after an earlier partition
   uint64_t seeds = 100;
   ProtocolOptions protocol;
 };

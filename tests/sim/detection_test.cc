@@ -30,6 +30,22 @@ DetectionCase Restarted(Duration away) {
   return what;
 }
 
+DetectionCase MinorityCutOff(uint32_t minority, uint32_t nodes, uint64_t seeds) {
+  DetectionCase what = Case(Fault::kMinorityCutOff, nodes, seeds);
+  what.minority = minority;
+  return what;
+}
+
+DetectionCase OnTheLargeSide(DetectionCase what) {
+  what.awaits_minority = false;
+  return what;
+}
+
+DetectionCase AfterAHeal(Duration rest, DetectionCase what) {
+  what.after_heal = rest;
+  return what;
+}
+
 class DetectionTest : public ::testing::TestWithParam<Mark> {};
 
 TEST_P(DetectionTest, IsKnownToAllInTime) {
@@ -63,6 +79,15 @@ const Mark kMarks[] = {
      Duration::Seconds(6)},
     {"SplitInHalvesOf32", Case(Fault::kSplitInHalves, 32, 10), Duration::Millis(4'700),
      Duration::Millis(5'500)},
+    {"ThreeOf8CutOff", MinorityCutOff(3, 8, 20), Duration::Millis(4'700), Duration::Seconds(6)},
+    {"TwoOf8CutOff", MinorityCutOff(2, 8, 20), Duration::Millis(4'700), Duration::Seconds(6)},
+    {"SplitInThirdsOf8", Case(Fault::kSplitInThirds, 8, 20), Duration::Seconds(5),
+     Duration::Seconds(6)},
+    {"SplitInThirdsOf8SoonAfterAHeal",
+     AfterAHeal(Duration::Seconds(5), Case(Fault::kSplitInThirds, 8, 20)), Duration::Seconds(5),
+     Duration::Millis(6'500)},
+    {"FiveOf32CutOffOnTheLargeSide", OnTheLargeSide(MinorityCutOff(5, 32, 5)),
+     Duration::Millis(4'700), Duration::Seconds(6)},
     // Nobody dies of it.
     {"UdpSendsRefusedWithSlowStreams", Case(Fault::kUdpSendsRefused, 6, 10), {}, {}},
     {"OutboundUdpDroppedWithSlowStreams", Case(Fault::kUdpOutboundDropped, 6, 10), {}, {}},
@@ -75,6 +100,13 @@ const Mark kMarks[] = {
 };
 INSTANTIATE_TEST_SUITE_P(Faults, DetectionTest, ::testing::ValuesIn(kMarks),
                          [](const auto& test) { return std::string(test.param.name); });
+
+TEST(Detection, ALoneNodeWaitsForTheLongestTimeout) {
+  const DetectionResult result = MeasureDetection(MinorityCutOff(1, 8, 5));
+  EXPECT_EQ(result.broken, 0U) << result.report;
+  ASSERT_EQ(result.times.size(), 5U);
+  EXPECT_GE(result.times.front().millis(), 24'000);
+}
 
 }  // namespace
 }  // namespace sotto::sim

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <utility>
 
 #include "gossip/protocol/fixed_point.h"
 #include "gossip/protocol/probe_times.h"
@@ -11,6 +12,23 @@ namespace {
 
 // Intermittent connectivity must not extend a suspicion indefinitely.
 constexpr Duration kExtendMax = Duration::Minutes(10);
+
+// The members that are alive and not suspect, without this node.
+size_t CountUnsuspected(const Membership& members) {
+  return members.living().size() - members.suspects();
+}
+
+// The small side of a partition has fewer members than the usual number of accusers. It is enough
+// that all of them accuse. A node that suspects every member has no witness.
+bool IsUnanimous(const Membership& members, const Suspicion& suspicion) {
+  const size_t witnesses = CountUnsuspected(members);
+  if (witnesses == 0 || witnesses >= suspicion.accusers().size()) return false;
+  const auto is_witness = [&](const std::string& name) {
+    const MemberEntry* accuser = members.FindLiving(name);
+    return accuser && !accuser->suspicion;
+  };
+  return std::cmp_equal(std::ranges::count_if(suspicion.accusers(), is_witness), witnesses);
+}
 
 }  // namespace
 
@@ -33,6 +51,12 @@ void Suspicions::Suspect(MemberEntry& member, std::string_view accuser) {
   member.suspicion = std::make_unique<Suspicion>(bounds, ctx_.now, accuser);
   members_.SetState(member, MemberState::kSuspect);
   Rearm(member);
+  if (CountUnsuspected(members_) + 1 < bounds.accusers) {
+    // Other suspicions may have lacked only this member's accusation.
+    for (const MemberEntry* other : members_.living()) {
+      if (other->suspicion && IsUnanimous(members_, *other->suspicion)) Rearm(*other);
+    }
+  }
   health_.minority().Update();
   members_.Emit(EventKind::kSuspected, member, {std::string(accuser)});
   const size_t others = members_.living().size();
@@ -152,7 +176,8 @@ Instant Suspicions::EarlyDeadlineOf(const MemberEntry& member) const {
   // A slow member would still send late replies.
   const bool is_silent =
       member.host->says == HostSays::kNothing && member.answered < suspicion.start() && others >= 2;
-  const bool is_enough = accusers >= suspicion.bounds().accusers || verdicts >= 2;
+  const bool is_enough =
+      accusers >= suspicion.bounds().accusers || verdicts >= 2 || IsUnanimous(members_, suspicion);
   if (!is_silent || !is_enough || health_.IsDoubtful()) return Instant::Never();
   const Duration wait = SilentPatience(ctx_.options);
   if (verdicts >= 2) return soon(wait);
@@ -171,8 +196,11 @@ void Suspicions::Rearm(const MemberEntry& member) {
 void Suspicions::ExtendAll() {
   for (MemberEntry* member : members_.living()) {
     if (!member->suspicion || ctx_.now - member->suspicion->start() > kExtendMax) continue;
-    if (member->suspicion->deadline() > ctx_.now + ctx_.options.probe_interval) continue;
-    member->suspicion->Hold(ctx_.now + member->suspicion->bounds().min);
+    // The others are held briefly too. A delayed accusation may arrive just before the refutation,
+    // and move the deadline into the past.
+    Suspicion& suspicion = *member->suspicion;
+    const Instant soon = ctx_.now + ctx_.options.probe_interval;
+    suspicion.Hold(suspicion.deadline() > soon ? soon : ctx_.now + suspicion.bounds().min);
     Rearm(*member);
   }
 }
