@@ -185,12 +185,12 @@ void DatagramPath::SendCertificates(const Statement& to, const std::vector<Hash2
     if (sent == kCertificateRepliesMax) break;  // the member requests the rest again
     const CertificateRef certificate = context_.cache().FindCertificate(hash);
     if (!certificate) continue;
+    const std::string ders[] = {certificate->CopyDer()};
     // The member fetches a certificate over a stream if it does not fit in a datagram.
-    if (CertificateWireSizeMax(certificate->der().size()) > context_.options().packet_bytes_max) {
+    if (CertificateWireSizeMax(ders[0].size()) > context_.options().packet_bytes_max) {
       continue;
     }
     ++sent;
-    const std::string ders[] = {certificate->der()};
     Send(to, EncodePacket(Packet{}, {}, ders), false);
   }
 }

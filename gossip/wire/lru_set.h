@@ -7,13 +7,15 @@
 #define SOTTO_GOSSIP_WIRE_LRU_SET_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <cstring>
 #include <list>
-#include <unordered_set>
 #include <utility>
+#include <vector>
 
 #include "gossip/base/check.h"
 #include "gossip/base/member.h"
+#include "gossip/protocol/membership/row_index.h"
 
 namespace sotto {
 
@@ -25,57 +27,62 @@ class LruSet {
   LruSet(LruSet&&) noexcept = default;
   LruSet& operator=(LruSet&&) noexcept = default;
 
-  size_t size() const { return items_.size(); }
-  bool Contains(const Hash256& key) const { return index_.contains(key); }
-  // The least recently used first.
-  const std::list<T>& items() const { return items_; }
+  size_t size() const { return entries_.size(); }
+  bool Contains(const Hash256& key) const { return index_.Find(key) != nullptr; }
+  // The least recently used item. The set must not be empty.
+  const T& Oldest() const { return entries_.front().item; }
+  // Copies of all items, the least recently used first.
+  std::vector<T> Items() const {
+    std::vector<T> items;
+    items.reserve(size());
+    for (const Entry& entry : entries_) items.push_back(entry.item);
+    return items;
+  }
 
   // Marks the item as the most recently used. Null if there is none.
   T* Use(const Hash256& key) {
-    const auto found = index_.find(key);
-    if (found == index_.end()) return nullptr;
-    items_.splice(items_.end(), items_, *found);
-    return &**found;
+    Entry* const entry = index_.Find(key);
+    if (entry == nullptr) return nullptr;
+    entries_.splice(entries_.end(), entries_, entry->position);
+    return &entry->item;
   }
 
   // The set must not contain the item's key.
   T& Add(T item) {
-    const auto added = items_.insert(items_.end(), std::move(item));
-    const bool is_new = index_.insert(added).second;
-    SOTTO_CHECK(is_new);
-    return *added;
+    SOTTO_CHECK(!Contains(KeyOf()(item)));
+    const auto added = entries_.insert(entries_.end(), Entry{std::move(item), {}});
+    added->position = added;
+    index_.Insert(*added);
+    return added->item;
   }
 
   // Removes the item and returns it. The set must contain `key`.
   T Take(const Hash256& key) {
-    const auto found = index_.find(key);
-    SOTTO_CHECK(found != index_.end());
-    const Position position = *found;
-    index_.erase(found);
-    T item = std::move(*position);
-    items_.erase(position);
-    if (items_.empty()) index_ = Index();  // frees the buckets
+    Entry* const entry = index_.Find(key);
+    SOTTO_CHECK(entry != nullptr);
+    index_.Erase(*entry);
+    T item = std::move(entry->item);
+    entries_.erase(entry->position);
+    if (entries_.empty()) index_ = Index();  // frees the slots
     return item;
   }
 
  private:
-  using Position = typename std::list<T>::iterator;
-
-  // Hashes and compares both positions and keys.
-  struct ByKey {
-    using is_transparent = void;
-    static const Hash256& Key(const Hash256& key) { return key; }
-    static const Hash256& Key(Position position) { return KeyOf()(*position); }
-    size_t operator()(const auto& one) const {
-      size_t value = 0;
-      std::memcpy(&value, Key(one).bytes.data(), sizeof value);
+  struct Entry {
+    T item;
+    typename std::list<Entry>::iterator position;
+  };
+  struct Key {
+    static const Hash256& Of(const Entry& entry) { return KeyOf()(entry.item); }
+    static uint64_t Hash(const Hash256& key) {
+      uint64_t value = 0;
+      std::memcpy(&value, key.bytes.data(), sizeof value);
       return value;
     }
-    bool operator()(const auto& one, const auto& other) const { return Key(one) == Key(other); }
   };
-  using Index = std::unordered_set<Position, ByKey, ByKey>;
+  using Index = RowIndex<Entry, Key>;
 
-  std::list<T> items_;
+  std::list<Entry> entries_;
   Index index_;
 };
 

@@ -23,6 +23,14 @@ std::shared_ptr<VerifiedStore> StatementCache::StoreFor(const TrustStoreRef& tru
 // ---- statements ---------------------------------------------------------------------------------
 
 StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix_s) {
+  return Resolve(bytes, now_unix_s, /*may_wait=*/true);
+}
+
+StatementResult StatementCache::TryResolve(std::string_view bytes, int64_t now_unix_s) {
+  return Resolve(bytes, now_unix_s, /*may_wait=*/false);
+}
+
+StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix_s, bool may_wait) {
   if (const StatementRef statement = store_->FindStatement(Sha256(bytes))) {
     absl::Status why;
     if (store_->FindTrusted(statement->certificate, now_unix_s, &why)) {
@@ -43,7 +51,7 @@ StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix
   if (signer) return VerifyNow(std::move(parsed), *signer);
   if (!why.ok()) return StatementDropped{DropReason::kUnknownCertificate, why};
   const StatementNeedsCertificate needs{parsed.statement.certificate, parsed.statement.signer};
-  Wait(std::move(parsed));
+  if (may_wait) Wait(std::move(parsed));
   return needs;
 }
 
@@ -76,7 +84,7 @@ void StatementCache::Wait(UnverifiedStatement parsed) {
   pending_by_certificate_.emplace(parsed.statement.certificate, hash);
   pending_.Add(std::move(parsed));
   while (pending_.size() > options_.pending_max || pending_bytes_ > options_.pending_bytes_max) {
-    TakePending(pending_.items().front().statement.hash);
+    TakePending(pending_.Oldest().statement.hash);
   }
 }
 

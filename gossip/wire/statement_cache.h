@@ -5,9 +5,9 @@
 // trust store accepts for a node are kept, a few for each name; waiting statements are limited in
 // number, in bytes and for each signer they name. Verdicts hold for one trust store and at most
 // VerifiedStore::kVerdictS; a new store redoes them all. A statement names its signer's leaf alone:
-// the intermediates above it are those that TLS and certificate bundles have shown. A table of more
-// than pending_max statements is resolved again once its certificates have come. Threads: none; the
-// node's strand owns it.
+// the intermediates above it are those that TLS and certificate bundles have shown. The statements
+// of a table do not wait here. The caller resolves them again when it has their certificates.
+// Threads: none; the node's strand owns it.
 #ifndef SOTTO_GOSSIP_WIRE_STATEMENT_CACHE_H_
 #define SOTTO_GOSSIP_WIRE_STATEMENT_CACHE_H_
 
@@ -69,6 +69,9 @@ class StatementCache {
 
   // One statement from the network, byte for byte.
   StatementResult Resolve(std::string_view bytes, int64_t now_unix_s);
+  // The same, but a statement that needs a certificate is not kept. It is for a caller that keeps
+  // the bytes, fetches the certificate and tries again.
+  StatementResult TryResolve(std::string_view bytes, int64_t now_unix_s);
 
   // A certificate from the network, or of a TLS peer. The statements that waited for it and are now
   // verified; or the trust store's status, in which case those that waited for it are dropped. An
@@ -104,6 +107,7 @@ class StatementCache {
   };
 
   std::shared_ptr<VerifiedStore> StoreFor(const TrustStoreRef& trust) const;
+  StatementResult Resolve(std::string_view bytes, int64_t now_unix_s, bool may_wait);
   StatementResult VerifyNow(UnverifiedStatement parsed, const TrustedCertificate& signer);
   void Wait(UnverifiedStatement parsed);
   std::vector<UnverifiedStatement> TakePendingFor(const Hash256& certificate);

@@ -8,6 +8,13 @@
 #include "gossip/wire/statement_codec.h"
 
 namespace sotto {
+namespace {
+
+bool HasLowerName(const TrustedCertificate* one, const TrustedCertificate* other) {
+  return one->name < other->name;
+}
+
+}  // namespace
 
 VerifiedStore::VerifiedStore(TrustStoreRef trust, VerifiedStoreOptions options)
     : trust_(std::move(trust)), options_(options) {}
@@ -15,13 +22,19 @@ VerifiedStore::VerifiedStore(TrustStoreRef trust, VerifiedStoreOptions options)
 // ---- certificates -------------------------------------------------------------------------------
 
 absl::StatusOr<TrustedCertificate> VerifiedStore::Judge(const CertificateRef& certificate,
-                                                        int64_t now_unix_s) const {
+                                                        int64_t now_unix_s) {
   SOTTO_ASSIGN_OR_RETURN(
       CertificateIdentity identity,
       trust_->Verify(*certificate, {}, CertificateRole::kNode, now_unix_s, kCertificateGraceS));
   return TrustedCertificate{
-      Certificate::Compact(certificate), std::move(identity.name),
+      Certificate::Compact(certificate, BaseDer(*certificate)), std::move(identity.name),
       std::min(now_unix_s + kVerdictS, certificate->not_after_unix_s() + kCertificateGraceS)};
+}
+
+std::shared_ptr<const std::string> VerifiedStore::BaseDer(const Certificate& candidate) {
+  const std::lock_guard lock(mutex_);
+  if (!base_der_) base_der_ = std::make_shared<const std::string>(candidate.CopyDer());
+  return base_der_;
 }
 
 std::optional<TrustedCertificate> VerifiedStore::FindTrusted(const Hash256& hash,
@@ -67,27 +80,30 @@ std::optional<TrustedCertificate> VerifiedStore::AddCertificate(const Certificat
 }
 
 void VerifiedStore::Keep(const TrustedCertificate& trusted) {
-  const TrustedCertificate& kept = certificates_.Add(trusted);
-  const auto added = certificates_by_name_.emplace(kept.name, kept.certificate.get());
-  const auto [begin, end] = certificates_by_name_.equal_range(kept.name);
+  const TrustedCertificate* kept = &certificates_.Add(trusted);
+  auto& by_name = certificates_by_name_;
+  const auto added =
+      by_name.insert(std::upper_bound(by_name.begin(), by_name.end(), kept, HasLowerName), kept);
+  const auto begin = std::lower_bound(by_name.begin(), added, kept, HasLowerName);
+  const auto end = std::next(added);
   if (static_cast<size_t>(std::distance(begin, end)) > options_.certificates_per_name_max) {
     // Removes the certificate that expires first. If that is the new one, removes the oldest entry.
-    const auto first = std::min_element(begin, end, [](const auto& a, const auto& b) {
-      return a.second->not_after_unix_s() < b.second->not_after_unix_s();
+    const auto first = std::min_element(begin, end, [](const auto* a, const auto* b) {
+      return a->certificate->not_after_unix_s() < b->certificate->not_after_unix_s();
     });
-    Erase((first == added ? begin : first)->second->sha256());
+    Erase((*(first == added ? begin : first))->certificate->sha256());
   }
   while (certificates_.size() > options_.certificates_max) {
-    Erase(certificates_.items().front().certificate->sha256());
+    Erase(certificates_.Oldest().certificate->sha256());
   }
 }
 
 void VerifiedStore::Erase(Hash256 hash) {
   const TrustedCertificate* held = certificates_.Use(hash);
   if (held == nullptr) return;
-  auto entry = certificates_by_name_.lower_bound(held->name);
-  while (entry->second != held->certificate.get()) ++entry;
-  certificates_by_name_.erase(entry);
+  auto& by_name = certificates_by_name_;
+  const auto begin = std::lower_bound(by_name.begin(), by_name.end(), held, HasLowerName);
+  by_name.erase(std::find(begin, by_name.end(), held));
   certificates_.Take(hash);
 }
 
@@ -104,7 +120,7 @@ bool VerifiedStore::HoldsCertificate(const Hash256& hash) const {
 
 std::vector<TrustedCertificate> VerifiedStore::Certificates() const {
   const std::lock_guard lock(mutex_);
-  return {certificates_.items().begin(), certificates_.items().end()};
+  return certificates_.Items();
 }
 
 size_t VerifiedStore::certificates() const {
@@ -129,13 +145,13 @@ StatementRef VerifiedStore::Remember(StatementRef statement) {
   auto& statements = is_short_lived ? short_lived_ : membership_;
   if (const StatementRef* known = statements.Use(statement->hash)) return *known;
   statements.Add(statement);
-  while (statements.size() > most) statements.Take(statements.items().front()->hash);
+  while (statements.size() > most) statements.Take(statements.Oldest()->hash);
   return statement;
 }
 
 std::vector<StatementRef> VerifiedStore::Statements() const {
   const std::lock_guard lock(mutex_);
-  return {membership_.items().begin(), membership_.items().end()};
+  return membership_.Items();
 }
 
 size_t VerifiedStore::statements() const {

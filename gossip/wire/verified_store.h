@@ -80,8 +80,8 @@ class VerifiedStore {
     const Hash256& operator()(const StatementRef& one) const { return one->hash; }
   };
 
-  absl::StatusOr<TrustedCertificate> Judge(const CertificateRef& certificate,
-                                           int64_t now_unix_s) const;
+  absl::StatusOr<TrustedCertificate> Judge(const CertificateRef& certificate, int64_t now_unix_s);
+  std::shared_ptr<const std::string> BaseDer(const Certificate& candidate);
   void Keep(const TrustedCertificate& trusted);
   void Erase(Hash256 hash);  // by value: callers name it by what is erased
 
@@ -89,8 +89,10 @@ class VerifiedStore {
   const VerifiedStoreOptions options_;
   mutable std::mutex mutex_;
   LruSet<TrustedCertificate, KeyOf> certificates_;
-  // Keys and values point into `certificates_`. Entries with one name are in insertion order.
-  std::multimap<std::string_view, const Certificate*> certificates_by_name_;
+  // Points into `certificates_`, sorted by name. Entries with one name are in insertion order.
+  std::vector<const TrustedCertificate*> certificates_by_name_;
+  // The first accepted certificate. All are stored as differences from it.
+  std::shared_ptr<const std::string> base_der_;
   LruSet<StatementRef, KeyOf> membership_;
   // Events, queries, answers and state heads. They must not push out membership statements.
   LruSet<StatementRef, KeyOf> short_lived_;

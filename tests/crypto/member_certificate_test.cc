@@ -1,5 +1,6 @@
-// A member's certificate has three forms: read from a file, read from the network by a faster
-// parse, and compact. All three must get the same verdict and give the same answers.
+// A member's certificate has four forms: read from a file, read from the network by a faster
+// parse, compact, and compact as differences from another certificate. All must get the same
+// verdict and give the same answers.
 #include <gtest/gtest.h>
 #include <openssl/core_names.h>
 #include <openssl/pem.h>
@@ -38,9 +39,18 @@ absl::StatusOr<CertificateRef> FromFile(const std::string& der) {
   return Certificate::FromPem({text, size});
 }
 
+std::shared_ptr<const std::string> AnotherMembersDer() {
+  static const auto der = std::make_shared<const std::string>(
+      TestPki("edge-prod", 1'800'000'000).Node("gw-9")->certificate()->der());
+  return der;
+}
+
 std::vector<absl::StatusOr<CertificateRef>> AllForms(const std::string& der) {
   std::vector forms = {FromFile(der), FromNetwork(der)};
-  if (forms.back().ok()) forms.emplace_back(Certificate::Compact(*forms.back()));
+  if (!forms.back().ok()) return forms;
+  const CertificateRef parsed = *forms.back();
+  forms.emplace_back(Certificate::Compact(parsed));
+  forms.emplace_back(Certificate::Compact(parsed, AnotherMembersDer()));
   return forms;
 }
 
@@ -150,6 +160,15 @@ TEST_F(MemberCertificateTest, AllFormsGiveTheSameAnswers) {
       EXPECT_FALSE(one.VerifySignature("text", *client_->credentials()->Sign("text")));
     }
     EXPECT_EQ((*forms.back())->native().x509, nullptr);
+  }
+}
+
+TEST_F(MemberCertificateTest, AllFormsReturnTheOriginalDer) {
+  for (const auto& form : AllForms(good_)) {
+    EXPECT_EQ((*form)->CopyDer(), good_);
+    const std::string& first = (*form)->der();
+    EXPECT_EQ(&(*form)->der(), &first) << "an earlier reference must stay valid";
+    EXPECT_EQ(first, good_);
   }
 }
 
@@ -310,7 +329,7 @@ TEST_F(MemberCertificateTest, EachHandshakeChecksTheCertificateAgain) {
 TEST_F(MemberCertificateTest, ThreadsParseAndVerifyAtOnce) {
   const std::string signature = *pki_.Use(pair_)->Sign("text");
   const CertificateRef parsed = *FromNetwork(good_);
-  const CertificateRef compact = Certificate::Compact(parsed);
+  const CertificateRef compact = Certificate::Compact(parsed, AnotherMembersDer());
   std::vector<std::thread> threads(4);
   for (std::thread& thread : threads) {
     thread = std::thread([&] {
@@ -318,6 +337,7 @@ TEST_F(MemberCertificateTest, ThreadsParseAndVerifyAtOnce) {
         for (const CertificateRef& one : {parsed, compact, *FromNetwork(good_)}) {
           SOTTO_ASSERT_OK(trust_->Verify(*one, {}, CertificateRole::kNode, kNow));
           ASSERT_TRUE(one->VerifySignature("text", signature));
+          ASSERT_EQ(one->der(), good_);
         }
       }
     });

@@ -1,6 +1,7 @@
 // Any bytes as a certificate. The parser for the network, the parser for files and the compact form
 // must agree on whether the bytes are a certificate, and on what it says.
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "absl/strings/escaping.h"
@@ -40,5 +41,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string expected = Describe(**from_file);
   SOTTO_CHECK(Describe(**from_network) == expected);
   SOTTO_CHECK(Describe(*sotto::Certificate::Compact(*from_network)) == expected);
+  const auto base = std::make_shared<const std::string>(data + size / 2, data + size);
+  SOTTO_CHECK(Describe(*sotto::Certificate::Compact(*from_network, base)) == expected);
   return 0;
 }

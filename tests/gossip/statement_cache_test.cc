@@ -77,6 +77,29 @@ TEST_F(StatementCacheTest, AsksForTheCertificateThenVerifies) {
   EXPECT_EQ(cache_.FindCertificate(HashOf(gw1_))->der(), Der(gw1_));
 }
 
+TEST_F(StatementCacheTest, TryResolveKeepsNothingUntilTheCertificateIsKnown) {
+  const StatementRef alive = Alive(gw1_);
+  EXPECT_TRUE(Needs(cache_.TryResolve(alive->bytes, kNow), HashOf(gw1_)));
+  EXPECT_EQ(cache_.pending(), 0u);
+  const auto released = cache_.AddCertificate(Der(gw1_), kNow);
+  SOTTO_ASSERT_OK(released);
+  EXPECT_TRUE(released->empty());
+
+  std::string forged = alive->bytes;
+  forged.back() ^= 1;
+  EXPECT_EQ(Dropped(cache_.TryResolve(forged, kNow)), DropReason::kBadSignature);
+  EXPECT_TRUE(IsVerified(cache_.TryResolve(alive->bytes, kNow)));
+  EXPECT_EQ(cache_.statements(), 1u);
+}
+
+TEST_F(StatementCacheTest, CertificatesOutliveTheStoreThatCompactedThem) {
+  SOTTO_ASSERT_OK(cache_.AddCertificate(Der(gw1_), kNow));
+  SOTTO_ASSERT_OK(cache_.AddCertificate(Der(gw2_), kNow));
+  EXPECT_TRUE(cache_.SetTrust(pki_.Trust(), kNow).empty());
+  EXPECT_EQ(cache_.FindCertificate(HashOf(gw2_))->CopyDer(), Der(gw2_));
+  EXPECT_TRUE(IsVerified(cache_.Resolve(Alive(gw2_)->bytes, kNow)));
+}
+
 TEST_F(StatementCacheTest, EachStatementIsCheckedOnce) {
   SOTTO_ASSERT_OK(cache_.AddCertificate(Der(gw1_), kNow));
   const StatementRef alive = Alive(gw1_);
