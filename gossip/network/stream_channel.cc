@@ -13,6 +13,7 @@
 #include <ctime>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
@@ -186,6 +187,7 @@ awaitable<absl::Status> StreamChannel::Write(std::string message) {
   plain.reserve(4 + message.size());
   PutU32(static_cast<uint32_t>(message.size()), plain);
   plain += message;
+  std::string().swap(message);  // frees it before the write waits
   for (size_t at = 0; at < plain.size();) {
     const size_t size = std::min(kStreamChunkBytesMax, plain.size() - at);
     std::string out(2, '\0');
@@ -216,11 +218,10 @@ awaitable<absl::Status> StreamChannel::ReadFrame() {
         absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
         absl::StrCat("the peer sent a frame with an invalid length of ", size, " bytes"));
   }
-  frame_.resize(size);
-  status = co_await ReadExactly(reinterpret_cast<uint8_t*>(frame_.data()), size);
+  std::vector<uint8_t> frame(size);
+  status = co_await ReadExactly(frame.data(), size);
   if (!status.ok()) co_return status;
-  last_drop_ = opener_->Open(
-      std::span<const uint8_t>(reinterpret_cast<const uint8_t*>(frame_.data()), size), received_);
+  last_drop_ = opener_->Open(frame, received_);
   if (last_drop_ == DropReason::kNone) co_return absl::OkStatus();
   co_return CodedError(absl::StatusCode::kUnauthenticated, "STREAM_FRAME_REFUSED",
                        absl::StrCat("an encrypted frame from the peer was rejected: ",
@@ -231,29 +232,21 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
   const auto self = shared_from_this();
   if (opener_ == nullptr) co_return NotSealed();
   while (true) {
-    const size_t available = received_.size() - received_taken_;
-    if (available >= 4) {
-      const uint32_t size =
-          GetU32(reinterpret_cast<const uint8_t*>(received_.data()) + received_taken_);
+    if (received_.size() >= 4) {
+      const uint32_t size = GetU32(reinterpret_cast<const uint8_t*>(received_.data()));
       if (size > message_bytes_max_) {
         co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
                              absl::StrCat("the peer sent a message of ", size,
                                           " bytes, over the limit of ", message_bytes_max_));
       }
-      if (available - 4 >= size) {
-        std::string message = received_.substr(received_taken_ + 4, size);
-        received_taken_ += 4 + size;
-        if (received_taken_ == received_.size()) {
-          received_.clear();
-          received_taken_ = 0;
-        }
+      if (received_.size() - 4 >= size) {
+        // The message takes the buffer along, so that an idle stream holds none.
+        std::string message = std::exchange(received_, received_.substr(4 + size));
+        message.resize(4 + size);
+        message.erase(0, 4);
         payload_received_ += size;
         co_return message;
       }
-    }
-    if (received_taken_ > 0) {
-      received_.erase(0, received_taken_);
-      received_taken_ = 0;
     }
     const absl::Status status = co_await ReadFrame();
     if (!status.ok()) co_return status;

@@ -49,8 +49,6 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   // The longest message that Read() takes; at first kStreamMessageBytesMax.
   void LimitMessages(size_t bytes) { message_bytes_max_ = bytes; }
   size_t message_limit() const { return message_bytes_max_; }
-  // Frees the memory that earlier messages needed.
-  void ReleaseBuffers() { received_.shrink_to_fit(); }
   // Lets each following step take so long, within the whole's timeout; the one under way too.
   void AllowSteps(std::chrono::steady_clock::duration step);
   std::chrono::steady_clock::time_point whole_end() const { return whole_end_; }
@@ -95,8 +93,6 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   std::unique_ptr<StreamSealer> sealer_;
   std::unique_ptr<StreamOpener> opener_;
   std::string received_;  // opened plaintext not yet taken
-  size_t received_taken_ = 0;
-  std::string frame_;  // reused
   size_t message_bytes_max_;
   std::chrono::steady_clock::duration step_ = kStepTimeout;
   bool timed_out_ = false;

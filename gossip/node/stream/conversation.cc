@@ -273,6 +273,7 @@ awaitable<absl::Status> Conversation::SendKeyHistory(uint64_t their_digest) {
 
 awaitable<absl::Status> Conversation::Send(StreamMessage message) {
   absl::StatusOr<std::string> bytes = EncodeStreamMessage(message);
+  message = StreamMessage();  // frees a table or a bundle before the write waits
   if (!bytes.ok()) co_return bytes.status();
   ++sent_;
   co_return co_await channel_->Write(*std::move(bytes));
@@ -285,7 +286,7 @@ CertificateBundle Conversation::Bundle(const WantCertificates& want) {
   for (const Hash256& hash : want.hashes) {
     const CertificateRef certificate = parts_->context.cache().FindCertificate(hash);
     if (!certificate) continue;
-    leaves.push_back(certificate->der());
+    leaves.push_back(certificate->CopyDer());
     for (const CertificateRef& issuer : parts_->context.cache().trust()->IssuersOf(*certificate)) {
       if (std::find(issuers.begin(), issuers.end(), issuer->der()) == issuers.end()) {
         issuers.push_back(issuer->der());
@@ -293,7 +294,7 @@ CertificateBundle Conversation::Bundle(const WantCertificates& want) {
     }
   }
   CertificateBundle bundle{std::move(issuers)};
-  bundle.ders.insert(bundle.ders.end(), leaves.begin(), leaves.end());
+  for (std::string& leaf : leaves) bundle.ders.push_back(std::move(leaf));
   if (bundle.ders.size() > kStreamCertificatesMax) bundle.ders.resize(kStreamCertificatesMax);
   return bundle;
 }
@@ -377,11 +378,12 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> FetchIntoCache(Conversation
                                               hashes.begin() + static_cast<std::ptrdiff_t>(end))};
     const absl::Status sent = co_await talk->Send(std::move(want));
     if (!sent.ok()) co_return sent;
-    const absl::StatusOr<CertificateBundle> bundle = co_await talk->NextBundle();
+    absl::StatusOr<CertificateBundle> bundle = co_await talk->NextBundle();
     if (!bundle.ok()) co_return bundle.status();
     size_t turn = 0;
-    for (const std::string& der : bundle->ders) {
+    for (std::string& der : bundle->ders) {
       const auto more = talk->context().cache().AddCertificate(der, UnixSeconds());
+      std::string().swap(der);  // the next certificate can reuse this memory
       if (more.ok()) released.insert(released.end(), more->begin(), more->end());
       if (++turn % kStatementsPerTurn == 0) {
         co_await asio::post(co_await asio::this_coro::executor, use_awaitable);
@@ -411,9 +413,12 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
     size_t turn = 0;
     Instant turn_began = SteadyNow();
     for (const size_t at : open) {
-      const StatementResult result = parts_->context.cache().Resolve(raw[at], UnixSeconds());
+      StatementCache& cache = parts_->context.cache();
+      const StatementResult result =
+          again ? cache.Resolve(raw[at], UnixSeconds()) : cache.TryResolve(raw[at], UnixSeconds());
       if (const auto* ok = std::get_if<StatementVerified>(&result)) {
         verified[at] = ok->statement;
+        std::string().swap(raw[at]);  // the next statement can reuse this memory
       } else if (const auto* needs = std::get_if<StatementNeedsCertificate>(&result)) {
         wanted.insert(needs->certificate);
         waiting.push_back(at);
@@ -444,13 +449,14 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
     if (!fetched.ok()) co_return fetched.status();
     released = *std::move(fetched);
   }
+  std::erase(verified, nullptr);
   if (!released.empty()) {
     // What came by gossip is news. Rows of a table would be told to all as if they were.
-    const std::set<std::string_view> ours(raw.begin(), raw.end());
-    std::erase_if(released, [&ours](const StatementRef& one) { return ours.contains(one->bytes); });
+    std::set<Hash256> ours;
+    for (const StatementRef& one : verified) ours.insert(one->hash);
+    std::erase_if(released, [&ours](const StatementRef& one) { return ours.contains(one->hash); });
     parts_->context.Release(released);
   }
-  std::erase(verified, nullptr);
   co_return verified;
 }
 

@@ -356,7 +356,6 @@ awaitable<void> AnswerAll(std::shared_ptr<Conversation> talk, MessageInbox* inbo
       sync_place = StreamAdmission::Place();
       is_first_sync = false;
       talk->channel().LimitMessages(kStreamRequestBytesMax);
-      talk->channel().ReleaseBuffers();
       talk->CountTraffic();
       continue;
     }
