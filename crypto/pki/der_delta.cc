@@ -22,8 +22,13 @@ constexpr size_t kDeltaSlotBits = 11;
 
 // Hashes the kDeltaCopyMin bytes at `at`.
 size_t DeltaSlotOf(std::string_view bytes, size_t at) {
-  uint64_t word = 0;
-  std::memcpy(&word, &bytes[at], kDeltaCopyMin);
+  // Two whole loads are several times faster than one partial load.
+  uint32_t low = 0;
+  uint16_t high = 0;
+  static_assert(sizeof low + sizeof high == kDeltaCopyMin);
+  std::memcpy(&low, &bytes[at], sizeof low);
+  std::memcpy(&high, &bytes[at + sizeof low], sizeof high);
+  const uint64_t word = uint64_t{high} << 32 | low;
   return static_cast<size_t>(word * 0x9e3779b97f4a7c15 >> (64 - kDeltaSlotBits));
 }
 
