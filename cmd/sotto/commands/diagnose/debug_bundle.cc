@@ -12,6 +12,7 @@
 #include <memory>
 #include <sstream>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -211,7 +212,7 @@ int Collect(Context& context, std::string out) {
   api::Response<api::Status> status;
   for (const auto& [file, target] : BundleRequests()) {
     // The key status takes a query of all members. A hung daemon does not get that extra time.
-    const bool is_query = file == "keys.json" && !status.json.is_null();
+    const bool is_query = std::string_view(file) == "keys.json" && !status.json.is_null();
     auto got = (is_query ? patient : *client).Get(target);
     if (got.ok()) DropPayloads(&*got);
     // A node that does not answer is what one wants to know, too.
