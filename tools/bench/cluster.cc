@@ -257,12 +257,12 @@ class Bench {
       const absl::Status sent = lab_.node(from).SendEvent(name, std::string(64, 'm'), false);
       if (!sent.ok()) return sent;
       double last = 0;
-      for (size_t i = 0; i < n() && last >= 0; ++i) {
+      for (size_t i = 0; i < n(); ++i) {
         if (i == from) continue;
         const double heard =
             Await(begun, kMessageLimit, [&] { return lab_.observer(i).HeardAt(name); });
-        if (heard >= 0) each.push_back(heard);
-        last = heard < 0 ? -1 : std::max(last, heard);
+        each.push_back(heard);
+        last = heard < 0 || last < 0 ? -1 : std::max(last, heard);
       }
       all.push_back(last);
     }
@@ -317,11 +317,11 @@ class Bench {
 
   // Seconds from `begun` until what was asked for had happened; -1 if it had not by then.
   static double Await(Clock::time_point begun, Clock::duration limit, const Answer& ask) {
-    while (Clock::now() - begun < limit) {
+    while (true) {
       if (const auto at = ask()) return Seconds(*at - begun);
+      if (Clock::now() - begun >= limit) return -1;
       std::this_thread::sleep_for(kLook);
     }
-    return -1;
   }
 
   void FalseDeaths() {

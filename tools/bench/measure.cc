@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <fstream>
 #include <sstream>
+#include <utility>
 
 namespace sotto::bench {
 
@@ -44,7 +45,7 @@ Traffic LoopbackTraffic() {
 
 double Percentile(std::vector<double> samples, double part) {
   if (samples.empty()) return -1;
-  std::sort(samples.begin(), samples.end());
+  std::ranges::sort(samples, {}, [](double sample) { return std::pair(sample < 0, sample); });
   return samples[static_cast<size_t>(part * static_cast<double>(samples.size() - 1))];
 }
 

@@ -34,6 +34,7 @@ struct Traffic {
 Traffic LoopbackTraffic();
 
 // The sample at this part of the sorted samples, rounded down; -1 without samples.
+// A negative sample stands for a step that reached its time limit, and sorts after all others.
 double Percentile(std::vector<double> samples, double part);
 inline double Median(std::vector<double> samples) { return Percentile(std::move(samples), 0.5); }
 

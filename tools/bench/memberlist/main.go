@@ -152,24 +152,29 @@ func loopback() (bytes, packets float64) {
 }
 
 // percentile is the sample at this part of the sorted samples, rounded down; -1 without samples.
+// A negative sample stands for a step that reached its time limit, and sorts after all others.
 func percentile(samples []float64, part float64) float64 {
 	if len(samples) == 0 {
 		return -1
 	}
 	sorted := append([]float64(nil), samples...)
 	sort.Float64s(sorted)
+	late := sort.SearchFloat64s(sorted, 0)
+	sorted = append(sorted[late:], sorted[:late]...)
 	return sorted[int(part*float64(len(sorted)-1))]
 }
 
 // await asks until it is answered, and returns the seconds from begun to the answer; -1 at limit.
 func await(begun time.Time, limit time.Duration, ask func() (time.Time, bool)) float64 {
-	for time.Since(begun) < limit {
+	for {
 		if at, ok := ask(); ok {
 			return at.Sub(begun).Seconds()
 		}
+		if time.Since(begun) >= limit {
+			return -1
+		}
 		time.Sleep(look)
 	}
-	return -1
 }
 
 type bench struct {
@@ -238,12 +243,10 @@ func (b *bench) messages() {
 				continue
 			}
 			took := await(begun, messageLimit, func() (time.Time, bool) { return n.heardAt(text) })
-			if took < 0 {
-				last = -1
-				break
-			}
 			each = append(each, took)
-			if took > last {
+			if took < 0 || last < 0 {
+				last = -1
+			} else if took > last {
 				last = took
 			}
 		}
