@@ -145,6 +145,9 @@ void ProtocolRouter::Fire(TimerId timer) {
       return local.OnGossipRound();
     case TimerKind::kContact:
       return sync.contacts().OnTimer(number);
+    case TimerKind::kFirstSyncStalled:
+      sync.contacts().OnFirstSyncStalled();
+      return local.TryAnnounce();
     case TimerKind::kRetry:
       return sync.reconnector().OnTimer();
     case TimerKind::kRoutineSync:
@@ -188,7 +191,11 @@ void ProtocolRouter::OnStatement(const StatementRef& statement) {
 }
 
 void ProtocolRouter::OnSigned(const StatementRef& statement) {
-  if (statement->kind == StatementKind::kAlive) return local.OnAliveSigned(statement);
+  if (statement->kind == StatementKind::kAlive) {
+    // No member knew this node until now, so the silence so far does not mean isolation.
+    if (!self.announced) health.Start();
+    return local.OnAliveSigned(statement);
+  }
   if (statement->kind == StatementKind::kLeave) return local.OnLeaveSigned(statement);
   if (IsMembershipKind(statement->kind)) return detector.suspicions().OnSigned(statement);
   OfferToExtensions([&](Extension& e) { return e.OnSigned(statement); });
@@ -315,6 +322,7 @@ bool ProtocolRouter::OnSyncTable(const Source& from, const SyncTable& table) {
     if (!source) source = members.Find(from.name);
   }
   if (changed) sync.syncs().NoteLearned(from.name);
+  sync.contacts().OnTableReceived();
   NotifyIfAccused(from);
   return changed;
 }

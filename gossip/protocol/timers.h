@@ -29,6 +29,7 @@ enum class TimerKind : uint8_t {
   kRefute,
   kGossip,
   kContact,  // id: the contact's index
+  kFirstSyncStalled,
   kRetry,
   kRoutineSync,
   kJoinAgain,

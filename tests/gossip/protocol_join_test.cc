@@ -233,6 +233,17 @@ TEST_F(JoinerAmongMany, SyncsWithItsContactOnceTheContactsHashIsStable) {
   EXPECT_TRUE(d.Syncs(SyncReason::kJoinAgain).front().call.by_ids) << "it has most rows by now";
 }
 
+TEST_F(JoinerAmongMany, AsksItsContactAgainRightAfterAUsefulSync) {
+  ContactShows(1);
+  ContactShows(1);
+  ASSERT_EQ(SyncsAgain(), 1u);
+  FinishSyncWithContact({"late"});
+  const Instant synced = d.now;
+  ContactShows(2);
+  EXPECT_LE(d.now - synced, Duration::Millis(1));
+  EXPECT_EQ(SyncsAgain(), 1u) << "the contact's table is still changing";
+}
+
 TEST_F(JoinerAmongMany, EndsWhenItsContactAndOthersAgree) {
   AnswerAll(Duration::Seconds(4), [this](const std::string&) { return Own(); });
   EXPECT_EQ(SyncsAgain(), 0u);
@@ -486,6 +497,59 @@ TEST(JoinerWhoseFirstDialFailed, DoesNotTellTheClusterItsOwnTable) {
   d.RunFor(Duration::Seconds(1));
   EXPECT_TRUE(d.SentStatements(StatementKind::kAlive, "b").empty());
   EXPECT_FALSE(d.SentStatements(StatementKind::kAlive, d.core.own_alive()->subject).empty());
+}
+
+// The contact has sent its table, and then becomes unreachable before the sync ends.
+class JoinerWhoseFirstSyncStalls : public ::testing::Test {
+ protected:
+  JoinerWhoseFirstSyncStalls() {
+    const SyncTable table{{d.AliveOf("a", Inc(1)), d.AliveOf("b", Inc(1))}, {}};
+    d.core.HandleSyncTable(d.now, {"a", d.Peer("a").boot_id}, table);
+    d.Settle();
+  }
+
+  CoreDriver d{{.contacts = 1}};
+};
+
+TEST_F(JoinerWhoseFirstSyncStalls, AnnouncesItselfAfterThreeProbeIntervals) {
+  d.RunFor(d.options.probe_interval * 3 - Duration::Millis(1));
+  EXPECT_FALSE(d.core.standing().announced);
+  d.RunFor(d.options.probe_interval);
+  EXPECT_TRUE(d.core.standing().announced);
+  EXPECT_FALSE(d.SentStatements(StatementKind::kAlive, "me").empty());
+}
+
+TEST_F(JoinerWhoseFirstSyncStalls, CountsSilenceOnlyFromItsAnnouncement) {
+  d.RunFor(d.options.probe_interval * 4);
+  ASSERT_TRUE(d.core.standing().announced);
+  EXPECT_FALSE(d.core.standing().isolated);
+  d.RunFor(Duration::Seconds(8));
+  EXPECT_TRUE(d.core.standing().isolated);
+}
+
+TEST_F(JoinerWhoseFirstSyncStalls, FollowsItsContactIfTheSyncEndsAfterAll) {
+  d.RunFor(d.options.probe_interval * 3);
+  const Source contact{"a", d.Peer("a").boot_id};
+  d.FinishSync(SyncReason::kJoin, SyncOutcome::kMerged, &contact);
+  // The contact answers each ping with a hash that differs.
+  for (const Instant end = d.now + d.options.join_settle; d.now < end;) {
+    d.RunFor(Duration::Millis(1));
+    for (const auto& sent : std::exchange(d.sent, {})) {
+      for (const Message& message : sent.packet.messages) {
+        const auto* ping = std::get_if<Ping>(&message);
+        if (ping && sent.to == "a") d.Receive("a", {{Ack{ping->nonce, 1, 0}}, {}});
+      }
+    }
+  }
+  EXPECT_EQ(d.Syncs(SyncReason::kJoinAgain).size(), 1u);
+}
+
+TEST(JoinerWithoutATable, WaitsUntilItsFirstSyncEnds) {
+  CoreDriver d({.contacts = 1});
+  // Another starting node has no member to report.
+  d.core.HandleSyncTable(d.now, {"a", d.Peer("a").boot_id}, {{}, {"a"}});
+  d.RunFor(Duration::Seconds(9));
+  EXPECT_FALSE(d.core.standing().announced);
 }
 
 // Who has joined nobody yet takes part in gossip as others do.

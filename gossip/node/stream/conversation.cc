@@ -34,6 +34,11 @@ constexpr std::chrono::seconds kConnectTimeout{3};
 // Statements checked before other work of the strand has its turn.
 constexpr size_t kStatementsPerTurn = 32;
 constexpr Duration kTurn = Duration::Millis(1);  // … and after so long
+// How long fetched certificates are checked before other work runs. Nodes can share a thread, and
+// each reply takes several turns, so long turns would stall a contact among its own joiners.
+constexpr Duration kCertificateTurn = Duration::Micros(100);
+// The same for a node that has not announced itself yet. The other joiners are waiting for it.
+constexpr Duration kFirstSyncCertificateTurn = Duration::Millis(4);
 // The parts of a table, and the tombstones behind it, that may come while certificates are awaited.
 constexpr size_t kAsideMax = 8;
 
@@ -379,12 +384,15 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> FetchIntoCache(Conversation
     if (!sent.ok()) co_return sent;
     const absl::StatusOr<CertificateBundle> bundle = co_await talk->NextBundle();
     if (!bundle.ok()) co_return bundle.status();
-    size_t turn = 0;
+    const Duration turn =
+        talk->context().protocol().own_alive() ? kCertificateTurn : kFirstSyncCertificateTurn;
+    Instant turn_began = SteadyNow();
     for (const std::string& der : bundle->ders) {
       const auto more = talk->context().cache().AddCertificate(der, UnixSeconds());
       if (more.ok()) released.insert(released.end(), more->begin(), more->end());
-      if (++turn % kStatementsPerTurn == 0) {
+      if (SteadyNow() - turn_began >= turn) {
         co_await asio::post(co_await asio::this_coro::executor, use_awaitable);
+        turn_began = SteadyNow();
       }
     }
   }

@@ -4,6 +4,13 @@
 #include "gossip/protocol/sync/retry_list.h"
 
 namespace sotto {
+namespace {
+
+// In probe intervals. A contact in a mass join is slow, and each joiner that stops waiting for it
+// adds gossip and probes to the load.
+constexpr int64_t kFirstSyncStallIntervals = 3;
+
+}  // namespace
 
 ContactDialer::ContactDialer(ProtocolContext& ctx, const Membership& members, SyncTracker& syncs,
                              JoinRepair& join, uint32_t contacts)
@@ -56,6 +63,12 @@ void ContactDialer::OnTimer(uint32_t index) {
   syncs_.Begin({.reason = reason, .contact = index}, ContactId{index});
 }
 
+void ContactDialer::OnTableReceived() {
+  if (!AwaitsFirstAnswer() || members_.living().empty()) return;
+  ctx_.Arm(TimerKind::kFirstSyncStalled,
+           ctx_.now + ctx_.options.probe_interval * kFirstSyncStallIntervals);
+}
+
 void ContactDialer::OnSyncFinished(uint32_t index, SyncOutcome outcome, const Source* peer) {
   Contact& contact = contacts_.at(index);
   contact.in_flight = false;
@@ -66,6 +79,7 @@ void ContactDialer::OnSyncFinished(uint32_t index, SyncOutcome outcome, const So
     join_.OnContactAnswered(peer->name);
   }
   first_round_.erase(index);
+  if (!AwaitsFirstAnswer()) ctx_.Cancel(TimerKind::kFirstSyncStalled);
   if (contact.once) {
     contacts_.erase(index);
     // With nobody left to ask, this is the same as a start without contacts.

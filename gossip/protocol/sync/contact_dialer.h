@@ -28,10 +28,14 @@ class ContactDialer {
   // Dials the contact once. False if this node is silent or leaving.
   bool AddOnce(uint32_t index);
   bool empty() const { return contacts_.empty(); }
-  // No contact has answered yet, and some first dial is still open.
+  // No contact has answered yet, and some first dial is still open and has not stalled.
   bool AwaitsFirstAnswer() const { return !first_round_.empty() && !join_.has_contact_answered(); }
 
   void OnTimer(uint32_t index);
+  // Starts the wait for the rest of the first sync, if this node now knows other members.
+  void OnTableReceived();
+  // That wait is over. The sync stays open, but no longer delays this node's announcement.
+  void OnFirstSyncStalled() { first_round_.clear(); }
   void OnSyncFinished(uint32_t index, SyncOutcome outcome, const Source* peer);
   void OnMemberDied(const MemberEntry& member);
 

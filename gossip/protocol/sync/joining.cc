@@ -137,7 +137,8 @@ std::optional<Duration> Joining::SyncEnded(bool has_learned) {
   if (syncs_ >= kSyncsMax) return std::nullopt;
   // One that brings nothing has helped the other, or nobody: ever more rarely.
   fruitless_ = has_learned ? 0 : fruitless_ + 1;
-  if (has_learned && GoesByContact()) return Pace(members_);
+  // If the contact's table changed during the sync, the pause follows its next answer.
+  if (has_learned && GoesByContact()) return Duration();
   return settle_ * (int64_t{1} << std::min(fruitless_, 5));
 }
 
