@@ -108,7 +108,7 @@ class Daemon {
 
   // The signals are taken first: one that comes during the start is not lost.
   absl::Status Start(bool secrets_locked, bool accept_rollback);
-  DaemonExit Run(SelfRestart* restart);
+  DaemonExit Run(SelfRestart* restart, std::unique_ptr<PemCache> pem_cache);
 
  private:
   void WaitForSignal();
@@ -306,12 +306,13 @@ void Daemon::LogReady() {
   NotifyReady();
 }
 
-DaemonExit Daemon::Run(SelfRestart* restart) {
+DaemonExit Daemon::Run(SelfRestart* restart, std::unique_ptr<PemCache> pem_cache) {
   restart_ = restart;
   WaitForSignal();
   if (const auto timeout = WatchdogTimeout()) FeedWatchdog(*timeout / 6);
   // After the agent's first tick, which is already waiting on this loop.
-  asio::post(io_, [this] {
+  asio::post(io_, [this, &pem_cache] {
+    pem_cache.reset();
     Tick();
     WaitForTick();
   });
@@ -482,7 +483,8 @@ void Daemon::Tick() {
 }  // namespace
 
 DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log,
-                     bool secrets_locked, bool accept_rollback, SelfRestart* restart) {
+                     bool secrets_locked, bool accept_rollback, SelfRestart* restart,
+                     std::unique_ptr<PemCache> pem_cache) {
   EndGuard guard([log, restart] {
     log->Write({LogLevel::kWarn,
                 "end_hung",
@@ -499,7 +501,7 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, D
     log->Finish();
     return code;
   }
-  return daemon.Run(restart);
+  return daemon.Run(restart, std::move(pem_cache));
 }
 
 }  // namespace sotto

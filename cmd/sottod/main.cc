@@ -25,6 +25,7 @@
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
 #include "cmd/start_exit.h"
+#include "crypto/pki/pem_cache.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {
@@ -103,6 +104,7 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
     Say(UnconfiguredText());
     return kStartBadConfig;
   }
+  auto pem_cache = std::make_unique<PemCache>();
   const absl::Status prepared =
       loaded.ok() && !flags.check ? PrepareIdentity(loaded.config) : absl::OkStatus();
   if (!prepared.ok()) {
@@ -138,7 +140,8 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
          "config_note",
          {{"code", finding.code}, {"where", finding.where}, {"message", finding.message}}});
   }
-  return RunDaemon(sources, loaded, log->get(), secrets_locked, flags.accept_rollback, restart);
+  return RunDaemon(sources, loaded, log->get(), secrets_locked, flags.accept_rollback, restart,
+                   std::move(pem_cache));
 }
 
 int Main(int argc, char** argv) {

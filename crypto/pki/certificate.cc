@@ -13,6 +13,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/pem_cache.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/public_key_internal.h"
 #include "crypto/sha256.h"
@@ -197,8 +198,11 @@ absl::StatusOr<internal::X509Ptr> ParseMemberX509(std::string_view der) {
 // works best with a key that a provider has decoded.
 absl::StatusOr<CertificateRef> FromDerOfFile(std::string_view der) {
   SOTTO_RETURN_IF_ERROR(CheckSize(der.size()));
+  if (CertificateRef cached = PemCache::Find(der)) return cached;
   SOTTO_ASSIGN_OR_RETURN(internal::X509Ptr x509, ParseX509(der));
-  return Certificate::Native::Make(std::move(x509), der);
+  SOTTO_ASSIGN_OR_RETURN(CertificateRef parsed, Certificate::Native::Make(std::move(x509), der));
+  PemCache::Add(parsed);
+  return parsed;
 }
 
 std::string_view ViewOf(const ASN1_STRING* text) {
