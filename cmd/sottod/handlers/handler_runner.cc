@@ -274,6 +274,12 @@ std::vector<std::pair<std::string, std::string>> HandlerRunner::BaseEnvironment(
 }
 
 void HandlerRunner::OnEvent(std::string_view what, const Event& event, const MemberInfo* member) {
+  {
+    // Most daemons have no handler, and a join reports every member.
+    const std::lock_guard lock(mutex_);
+    const auto wants = [what](const auto& worker) { return worker->Wants(what); };
+    if (std::ranges::none_of(workers_, wants)) return;
+  }
   Job job;
   job.event = std::string(what);
   job.environment = BaseEnvironment(what);
