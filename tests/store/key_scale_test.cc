@@ -89,7 +89,7 @@ class LargeCluster final : public KeyHost {
 
   int64_t UnixMs() const override { return now_ms; }
   int64_t SteadyMs() const override { return now_ms; }
-  void Wake(KeyWake) override {}
+  void Wake(KeyWake wake) override { last_wake = wake; }
   void Log(const LogRecord&) override {}
   std::shared_ptr<Database> database() const override { return database_; }
   absl::StatusOr<std::shared_ptr<KeyTable>> Table() override { return table_; }
@@ -111,6 +111,7 @@ class LargeCluster final : public KeyHost {
   std::string last_payload;
   int answers = 0;
   std::vector<std::string> sought;
+  KeyWake last_wake = KeyWake::kNow;
   std::unique_ptr<KeyReconciler> keys;
 
  private:
@@ -125,6 +126,17 @@ TEST(KeysAtScale, EveryHostIsRememberedAcrossARestart) {
   SOTTO_EXPECT_OK(roster.damage());
   EXPECT_EQ(roster.Down().size(), kLarge - 1);
   EXPECT_EQ(KeyApart(cluster.dir.path()).names().size(), kLarge - 1);
+}
+
+TEST(KeysAtScale, AKeysAgeWaitsForTheNextStepButAMarkDoesNot) {
+  LargeCluster cluster(32, 0);
+  const KeyId key = cluster.Rows().keys[0].id;
+  cluster.keys->gossip().MergeHistory("age " + ToString(key) + " 86400000\n");
+  EXPECT_EQ(cluster.last_wake, KeyWake::kHint);
+  KeyMarks marks;
+  marks.Raise({key, KeyMark::kExposed, 1});
+  cluster.keys->gossip().MergeHistory(marks.Text());
+  EXPECT_EQ(cluster.last_wake, KeyWake::kAsked);
 }
 
 TEST(KeysAtScale, ARotationWaitsForTheLastMember) {
