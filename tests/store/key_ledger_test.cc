@@ -114,6 +114,22 @@ TEST(KeyLedger, AnEvictionMarksTheKeysHeldWhenItIsLearned) {
   EXPECT_EQ(host.Mark(3), KeyMark::kNone);
 }
 
+TEST(KeyLedger, ARestartWritesTheKnownKeysOnlyIfTheyDiffer) {
+  Host host(1, 2);
+  const std::string path = host.folder.File("known-keys");
+  // A write replaces the file, so the link then names the old one.
+  const std::string link = host.folder.File("link");
+  std::filesystem::create_hard_link(path, link);
+  host.Start({});
+  EXPECT_TRUE(std::filesystem::equivalent(path, link));
+  host.Rotate();  // the process stops before it saves the new key
+  host.Start({});
+  EXPECT_TRUE(KeyLineage::Load(host.folder.path()).Knows(Id(3)));
+  std::filesystem::remove(path);
+  host.Start({});
+  EXPECT_TRUE(KeyLineage::Load(host.folder.path()).Knows(Id(3)));
+}
+
 TEST(KeyLedger, ALeakCoversTheKeysOfTheOtherSideOfAPartition) {
   Host here(1, 1);
   const Host there(1, 3);
