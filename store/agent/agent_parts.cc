@@ -60,8 +60,7 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   std::unique_ptr<PeerBook> peers = OpenPeers(config, parts.log);
   SOTTO_ASSIGN_OR_RETURN(parts.keys, KeyService::Open({config, parts.state, peers->Peers(),
                                                        parts.log, accept_rollback}));
-  // The boot number must be on disk before the node sends anything.
-  SOTTO_ASSIGN_OR_RETURN(parts.boot_number, parts.state->Bump());
+  parts.boot_number = parts.state->boot_number();  // KeyService::Open has raised it
   const bool wants_hints = config.discovery.enabled && !parts.keys->started_from_cache();
   FirstContacts contacts = ChooseFirstContacts(
       config, parts.boot_number, GoneMembers(parts),

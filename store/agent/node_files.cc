@@ -85,7 +85,7 @@ absl::StatusOr<std::shared_ptr<KeyKeeper>> OpenKeyKeeper(const KeyStartup& start
   if (!keks.ok()) return WithContext(keks.status(), "kek");
   const absl::StatusOr<FirstKeys> keys = ReadFirstKeys(start, *keks);
   if (!keys.ok()) return WithContext(keys.status(), "store");
-  const absl::Status stored = RememberKeys(*keys->agent, start.state.get());
+  const absl::Status stored = RecordStart(*keys->agent, start.state.get());
   if (!stored.ok()) return WithContext(stored, "state");
   return MakeKeyKeeper(start, *keys, /*cache=*/nullptr);
 }
@@ -128,9 +128,6 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
   const std::shared_ptr<NodeState> state = *std::move(opened);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyKeeper> keeper,
                          OpenKeyKeeper(KeyStartupOf(files, cluster, name, state)));
-  // Durable before anything is said under it.
-  const absl::StatusOr<uint32_t> boot_number = state->Bump();
-  if (!boot_number.ok()) return WithContext(boot_number.status(), "state");
 
   options->certificates = Renew(cluster, name, state->folder(), options->log, &tls);
   options->cluster = cluster;
@@ -138,7 +135,7 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
   options->tls = std::move(tls);
   options->keys = keeper->agent().ring().Keys();
   options->courier = keeper->courier();
-  options->boot_number = *boot_number;
+  options->boot_number = state->boot_number();  // OpenKeyKeeper has raised it
   options->persist_boot = [state](uint32_t boot) { return state->RaiseTo(boot); };
   return absl::OkStatus();
 }

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <limits>
@@ -71,6 +72,11 @@ bool ParseRemoved(const std::string& text, KeyGenerations* keys) {
     keys->emplace(generation, *id);
   }
   return true;
+}
+
+void MergeRemoved(const KeyGenerations& added, KeyGenerations* keys) {
+  keys->insert(added.begin(), added.end());
+  while (keys->size() > NodeState::kRemovedKeysMax) keys->erase(keys->begin());
 }
 
 }  // namespace
@@ -196,7 +202,8 @@ absl::Status NodeState::Write(Memory memory) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<uint32_t> NodeState::Bump() {
+absl::StatusOr<uint32_t> NodeState::Bump(uint64_t key_generation,
+                                         const KeyGenerations& removed_keys) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Memory next = memory_;
   if (next.boot_number == std::numeric_limits<uint32_t>::max()) {
@@ -206,6 +213,8 @@ absl::StatusOr<uint32_t> NodeState::Bump() {
                      ": the node's restart counter (boot number) has reached its maximum"));
   }
   ++next.boot_number;
+  next.key_generation = std::max(next.key_generation, key_generation);
+  MergeRemoved(removed_keys, &next.removed_keys);
   SOTTO_RETURN_IF_ERROR(Write(std::move(next)));
   return memory_.boot_number;
 }
@@ -229,10 +238,7 @@ absl::Status NodeState::RaiseKeyGenerationTo(uint64_t generation) {
 absl::Status NodeState::AddRemovedKeys(const KeyGenerations& keys) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Memory next = memory_;
-  next.removed_keys.insert(keys.begin(), keys.end());
-  while (next.removed_keys.size() > kRemovedKeysMax) {
-    next.removed_keys.erase(next.removed_keys.begin());
-  }
+  MergeRemoved(keys, &next.removed_keys);
   return next == memory_ ? absl::OkStatus() : Write(std::move(next));
 }
 

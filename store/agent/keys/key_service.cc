@@ -14,7 +14,7 @@ absl::StatusOr<std::unique_ptr<KeyService>> KeyService::Open(const KeyStartup& s
   std::unique_ptr<KeyService> service(new KeyService());
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, service->ReadKeks(start.config));
   SOTTO_ASSIGN_OR_RETURN(const FirstKeys keys, ReadFirstKeys(start, std::move(keks)));
-  SOTTO_RETURN_IF_ERROR(RememberKeys(*keys.agent, start.state.get()));
+  SOTTO_RETURN_IF_ERROR(RecordStart(*keys.agent, start.state.get()));
   service->started_from_cache_ = keys.from_cache;
   service->cache_ = MakeKeyCache(start, keys);
   service->keeper_ = MakeKeyKeeper(start, keys, service->cache_.get());

@@ -18,7 +18,8 @@ namespace sotto {
 
 class KeyService {
  public:
-  // Blocks on the disk and the database. Codes of KekLoader and ReadFirstKeys.
+  // Blocks on the disk and the database. It also raises the boot number in `start.state`.
+  // Codes of KekLoader, ReadFirstKeys and RecordStart.
   static absl::StatusOr<std::unique_ptr<KeyService>> Open(const KeyStartup& start);
 
   const std::shared_ptr<KeyKeeper>& keeper() const { return keeper_; }

@@ -226,9 +226,8 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   return keys;
 }
 
-absl::Status RememberKeys(const KeyAgent& agent, NodeState* state) {
-  SOTTO_RETURN_IF_ERROR(state->RaiseKeyGenerationTo(agent.generation_seen()));
-  return state->AddRemovedKeys(agent.removed());
+absl::Status RecordStart(const KeyAgent& agent, NodeState* state) {
+  return state->Bump(agent.generation_seen(), agent.removed()).status();
 }
 
 std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {

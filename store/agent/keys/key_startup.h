@@ -41,8 +41,9 @@ struct FirstKeys {
 // If the database is down, the keys come from the key cache, unless store.when_down forbids that.
 absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks);
 
-// Stores the key generation and the removed keys, so that a later start detects a rollback.
-absl::Status RememberKeys(const KeyAgent& agent, NodeState* state);
+// Raises the boot number, which must be on disk before the node sends anything. The same write
+// stores the key generation and the removed keys, so that a later start detects a rollback.
+absl::Status RecordStart(const KeyAgent& agent, NodeState* state);
 
 // Null if store.when_down forbids the cache.
 std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys);
