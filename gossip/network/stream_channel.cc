@@ -240,7 +240,7 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
                                           " bytes, over the limit of ", message_bytes_max_));
       }
       if (received_.size() - 4 >= size) {
-        // The message takes the buffer along, so that an idle stream holds none.
+        // Moves the buffer into the message, so that an idle stream holds none.
         std::string message = std::exchange(received_, received_.substr(4 + size));
         message.resize(4 + size);
         message.erase(0, 4);

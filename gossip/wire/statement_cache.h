@@ -5,8 +5,8 @@
 // trust store accepts for a node are kept, a few for each name; waiting statements are limited in
 // number, in bytes and for each signer they name. Verdicts hold for one trust store and at most
 // VerifiedStore::kVerdictS; a new store redoes them all. A statement names its signer's leaf alone:
-// the intermediates above it are those that TLS and certificate bundles have shown. The statements
-// of a table do not wait here. The caller resolves them again when it has their certificates.
+// the intermediates above it are those that TLS and certificate bundles have shown. The caller
+// keeps the statements of a table while it fetches their certificates, and resolves them again.
 // Threads: none; the node's strand owns it.
 #ifndef SOTTO_GOSSIP_WIRE_STATEMENT_CACHE_H_
 #define SOTTO_GOSSIP_WIRE_STATEMENT_CACHE_H_

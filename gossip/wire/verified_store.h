@@ -91,7 +91,7 @@ class VerifiedStore {
   LruSet<TrustedCertificate, KeyOf> certificates_;
   // Points into `certificates_`, sorted by name. Entries with one name are in insertion order.
   std::vector<const TrustedCertificate*> certificates_by_name_;
-  // The first accepted certificate. All are stored as differences from it.
+  // The first accepted certificate. Newly parsed certificates are stored as differences from it.
   std::shared_ptr<const std::string> base_der_;
   LruSet<StatementRef, KeyOf> membership_;
   // Events, queries, answers and state heads. They must not push out membership statements.

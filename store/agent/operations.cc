@@ -153,7 +153,7 @@ std::vector<MemberCertificate> ListMemberCertificates(const AgentParts& parts) {
     if (own == certificates.end() || member.state == MemberState::kForgotten) continue;
     // Each accessor of a compact certificate would parse it again.
     const CertificateRef parsed =
-        Certificate::FromDer(internal::BytesOf(own->second->der())).value_or(own->second);
+        Certificate::FromDer(internal::BytesOf(own->second->CopyDer())).value_or(own->second);
     CertificateSummary summary = Summarize("node", *parsed);
     summary.issuer += MarkOfSigner(*parsed, authorities);
     out.push_back(

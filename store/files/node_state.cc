@@ -202,8 +202,10 @@ absl::Status NodeState::Write(Memory memory) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<uint32_t> NodeState::Bump(uint64_t key_generation,
-                                         const KeyGenerations& removed_keys) {
+absl::StatusOr<uint32_t> NodeState::Bump() { return BumpWithKeys(0, {}); }
+
+absl::StatusOr<uint32_t> NodeState::BumpWithKeys(uint64_t key_generation,
+                                                 const KeyGenerations& removed_keys) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Memory next = memory_;
   if (next.boot_number == std::numeric_limits<uint32_t>::max()) {

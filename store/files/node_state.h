@@ -64,9 +64,10 @@ class NodeState {
   const std::string& folder() const { return folder_; }
 
   // The next number, durable before it is returned. STATE_UNWRITABLE, STATE_EXHAUSTED.
-  // The same write stores the arguments, as RaiseKeyGenerationTo and AddRemovedKeys would.
-  absl::StatusOr<uint32_t> Bump(uint64_t key_generation = 0,
-                                const KeyGenerations& removed_keys = {});
+  absl::StatusOr<uint32_t> Bump();
+  // Bump, RaiseKeyGenerationTo and AddRemovedKeys in one write.
+  absl::StatusOr<uint32_t> BumpWithKeys(uint64_t key_generation,
+                                        const KeyGenerations& removed_keys);
   // Makes `boot_number` durable; a number that is not higher changes nothing and is OK.
   absl::Status RaiseTo(uint32_t boot_number);
 

@@ -163,8 +163,8 @@ void KeyGossip::MergeHistory(std::string_view history) {
   KeyLedger& ledger = context_.ledger;
   const uint64_t digest = ledger.Digest();
   if (!ledger.Merge(history, context_.host.UnixMs())) return;
-  // A new node learns the key's age when it joins. No member waits for that write, so it can share
-  // a step with the write of the new members.
+  // A new node learns the key's age when it joins. No member waits for that write, so it can wait
+  // up to one second.
   const bool is_only_age = ledger.Digest() == digest && ledger.damage().ok();
   context_.host.Wake(is_only_age ? KeyWake::kHint : KeyWake::kAsked);
 }

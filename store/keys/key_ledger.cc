@@ -53,15 +53,6 @@ std::set<KeyId> KnownKeys(const NodeKeys& ring, const KeyLineage& lineage) {
   return ids;
 }
 
-bool AreEqual(const KeyLineage& one, const KeyLineage& other) {
-  std::string one_text = one.Format();
-  std::string other_text = other.Format();
-  const bool are_equal = one_text == other_text;
-  WipeText(&one_text);
-  WipeText(&other_text);
-  return are_equal;
-}
-
 // The keys that must go and that this node still accepts.
 size_t CountStale(const KeyMarks& marks, const std::set<KeyId>& known) {
   return static_cast<size_t>(std::count_if(
@@ -305,7 +296,7 @@ void KeyLedger::Load() {
   NoteDamage(state_->recovered());
   absl::Status lineage;
   const KeyLineage stored = KeyLineage::Load(folder, &lineage);
-  if (lineage.ok() && AreEqual(stored, agent_->lineage())) {
+  if (lineage.ok() && stored == agent_->lineage()) {
     lineage_saved_ = agent_->lineage_changes();
   }
   const absl::StatusOr<std::string> body = ReadCheckedFile(folder + kFileName, kHeader);

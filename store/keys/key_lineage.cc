@@ -95,6 +95,13 @@ KekRef KeyLineage::FindSecret(const KekId& id) const {
 
 // ---- on disk ------------------------------------------------------------------------------------
 
+bool KeyLineage::operator==(const KeyLineage& other) const {
+  return std::ranges::equal(keys_, other.keys_, [](const auto& a, const auto& b) {
+    return a.first == b.first && a.second.number == b.second.number &&
+           std::ranges::equal(a.second.secret->secret().view(), b.second.secret->secret().view());
+  });
+}
+
 std::string KeyLineage::Format() const {
   std::string text = absl::StrCat(kKnownKeysHeader, "\n");
   for (const KeyId id : ids()) {

@@ -61,6 +61,8 @@ class KeyLineage {
   KekRef NewestOf(std::span<const KeyId> ids) const;
   // The secret of that id of its own, as it stands in what was wrapped under it; null: none is.
   KekRef FindSecret(const KekId& id) const;
+  // The same keys, numbers and secrets.
+  bool operator==(const KeyLineage& other) const;
 
   // One file, known-keys, in the node's state folder (0600), with a checksum.
   // A missing folder or file is an empty lineage, and a damaged one, too: others tell the numbers.

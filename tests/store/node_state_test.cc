@@ -34,9 +34,9 @@ TEST(NodeState, BumpStoresTheKeysAndNeverLowersTheGeneration) {
   const KeyGenerations first{{1, KeyId{0x9f3c21aa}}};
   const auto state = NodeState::Open(dir.path(), "c", "n");
   SOTTO_ASSERT_OK(state);
-  SOTTO_ASSERT_OK((*state)->Bump(3, first));
+  SOTTO_ASSERT_OK((*state)->BumpWithKeys(3, first));
   EXPECT_EQ(NodeState::Read(dir.path(), "c", "n").value(), (NodeState::Memory{1, 3, first}));
-  SOTTO_ASSERT_OK((*state)->Bump(2, {{1, KeyId{0x41d077be}}}));
+  SOTTO_ASSERT_OK((*state)->BumpWithKeys(2, {{1, KeyId{0x41d077be}}}));
   EXPECT_EQ(NodeState::Read(dir.path(), "c", "n").value(), (NodeState::Memory{2, 3, first}));
 }
 

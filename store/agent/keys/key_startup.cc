@@ -227,7 +227,7 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
 }
 
 absl::Status RecordStart(const KeyAgent& agent, NodeState* state) {
-  return state->Bump(agent.generation_seen(), agent.removed()).status();
+  return state->BumpWithKeys(agent.generation_seen(), agent.removed()).status();
 }
 
 std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {
