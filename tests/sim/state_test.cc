@@ -93,6 +93,17 @@ TEST(StateCost, AnIdleClusterSendsOnlyADigest) {
   EXPECT_EQ(used.message_bytes + used.bytes, old.message_bytes + old.bytes + 9 * used.acks);
 }
 
+TEST(IdleCost, OnlyRoutineSyncsOpenStreams) {
+  World world({.nodes = 20});
+  StartCluster(world);
+  world.counters() = {};
+  world.RunFor(ProtocolOptions::Lan().sync_interval);
+  const WorldCounters& idle = world.counters();
+  EXPECT_EQ(idle.stream_pings + idle.event_syncs + idle.state_syncs + idle.syncs_merged, 0u);
+  EXPECT_GT(idle.syncs_equal, 0u);
+  EXPECT_LE(idle.syncs_equal, 2 * world.size());
+}
+
 TEST(StateCost, AFlatOutWriterDoesNotDelayFailureDetection) {
   for (uint64_t seed = 1; seed <= 3; ++seed) {
     std::vector<Duration> times;
