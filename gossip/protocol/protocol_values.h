@@ -51,6 +51,7 @@ enum class SyncSide : uint8_t { kClient, kServer };
 struct SyncTable {
   std::vector<StatementRef> statements;  // O and accusations of the alive and suspect
   std::vector<std::string> dead_names;   // called dead here, bounded; the other may know better
+  bool is_requested = false;             // it answers this node's sync request; never sent
 };
 
 // A client's, to a server's table or ids: what the server lacks, and the ids of what it would like.

@@ -322,7 +322,8 @@ bool ProtocolRouter::OnSyncTable(const Source& from, const SyncTable& table) {
     if (!source) source = members.Find(from.name);
   }
   if (changed) sync.syncs().NoteLearned(from.name);
-  sync.contacts().OnTableReceived();
+  // Only a contact's table can show that another process has this node's name.
+  if (table.is_requested && sync.syncs().IsContact(from.name)) sync.contacts().OnTableReceived();
   NotifyIfAccused(from);
   return changed;
 }

@@ -187,7 +187,9 @@ void World::ClientGetsTable(const std::shared_ptr<Exchange>& exchange) {
   Source source{server.name, server.identity.boot_id};
   Note(client, "table from", server.index);
   Input(client, "table", [&](Protocol& core, Instant now) {
-    core.HandleSyncTable(now, source, client.Verified(exchange->server_table));
+    SyncTable table = client.Verified(exchange->server_table);
+    table.is_requested = true;
+    core.HandleSyncTable(now, source, table);
   });
   if (!client.core) return;
   SyncReply reply = client.core->ReplyTo(exchange->server_table, exchange->ids);

@@ -503,7 +503,7 @@ TEST(JoinerWhoseFirstDialFailed, DoesNotTellTheClusterItsOwnTable) {
 class JoinerWhoseFirstSyncStalls : public ::testing::Test {
  protected:
   JoinerWhoseFirstSyncStalls() {
-    const SyncTable table{{d.AliveOf("a", Inc(1)), d.AliveOf("b", Inc(1))}, {}};
+    const SyncTable table{{d.AliveOf("a", Inc(1)), d.AliveOf("b", Inc(1))}, {}, true};
     d.core.HandleSyncTable(d.now, {"a", d.Peer("a").boot_id}, table);
     d.Settle();
   }
@@ -547,7 +547,14 @@ TEST_F(JoinerWhoseFirstSyncStalls, FollowsItsContactIfTheSyncEndsAfterAll) {
 TEST(JoinerWithoutATable, WaitsUntilItsFirstSyncEnds) {
   CoreDriver d({.contacts = 1});
   // Another starting node has no member to report.
-  d.core.HandleSyncTable(d.now, {"a", d.Peer("a").boot_id}, {{}, {"a"}});
+  d.core.HandleSyncTable(d.now, {"a", d.Peer("a").boot_id}, {{}, {"a"}, true});
+  d.RunFor(Duration::Seconds(9));
+  EXPECT_FALSE(d.core.standing().announced);
+}
+
+TEST(JoinerWithoutATable, DoesNotMistakeAnIncomingSyncForItsContactsAnswer) {
+  CoreDriver d({.contacts = 1});
+  d.core.HandleSyncTable(d.now, {"a", d.Peer("a").boot_id}, {{d.AliveOf("a", Inc(1))}, {}});
   d.RunFor(Duration::Seconds(9));
   EXPECT_FALSE(d.core.standing().announced);
 }

@@ -119,12 +119,21 @@ TEST_F(SmallSide, TheAccusationsOfAllItsMembersAreEnough) {
   EXPECT_EQ(d_.Count(EventKind::kDied), lost_.size());
 }
 
-TEST_F(SmallSide, AMemberThatDoesNotAccuseKeepsTheNormalTimeoutUntilItIsSuspect) {
+TEST_F(SmallSide, OneMemberCannotRemoveAWitnessByAccusingIt) {
+  AccuseLostMembers("a");
+  d_.RunFor(Duration::Seconds(6));
+  d_.Accuse("a", "b", Inc(1));
+  d_.RunFor(Duration::Seconds(2));
+  EXPECT_EQ(d_.Count(EventKind::kDied), 0U);
+}
+
+TEST_F(SmallSide, AWitnessThatFailsThisNodesCheckIsNoLongerNeeded) {
   AccuseLostMembers("a");
   d_.RunFor(Duration::Seconds(6));
   EXPECT_EQ(d_.Count(EventKind::kDied), 0U);
+  d_.Answer("b", false);
   d_.Accuse("a", "b", Inc(1));
-  d_.RunFor(Duration::Millis(1));
+  d_.RunFor(Duration::Millis(1'500));
   EXPECT_EQ(d_.Count(EventKind::kDied), lost_.size());
 }
 

@@ -62,6 +62,7 @@ awaitable<absl::Status> ExchangeTables(std::shared_ptr<Conversation> talk, SyncR
   NodeContext& context = talk->context();
   absl::StatusOr<Conversation::Table> theirs = co_await talk->ReceiveTable(std::move(first));
   if (!theirs.ok()) co_return theirs.status();
+  theirs->rows.is_requested = true;
   TakeTable(*talk, theirs->rows);
   SyncReply reply = context.protocol().ReplyTo(theirs->rows, theirs->ids);
   const size_t wanted = reply.wanted.size();

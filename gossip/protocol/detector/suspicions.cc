@@ -18,16 +18,21 @@ size_t CountUnsuspected(const Membership& members) {
   return members.living().size() - members.suspects();
 }
 
+// A suspect that has also failed this node's own check. An accusation alone is not enough, or one
+// member could remove all other witnesses by accusing them.
+bool IsUnreachableSuspect(const MemberEntry& member) {
+  return member.suspicion && member.answered < member.host->said_at &&
+         member.host->says != HostSays::kTakes;
+}
+
 // The small side of a partition has fewer members than the usual number of accusers. It is enough
 // that all of them accuse. A node that suspects every member has no witness.
 bool IsUnanimous(const Membership& members, const Suspicion& suspicion) {
   const size_t witnesses = CountUnsuspected(members);
   if (witnesses == 0 || witnesses >= suspicion.accusers().size()) return false;
-  const auto is_witness = [&](const std::string& name) {
-    const MemberEntry* accuser = members.FindLiving(name);
-    return accuser && !accuser->suspicion;
-  };
-  return std::cmp_equal(std::ranges::count_if(suspicion.accusers(), is_witness), witnesses);
+  return std::ranges::all_of(members.living(), [&](const MemberEntry* member) {
+    return member->suspicion ? IsUnreachableSuspect(*member) : suspicion.HasAccuser(member->name);
+  });
 }
 
 }  // namespace
@@ -51,12 +56,7 @@ void Suspicions::Suspect(MemberEntry& member, std::string_view accuser) {
   member.suspicion = std::make_unique<Suspicion>(bounds, ctx_.now, accuser);
   members_.SetState(member, MemberState::kSuspect);
   Rearm(member);
-  if (CountUnsuspected(members_) + 1 < bounds.accusers) {
-    // Other suspicions may have lacked only this member's accusation.
-    for (const MemberEntry* other : members_.living()) {
-      if (other->suspicion && IsUnanimous(members_, *other->suspicion)) Rearm(*other);
-    }
-  }
+  RearmUnanimous(member);
   health_.minority().Update();
   members_.Emit(EventKind::kSuspected, member, {std::string(accuser)});
   const size_t others = members_.living().size();
@@ -193,6 +193,15 @@ void Suspicions::Rearm(const MemberEntry& member) {
   ctx_.Arm(TimerKind::kMember, std::min(poll, DeadlineOf(member)), member.number);
 }
 
+// If `member` is now unreachable, other suspicions no longer need its accusation.
+void Suspicions::RearmUnanimous(const MemberEntry& member) {
+  const auto witnesses_max = static_cast<size_t>(ctx_.options.suspicion_confirmations);
+  if (!IsUnreachableSuspect(member) || CountUnsuspected(members_) > witnesses_max) return;
+  for (const MemberEntry* other : members_.living()) {
+    if (other->suspicion && IsUnanimous(members_, *other->suspicion)) Rearm(*other);
+  }
+}
+
 void Suspicions::ExtendAll() {
   for (MemberEntry* member : members_.living()) {
     if (!member->suspicion || ctx_.now - member->suspicion->start() > kExtendMax) continue;
@@ -215,6 +224,7 @@ size_t Suspicions::VerdictsOn(const MemberEntry& member) const {
 }
 
 void Suspicions::NoteHostResponse(MemberEntry& member, bool accepts) {
+  const bool was_unreachable = IsUnreachableSuspect(member);
   HostWord& host = member.host.Edit();
   if (accepts) {
     host.says = HostSays::kTakes;
@@ -224,12 +234,15 @@ void Suspicions::NoteHostResponse(MemberEntry& member, bool accepts) {
   }
   host.said_at = ctx_.now;
   if (member.suspicion) Rearm(member);
+  if (!was_unreachable) RearmUnanimous(member);
 }
 
 void Suspicions::NoteHostSilent(MemberEntry& member) {
+  const bool was_unreachable = IsUnreachableSuspect(member);
   HostWord& host = member.host.Edit();
   host.says = HostSays::kNothing;
   host.said_at = ctx_.now;
+  if (!was_unreachable) RearmUnanimous(member);
 }
 
 // Tries the port once more before an early verdict, because a new process may have bound it.

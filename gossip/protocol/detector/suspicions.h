@@ -85,6 +85,7 @@ class Suspicions {
   void Sign(MemberEntry& member, StatementKind kind, Delivery delivery);
   void CloseCase(const MemberEntry& member, Outcome outcome);
   Instant EarlyDeadlineOf(const MemberEntry& member) const;
+  void RearmUnanimous(const MemberEntry& member);
   bool RetriesHost(MemberEntry& member);
   void AskAbout(const MemberEntry& member, MemberEntry& other);
 
