@@ -301,7 +301,8 @@ void KeyLedger::Load() {
   }
   const absl::StatusOr<std::string> body = ReadCheckedFile(folder + kFileName, kHeader);
   if (body.ok()) {
-    had_history_ = true;
+    // A first start writes an empty history, and may crash before it writes the roster.
+    had_history_ = !body->empty();
     on_disk_ = *body;
     for (const std::string& line : Split(*body, '\n')) ParseStored(line);
     NoteDamage(lineage);

@@ -77,7 +77,7 @@ class KeyLedger {
   // This node sees every known member. Clears the damage once a member has sent its history. A node
   // that knows no member reports the damage until its next start.
   void OnCaughtUp(bool is_alone = false);
-  // Whether the file `key-history` was there at the start.
+  // Whether the file `key-history` had any content at the start.
   bool had_history() const { return had_history_; }
   // Whether the cluster record was damaged or missing, and has not changed since.
   bool has_lost_record() const;

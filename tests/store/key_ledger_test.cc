@@ -323,6 +323,20 @@ TEST(KeyLedger, LosingBothKeyFilesIsReported) {
   EXPECT_EQ(host.Mark(1), KeyMark::kExposed);
 }
 
+// A first start that crashes before it writes the roster leaves an empty history.
+TEST(KeyLedger, OnlyAHistoryWithContentImpliesARoster) {
+  const TempDir folder;
+  const std::shared_ptr<NodeState> state = *NodeState::Open(folder.path(), kCluster, "gw");
+  const Host host(1, 1);
+  SOTTO_ASSERT_OK(KeyLedger(host.agent.get(), state).Save());
+  KeyLedger restarted(host.agent.get(), state);
+  SOTTO_EXPECT_OK(restarted.damage());
+  EXPECT_FALSE(restarted.had_history());
+  restarted.OnRecord({});
+  SOTTO_ASSERT_OK(restarted.Save());
+  EXPECT_TRUE(KeyLedger(host.agent.get(), state).had_history());
+}
+
 TEST(KeyLedger, SkipsLinesThatItCannotUse) {
   Host host(1, 2);
   const uint64_t digest = host.ledger->Digest();
