@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
+#include <cerrno>
 #include <string_view>
 #include <utility>
 
@@ -162,15 +163,20 @@ void CheckStateDir(const Config& config, std::vector<ConfigFinding>* findings) {
     folder = FolderOf(folder);
   }
   std::string why;
+  std::string fix =
+      absl::StrCat("install -d -m 0700 -o ", UserName(geteuid()), " ", config.node.state_dir);
   if (!S_ISDIR(info.st_mode)) {
     why = absl::StrCat(folder, " is not a directory");
   } else if (access(folder.c_str(), W_OK | X_OK) != 0) {
-    why = absl::StrCat("uid ", geteuid(), " does not have permission to write to ", folder);
+    if (errno == EROFS) {
+      why = absl::StrCat(folder, " is on a read-only file system");
+      fix = "Mount it read-write, or set node.state_dir to a writable directory.";
+    } else {
+      why = absl::StrCat("uid ", geteuid(), " does not have permission to write to ", folder);
+    }
   }
   if (why.empty()) return;
-  findings->push_back(
-      {FindingLevel::kError, "STATE_UNWRITABLE", "node.state_dir", why,
-       absl::StrCat("install -d -m 0700 -o ", UserName(geteuid()), " ", config.node.state_dir)});
+  findings->push_back({FindingLevel::kError, "STATE_UNWRITABLE", "node.state_dir", why, fix});
 }
 
 void CheckGroup(const std::string& name, std::vector<ConfigFinding>* findings) {

@@ -1,6 +1,8 @@
 // What operators do when something is wrong: sotto doctor, sotto debug bundle, sotto mkpasswd.
 #include <gtest/gtest.h>
 
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/local/stream_protocol.hpp>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
@@ -89,6 +91,32 @@ TEST(Doctor, FindsBlockedTcpInEitherDirection) {
   const RunResult outbound = ports("0.002", "null");
   EXPECT_EQ(outbound.exit, 1);
   EXPECT_TRUE(Has(outbound.out, "gw-1 -> gw-2: UDP reaches 10.0.3.12:7950")) << outbound.out;
+}
+
+TEST_F(DoctorTest, AMemberWithoutAReportIsNotCalledReachable) {
+  daemon_.Answer("GET /v1/reach?timeout_s=3.000000",
+                 R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],)"
+                 R"("silent":["gw-2"],"findings":[]}})");
+  const RunResult ports = Run({"doctor", "--only", "ports"});
+  EXPECT_TRUE(Has(ports.out, "gw-2 did not send a reachability report")) << ports.out;
+  EXPECT_TRUE(Has(ports.out, "1 warning")) << ports.out;
+}
+
+TEST(Doctor, AHungDaemonIsOneFailureAndTheBundleNamesWhatIsMissing) {
+  const TempDir dir;
+  // It listens, but accepts no connection.
+  boost::asio::io_context io;
+  const boost::asio::local::stream_protocol::acceptor hung(io, dir.File("s"));
+  const auto run = [&](std::vector<std::string> words) {
+    words.insert(words.begin(), {"--target", dir.File("s"), "--config", dir.File("none.toml"),
+                                 "--timeout", "0.05s"});
+    return RunSotto(words);
+  };
+  const RunResult doctor = run({"doctor", "--only", "sottod,ports,key"});
+  EXPECT_TRUE(Has(doctor.out, "DAEMON_TIMEOUT")) << doctor.out;
+  EXPECT_TRUE(Has(doctor.out, "1 failure,")) << doctor.out;
+  const RunResult bundle = run({"debug", "bundle", "--out", dir.File("b.tar.gz")});
+  EXPECT_TRUE(Has(bundle.out, "an error instead of data: status.json")) << bundle.out << bundle.err;
 }
 
 TEST_F(DoctorTest, EventsMarksAReplayedEvent) {

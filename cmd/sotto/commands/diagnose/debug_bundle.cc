@@ -210,11 +210,13 @@ int Collect(Context& context, std::string out) {
   Bundle bundle(folder.path() + "/files");
   const ApiClient patient(client->socket_path(), context.TimeoutOr(kQueryTimeoutS));
   api::Response<api::Status> status;
+  std::vector<std::string> failed;
   for (const auto& [file, target] : BundleRequests()) {
     // The key status takes a query of all members. A hung daemon does not get that extra time.
     const bool is_query = std::string_view(file) == "keys.json" && !status.json.is_null();
     auto got = (is_query ? patient : *client).Get(target);
     if (got.ok()) DropPayloads(&*got);
+    if (!got.ok()) failed.emplace_back(file);
     // A node that does not answer is what one wants to know, too.
     bundle.Add(file, got.ok() ? JsonPretty(*got) : std::string(got.status().message()));
     if (got.ok() && status.json.is_null()) status = api::ReadResponse(api::kGetStatus, *got);
@@ -237,6 +239,8 @@ int Collect(Context& context, std::string out) {
   }
   std::error_code ignored;
   const uint64_t bytes = std::filesystem::file_size(out, ignored);
+  const std::string failures =
+      failed.empty() ? "" : ". These files hold an error instead of data: " + JoinWords(failed);
   return PrintDone(
       context,
       LocalEnvelope("sotto.bundle/1",
@@ -245,7 +249,7 @@ int Collect(Context& context, std::string out) {
           " KB) contains member names, addresses and the log. Event payloads and anything that "
           "looks like a key, token or password were removed. Start with SUMMARY.txt. To list the "
           "files: tar tzf " +
-          ShellQuote(out));
+          ShellQuote(out) + failures);
 }
 
 }  // namespace

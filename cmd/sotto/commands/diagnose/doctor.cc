@@ -150,6 +150,10 @@ class Doctor {
     if (!reach.ok()) return FailureOf(reach.status());
     const auto& data = reach->data;
     const auto& findings = data.findings;
+    if (findings.empty() && !data.silent.empty()) {
+      return {Level::kWarning, JoinWords(data.silent) + " did not send a reachability report",
+              "sotto ping " + ShellQuote(data.silent.front())};
+    }
     if (findings.empty()) {
       const size_t count = data.members.size();
       if (count <= 1) return {Level::kOk, "this node is the only live member", {}};
@@ -328,6 +332,9 @@ Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
   for (const char* code : {"DAEMON_FORBIDDEN:", "DAEMON_UNREACHABLE:"}) {
     *is_daemon_lost = *is_daemon_lost || finding.text.starts_with(code);
   }
+  // The status needs no other member and no database, so its timeout means that sottod hangs.
+  *is_daemon_lost = *is_daemon_lost || (check.name == std::string_view("sottod") &&
+                                        finding.text.starts_with("DAEMON_TIMEOUT:"));
   return finding;
 }
 
