@@ -93,11 +93,14 @@ TEST(Doctor, FindsBlockedTcpInEitherDirection) {
   EXPECT_TRUE(Has(outbound.out, "gw-1 -> gw-2: UDP reaches 10.0.3.12:7950")) << outbound.out;
 }
 
-TEST_F(DoctorTest, AMemberWithoutAReportIsNotCalledReachable) {
-  daemon_.Answer("GET /v1/reach?timeout_s=3.000000",
-                 R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],)"
-                 R"("silent":["gw-2"],"findings":[]}})");
-  const RunResult ports = Run({"doctor", "--only", "ports"});
+TEST(Doctor, AMemberWithoutAReportIsNotCalledReachable) {
+  const TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/reach?timeout_s=3.000000",
+                R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],)"
+                R"("silent":["gw-2"],"findings":[]}})");
+  const RunResult ports = RunSotto(
+      {"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor", "--only", "ports"});
   EXPECT_TRUE(Has(ports.out, "gw-2 did not send a reachability report")) << ports.out;
   EXPECT_TRUE(Has(ports.out, "1 warning")) << ports.out;
 }
