@@ -17,7 +17,9 @@ from collections.abc import Callable, Iterator
 from package.machine import output
 from package.prefix import PrefixError
 
-_NODES = 24  # enough for a burst of joins; only the first two run under callgrind
+_NODES = 24  # enough for a burst of joins
+# These run under callgrind, as the contact n1 does. Timing decides which code one member executes.
+_MEMBERS = ("n2", "n3", "n4")
 _IDLE_S = 70  # longer than the intervals of the periodic sync, key poll and discovery
 _LIMIT_S = 180
 _CALLGRIND = ("valgrind", "--quiet", "--tool=callgrind", "--demangle=no", "--separate-recs=1",
@@ -126,6 +128,10 @@ class _Cluster:
             self.kill(name)
 
 
+def _is_ready(log: str) -> bool:
+    return bool(re.search(r"\bready\b", log))
+
+
 def _sees_all(log: str) -> bool:
     return len(set(re.findall(r"member_joined member=(\S+)", log))) == _NODES - 1
 
@@ -133,23 +139,24 @@ def _sees_all(log: str) -> bool:
 def _phases(cluster: _Cluster) -> Iterator[tuple[str, set[str]]]:
     cluster.prepare()
     cluster.start("issuer", is_profiled=True, log_format="json")
-    cluster.start("n1", is_profiled=True)
-    cluster.start("n2", is_profiled=True)
-    for name in ("issuer", "n1", "n2"):
-        cluster.wait_for(name, lambda log: bool(re.search(r"\bready\b", log)))
-    for name in cluster.names[2:]:
-        cluster.start(name)
-    for name in ("n1", "n2"):
+    early = ("n1", *_MEMBERS[:-1])
+    for name in early:
+        cluster.start(name, is_profiled=True)
+    for name in ("issuer", *early):
+        cluster.wait_for(name, _is_ready)
+    for name in cluster.names[len(early):]:
+        cluster.start(name, is_profiled=name in _MEMBERS)
+    for name in ("n1", *_MEMBERS):
         cluster.wait_for(name, _sees_all)
     time.sleep(_IDLE_S)
-    cluster.end("issuer", "n1", "n2")
-    yield "A member starts, joins and idles", cluster.profile("n2")
+    cluster.end("issuer", "n1", *_MEMBERS)
+    yield "A member starts, joins and idles", set().union(*map(cluster.profile, _MEMBERS))
     yield "Its contact", cluster.profile("n1")
     yield "An issuer", cluster.profile("issuer")
 
-    cluster.start("n1")
-    cluster.start("n2", is_profiled=True)
-    cluster.wait_for("n2", _sees_all)
+    for name in ("n1", *_MEMBERS):
+        cluster.start(name, is_profiled=name == "n2")
+    cluster.wait_for("n2", lambda log: _is_ready(log) and _sees_all(log))
     for words in _COMMANDS:
         # A command that reports a finding exits with an error, and has still run its code.
         with contextlib.suppress(PrefixError):
