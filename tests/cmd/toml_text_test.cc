@@ -1,6 +1,7 @@
 // Configuration files as editors, Windows and people save them.
 #include "cmd/config/toml_text.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
@@ -10,6 +11,9 @@
 
 namespace sotto {
 namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 
 constexpr char kFile[] =
     "[node]\n"
@@ -105,6 +109,18 @@ TEST(CleanToml, NamesTheCauseAndItsPlace) {
   };
   for (const auto& row : rows) {
     EXPECT_EQ(Findings(row.text), std::vector<std::string>{row.finding}) << row.text;
+  }
+}
+
+// toml++ looks up these characters in a table that has gaps. The sanitizers see a gap.
+TEST(ReadToml, ReadsAnyLetterAfterAContinuedLine) {
+  for (const std::string letter : {"§", "ä", "Ж", "Ⲁ", "あ", "ﺏ"}) {
+    const std::string value = "\"\"\"/\\\n  " + letter + "\"\"\"";
+    const ConfigResult result = LoadConfigText(Replaced(kFile, "'/key'", value), "f");
+    ASSERT_TRUE(result.ok()) << result.status();
+    EXPECT_EQ(result.config.tls.key, "/" + letter);
+    EXPECT_THAT(Findings(letter + " = 1\n"),
+                ElementsAre(HasSubstr("only in strings and comments")));
   }
 }
 
