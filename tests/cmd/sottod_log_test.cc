@@ -12,6 +12,7 @@
 
 #include "cmd/codes/codes.h"
 #include "cmd/sottod/advice.h"
+#include "cmd/sottod/log/event_log.h"
 #include "cmd/sottod/log/log.h"
 #include "cmd/sottod/text.h"
 #include "tests/support/status_matchers.h"
@@ -169,6 +170,24 @@ TEST_F(LogTest, NormalEventsAreNeverHeldBack) {
   const auto log = OpenLog(LogShape::kText);
   for (int i = 0; i < 5; ++i) log->Write({LogLevel::kInfo, "sync", {{"reason", "routine"}}});
   EXPECT_EQ(Lines().size(), 5u);
+}
+
+TEST_F(LogTest, ASecondPartitionIsLoggedBeforeItsRecovery) {
+  const auto log = OpenLog(LogShape::kJournal);
+  for (int i = 0; i < 2; ++i) {
+    for (const EventKind kind : {EventKind::kMinority, EventKind::kIsolated}) {
+      Event event;
+      event.kind = kind;
+      log->Write(ToLogRecord(event));
+    }
+    log->Write({LogLevel::kWarn, "health_changed", {{"health", "broken"}, {"code", "MINORITY"}}});
+    log->Write({LogLevel::kInfo, "health_changed", {{"health", "healthy"}}});
+    now_ms_ += 10'000;
+  }
+  now_ms_ += DaemonLog::kRepeatMs;
+  log->Tick();
+  ASSERT_EQ(Lines().size(), 8u);
+  EXPECT_EQ(Lines().back(), "<6>info health_changed health=healthy");
 }
 
 TEST_F(LogTest, RecordsWithoutAReasonAreNeverHeldBack) {

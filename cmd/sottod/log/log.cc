@@ -52,8 +52,15 @@ struct Limit {
   uint64_t lines = 1;
 };
 
+// A reader takes the last of these lines for the node's current state, so none may come late.
+bool IsStateChange(const LogRecord& record) {
+  return record.event == "health_changed" || record.event == "node_minority" ||
+         record.event == "node_isolated";
+}
+
 // Not by peer, because a sender with many addresses could then fill the disk.
 Limit LimitOf(const LogRecord& record) {
+  if (IsStateChange(record)) return {record.event, DaemonLog::kCodedLinesMax};
   const std::string* reason = ReasonOf(record);
   if (reason != nullptr && record.level >= LogLevel::kWarn) {
     return {absl::StrCat(record.event, " ", *reason), 1};

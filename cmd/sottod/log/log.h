@@ -5,7 +5,8 @@
 // systemd, text on a terminal, JSON elsewhere.
 // Repeats: of warnings and errors that carry a reason or a code, one a minute passes for each event
 // and reason; the next one, or Tick() after the minute, tells the `count` of those held back.
-// Other records have a higher limit per minute, so that no traffic can fill the disk.
+// Other records, and changes of the node's health, have a higher limit per minute, so that no
+// traffic can fill the disk.
 // libprotobuf's own messages, which would bypass all of this, are turned off.
 // Hints: a warning or error whose reason or code has a page gets that page's fix.
 // A log that nobody reads, or whose disk is full, holds up nobody: lines without room are lost,
@@ -46,7 +47,8 @@ class DaemonLog {
   // Distinct (event, reason) pairs remembered; more than the code has, unless somebody makes them
   // up.
   static constexpr size_t kRepeatsMax = 256;
-  // Lines per minute for each event: of info and debug records with a code, and of all others.
+  // Lines per minute for each event: of health changes and of info and debug records with a code,
+  // and of all others.
   static constexpr uint64_t kCodedLinesMax = 60;
   static constexpr uint64_t kLinesMax = 2'000;
 
