@@ -4,8 +4,10 @@
 #include <boost/json.hpp>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/e2e/tool.h"
@@ -39,13 +41,17 @@ class Issuers : public DaemonTest {
   bool Eventually(const std::function<bool()>& condition) const {
     return lab_->WaitUntil(Seconds(60), condition);
   }
-  std::optional<int> Sotto(int node, std::vector<std::string> words) {
+  std::unique_ptr<Tool> StartSotto(int node, std::vector<std::string> words,
+                                   const std::string& log) {
     words.insert(words.begin(), {"--config", lab_->File(node, "sottod.toml"), "--target",
                                  "unix:" + lab_->File(node, "admin.sock"), "--yes"});
-    std::filesystem::remove(folder_.File("tool.log"));
-    Tool tool(words, folder_.File("tool.log"));
-    const std::optional<int> exit = tool.Wait(Seconds(60));
-    last_ = tool.Output();
+    std::filesystem::remove(folder_.File(log));
+    return std::make_unique<Tool>(words, folder_.File(log));
+  }
+  std::optional<int> Sotto(int node, std::vector<std::string> words) {
+    const std::unique_ptr<Tool> tool = StartSotto(node, std::move(words), "tool.log");
+    const std::optional<int> exit = tool->Wait(Seconds(60));
+    last_ = tool->Output();
     return exit;
   }
   bool Warns(int node, const std::string& code) const {
@@ -99,6 +105,33 @@ TEST_F(Issuers, ADamagedKeyIsReportedAndTheAdviceRestoresAnIssuer) {
   ASSERT_EQ(Sotto(1, {"issuer", "add", "n1"}), 0) << last_;
   EXPECT_FALSE(Warns(0, "ISSUER_UNUSABLE"));
   EXPECT_TRUE(Lists(1, "n1, n2")) << last_;
+}
+
+TEST_F(Issuers, ConcurrentTransfersToOneMemberAllSucceed) {
+  StartCluster(3);
+  ASSERT_EQ(Sotto(0, {"issuer", "add", "n2"}), 0) << last_;
+  for (int round = 0; round < 3; ++round) {
+    std::filesystem::remove(CaKey(2));
+    std::vector<std::unique_ptr<Tool>> tools;
+    for (const int issuer : {0, 1, 0, 1}) {
+      tools.push_back(
+          StartSotto(issuer, {"issuer", "add", "n3"}, "add" + std::to_string(tools.size())));
+    }
+    for (const auto& tool : tools) ASSERT_EQ(tool->Wait(Seconds(60)), 0) << tool->Output();
+    EXPECT_EQ(ReadFile(CaKey(2)), ReadFile(CaKey(0)));
+  }
+  EXPECT_TRUE(Eventually([&] { return Lists(0, "n1, n2, n3"); })) << last_;
+}
+
+TEST_F(Issuers, ATransferWaitsForTheEventRateLimit) {
+  StartCluster(2);
+  int sent = 0;
+  while (sent < 1'000 && lab_->Post(0, "/v1/event", boost::json::object{{"name", "e"}}).ok())
+    ++sent;
+  ASSERT_GT(sent, 0);
+  ASSERT_LT(sent, 1'000) << "the rate limit refused no event";
+  ASSERT_EQ(Sotto(0, {"issuer", "add", "n2"}), 0) << last_;
+  EXPECT_EQ(ReadFile(CaKey(1)), ReadFile(CaKey(0)));
 }
 
 class IssuersWithClock : public Issuers {

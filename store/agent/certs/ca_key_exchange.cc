@@ -1,6 +1,7 @@
 #include "store/agent/certs/ca_key_exchange.h"
 
 #include <chrono>
+#include <thread>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
@@ -22,6 +23,9 @@ constexpr char kConfirmation = 'c';  // the receiver's issuer entry
 constexpr char kError = 'e';
 
 constexpr std::chrono::seconds kTimeout{3};
+constexpr std::chrono::seconds kRetryWithin{3};
+constexpr std::chrono::milliseconds kRetryPause{50};
+constexpr int kConfirmationRetriesMax = 3;
 constexpr size_t kErrorBytesMax = 400;
 
 absl::Status Pending(std::string_view why) {
@@ -44,11 +48,28 @@ void CaKeyExchange::Serve(AgentQueries* queries) {
   });
 }
 
+bool CaKeyExchange::PauseForRetry(Deadline deadline) const {
+  if (is_stopped_ || std::chrono::steady_clock::now() >= deadline) return false;
+  std::this_thread::sleep_for(kRetryPause);
+  return true;
+}
+
 absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entry) {
-  SOTTO_ASSIGN_OR_RETURN(
-      const std::string line,
-      issuer.SignEntry(options_.cluster, EntryFor(entry, options_.node->Trust()->record())));
-  SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, SpreadRecord(*options_.node, line, kTimeout));
+  SOTTO_ASSIGN_OR_RETURN(const std::string line, Sign(issuer, entry));
+  return Store(line, std::chrono::steady_clock::now() + kRetryWithin);
+}
+
+absl::StatusOr<std::string> CaKeyExchange::Sign(const Issuer& issuer,
+                                                const IssuerEntry& entry) const {
+  return issuer.SignEntry(options_.cluster, EntryFor(entry, options_.node->Trust()->record()));
+}
+
+absl::Status CaKeyExchange::Store(const std::string& line, Deadline deadline) {
+  RecordSpread spread;
+  // If not even this node answers, the rate limit for events and queries has refused the query.
+  do {
+    SOTTO_ASSIGN_OR_RETURN(spread, SpreadRecord(*options_.node, line, kTimeout));
+  } while (spread.stored.empty() && spread.unwritable.empty() && PauseForRetry(deadline));
   if (!spread.stored.empty()) return absl::OkStatus();
   return CodedError(
       absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
@@ -56,40 +77,71 @@ absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entr
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::string_view topic,
-                                               std::string_view body) {
+                                               std::string_view body, Deadline deadline) {
   if (is_stopped_) return Pending("this daemon is stopping");
-  SOTTO_ASSIGN_OR_RETURN(auto answers, AskAgents(*options_.node, topic, body, {name}, kTimeout));
-  const std::string& answer = answers[name];
+  auto answers = AskAgents(*options_.node, topic, body, {name}, kTimeout);
+  while (ErrorCode(answers.status()) == "EVENT_RATE_LIMITED" && PauseForRetry(deadline)) {
+    answers = AskAgents(*options_.node, topic, body, {name}, kTimeout);
+  }
+  SOTTO_RETURN_IF_ERROR(answers.status());
+  const std::string& answer = (*answers)[name];
   if (answer.empty()) return Pending(name + " did not answer");
-  if (answer.front() == kError) return Pending(name + " reports: " + answer.substr(1));
   return answer;
 }
 
+// Several transfers to one receiver can overlap. The first key that arrives uses up the offer, and
+// a late "sent" entry replaces the confirmation. In both cases the receiver has the key, so it
+// answers another request for an offer with a confirmation.
 absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiver) {
   Node& node = *options_.node;
-  SOTTO_ASSIGN_OR_RETURN(std::string answer, Ask(receiver.name, kOfferTopic, receiver.ca));
+  const Deadline deadline = std::chrono::steady_clock::now() + kRetryWithin;
+  const auto ask_for_offer = [&] { return Ask(receiver.name, kOfferTopic, receiver.ca, deadline); };
+  SOTTO_ASSIGN_OR_RETURN(std::string answer, ask_for_offer());
   if (answer.front() == kOffer) {
-    const CertificateRef certificate = node.MemberCertificates()[receiver.name];
-    if (certificate == nullptr || AdmittedMs(*certificate) != receiver.admitted_ms) {
-      return Pending("another host now uses the name " + receiver.name);
+    SOTTO_ASSIGN_OR_RETURN(answer, SendKey(issuer, receiver, answer.substr(1), deadline));
+    if (answer.front() == kError && PauseForRetry(deadline)) {
+      const absl::StatusOr<std::string> again = ask_for_offer();
+      if (again.ok() && again->front() == kConfirmation) answer = *again;
     }
-    SOTTO_ASSIGN_OR_RETURN(const std::string encrypted,
-                           EncryptCaKey(issuer.authority(), *certificate, answer.substr(1)));
-    // From here on, evicting the receiver must warn that it may have the key.
-    if (StateOf(receiver, node.Trust()->record()) != IssuerState::kSent) {
-      IssuerEntry sent = receiver;
-      sent.state = IssuerState::kSent;
-      SOTTO_RETURN_IF_ERROR(Record(issuer, sent));
-    }
-    // An eviction may have arrived meanwhile.
-    SOTTO_RETURN_IF_ERROR(
-        node.Trust()->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status());
-    SOTTO_ASSIGN_OR_RETURN(answer, Ask(receiver.name, kKeyTopic, encrypted));
+  }
+  for (int retries = 0; answer.front() == kConfirmation; ++retries) {
+    SOTTO_RETURN_IF_ERROR(SpreadRecord(node, answer.substr(1), kTimeout).status());
+    if (StateOf(receiver, node.Trust()->record()) == IssuerState::kActive) return absl::OkStatus();
+    if (retries == kConfirmationRetriesMax || !PauseForRetry(deadline)) break;
+    SOTTO_ASSIGN_OR_RETURN(answer, ask_for_offer());
+  }
+  return Pending(receiver.name + (answer.front() == kError ? " reports: " + answer.substr(1)
+                                                           : " has not confirmed the key yet"));
+}
+
+absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
+                                                   const IssuerEntry& receiver,
+                                                   const std::string& offer, Deadline deadline) {
+  Node& node = *options_.node;
+  const CertificateRef certificate = node.MemberCertificates()[receiver.name];
+  if (certificate == nullptr || AdmittedMs(*certificate) != receiver.admitted_ms) {
+    return Pending("another host now uses the name " + receiver.name);
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string encrypted,
+                         EncryptCaKey(issuer.authority(), *certificate, offer));
+  // From here on, evicting the receiver must warn that it may have the key.
+  const TrustStoreRef trust = node.Trust();
+  std::string line = trust->record().LineOf(kIssuerKind, SubjectOf(receiver));
+  if (StateOf(receiver, trust->record()) != IssuerState::kSent) {
+    IssuerEntry sent = receiver;
+    sent.state = IssuerState::kSent;
+    SOTTO_ASSIGN_OR_RETURN(line, Sign(issuer, sent));
+  }
+  // An entry of an earlier attempt may exist only in memory.
+  SOTTO_RETURN_IF_ERROR(Store(line, deadline));
+  // An eviction may have arrived meanwhile.
+  SOTTO_RETURN_IF_ERROR(
+      node.Trust()->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status());
+  SOTTO_ASSIGN_OR_RETURN(std::string answer, Ask(receiver.name, kKeyTopic, encrypted, deadline));
+  if (answer.front() != kError) {
     options_.log({LogLevel::kInfo, "ca_key_sent", {{"member", receiver.name}}});
   }
-  SOTTO_RETURN_IF_ERROR(SpreadRecord(node, answer.substr(1), kTimeout).status());
-  if (StateOf(receiver, node.Trust()->record()) == IssuerState::kActive) return absl::OkStatus();
-  return Pending(receiver.name + " has not confirmed the key yet");
+  return answer;
 }
 
 std::string CaKeyExchange::HeldCa() const {

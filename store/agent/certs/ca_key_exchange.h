@@ -7,6 +7,7 @@
 #define SOTTO_STORE_AGENT_CERTS_CA_KEY_EXCHANGE_H_
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -46,8 +47,19 @@ class CaKeyExchange {
   absl::Status Send(const Issuer& issuer, const IssuerEntry& receiver);
 
  private:
+  using Deadline = std::chrono::steady_clock::time_point;  // no step is retried after it
+
+  // False, without a pause, if the deadline has passed or the daemon is stopping.
+  bool PauseForRetry(Deadline deadline) const;
+  absl::StatusOr<std::string> Sign(const Issuer& issuer, const IssuerEntry& entry) const;
+  // OK: at least one member has `line` on disk.
+  absl::Status Store(const std::string& line, Deadline deadline);
+  // Both return the receiver's answer, which is not empty. It may be a refusal.
   absl::StatusOr<std::string> Ask(const std::string& name, std::string_view topic,
-                                  std::string_view body);
+                                  std::string_view body, Deadline deadline);
+  absl::StatusOr<std::string> SendKey(const Issuer& issuer, const IssuerEntry& receiver,
+                                      const std::string& offer, Deadline deadline);
+
   absl::StatusOr<std::string> AnswerOffer(const std::string& ca);
   absl::StatusOr<std::string> AnswerKey(const std::string& from, const std::string& encrypted);
   absl::StatusOr<std::string> Confirmation(const std::string& ca);

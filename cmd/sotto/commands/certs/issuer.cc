@@ -30,7 +30,7 @@ struct IssuerFlags {
   bool replace = false;
 };
 
-// The daemon waits for up to five answers of 3 s each.
+// The daemon waits for up to seven answers of 3 s each.
 constexpr double kTransferTimeoutS = 30;
 
 // The recovery file as PEM. "-" is standard input.
