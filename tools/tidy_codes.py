@@ -16,11 +16,11 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 FOLDERS = ("gossip", "crypto", "store", "cmd")
 
 # Texts of that shape that are no codes: kinds of status, environment variables, what systemd and
-# OpenSSL call theirs.
+# OpenSSL call theirs, and a macro of toml++.
 NOT_CODES = re.compile(
     r"(SOTTO|XDG|SSL|OPENSSL|LISTEN|NOTIFY|SD|LC|EVP|OSSL|MYSQL|MARIADB|LIBMYSQL)_.*|.*_SOTTO_.*"
     r"|NO_COLOR|WAYLAND_DISPLAY|JOURNAL_STREAM|WATCHDOG_USEC|WATCHDOG_PID|INVOCATION_ID|SYSTEMD_.*|COMP_.*"
-    r"|SOTTOD_SOCKET_LINK|SUDO_UID"
+    r"|SOTTOD_SOCKET_LINK|SUDO_UID|TOML_UNREACHABLE"
     r"|INVALID_ARGUMENT|NOT_FOUND|ALREADY_EXISTS|PERMISSION_DENIED|FAILED_PRECONDITION"
     r"|OUT_OF_RANGE|RESOURCE_EXHAUSTED|DATA_LOSS|DEADLINE_EXCEEDED|UNAUTHENTICATED"
     r"|CLUSTER_NAME|NODE_NAME|(CREDENTIALS|RUNTIME|STATE)_DIRECTORY|VERIFY_IDENTITY")
