@@ -99,12 +99,11 @@ esac
         """From here on the host has no systemd, as a container."""
         self.host.run("rmdir /run/systemd/system")
 
-    def expect(self, what: str, *verbs: str) -> None:
-        """Since the last time, sottod was to do this, and nothing else."""
+    def expect(self, what: str, *requests: str) -> None:
+        """Checks the requests since the last call. A verb without a unit is for sottod."""
         asked = self.host.run("touch /run/asked; cat /run/asked; rm /run/asked").splitlines()
-        found = [line.split()[-2:] for line in asked]
-        expect(f"{what} asks systemd for {verbs}, not {asked}",
-               found == [[verb, "sottod.service"] for verb in verbs])
+        found = [" ".join(line.split()[-2:]).removesuffix(" sottod.service") for line in asked]
+        expect(f"{what} asks systemd for {requests}, not {asked}", found == list(requests))
 
 
 class Unit:
@@ -253,7 +252,7 @@ def check_removal(cluster: Cluster, systemctl: Systemctl, package: str) -> None:
     cluster.host.run("systemctl enable sottod")
     systemctl.expect("an upgrade and the way back", *["try-restart"] * 2)
     cluster.host.apt("remove sotto")
-    systemctl.expect("removing", "stop")
+    systemctl.expect("removing", "stop sotto-render@*.service", "stop")
     for node in NODES:
         cluster.unit.stop(node)
     install(cluster.host, package)
