@@ -126,13 +126,23 @@ bool KeyLedger::IsCollectingLeaks() {
   return is_collecting_leaks_;
 }
 
+// Marks the keys that arrived after MarkAllLeaked and cannot be the replacement.
+bool KeyLedger::MarkLateKeys(const NodeKeys& ring) {
+  if (!IsCollectingLeaks()) return false;
+  bool changed = false;
+  for (const NodeKey& key : ring.keys) {
+    const bool is_older = key.opens_only && !key.waits;
+    if (!is_older && !used_elsewhere_.contains(key.key->id())) continue;
+    changed = Raise({key.key->id(), KeyMark::kLeaked, key.number}, ring) || changed;
+  }
+  return changed;
+}
+
 void KeyLedger::Destroy(const std::set<KeyId>& ids) {
   const std::lock_guard lock(mutex_);
   const NodeKeys ring = agent_->ring();
-  // The stream that brought such a key may have ended before the history.
-  for (const KeyId id : used_elsewhere_) {
-    if (ring.Find(id) != nullptr) Raise({id, KeyMark::kLeaked}, ring);
-  }
+  // The stream that brought a key may have ended before the history.
+  MarkLateKeys(ring);
   for (const KeyId id : ids) Raise({id, KeyMark::kDestroyed}, ring);
   CloseMarks();
   if (agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed))) has_ring_changed_ = true;
@@ -266,6 +276,7 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
     }
   }
   const bool is_collecting = IsCollectingLeaks();
+  changed = MarkLateKeys(ring) || changed;
   // A mark with a number from the future would outlast the marks of all real keys.
   const uint64_t highest = agent_->HighestKnownNumber();
   for (KeyMarks::Entry& mark : marks) {

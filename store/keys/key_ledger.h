@@ -40,7 +40,8 @@ class KeyLedger {
   // A member has just handed this key over, and says that it has a mark.
   void MarkExposed(KeyId id);
   // Marks every key that this node knows as leaked. Until those are destroyed, it also marks the
-  // keys that members have used without this node, as on the other side of a partition.
+  // keys that members have used without this node, as on the other side of a partition, and the
+  // older keys that members hand over.
   void MarkAllLeaked();
   // A peer says that it encrypts with this key. Call it before this node takes the key. The claim
   // counts once this node holds the key or a member's history lists it.
@@ -93,8 +94,9 @@ class KeyLedger {
   void CheckRecordFile();
   void ParseStored(const std::string& line);
   std::string Format() const;
-  // These four need mutex_.
+  // These five need mutex_.
   bool IsCollectingLeaks();
+  bool MarkLateKeys(const NodeKeys& ring);
   bool Raise(KeyMarks::Entry entry, const NodeKeys& ring);
   bool CloseMarks();
   bool MergeAge(KeyId id, int64_t since_ms);

@@ -25,6 +25,11 @@ TEST(RotationSim, ALeakCoversBothSidesOfAPartition) {
   EXPECT_EQ(RunRotationSim(920).violation, "");
 }
 
+// In this seed, a restarted member brings a key from an evicted host during `keys rotate --now`.
+TEST(RotationSim, ALeakCoversAnOlderKeyThatArrivesLater) {
+  EXPECT_EQ(RunRotationSim(219446062).violation, "");
+}
+
 TEST(RotationSim, KeepsEveryInvariant) {
   const uint64_t chosen = NumberFrom("SIM_SEED", 0);
   const uint64_t first = chosen == 0 ? 1 : chosen;

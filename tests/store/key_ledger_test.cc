@@ -11,11 +11,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/kek/envelope.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "store/certificates/evicted_file.h"
 #include "store/keys/key_query.h"
+#include "store/keys/passed_key.h"
 #include "store/keys/roster.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
@@ -148,6 +150,31 @@ TEST(KeyLedger, ALeakCoversAKeyThatArrivedWithoutAHistory) {
   host.Rotate();
   host.ledger->Destroy({Id(1)});
   EXPECT_EQ(host.Mark(2), KeyMark::kLeaked);
+}
+
+// A member gives `host` the key `seed`, which is older than the key that `host` uses.
+void PassOlderKey(const Host& host, uint8_t seed) {
+  const KekRef secret = host.agent->lineage().SecretOf(host.agent->ring().sealing);
+  SOTTO_ASSERT_OK(
+      host.agent->Take(EncodePassedKey({false, false, *WrapKey(*MakeKey(seed, seed), *secret)})));
+}
+
+TEST(KeyLedger, ALeakCoversAnOlderKeyThatArrivesLater) {
+  Host host(5, 5);
+  host.ledger->MarkAllLeaked();
+  host.Rotate();
+  PassOlderKey(host, 2);
+  host.ledger->Merge("", kNow);
+  EXPECT_EQ(host.Mark(2), KeyMark::kLeaked);
+  PassOlderKey(host, 3);  // without a history
+  host.ledger->Destroy({Id(2), Id(5)});
+  EXPECT_EQ(host.Mark(3), KeyMark::kLeaked);
+  EXPECT_EQ(host.Mark(6), KeyMark::kNone);
+
+  host.ledger->Destroy({Id(3)});
+  PassOlderKey(host, 4);
+  host.ledger->Merge("", kNow);
+  EXPECT_EQ(host.Mark(4), KeyMark::kNone) << "the command has finished";
 }
 
 TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
