@@ -213,7 +213,10 @@ std::string KeyAgent::OfferTo(KeyId id, const KeyPeer& peer) const {
     const NodeKey* theirs = ring_.Find(*peer.sealing);
     const bool is_former = theirs == nullptr ? lineage_.Knows(*peer.sealing)
                                              : theirs->key->generation() < key->key->generation();
-    passed.succeeds = is_former;
+    // A key that only decrypts has the lowest generation, but may be newer than the offered key.
+    const bool is_newer = theirs != nullptr && theirs->opens_only &&
+                          theirs->number > std::max(number, KeyLineage::kFirstNumber);
+    passed.succeeds = is_former && !is_newer;
   }
   return EncodePassedKey(passed);
 }

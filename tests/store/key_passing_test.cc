@@ -146,11 +146,30 @@ TEST(KeyPassing, AfterALeakNoSecretOfTheOldKeyIsLeft) {
   EXPECT_EQ(maker.OfferTo(absent, 2), "");
 }
 
-TEST(KeyPassing, WithAKeyEncryptionKeyThatOneWrapsThem) {
+KeyPolicy PolicyWithKek() {
   std::vector<uint8_t> bytes(Kek::kKeyBytes);
   for (size_t i = 0; i < bytes.size(); ++i) bytes[i] = static_cast<uint8_t>(3 + 7 * i);
   KeyPolicy policy;
   policy.keks = *KekRing::Create(*Kek::Create(SecretBytes(bytes)), {});
+  return policy;
+}
+
+TEST(KeyPassing, TheFirstKeyDoesNotReplaceTheSecondWhileTheThirdIsPrepared) {
+  Member first(PolicyWithKek());
+  Member second(PolicyWithKek());
+  first.Store({{1, kActive}, {3, kPrepared}});
+  first.agent().NoteNumber(MakeKey(3)->id(), 3);
+  second.Store({{2, kActive}});
+  second.agent().NoteNumber(MakeKey(2)->id(), 2);
+  SOTTO_ASSERT_OK(first.agent().Take(second.OfferTo(first, 2)));
+  ASSERT_TRUE(first.Find(2)->opens_only);
+  SOTTO_ASSERT_OK(second.agent().Take(first.OfferTo(second, 1)));
+  EXPECT_TRUE(second.Find(1)->opens_only);
+  EXPECT_THAT(second.agent().TakenKeys(), IsEmpty());
+}
+
+TEST(KeyPassing, WithAKeyEncryptionKeyThatOneWrapsThem) {
+  const KeyPolicy policy = PolicyWithKek();
   Member maker(policy);
   Member member(policy);
   Member without;
