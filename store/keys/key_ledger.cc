@@ -113,22 +113,25 @@ void KeyLedger::MarkAllLeaked() {
 
 void KeyLedger::NoteUsed(KeyId id) {
   const std::lock_guard lock(mutex_);
-  if (!IsCollectingLeaks()) return;
+  if (!is_collecting_leaks_) return;
   // A key that this node holds before its activation may be the replacement, so it stays unmarked.
   if (KnownKeys(agent_->ring(), agent_->lineage()).contains(id)) return;
   if (used_elsewhere_.size() >= KeyMarks::kMax) used_elsewhere_.erase(used_elsewhere_.begin());
   used_elsewhere_.insert(id);
 }
 
-bool KeyLedger::IsCollectingLeaks() {
-  is_collecting_leaks_ = is_collecting_leaks_ && !marks_.With(KeyMark::kLeaked).empty();
-  if (!is_collecting_leaks_) used_elsewhere_.clear();
-  return is_collecting_leaks_;
+bool KeyLedger::FinishLeak() {
+  const std::lock_guard lock(mutex_);
+  MarkLateKeys(agent_->ring());
+  if (!marks_.With(KeyMark::kLeaked).empty()) return false;
+  is_collecting_leaks_ = false;
+  used_elsewhere_.clear();
+  return true;
 }
 
 // Marks the keys that arrived after MarkAllLeaked and cannot be the replacement.
 bool KeyLedger::MarkLateKeys(const NodeKeys& ring) {
-  if (!IsCollectingLeaks()) return false;
+  if (!is_collecting_leaks_) return false;
   bool changed = false;
   for (const NodeKey& key : ring.keys) {
     const bool is_older = key.opens_only && !key.waits;
@@ -275,7 +278,6 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
       marks.push_back(*mark);
     }
   }
-  const bool is_collecting = IsCollectingLeaks();
   changed = MarkLateKeys(ring) || changed;
   // A mark with a number from the future would outlast the marks of all real keys.
   const uint64_t highest = agent_->HighestKnownNumber();
@@ -289,7 +291,7 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
     if (!absl::SimpleAtoi(words[2], &number)) continue;
     // A member sends a secret only for a key that it has replaced.
     const bool is_replaced = words[3] != "-" && !IsCurrent(ring, id);
-    if (is_collecting && (is_replaced || used_elsewhere_.contains(id))) {
+    if (is_collecting_leaks_ && (is_replaced || used_elsewhere_.contains(id))) {
       changed = Raise({id, KeyMark::kLeaked, std::min(number, highest)}, ring) || changed;
     }
     if (std::max(marks_.Of(id), marks_.Of(ring.sealing)) >= KeyMark::kLeaked) continue;

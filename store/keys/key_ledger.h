@@ -39,10 +39,12 @@ class KeyLedger {
   bool OnRecord(const ClusterRecord& record);
   // A member has just handed this key over, and says that it has a mark.
   void MarkExposed(KeyId id);
-  // Marks every key that this node knows as leaked. Until those are destroyed, it also marks the
+  // Marks every key that this node knows as leaked. Until FinishLeak, it also marks the
   // keys that members have used without this node, as on the other side of a partition, and the
   // older keys that members hand over.
   void MarkAllLeaked();
+  // Stops marking further keys and returns true, unless a leaked key is not yet destroyed.
+  bool FinishLeak();
   // A peer says that it encrypts with this key. Call it before this node takes the key. The claim
   // counts once this node holds the key or a member's history lists it.
   void NoteUsed(KeyId id);
@@ -94,8 +96,7 @@ class KeyLedger {
   void CheckRecordFile();
   void ParseStored(const std::string& line);
   std::string Format() const;
-  // These five need mutex_.
-  bool IsCollectingLeaks();
+  // These four need mutex_.
   bool MarkLateKeys(const NodeKeys& ring);
   bool Raise(KeyMarks::Entry entry, const NodeKeys& ring);
   bool CloseMarks();
@@ -116,7 +117,7 @@ class KeyLedger {
   bool is_damage_stored_ = true;
   bool has_lost_record_ = false;
   bool has_merged_ = false;
-  bool is_collecting_leaks_ = false;  // since MarkAllLeaked
+  bool is_collecting_leaks_ = false;  // from MarkAllLeaked to FinishLeak
   std::set<KeyId> used_elsewhere_;    // from NoteUsed
   bool has_ring_changed_ = false;
   uint64_t durable_leak_digest_ = 0;

@@ -177,9 +177,8 @@ void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
   const std::vector<std::string> open = Unconfirmed(rows);
   const std::set<std::string> live = context_.roster.Get().live;
   const auto is_live = [&](const std::string& name) { return live.contains(name); };
-  if (std::any_of(open.begin(), open.end(), is_live)) {
-    AskPaced(context_, survey_, survey_.QueryFor(rows), lasted_ms);
-  }
+  const bool is_waiting = std::any_of(open.begin(), open.end(), is_live);
+  if (is_waiting) AskPaced(context_, survey_, survey_.QueryFor(rows), lasted_ms);
   const std::lock_guard lock(mutex_);
   // An operator may have reported another leak meanwhile.
   if (!context_.ledger.marks().With(KeyMark::kLeaked).empty()) return;
@@ -187,6 +186,9 @@ void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
     return !std::binary_search(open.begin(), open.end(), name);
   });
   is_informing_ = !open.empty();
+  // A member that fetches the order may still bring an old key that this node never saw.
+  if (is_waiting) return;
+  if (!context_.ledger.FinishLeak()) return context_.host.Wake(KeyWake::kNow);
   lock_out_.reset();
 }
 

@@ -30,6 +30,16 @@ TEST(RotationSim, ALeakCoversAnOlderKeyThatArrivesLater) {
   EXPECT_EQ(RunRotationSim(219446062).violation, "");
 }
 
+// In this seed, a member's old key reaches the commanding node only after its order to destroy.
+TEST(RotationSim, ALeakCoversAKeyThatArrivesAfterTheOrder) {
+  EXPECT_EQ(RunRotationSim(300001404).violation, "");
+}
+
+// In this seed, two hosts return at once, each with a different outdated key.
+TEST(RotationSim, AReturningHostDoesNotBringBackTheFirstKey) {
+  EXPECT_EQ(RunRotationSim(300000236).violation, "");
+}
+
 TEST(RotationSim, KeepsEveryInvariant) {
   const uint64_t chosen = NumberFrom("SIM_SEED", 0);
   const uint64_t first = chosen == 0 ? 1 : chosen;

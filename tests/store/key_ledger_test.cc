@@ -172,9 +172,15 @@ TEST(KeyLedger, ALeakCoversAnOlderKeyThatArrivesLater) {
   EXPECT_EQ(host.Mark(6), KeyMark::kNone);
 
   host.ledger->Destroy({Id(3)});
-  PassOlderKey(host, 4);
+  PassOlderKey(host, 4);  // after the order
+  EXPECT_FALSE(host.ledger->FinishLeak());
+  EXPECT_EQ(host.Mark(4), KeyMark::kLeaked);
+
+  host.ledger->Destroy({Id(4)});
+  EXPECT_TRUE(host.ledger->FinishLeak());
+  PassOlderKey(host, 1);
   host.ledger->Merge("", kNow);
-  EXPECT_EQ(host.Mark(4), KeyMark::kNone) << "the command has finished";
+  EXPECT_EQ(host.Mark(1), KeyMark::kNone);
 }
 
 TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
@@ -183,6 +189,7 @@ TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
   host.Rotate();
   host.ledger->NoteUsed(Id(2));
   host.ledger->Destroy({Id(1)});
+  EXPECT_TRUE(host.ledger->FinishLeak());
   host.ledger->NoteUsed(Id(3));
   host.Hear(Host(2, 3));
   EXPECT_EQ(host.Mark(2), KeyMark::kNone);
