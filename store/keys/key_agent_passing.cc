@@ -129,8 +129,10 @@ uint64_t KeyAgent::HighestKnownNumber() const {
 
 void KeyAgent::InheritSecret(KeyId id, uint64_t number, SecretBytes secret) {
   const std::lock_guard lock(mutex_);
+  // A key that only decrypts is never stored, so this node does not derive its secret.
+  if (const NodeKey* held = ring_.Find(id); held != nullptr && !held->opens_only) return;
   // A key that this node has removed lost its secret on purpose.
-  if (ring_.Find(id) != nullptr || IsRemoved(id) || destroyed_.contains(id)) return;
+  if (IsRemoved(id) || destroyed_.contains(id)) return;
   // A newer key must stay unknown, so that members still offer it.
   const uint64_t own = lineage_.RankOf(ring_.sealing).number;
   if (number > own || (number == own && own != KeyLineage::kFirstNumber)) return;

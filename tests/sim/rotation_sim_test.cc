@@ -40,6 +40,11 @@ TEST(RotationSim, AReturningHostDoesNotBringBackTheFirstKey) {
   EXPECT_EQ(RunRotationSim(300000236).violation, "");
 }
 
+// In this seed, every new host first receives the sleeping host's key as one that only decrypts.
+TEST(RotationSim, NewHostsInheritTheSecretOfAKeyThatOnlyDecrypts) {
+  EXPECT_EQ(RunRotationSim(300004856).violation, "");
+}
+
 TEST(RotationSim, KeepsEveryInvariant) {
   const uint64_t chosen = NumberFrom("SIM_SEED", 0);
   const uint64_t first = chosen == 0 ? 1 : chosen;
