@@ -95,11 +95,13 @@ absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::str
 absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiver) {
   Node& node = *options_.node;
   const Deadline deadline = std::chrono::steady_clock::now() + kRetryWithin;
+  // A crashed member delays each record past the deadline, so the first retry ignores it.
+  constexpr Deadline kAlways = Deadline::max();
   const auto ask_for_offer = [&] { return Ask(receiver.name, kOfferTopic, receiver.ca, deadline); };
   SOTTO_ASSIGN_OR_RETURN(std::string answer, ask_for_offer());
   if (answer.front() == kOffer) {
     SOTTO_ASSIGN_OR_RETURN(answer, SendKey(issuer, receiver, answer.substr(1), deadline));
-    if (answer.front() == kError && PauseForRetry(deadline)) {
+    if (answer.front() == kError && PauseForRetry(kAlways)) {
       const absl::StatusOr<std::string> again = ask_for_offer();
       if (again.ok() && again->front() == kConfirmation) answer = *again;
     }
@@ -107,7 +109,8 @@ absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiv
   for (int retries = 0; answer.front() == kConfirmation; ++retries) {
     SOTTO_RETURN_IF_ERROR(SpreadRecord(node, answer.substr(1), kTimeout).status());
     if (StateOf(receiver, node.Trust()->record()) == IssuerState::kActive) return absl::OkStatus();
-    if (retries == kConfirmationRetriesMax || !PauseForRetry(deadline)) break;
+    if (retries == kConfirmationRetriesMax) break;
+    if (!PauseForRetry(retries == 0 ? kAlways : deadline)) break;
     SOTTO_ASSIGN_OR_RETURN(answer, ask_for_offer());
   }
   return Pending(receiver.name + (answer.front() == kError ? " reports: " + answer.substr(1)
