@@ -172,7 +172,8 @@ void KeyAgent::ForgetSecretOf(KeyId id) {
 void KeyAgent::DropWaiting() {
   const std::lock_guard lock(mutex_);
   std::erase_if(ring_.keys, [this](const NodeKey& key) {
-    return key.opens_only && key.waits && key.key->id() != ring_.sealing;
+    const bool is_newer = key.number > lineage_.RankOf(ring_.sealing).number;
+    return key.opens_only && (key.waits || is_newer) && key.key->id() != ring_.sealing;
   });
 }
 

@@ -166,6 +166,11 @@ TEST(KeyPassing, TheFirstKeyDoesNotReplaceTheSecondWhileTheThirdIsPrepared) {
   SOTTO_ASSERT_OK(second.agent().Take(first.OfferTo(second, 1)));
   EXPECT_TRUE(second.Find(1)->opens_only);
   EXPECT_THAT(second.agent().TakenKeys(), IsEmpty());
+
+  first.agent().DropWaiting();  // as when the third key is given up
+  second.agent().DropWaiting();
+  EXPECT_EQ(first.Find(2), nullptr) << "the member must offer it again, as the next key";
+  EXPECT_NE(second.Find(1), nullptr);
 }
 
 TEST(KeyPassing, WithAKeyEncryptionKeyThatOneWrapsThem) {
