@@ -43,7 +43,7 @@ class KeyLedger {
   // keys that members have used without this node, as on the other side of a partition, and the
   // older keys that members hand over.
   void MarkAllLeaked();
-  // Stops marking further keys and returns true, unless a leaked key is not yet destroyed.
+  // Returns false while a leaked key is not yet destroyed. Otherwise stops marking further keys.
   bool FinishLeak();
   // A peer says that it encrypts with this key. Call it before this node takes the key. The claim
   // counts once this node holds the key or a member's history lists it.

@@ -13,6 +13,8 @@ namespace {
 
 // Frames under the old key that are still in flight arrive within this time.
 constexpr int64_t kInFlightWaitMs = 500;
+// How long after its order the command's node waits for a member that does not confirm.
+constexpr int64_t kCollectMaxMs = 120'000;
 
 }  // namespace
 
@@ -22,6 +24,7 @@ absl::Status LeakCleanup::Begin(std::set<std::string> lock_out) {
     context_.ledger.MarkAllLeaked();
     lock_out_ = std::move(lock_out);
     awaited_.clear();
+    ordered_.reset();
   }
   context_.host.Wake(KeyWake::kNow);
   return context_.ledger.Save();
@@ -177,8 +180,9 @@ void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
   const std::vector<std::string> open = Unconfirmed(rows);
   const std::set<std::string> live = context_.roster.Get().live;
   const auto is_live = [&](const std::string& name) { return live.contains(name); };
-  const bool is_waiting = std::any_of(open.begin(), open.end(), is_live);
-  if (is_waiting) AskPaced(context_, survey_, survey_.QueryFor(rows), lasted_ms);
+  if (std::any_of(open.begin(), open.end(), is_live)) {
+    AskPaced(context_, survey_, survey_.QueryFor(rows), lasted_ms);
+  }
   const std::lock_guard lock(mutex_);
   // An operator may have reported another leak meanwhile.
   if (!context_.ledger.marks().With(KeyMark::kLeaked).empty()) return;
@@ -186,10 +190,18 @@ void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
     return !std::binary_search(open.begin(), open.end(), name);
   });
   is_informing_ = !open.empty();
-  // A member that fetches the order may still bring an old key that this node never saw.
-  if (is_waiting) return;
+  if (!open.empty() && IsOrderRecent(rows)) return;
   if (!context_.ledger.FinishLeak()) return context_.host.Wake(KeyWake::kNow);
   lock_out_.reset();
+}
+
+// A member that fetches the order may still bring an old key that this node never saw. The wait for
+// it is limited, because neither the marking nor the operator's consent may cover a later key.
+bool LeakCleanup::IsOrderRecent(const KeyRows& rows) {
+  const KeyId newest = rows.newest_usable()->id;
+  const int64_t now_ms = context_.host.SteadyMs();
+  if (!ordered_) ordered_ = {newest, now_ms};
+  return ordered_->replacement == newest && now_ms - ordered_->at_ms < kCollectMaxMs;
 }
 
 void LeakCleanup::Order(const std::set<KeyId>& leaked, const KeyRows& rows) {
@@ -202,6 +214,7 @@ void LeakCleanup::Order(const std::set<KeyId>& leaked, const KeyRows& rows) {
   for (const KeyId id : context_.ledger.marks().With(KeyMark::kLeaked)) destroyed.erase(id);
   if (destroyed.empty()) return;
   std::erase_if(known, [&](const auto& name) { return lock_out_ && lock_out_->contains(name); });
+  ordered_.reset();
   informed_ = known;
   awaited_ = std::move(known);
   is_informing_ = true;

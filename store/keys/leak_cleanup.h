@@ -49,8 +49,15 @@ class LeakCleanup {
   std::vector<std::string> Uninformed(const KeyRows& rows) const;
 
  private:
+  // The first step at which every leaked key was destroyed on this node.
+  struct Ordered {
+    KeyId replacement;
+    int64_t at_ms = 0;
+  };
+
   void Order(const std::set<KeyId>& leaked, const KeyRows& rows);
   void Inform(const KeyRows& rows, int64_t lasted_ms);
+  bool IsOrderRecent(const KeyRows& rows);  // needs mutex_
 
   KeyContext& context_;
   KeySurvey& survey_;
@@ -58,6 +65,7 @@ class LeakCleanup {
   // The hosts that may be locked out. Set while this node works on an operator's command.
   std::optional<std::set<std::string>> lock_out_;
   bool is_informing_ = false;
+  std::optional<Ordered> ordered_;
   // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
   std::set<std::string> awaited_;
   std::set<std::string> informed_;  // the members that were live at that order

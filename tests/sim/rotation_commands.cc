@@ -66,12 +66,13 @@ void AwaitDestruction(SimNode& node, std::set<KeyId> older) {
   }
   if (!is_done) return node.After(500, [older](SimNode& self) { AwaitDestruction(self, older); });
   world.Note("rotate_now_done", node.host().name);
-  // The command cannot know a key that only evicted or unreachable hosts have held.
+  // With a KEK, a locked-out host can bring a key that only it or evicted hosts have held.
   std::erase_if(older, [&](KeyId id) {
-    return std::ranges::none_of(world.hosts, [&](const Host& host) {
-      const bool is_reached = &host == &node.host() || node.SeesAlive(host);
-      return host.had.contains(id) && host.is_honest() && (is_reached || !host.may_be_locked_out);
-    });
+    return world.policy.keks && std::ranges::none_of(world.hosts, [&](const Host& host) {
+             const bool is_reached = &host == &node.host() || node.SeesAlive(host);
+             return host.had.contains(id) && host.is_honest() &&
+                    (is_reached || !host.may_be_locked_out);
+           });
   });
   for (Host& host : world.hosts) {
     if (&host != &node.host() && !node.SeesAlive(host)) continue;

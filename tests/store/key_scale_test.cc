@@ -267,6 +267,48 @@ TEST(KeysAtScale, MembersThatLeftDoNotMakeAClusterLarge) {
   EXPECT_GT(cluster.last_query, before);
 }
 
+// `keys rotate --now` has destroyed the old key here, but the other member never confirms.
+void OrderWithoutConfirmation(LargeCluster& cluster) {
+  SOTTO_ASSERT_OK(cluster.keys->cleanup().Begin({}));
+  const KeyRow old = cluster.Rotate();
+  const KeyId key = cluster.Rows().active()->id;
+  cluster.now_ms += 1'000;
+  cluster.keys->survey().OnAnswer(
+      NameOf(1),
+      EncodeKeyClaim(
+          {.held = 2, .sealing = 2, .held_id = key, .sealing_id = key, .takes_keys = true}));
+  cluster.keys->survey().OnEnd(cluster.last_query);
+  cluster.keys->Step();
+  ASSERT_EQ(cluster.keys->context().ledger.marks().Of(old.id), KeyMark::kDestroyed);
+  cluster.keys->Step();
+  ASSERT_THAT(cluster.keys->cleanup().Unconfirmed(cluster.Rows()), ElementsAre(NameOf(1)));
+}
+
+// The mark that a key gets when a member's history lists it as replaced.
+KeyMark MarkOfAReplacedKey(LargeCluster& cluster) {
+  cluster.keys->gossip().MergeHistory("key 1234-5678 1 c2VjcmV0\n");
+  return cluster.keys->context().ledger.marks().Of(*ParseKeyId("1234-5678"));
+}
+
+TEST(KeysAtScale, ALeakCoversLateKeysForTwoMinutesAfterTheOrder) {
+  for (const auto& [wait_ms, mark] :
+       {std::pair(119'000, KeyMark::kLeaked), {121'000, KeyMark::kNone}}) {
+    LargeCluster cluster(2, 0);
+    ASSERT_NO_FATAL_FAILURE(OrderWithoutConfirmation(cluster));
+    cluster.now_ms += wait_ms;
+    cluster.keys->Step();
+    EXPECT_EQ(MarkOfAReplacedKey(cluster), mark);
+  }
+}
+
+TEST(KeysAtScale, AnUnconfirmedLeakDoesNotCoverTheNextRotation) {
+  LargeCluster cluster(2, 0);
+  ASSERT_NO_FATAL_FAILURE(OrderWithoutConfirmation(cluster));
+  cluster.Prepare();
+  cluster.keys->Step();
+  EXPECT_EQ(MarkOfAReplacedKey(cluster), KeyMark::kNone);
+}
+
 TEST(KeysAtScale, AnExposedOrLeakedKeyExpiresWithoutATurnOrAQuery) {
   for (const auto& [mark, rank] : {std::pair(KeyMark::kExposed, 0),
                                    {KeyMark::kExposed, 299},
