@@ -80,6 +80,17 @@ bool IsFree(const std::string& ip, bool v6, uint16_t* port) {
   return false;
 }
 
+// Binds a UDP socket, so that no other lab can do so. The result is not ok if one already has.
+Descriptor Reserve(const std::string& ip) {
+  Descriptor fd(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(kPort);
+  inet_pton(AF_INET, ip.c_str(), &address.sin_addr);
+  if (::bind(fd.get(), reinterpret_cast<sockaddr*>(&address), sizeof(address)) != 0) fd.Reset();
+  return fd;
+}
+
 int64_t UnixNow() {
   return std::chrono::duration_cast<std::chrono::seconds>(
              std::chrono::system_clock::now().time_since_epoch())
@@ -165,7 +176,9 @@ absl::Status Lab::ChooseAddresses() {
     const int number = start + tries * 251;
     net_ = absl::StrCat("127.", 16 + number % 199, ".", 1 + (number / 199) % 253, ".");
     uint16_t port = kPort, relay_port = kPort;
-    if (IsFree(net_ + "1", false, &port) &&
+    // The nodes bind their addresses later, so a check alone would race with another lab.
+    reservation_ = Reserve(net_ + "254");
+    if (reservation_.ok() && IsFree(net_ + "1", false, &port) &&
         IsFree(absl::StrCat(net_, kRelayHost + 1), false, &relay_port)) {
       return absl::OkStatus();
     }

@@ -28,6 +28,7 @@
 #include "cmd/demo/process.h"
 #include "cmd/demo/relay.h"
 #include "crypto/pki/authority.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto {
 
@@ -157,7 +158,8 @@ class Lab {
 
   LabOptions options_;
   PemPair authority_;
-  std::string net_;  // "127.A.B."
+  std::string net_;         // "127.A.B."
+  Descriptor reservation_;  // keeps other labs out of net_
   std::unique_ptr<RelayNetwork> relay_;
   std::vector<Node> nodes_;
 };
