@@ -56,7 +56,7 @@ void ReplaceKey(SimNode& node) {
 }
 
 // Polls as `keys rotate --now` does, and checks its promise when it would exit with 0.
-void AwaitDestruction(SimNode& node, std::set<KeyId> older) {
+void AwaitDestruction(SimNode& node, const std::set<KeyId>& older) {
   World& world = node.world();
   if (!node.host().is_honest()) return;
   bool is_done = node.reconciler()->context().ledger.marks().With(KeyMark::kLeaked).empty();
@@ -66,14 +66,6 @@ void AwaitDestruction(SimNode& node, std::set<KeyId> older) {
   }
   if (!is_done) return node.After(500, [older](SimNode& self) { AwaitDestruction(self, older); });
   world.Note("rotate_now_done", node.host().name);
-  // With a KEK, a locked-out host can bring a key that only it or evicted hosts have held.
-  std::erase_if(older, [&](KeyId id) {
-    return world.policy.keks && std::ranges::none_of(world.hosts, [&](const Host& host) {
-             const bool is_reached = &host == &node.host() || node.SeesAlive(host);
-             return host.had.contains(id) && host.is_honest() &&
-                    (is_reached || !host.may_be_locked_out);
-           });
-  });
   for (Host& host : world.hosts) {
     if (&host != &node.host() && !node.SeesAlive(host)) continue;
     // A restore can undo what the host confirmed a moment ago.

@@ -124,8 +124,6 @@ class Run {
       };
       // No member had stored the eviction, so the operator repeats the command.
       if (host.is_evicted && world_.Pick(knows) == nullptr) EvictHost(world_, host);
-      // If no host takes that command, the operator forgets the host that cannot start.
-      if (host.is_evicted && !host.node && world_.Pick(knows) == nullptr) Forget(world_, host);
     }
     AwaitAgreement();
   }
@@ -153,11 +151,7 @@ class Run {
     if (anchor == nullptr) anchor = world_.Pick([](const Host& one) { return one.is_honest(); });
     for (Host& host : world_.hosts) {
       if (&host == anchor || !host.is_honest() || !is_excused(host)) continue;
-      // A host with a destroyed key may still open streams, but its datagrams are dropped.
-      const KeyMarks marks = anchor->node->reconciler()->context().ledger.marks();
-      const bool has_destroyed_key =
-          host.node && marks.Of(host.node->sealing()) == KeyMark::kDestroyed;
-      if (anchor->node->SeesAlive(host) && !has_destroyed_key) continue;
+      if (anchor->node->SeesAlive(host)) continue;
       world_.Count("locked_out");
       Remove(world_, host);
       Forget(world_, host);
