@@ -267,11 +267,13 @@ TEST(KeysAtScale, MembersThatLeftDoNotMakeAClusterLarge) {
   EXPECT_GT(cluster.last_query, before);
 }
 
-// `keys rotate --now` has destroyed the old key here, but the other member never confirms.
+// `keys rotate --now` has destroyed the old key here, but member 1 never confirms. Member 2 is
+// down, and the operator has agreed to lock it out.
 void OrderWithoutConfirmation(LargeCluster& cluster) {
-  SOTTO_ASSERT_OK(cluster.keys->cleanup().Begin({}));
+  SOTTO_ASSERT_OK(cluster.keys->cleanup().Begin({NameOf(2)}));
   const KeyRow old = cluster.Rotate();
   const KeyId key = cluster.Rows().active()->id;
+  cluster.Leave(2);
   cluster.now_ms += 1'000;
   cluster.keys->survey().OnAnswer(
       NameOf(1),
@@ -290,22 +292,28 @@ KeyMark MarkOfAReplacedKey(LargeCluster& cluster) {
   return cluster.keys->context().ledger.marks().Of(*ParseKeyId("1234-5678"));
 }
 
+bool MayLockOut(LargeCluster& cluster) {
+  return std::ranges::count(cluster.keys->cleanup().Needing(cluster.Rows()), NameOf(2)) == 0;
+}
+
 TEST(KeysAtScale, ALeakCoversLateKeysForTwoMinutesAfterTheOrder) {
   for (const auto& [wait_ms, mark] :
        {std::pair(119'000, KeyMark::kLeaked), {121'000, KeyMark::kNone}}) {
-    LargeCluster cluster(2, 0);
+    LargeCluster cluster(3, 0);
     ASSERT_NO_FATAL_FAILURE(OrderWithoutConfirmation(cluster));
     cluster.now_ms += wait_ms;
     cluster.keys->Step();
+    EXPECT_EQ(MayLockOut(cluster), mark == KeyMark::kLeaked);
     EXPECT_EQ(MarkOfAReplacedKey(cluster), mark);
   }
 }
 
 TEST(KeysAtScale, AnUnconfirmedLeakDoesNotCoverTheNextRotation) {
-  LargeCluster cluster(2, 0);
+  LargeCluster cluster(3, 0);
   ASSERT_NO_FATAL_FAILURE(OrderWithoutConfirmation(cluster));
   cluster.Prepare();
   cluster.keys->Step();
+  EXPECT_FALSE(MayLockOut(cluster));
   EXPECT_EQ(MarkOfAReplacedKey(cluster), KeyMark::kNone);
 }
 
