@@ -41,54 +41,41 @@ constexpr std::chrono::seconds kToolLimit{30};
 constexpr char kPollLine[] = "poll = \"1s\"\n";
 constexpr char kLogLines[] = "\n[log]\nlevel = \"info\"\nformat = \"text\"\n";
 
+// The result is not ok if the address is in use. `port` 0 is replaced by a free port.
+Descriptor Bind(const std::string& ip, bool v6, int type, uint16_t* port) {
+  Descriptor fd(socket(v6 ? AF_INET6 : AF_INET, type | SOCK_CLOEXEC, 0));
+  sockaddr_storage address{};
+  socklen_t size = v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
+  auto* in6 = reinterpret_cast<sockaddr_in6*>(&address);
+  auto* in4 = reinterpret_cast<sockaddr_in*>(&address);
+  if (v6) {
+    in6->sin6_family = AF_INET6;
+    in6->sin6_port = htons(*port);
+    inet_pton(AF_INET6, ip.c_str(), &in6->sin6_addr);
+  } else {
+    in4->sin_family = AF_INET;
+    in4->sin_port = htons(*port);
+    inet_pton(AF_INET, ip.c_str(), &in4->sin_addr);
+  }
+  if (::bind(fd.get(), reinterpret_cast<sockaddr*>(&address), size) != 0) return Descriptor();
+  if (getsockname(fd.get(), reinterpret_cast<sockaddr*>(&address), &size) == 0) {
+    *port = ntohs(v6 ? in6->sin6_port : in4->sin_port);
+  }
+  return fd;
+}
+
 // Whether UDP and TCP are both free at an address; `port` 0 takes one and says which.
 bool IsFree(const std::string& ip, bool v6, uint16_t* port) {
   for (int tries = 0; tries < 20; tries++) {
     uint16_t taken = *port;
-    bool free = true;
-    int fds[2] = {-1, -1};
-    for (int i = 0; i < 2 && free; i++) {
-      fds[i] = socket(v6 ? AF_INET6 : AF_INET, i == 0 ? SOCK_DGRAM : SOCK_STREAM, 0);
-      sockaddr_storage address{};
-      socklen_t size = v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
-      if (v6) {
-        auto* in6 = reinterpret_cast<sockaddr_in6*>(&address);
-        in6->sin6_family = AF_INET6;
-        in6->sin6_port = htons(taken);
-        inet_pton(AF_INET6, ip.c_str(), &in6->sin6_addr);
-      } else {
-        auto* in4 = reinterpret_cast<sockaddr_in*>(&address);
-        in4->sin_family = AF_INET;
-        in4->sin_port = htons(taken);
-        inet_pton(AF_INET, ip.c_str(), &in4->sin_addr);
-      }
-      free = fds[i] >= 0 && ::bind(fds[i], reinterpret_cast<sockaddr*>(&address), size) == 0;
-      if (free && getsockname(fds[i], reinterpret_cast<sockaddr*>(&address), &size) == 0) {
-        taken = ntohs(v6 ? reinterpret_cast<sockaddr_in6*>(&address)->sin6_port
-                         : reinterpret_cast<sockaddr_in*>(&address)->sin_port);
-      }
-    }
-    for (const int fd : fds) {
-      if (fd >= 0) close(fd);
-    }
-    if (free) {
+    const Descriptor udp = Bind(ip, v6, SOCK_DGRAM, &taken);
+    if (udp.ok() && Bind(ip, v6, SOCK_STREAM, &taken).ok()) {
       *port = taken;
       return true;
     }
     if (*port != 0) return false;
   }
   return false;
-}
-
-// Binds a UDP socket, so that no other lab can do so. The result is not ok if one already has.
-Descriptor Reserve(const std::string& ip) {
-  Descriptor fd(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(kPort);
-  inet_pton(AF_INET, ip.c_str(), &address.sin_addr);
-  if (::bind(fd.get(), reinterpret_cast<sockaddr*>(&address), sizeof(address)) != 0) fd.Reset();
-  return fd;
 }
 
 int64_t UnixNow() {
@@ -177,7 +164,7 @@ absl::Status Lab::ChooseAddresses() {
     net_ = absl::StrCat("127.", 16 + number % 199, ".", 1 + (number / 199) % 253, ".");
     uint16_t port = kPort, relay_port = kPort;
     // The nodes bind their addresses later, so a check alone would race with another lab.
-    reservation_ = Reserve(net_ + "254");
+    reservation_ = Bind(net_ + "254", false, SOCK_DGRAM, &port);
     if (reservation_.ok() && IsFree(net_ + "1", false, &port) &&
         IsFree(absl::StrCat(net_, kRelayHost + 1), false, &relay_port)) {
       return absl::OkStatus();
