@@ -21,7 +21,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: sotto
-          image: sotto:0.2.0
+          image: sotto:0.3.0
           restartPolicy: Always  # a sidecar starts before the application and stops after it
           securityContext: &restricted
             readOnlyRootFilesystem: true
@@ -45,7 +45,7 @@ spec:
       containers:
         # Replace this with your application. This one prints the members' events.
         - name: app
-          image: sotto:0.2.0
+          image: sotto:0.3.0
           command: [sotto, events, --follow]
           securityContext: *restricted
           env:
