@@ -112,15 +112,15 @@ class Limits(unittest.TestCase):
 
 
 class Page(InFolder):
-    def test_a_row_has_medians_ranges_ratio_and_target(self):
+    def test_a_row_has_medians_ranges_and_ratio(self):
         self.add("daemons", "sotto", "join_s", [0.3, 0.9, 0.4])
         self.add("daemons", "serf", "join_s", [1.0, 1.0, 1.0])
         self.add("nodes", "sotto", "rss_bytes_per_node", [300e3] * 3)
         self.add("nodes", "memberlist", "rss_bytes_per_node", [400e3] * 3)
         text = self.text()
-        self.assertIn("| 0.40 s (0.30–0.90) | serf: 1.00 s | 0.40 × | 0.5 ×, met |", text)
-        self.assertIn("| 300 KB | memberlist: 400 KB | 0.75 × | 0.5 ×, **missed** |", text)
-        self.assertIn("| – | serf: – | – | 4.5 s |", text)
+        self.assertIn("| 0.40 s (0.30–0.90) | serf: 1.00 s | 0.40 × |", text)
+        self.assertIn("| 300 KB | memberlist: 400 KB | 0.75 × |", text)
+        self.assertIn("| – | serf: – | – |", text)
         self.assertIn("memberlist one; serf one; sotto one.", text)
 
     def test_a_timeout_is_never_shown_as_a_time(self):
@@ -130,20 +130,20 @@ class Page(InFolder):
         self.add("nodes", "memberlist", "join_converge_s", [">120"] * 3)
         text = self.text()
         self.assertIn("| 3.00 s (3.00–over 120) | memberlist: over 30 s | under 0.10 × |", text)
-        self.assertIn("| over 120 s | memberlist: over 120 s | – | 0.8 ×, **missed** |", text)
+        self.assertIn("| over 120 s | memberlist: over 120 s | – |", text)
         found = page.problems(self.results, Plan())
         self.assertEqual(found["large", "sotto"], "reached the time limit in join_converge_s")
         self.assertNotIn(("large", "memberlist"), found)
 
-    def test_stalled_joins_of_memberlist_do_not_meet_a_target(self):
+    def test_stalled_joins_of_memberlist_are_reported(self):
         self.add("nodes", "sotto", "join_converge_s", [3.0] * 3)
         self.add("nodes", "memberlist", "join_converge_s", [70.0, 80.0])
         text = self.text()
-        self.assertIn("| 0.04 × | 0.8 × |", text)
-        self.assertIn("no target counts as met", text)
+        self.assertIn("| 0.04 × |", text)
+        self.assertIn("The ratios therefore favour sotto", text)
         self.add("nodes", "memberlist", "join_converge_s", [2.0])
         text = self.text()
-        self.assertIn("| memberlist: 2.00 s | 1.50 × | 0.8 ×, **missed** |", text)
+        self.assertIn("| memberlist: 2.00 s | 1.50 × |", text)
         self.assertIn("stalled in 2 of 3 runs (70.0 s, 80.0 s)", text)
 
     def test_a_serf_run_that_ended_early_is_reported(self):

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from comparing import cells
 from comparing.common import write_section
 from comparing.plan import OPTIONAL, Plan
-from comparing.results import Figure, Results, Run, median, rank
+from comparing.results import Figure, Results, Run, rank
 from faulting import report
 
 PEERS = {"daemons": "serf", "nodes": "memberlist", "large": "memberlist", "largest": "memberlist",
@@ -20,31 +20,28 @@ class Row(NamedTuple):
     part: str
     field: str
     unit: str = ""
-    target_ratio: float | None = None
-    target_s: float | None = None
 
 
 SUMMARY = [
-    Row("{daemons} daemons start at once, until each lists all", "daemons", "join_s", "s", 0.5),
-    Row("Resident memory of a daemon (RSS)", "daemons", "rss", "MB", 0.7),
+    Row("{daemons} daemons start at once, until each lists all", "daemons", "join_s", "s"),
+    Row("Resident memory of a daemon (RSS)", "daemons", "rss", "MB"),
     Row("Private memory of a daemon", "daemons", "anonymous", "MB"),
     Row("Idle CPU of a daemon", "daemons", "idle_cpu_ms", "ms/s"),
     Row("A user event reaches all {daemons} daemons", "daemons", "event_all_s", "s"),
     Row("{daemons} daemons are split in halves, until each half knows", "daemons", "partition_s",
-        "s", target_s=5),
+        "s"),
     Row("All detect a killed process, {many_hosts} nodes", "many/killed", "median_s", "s"),
     Row("All detect a lost host, {many_hosts} nodes", "many/unplugged", "median_s", "s"),
     Row("All detect a host that drops inbound traffic, {many_hosts} nodes", "many/deaf",
-        "median_s", "s", target_s=4.5),
+        "median_s", "s"),
     Row("All detect a host that refuses inbound traffic, {many_hosts} nodes", "many/refusing",
-        "median_s", "s", target_s=4.5),
-    Row("{nodes} library nodes join, with a cache per node", "nodes", "join_converge_s", "s", 0.8),
-    Row("CPU time of that join", "nodes", "join_cpu_s", "s", 1.5),
-    Row("Resident memory of such a node", "nodes", "rss_bytes_per_node", "KB", 0.5),
-    Row("{large:,} library nodes join, with a **shared cache**", "large", "join_converge_s", "s",
-        target_s=5),
+        "median_s", "s"),
+    Row("{nodes} library nodes join, with a cache per node", "nodes", "join_converge_s", "s"),
+    Row("CPU time of that join", "nodes", "join_cpu_s", "s"),
+    Row("Resident memory of such a node", "nodes", "rss_bytes_per_node", "KB"),
+    Row("{large:,} library nodes join, with a **shared cache**", "large", "join_converge_s", "s"),
     Row("{largest:,} library nodes join, with a **shared cache**", "largest", "join_converge_s",
-        "s", target_s=15),
+        "s"),
 ]
 _DAEMONS = [Row(title, "daemons", field, unit) for title, field, unit in (
     ("Proportional memory (PSS)", "pss", "MB"),
@@ -102,26 +99,6 @@ def _both(results: Results, row: Row) -> tuple[list[Figure], list[Figure]]:
             [run[row.field] for run in counted if row.field in run])
 
 
-def _target(results: Results, row: Row) -> str:
-    ours, theirs = _both(results, row)
-    is_met = None  # unknown
-    if row.target_ratio is not None:
-        text = f"{row.target_ratio:g} ×"
-        if found := cells.ratio(ours, theirs):
-            is_met = found[1] <= row.target_ratio or (None if found[0] else False)
-        if is_met and _stalled(results, row.part) == results.runs(row.part, PEERS[row.part]):
-            is_met = None
-    elif row.target_s is not None:
-        text = f"{row.target_s:g} s"
-        if ours:
-            is_met = rank(median(ours)) <= rank(row.target_s)
-    else:
-        return ""
-    if ours and isinstance(median(ours), str):
-        is_met = False
-    return text + {None: "", True: ", met", False: ", **missed**"}[is_met]
-
-
 def _warnings(results: Results, plan: Plan) -> Iterator[str]:
     grouped: dict[str, list[str]] = {}
     for (part, program), text in problems(results, plan).items():
@@ -138,7 +115,7 @@ def _warnings(results: Results, plan: Plan) -> Iterator[str]:
         total = len(results.runs("nodes", "memberlist"))
         times = ", ".join(cells.cell([run["join_converge_s"]], "s") for run in stalled)
         effect = ("Its figures leave those runs out." if len(stalled) < total
-                  else "The ratios therefore favour sotto, and no target counts as met.")
+                  else "The ratios therefore favour sotto.")
         yield (f"- memberlist's join of {plan.nodes} nodes stalled in {len(stalled)} of {total} "
                f"runs ({times}). {effect}")
     if cut_short := sum("kill_all_s" not in run for run in results.runs("daemons", "serf")):
@@ -162,11 +139,10 @@ def summary(results: Results, plan: Plan) -> list[str]:
         ours, theirs = _both(results, row)
         rows.append([row.title.format(**plan._asdict()), cells.cell(ours, row.unit),
                      f"{PEERS[row.part]}: {cells.cell(theirs, row.unit)}",
-                     cells.ratio_cell(ours, theirs), _target(results, row)])
+                     cells.ratio_cell(ours, theirs)])
     return [f"Each figure is the median of {plan.runs} runs, with the range in parentheses. Lower "
-            "is better. The ratio is sotto's median divided by the peer's. The targets are the "
-            "project's goals.", "",
-            *cells.table(["Measure", "sotto", "Peer", "Ratio", "Target"], rows), "",
+            "is better. The ratio is sotto's median divided by the peer's.", "",
+            *cells.table(["Measure", "sotto", "Peer", "Ratio"], rows), "",
             *_warnings(results, plan), *_origins(results)]
 
 

@@ -21,7 +21,7 @@ _PAGE = programs.ROOT / "docs/benchmarks.md"
 _EPILOG = """\
 Each run is saved in performance/results.json beside the page. The same command resumes, and
 measures a program again once it has changed. The exit status is 1 if a run of the chosen parts is
-missing or has failed, or if sotto did not finish a step. A missed target only shows on the page."""
+missing or has failed, or if sotto did not finish a step."""
 
 
 def busy_share() -> float:
