@@ -90,6 +90,14 @@ class KeyCourier {
   // Whether outsiders may know the key. A member that is handed such a key hears so with it.
   virtual bool IsExposed(KeyId /*id*/) { return false; }
   virtual void OnExposed(KeyId /*id*/) {}
+  // For the preamble: which evictions and leaks each key was made after. At most 512 bytes.
+  virtual std::string Labels() { return {}; }
+  // The labels of a peer that has shown only its certificate. The courier authenticates them.
+  virtual void OnLabels(std::string_view /*labels*/) {}
+  // As Take, with the labels of the preamble that carried the key.
+  virtual absl::Status TakeLabelled(std::string_view wrapped, std::string_view /*labels*/) {
+    return Take(wrapped);
+  }
   // A hash of the key history. 0: this courier keeps none, and the next two are not called.
   virtual uint64_t HistoryDigest() { return 0; }
   // The history for a member whose own has `digest`. It travels encrypted under the cluster key.

@@ -8,7 +8,9 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/open_store.h"
 #include "store/sql/sql_internal.h"
+#include "store/systems_rows.h"
 
 namespace sotto {
 namespace {
@@ -167,13 +169,25 @@ absl::Status EnsureSchema(Database& database, SqlTime deadline, int64_t version)
   return database.Transact(SqlMode::kLocked, make, deadline);
 }
 
+absl::Status CreateMissingTables(Database& database, SqlTime deadline) {
+  SOTTO_RETURN_IF_ERROR(CheckStore(database, /*create=*/true));
+  SOTTO_RETURN_IF_ERROR(EnsureSchema(database, deadline));
+  const auto create = [](SqlTransaction& transaction) -> absl::Status {
+    for (const std::string& sql : StepOf(transaction.dialect(), 1)) {
+      SOTTO_RETURN_IF_ERROR(RunDdl(transaction, sql));
+    }
+    return absl::OkStatus();
+  };
+  return database.Transact(SqlMode::kLocked, create, deadline);
+}
+
 bool IsNotAllowed(const absl::Status& status) {
   const std::string code = ErrorCode(status);
   return code == "SCHEMA_NOT_ALLOWED" || code == "DB_PERMISSION" || code == "DB_READ_ONLY";
 }
 
 std::string SchemaSql(SqlDialect dialect) {
-  std::string out = absl::StrCat(Bookkeeping(dialect), ";\n");
+  std::string out = absl::StrCat(SystemsTableSql(dialect), ";\n", Bookkeeping(dialect), ";\n");
   const std::string record = RecordOf(dialect);
   for (int64_t version = 1; version <= kSchemaVersion; ++version) {
     for (const std::string& sql : StepOf(dialect, version)) absl::StrAppend(&out, sql, ";\n");
@@ -193,7 +207,8 @@ std::string SchemaGrants(SqlDialect dialect, std::string_view role) {
   std::string name(1, quote);
   for (const char c : role) name.append(c == quote ? 2 : 1, c);
   name += quote;
-  std::string out;
+  std::string out = absl::StrCat("GRANT SELECT, INSERT, UPDATE ON Systems TO ", name,
+                                 is_mysql ? "@'%';\n" : ";\n");
   for (const char* table : {"SottoSchema", "ClusterKeys", "ClusterMembers", "ClusterKeyHistory",
                             "ClusterMoves", "ClusterDiscovery"}) {
     absl::StrAppend(&out, "GRANT SELECT, INSERT, UPDATE, DELETE ON ", table, " TO ", name,

@@ -3,11 +3,11 @@
 //   SottoSchema        which steps are done
 //   ClusterKeys        every key of every cluster and its state
 //   ClusterMembers     what each known member holds and seals with
-//   ClusterKeyHistory  who did what to the keys, and when
+//   ClusterKeyHistory  who did what to the keys, and when; also the orders (keys/order_rows.h)
 //   ClusterMoves       that a cluster's keys were copied to another store, and are changed there
 //   ClusterDiscovery   where to dial; as Mattermost has it, and used as it is where it is present
 //
-// Times are milliseconds since 1970. Systems itself is not touched. Nodes that do this at the same
+// Times are milliseconds since 1970. An existing Systems is not changed. Nodes that do this at the same
 // moment wait for each other; one that is killed half way is completed by the next. Threads: as
 // Database. Blocking on the database.
 #ifndef SOTTO_STORE_SCHEMA_H_
@@ -37,6 +37,10 @@ absl::StatusOr<int64_t> ReadSchemaVersion(Database& database, SqlTime deadline);
 //                                           first statement that failed, SchemaSql has all of them
 //   and the codes of sql.h
 absl::Status EnsureSchema(Database& database, SqlTime deadline, int64_t version = kSchemaVersion);
+
+// Creates Systems and each of sotto's tables if it is missing, whatever SottoSchema says. Codes of
+// EnsureSchema.
+absl::Status CreateMissingTables(Database& database, SqlTime deadline);
 
 // Whether `status` says that this role may not make, read or write tables of ours: the Systems row
 // is all that it can use.

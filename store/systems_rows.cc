@@ -129,13 +129,15 @@ absl::Status CheckSystemsTable(Database& database) {
   });
 }
 
+std::string SystemsTableSql(SqlDialect dialect) {
+  return absl::StrCat(
+      "CREATE TABLE IF NOT EXISTS Systems (Name VARCHAR(64) PRIMARY KEY, Value VARCHAR(1024))",
+      dialect == SqlDialect::kMysql ? " CHARACTER SET utf8mb4 COLLATE utf8mb4_bin" : "");
+}
+
 absl::Status CreateSystemsTable(Database& database) {
   return database.Transact(SqlMode::kLocked, [](SqlTransaction& transaction) -> absl::Status {
-    std::string sql =
-        "CREATE TABLE IF NOT EXISTS Systems (Name VARCHAR(64) PRIMARY KEY, Value VARCHAR(1024))";
-    if (transaction.dialect() == SqlDialect::kMysql) {
-      sql += " CHARACTER SET utf8mb4 COLLATE utf8mb4_bin";
-    }
+    const std::string sql = SystemsTableSql(transaction.dialect());
     const absl::Status status = transaction.Run(sql).status();
     if (ErrorCode(status) != "DB_DUPLICATE") return status;
     // PostgreSQL, where two make it at the same time.

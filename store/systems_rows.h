@@ -38,6 +38,8 @@ absl::Status SetSystemsRow(SqlTransaction& transaction, std::string_view name,
 
 // Makes the table where there is none, with Mattermost's columns.
 absl::Status CreateSystemsTable(Database& database);
+// The statement that CreateSystemsTable runs.
+std::string SystemsTableSql(SqlDialect dialect);
 // DB_TABLE_MISSING, DB_PERMISSION.
 absl::Status CheckSystemsTable(Database& database);
 

@@ -44,12 +44,17 @@ void KeyExchange::DescribeKeys(Preamble* own) const {
     if (courier_->IsExposed(id)) own->exposed_keys.push_back(id);
   }
   own->history_digest = courier_->HistoryDigest();
+  own->key_labels = courier_->Labels();
   if (own->sealing_key) own->sealing_number = courier_->NumberOf(*own->sealing_key);
 }
 
 void KeyExchange::NoteKeyNumber(const Preamble& theirs) {
   if (!courier_ || !theirs.sealing_key || theirs.sealing_number == 0) return;
   courier_->OnNumber(*theirs.sealing_key, theirs.sealing_number);
+}
+
+void KeyExchange::NoteLabels(const Preamble& theirs) {
+  if (courier_) courier_->OnLabels(theirs.key_labels);
 }
 
 std::string KeyExchange::OfferKey(KeyId id, const Preamble& theirs) const {
@@ -76,14 +81,15 @@ void KeyExchange::TakeOffers(const std::string& peer, const Preamble& theirs) {
   // only for a key that the peer hands over, because a certificate alone must not mark keys.
   std::vector<KeyId> exposed = theirs.exposed_keys;
   std::erase_if(exposed, [this](KeyId id) { return cipher_.keyring().Find(id) != nullptr; });
-  for (const std::string& wrapped : theirs.offers) TakeKey(peer, wrapped);
+  for (const std::string& wrapped : theirs.offers) TakeKey(peer, wrapped, theirs.key_labels);
   for (const KeyId id : exposed) {
     if (cipher_.keyring().Find(id) != nullptr) courier_->OnExposed(id);
   }
 }
 
-void KeyExchange::TakeKey(const std::string& peer, const std::string& wrapped) {
-  absl::Status status = courier_->Take(wrapped);
+void KeyExchange::TakeKey(const std::string& peer, const std::string& wrapped,
+                          std::string_view labels) {
+  absl::Status status = courier_->TakeLabelled(wrapped, labels);
   if (status.ok()) status = RefreshKeys();
   if (!status.ok()) return context_.reporter().Refuse(status, peer);
   context_.reporter().Log(LogLevel::kInfo, "key_taken", {{"peer", peer}});

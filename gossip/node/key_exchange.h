@@ -43,6 +43,7 @@ class KeyExchange {
   void DescribeKeys(Preamble* own) const;
   // Passes the number of the peer's sealing key to the courier.
   void NoteKeyNumber(const Preamble& theirs);
+  void NoteLabels(const Preamble& theirs);
   // The key, wrapped for this peer. Empty if the peer may not have it.
   std::string OfferKey(KeyId id, const Preamble& theirs) const;
   // The wrapped keys that the peer lacks and may have.
@@ -61,7 +62,7 @@ class KeyExchange {
   std::optional<std::string> AnswerQuery(const ReceivedQuery& query);
 
  private:
-  void TakeKey(const std::string& peer, const std::string& wrapped);
+  void TakeKey(const std::string& peer, const std::string& wrapped, std::string_view labels);
 
   NodeContext& context_;
   NodeCipher& cipher_;

@@ -280,6 +280,7 @@ std::string EncodePreamble(const Preamble& preamble) {
   out.set_record_digest(preamble.record_digest);
   out.set_history_digest(preamble.history_digest);
   for (const KeyId id : preamble.exposed_keys) out.add_exposed_keys(id.value);
+  out.set_key_labels(preamble.key_labels);
   return out.SerializeAsString();
 }
 
@@ -334,6 +335,7 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   out.record_digest = in.record_digest();
   out.history_digest = in.history_digest();
   for (const uint32_t id : in.exposed_keys()) out.exposed_keys.push_back(KeyId{id});
+  out.key_labels = in.key_labels();
   if (in.has_sealing()) {
     out.sealing_key = KeyId{in.sealing_key()};
     if (std::find(out.keys.begin(), out.keys.end(), *out.sealing_key) == out.keys.end()) {

@@ -128,6 +128,7 @@ struct Preamble {
   uint64_t record_digest = 0;
   uint64_t history_digest = 0;
   std::vector<KeyId> exposed_keys;  // of `keys`, as KeyCourier::IsExposed says
+  std::string key_labels;           // KeyCourier::Labels
   friend bool operator==(const Preamble&, const Preamble&) = default;
 };
 

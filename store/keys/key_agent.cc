@@ -26,6 +26,7 @@ constexpr int64_t kAckEveryMs = 60'000;
 constexpr std::string_view kClaimVersion = "keys1";
 constexpr std::string_view kTakesKeys = "takes";  // earlier releases read no seventh word
 constexpr std::string_view kExposed = "exposed";
+constexpr std::string_view kOrdersWord = "orders=";  // no member name, so version 0.2.0 skips it
 // Rows in use beyond this are somebody's, and would cost every node the opening of each.
 constexpr size_t kLiveRowsMax = 4 * kStoredKeysMax;
 // Looks in a row that do not find what a member has handed over.
@@ -153,6 +154,9 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
        std::string(claim.takes_keys ? kTakesKeys : "-"), absl::StrCat(claim.leak_digest),
        absl::StrCat(claim.stale_keys), std::string(claim.is_exposed ? kExposed : "-")},
       " ");
+  if (claim.orders_digest != 0) {
+    absl::StrAppend(&text, " ", std::string(kOrdersWord), claim.orders_digest);
+  }
   for (const std::string& name : claim.down) {
     if (text.size() + 1 + name.size() <= kKeyClaimBytesMax) absl::StrAppend(&text, " ", name);
   }
@@ -188,6 +192,10 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
     return std::nullopt;
   }
   claim.is_exposed = words[9] == kExposed;
+  if (words.size() > 10 && words[10].starts_with(kOrdersWord) &&
+      !ParseNumber(std::string_view(words[10]).substr(kOrdersWord.size()), &claim.orders_digest)) {
+    return std::nullopt;
+  }
   std::copy_if(words.begin() + 10, words.end(), std::back_inserter(claim.down), IsValidMemberName);
   return claim;
 }
@@ -217,6 +225,11 @@ KeyPolicy KeyAgent::policy() const {
   KeyPolicy policy = policy_;
   policy.generation_seen = generation_seen_;
   return policy;
+}
+
+std::string KeyAgent::table_labels() const {
+  const std::lock_guard lock(mutex_);
+  return table_labels_;
 }
 
 void KeyAgent::SetKeks(KekRingRef keks, bool accept_plain) {
@@ -261,6 +274,7 @@ KeyLook KeyAgent::Judge(KeyRows rows) {
   KeyLook look;
   look.read = true;
   const std::lock_guard lock(mutex_);
+  table_labels_ = rows.labels;
   NodeKeys next = ring_;
   std::string trouble;
   absl::Status damage;
@@ -472,7 +486,8 @@ void KeyAgent::NoteLineage(const NodeKeys& next) {
   for (auto key = next.keys.rbegin(); key != next.keys.rend(); ++key) {
     const KeyId id = key->key->id();
     if (drawn_ == id) drawn_.reset();
-    if (key->provisional || lineage_.Knows(id) || destroyed_.contains(id)) continue;
+    if (key->provisional || lineage_.Knows(id)) continue;
+    if (destroyed_.contains(id) && id != next.sealing) continue;
     const NodeKey* taken = ring_.Find(id);
     uint64_t number = taken == nullptr ? 0 : taken->number;
     // Without OpenSSL's help nothing passes under this key.

@@ -20,6 +20,7 @@
 #define SOTTO_STORE_KEYS_KEY_AGENT_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -76,8 +77,10 @@ struct KeyClaim {
   // From version 0.2.0 on (key_ledger.h):
   uint64_t leak_digest = 0;  // KeyMarks::LeakDigest of the marks on its disk; 0: it does not say
   uint64_t stale_keys = 0;   // leaked or destroyed keys that it still accepts
-  bool is_exposed = false;   // the key that it encrypts with has a mark
+  bool is_exposed = false;   // the key that it encrypts with is not fresh
   std::vector<std::string> down;  // known hosts that are not live; as many as fit
+  // From version 0.3.0 on: KeyLabels::LeakDigest of the orders on its disk; 0: it does not say.
+  uint64_t orders_digest = 0;
 };
 // One line, at most kKeyClaimBytesMax; nothing in it is secret.
 std::string EncodeKeyClaim(const KeyClaim& claim);
@@ -119,6 +122,8 @@ class KeyAgent {
   const std::string& cluster() const { return cluster_; }
   NodeKeys ring() const;
   KeyPolicy policy() const;
+  // KeyRows::labels of the last read.
+  std::string table_labels() const;
   // What a reload brings.
   void SetKeks(KekRingRef keks, bool accept_plain);
   // The highest generation that was sealed with here: durable elsewhere (NodeState).
@@ -150,7 +155,9 @@ class KeyAgent {
   std::string Offer(KeyId id) const;
   // A member's offer. KEY_AHEAD, KEY_NOT_IN_STORE, KEY_ROLLBACK, KEY_RETURNS, KEY_RING_FULL,
   // KEY_PLAIN_REFUSED, and the codes of UnwrapKey.
-  absl::Status Take(std::string_view wrapped);
+  // `admit` can refuse a key that is new to the ring. It must not call this agent.
+  using Admit = std::function<absl::Status(const ClusterKey&)>;
+  absl::Status Take(std::string_view wrapped, const Admit& admit = nullptr);
   // ---- … where hosts have a store each ----------------------------------------------------------
 
   bool MayPass(KeyId id) const;
@@ -174,8 +181,8 @@ class KeyAgent {
   // The secret of an older key, from a member. With it, this node can give the current key to a
   // host that was down before this node joined.
   void InheritSecret(KeyId id, uint64_t number, SecretBytes secret);
-  // These keys leave the ring and the lineage and do not return, except the key in use and newer
-  // ones. Returns whether the ring changed.
+  // These keys leave the ring and the lineage and do not return, except the key in use.
+  // Returns whether the ring changed.
   bool SetDestroyed(std::set<KeyId> ids);
   // The store could not be written: TakenKeys() stay in the ring for the next attempt.
   void KeepTaken();
@@ -183,6 +190,9 @@ class KeyAgent {
   void ForgetSecretOf(KeyId id);
   // A key that was PREPARED is given up: what was taken behind it may come again as the next one.
   void DropWaiting();
+  // A member is still spreading this key. If it only decrypts here because it came without a number,
+  // it leaves the ring, so that it can come again with one. Returns whether it left.
+  bool DropUnnumbered(KeyId id);
 
   // A member seals with this key of the ring, so this node does: false if it is not newer, or
   // provisional while the table can be read.
@@ -193,7 +203,7 @@ class KeyAgent {
   static absl::Status Fit(NodeKeys* ring);
   bool IsRemoved(KeyId id) const;
   bool MayLeave(const NodeKey& key) const;
-  absl::Status TakePassed(std::string_view text);
+  absl::Status TakePassed(std::string_view text, const Admit& admit);
   // KEY_RETURNS, KEY_NOT_IN_STORE; or KEY_ID_COLLISION. Sets `*held` where the ring has it.
   absl::Status CheckTaken(const ClusterKey& key, bool* held) const;
   void NoteLineage(const NodeKeys& next);
@@ -215,6 +225,7 @@ class KeyAgent {
   KeyPolicy policy_;
   NodeKeys ring_;
   std::string trouble_;
+  std::string table_labels_;
   uint64_t generation_seen_ = 0;
   std::map<uint64_t, KeyId> removed_;
   std::set<KeyId> refused_;  // taken from members, and not in the table

@@ -51,9 +51,9 @@ absl::Status KeyAgent::CheckTaken(const ClusterKey& key, bool* held) const {
                                  ", which is not in this node's database"));
 }
 
-absl::Status KeyAgent::Take(std::string_view wrapped) {
+absl::Status KeyAgent::Take(std::string_view wrapped, const Admit& admit) {
   const std::lock_guard lock(mutex_);
-  if (IsPassedKey(wrapped)) return TakePassed(wrapped);
+  if (IsPassedKey(wrapped)) return TakePassed(wrapped, admit);
   if (!IsWrappedKey(wrapped)) {
     return CodedError(StatusCode::kFailedPrecondition, "KEY_PLAIN_REFUSED",
                       "a member offered an unencrypted key");
@@ -78,6 +78,7 @@ absl::Status KeyAgent::Take(std::string_view wrapped) {
                      table_newest_));
   }
   SOTTO_RETURN_IF_ERROR(usable);
+  if (admit) SOTTO_RETURN_IF_ERROR(admit(*key));
   SOTTO_RETURN_IF_ERROR(SelfTestKey(*key));
   NodeKeys next = ring_;
   next.keys.push_back({std::move(key), KeyState::kPrepared, std::string(wrapped), true});
@@ -142,9 +143,7 @@ void KeyAgent::InheritSecret(KeyId id, uint64_t number, SecretBytes secret) {
 
 bool KeyAgent::SetDestroyed(std::set<KeyId> ids) {
   const std::lock_guard lock(mutex_);
-  for (const NodeKey& key : ring_.keys) {
-    if (key.key->generation() >= ring_.sealing_generation()) ids.erase(key.key->id());
-  }
+  ids.erase(ring_.sealing);
   destroyed_ = std::move(ids);
   for (const KeyId id : destroyed_) {
     if (lineage_.Knows(id)) ++lineage_changes_;
@@ -175,6 +174,15 @@ void KeyAgent::DropWaiting() {
     const bool is_newer = key.number > lineage_.RankOf(ring_.sealing).number;
     return key.opens_only && (key.waits || is_newer) && key.key->id() != ring_.sealing;
   });
+}
+
+bool KeyAgent::DropUnnumbered(KeyId id) {
+  constexpr int kReadsMin = 5;
+  const std::lock_guard lock(mutex_);
+  return std::erase_if(ring_.keys, [&](const NodeKey& key) {
+           return key.key->id() == id && id != ring_.sealing && key.opens_only &&
+                  key.missed >= kReadsMin && key.number == KeyLineage::kFirstNumber;
+         }) > 0;
 }
 
 // A key that the store has lost is not named, so that it may come again.
@@ -224,7 +232,7 @@ std::string KeyAgent::OfferTo(KeyId id, const KeyPeer& peer) const {
   return EncodePassedKey(passed);
 }
 
-absl::Status KeyAgent::TakePassed(std::string_view text) {
+absl::Status KeyAgent::TakePassed(std::string_view text, const Admit& admit) {
   SOTTO_ASSIGN_OR_RETURN(const PassedKey passed, DecodePassedKey(text));
   SOTTO_ASSIGN_OR_RETURN(const WrappedKey wrapped, ParseWrappedKey(passed.wrapped));
   KekRingRef keks = policy_.keks;
@@ -248,6 +256,7 @@ absl::Status KeyAgent::TakePassed(std::string_view text) {
         absl::StrCat("a member offered a cluster key with sequence number ", rank.number,
                      ", too far ahead of this node's key number ", own.number));
   }
+  if (admit) SOTTO_RETURN_IF_ERROR(admit(*key));
   SOTTO_RETURN_IF_ERROR(SelfTestKey(*key));
   NodeKey taken;
   taken.provisional = true;

@@ -96,7 +96,25 @@ std::vector<std::string> KeyContext::Down(const KeyRows& rows) const {
   return {down.begin(), down.end()};
 }
 
+bool KeyContext::SeesMajority() const {
+  const auto [live, known] = roster.Get().Voters();
+  return live * 2 > known;
+}
+
+void KeyContext::ForgetUnstored(KeyId id, KeyTable& table) const {
+  const absl::StatusOr<KeyRows> rows = table.Read();
+  if (rows.ok() && rows->Find(id) == nullptr) agent->ForgetSecretOf(id);
+}
+
+absl::Status KeyContext::ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceParams params) {
+  params.before_row = [this](const ClusterKey& key) { return NoteMade(key); };
+  const absl::Status status = table.Replace(agent->policy(), params).status();
+  if (!status.ok()) ForgetUnstored(params.key->id(), table);
+  return status;
+}
+
 absl::Status KeyContext::NoteMade(const ClusterKey& key) {
+  ledger.LabelNew(key.id());
   SOTTO_RETURN_IF_ERROR(agent->NoteMade(key));
   return ledger.Save();
 }

@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "store/files/node_state.h"
+#include "store/keys/evicted_rows.h"
 #include "store/keys/key_agent.h"
 #include "store/keys/key_cache_keeper.h"
 #include "store/keys/key_host.h"
@@ -21,6 +22,7 @@
 #include "store/keys/roster.h"
 #include "store/keys/rotation_plan.h"
 #include "store/keys/sharing_watch.h"
+#include "store/keys/table_orders.h"
 
 namespace sotto {
 
@@ -36,6 +38,7 @@ struct KeyOptions {
   KeyCacheKeeper* cache = nullptr;  // borrowed; may be null
   SharingWatch::Options sharing;
   Roster::Options roster;
+  bool may_create_tables = false;  // store.create
 };
 
 // Logs a status only when its code differs from the one before. One thread at a time.
@@ -62,13 +65,21 @@ struct KeyContext {
   std::set<std::string> Uncounted(const KeyRows& rows) const;
   // The known hosts that are not live, sorted: they crashed, are cut off, or stopped cleanly.
   std::vector<std::string> Down(const KeyRows& rows) const;
-  // Gives a new key its number, durably, before the key is written to the table.
+  // Whether most known members are live.
+  bool SeesMajority() const;
+  // Gives a new key its number and its label, durably, before the key is written to the table.
   absl::Status NoteMade(const ClusterKey& key);
+  // The write of that key failed. Retries must not push the real keys out of the lineage.
+  void ForgetUnstored(KeyId id, KeyTable& table) const;
+  // KeyTable::Replace, for a key that was just drawn.
+  absl::Status ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceParams params);
 
   const KeyOptions options;
   KeyHost& host;
   const std::shared_ptr<KeyAgent> agent;
   KeyLedger ledger;
+  TableOrders orders{&host, agent.get(), &ledger};
+  EvictedRows evicted_rows;
   Roster roster;
   SharingWatch sharing;
 

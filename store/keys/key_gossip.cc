@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "crypto/pki/removal.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -55,6 +54,7 @@ KeySet KeyGossip::Keys() {
 std::string KeyGossip::OfferTo(KeyId id, const KeyPeer& peer) {
   // Without its record, this node cannot tell whether the peer was evicted.
   if (context_.ledger.has_lost_record() && !context_.has_met_known_host) return {};
+  if (!context_.orders.may_pass_keys()) return {};
   return context_.agent->OfferTo(id, peer);
 }
 
@@ -62,8 +62,16 @@ std::vector<KeyId> KeyGossip::KnownKeys() {
   return context_.own_store ? context_.agent->KnownKeys() : std::vector<KeyId>();
 }
 
-absl::Status KeyGossip::Take(std::string_view wrapped) {
-  SOTTO_RETURN_IF_ERROR(context_.agent->Take(wrapped));
+void KeyGossip::OnLabels(std::string_view labels) {
+  if (context_.ledger.MergeLabels(labels, context_.host.UnixMs()))
+    context_.host.Wake(KeyWake::kAsked);
+}
+
+absl::Status KeyGossip::TakeLabelled(std::string_view wrapped, std::string_view labels) {
+  const absl::Status status = context_.ledger.Take(wrapped, labels, context_.host.UnixMs());
+  // A rejected key can still bring an order.
+  if (ErrorCode(status) == "KEY_RETURNS") context_.host.Wake(KeyWake::kHint);
+  SOTTO_RETURN_IF_ERROR(status);
   context_.host.Wake(context_.own_store ? KeyWake::kNow : KeyWake::kHint);
   const std::lock_guard lock(mutex_);
   seek_pause_ms_ = 0;
@@ -71,6 +79,9 @@ absl::Status KeyGossip::Take(std::string_view wrapped) {
 }
 
 bool KeyGossip::UseNewer(KeyId id) {
+  // A key that has leaked must not displace the key that replaced it.
+  const KeyLedger& ledger = context_.ledger;
+  if (ledger.Verdict(id) > ledger.Verdict(context_.agent->ring().sealing)) return false;
   if (context_.is_apart && !context_.store_away) {
     // Members that lack the key would not understand this node. The rotation driver checks first.
     const std::lock_guard lock(mutex_);
@@ -141,17 +152,9 @@ void KeyGossip::SeekMissing() {
 void KeyGossip::OnRecord(const ClusterRecord& record) {
   context_.roster.OnEvictions(record.evictions());
   const bool is_rekey = context_.ledger.OnRecord(record);
+  context_.orders.OnStart(context_.options.from_cache);
+  context_.evicted_rows.OnRecord(record);
   context_.host.Wake(is_rekey ? KeyWake::kNow : KeyWake::kAsked);
-  const std::lock_guard lock(mutex_);
-  reports_.store_access.clear();
-  for (const Removal& removal : Removals(record)) {
-    if (removal.has_store_access) reports_.store_access.push_back(removal.name);
-  }
-}
-
-void KeyGossip::OnNumber(KeyId id, uint64_t number) {
-  context_.agent->NoteNumber(id, number);
-  context_.ledger.NoteUsed(id);
 }
 
 std::string KeyGossip::HistoryFor(uint64_t digest) {
@@ -182,10 +185,23 @@ bool KeyGossip::IsDone(const KeyQuery& query) const {
   };
   if (query.hold && !has_reached(*query.hold, claim.held)) return false;
   if (query.use && !has_reached(*query.use, claim.sealing)) return false;
+  if (query.orders_digest != 0 && query.orders_digest != claim.orders_digest) return false;
+  if (LacksLabel(query)) return false;
   return query.leak_digest == 0 || query.leak_digest == claim.leak_digest;
 }
 
+// The key may have come through a member of an earlier release, which drops the label.
+bool KeyGossip::LacksLabel(const KeyQuery& query) const {
+  const std::optional<KeyId> id = query.hold ? query.hold : query.use;
+  return query.is_fresh && id && context_.agent->ring().Find(*id) != nullptr &&
+         context_.ledger.labels().Judge(*id) != KeyMark::kNone;
+}
+
 bool KeyGossip::NeedsMember(const KeyQuery& query) const {
+  if (LacksLabel(query)) return true;
+  if (query.orders_digest != 0 && query.orders_digest != context_.ledger.labels().LeakDigest()) {
+    return true;
+  }
   if (query.leak_digest != 0 && query.leak_digest != context_.ledger.marks().LeakDigest()) {
     return true;
   }

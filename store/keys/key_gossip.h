@@ -29,13 +29,12 @@ class KeyGossip final : public KeyCourier {
   };
   // What members have reported.
   struct Reports {
-    std::optional<Sighting> in_use;         // a member encrypts with it, and this node does not yet
-    std::optional<Sighting> announced;      // a member is spreading it, and will order its use
-    std::optional<Sighting> ordered;        // a member says that every live member holds it
-    std::optional<Sighting> settled;        // a member says that every live member encrypts with it
-    std::vector<std::string> waits_for;     // the members that hold up another node's key change
-    std::vector<std::string> store_access;  // evicted hosts that may still read a shared table
-    absl::Status write_status;              // why this node cannot store keys or marks
+    std::optional<Sighting> in_use;      // a member encrypts with it, and this node does not yet
+    std::optional<Sighting> announced;   // a member is spreading it, and will order its use
+    std::optional<Sighting> ordered;     // a member says that every live member holds it
+    std::optional<Sighting> settled;     // a member says that every live member encrypts with it
+    std::vector<std::string> waits_for;  // the members that hold up another node's key change
+    absl::Status write_status;           // why this node cannot store keys or marks
   };
 
   KeyGossip(KeyContext* context, KeyRemovals* removals)
@@ -55,7 +54,10 @@ class KeyGossip final : public KeyCourier {
   void Stop() override { context_.host.Stop(); }
   KeySet Keys() override;
   std::string Offer(KeyId id) override { return OfferTo(id, {}); }
-  absl::Status Take(std::string_view wrapped) override;
+  absl::Status Take(std::string_view wrapped) override { return TakeLabelled(wrapped, {}); }
+  absl::Status TakeLabelled(std::string_view wrapped, std::string_view labels) override;
+  std::string Labels() override { return context_.ledger.ExportLabels(); }
+  void OnLabels(std::string_view labels) override;
   bool UseNewer(KeyId id) override;
   bool OnUnknownKey(KeyId id) override;
   bool OnKeysAsked(uint64_t generation) override;
@@ -63,7 +65,7 @@ class KeyGossip final : public KeyCourier {
   std::string OfferTo(KeyId id, const KeyPeer& peer) override;
   std::vector<KeyId> KnownKeys() override;
   uint64_t NumberOf(KeyId id) override { return context_.agent->NumberOf(id); }
-  void OnNumber(KeyId id, uint64_t number) override;
+  void OnNumber(KeyId id, uint64_t number) override { context_.agent->NoteNumber(id, number); }
   bool OnKeyTold(KeyId id, std::string_view member) override;
   void OnKeyRemoved(KeyId id, std::string_view member) override { removals_.OnRemoved(id, member); }
   void OnRecord(const ClusterRecord& record) override;
@@ -86,6 +88,7 @@ class KeyGossip final : public KeyCourier {
   bool MaySeek();
   bool IsDone(const KeyQuery& query) const;
   bool NeedsMember(const KeyQuery& query) const;
+  bool LacksLabel(const KeyQuery& query) const;
   void Sight(std::optional<Sighting>* sighting, std::optional<KeyId> id) const;
 
   KeyContext& context_;

@@ -54,6 +54,8 @@ class KeyHost {
   virtual int64_t AdmittedMsOf(const std::string& member) const = 0;
   // As in store/certificates/ephemeral_members.h.
   virtual std::map<std::string, int64_t> EphemeralDelays() const { return {}; }
+  // As in Node. EVICTED: the lines evict this node.
+  virtual absl::Status MergeRecord(std::string_view lines) = 0;
   // As in Node. `member` empty: any member.
   virtual absl::Status RefreshKeys() = 0;
   virtual void SeekKeys(std::string_view member) = 0;

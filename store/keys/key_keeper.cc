@@ -180,6 +180,21 @@ std::map<std::string, int64_t> KeyKeeper::EphemeralDelays() const {
   return sotto::EphemeralDelays(*node_);
 }
 
+absl::Status KeyKeeper::MergeRecord(std::string_view lines) {
+  const TrustStoreRef trust = node_->Trust();
+  const std::string& name = reconciler_.context().options.node;
+  Evictions evictions;
+  evictions.Add(lines, trust->cluster(), trust->authorities());
+  if (const int64_t until_ms = evictions.UntilMs(name); until_ms != 0) {
+    SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(node_->Tls().cert_pem));
+    if (until_ms >= AdmittedMs(*own)) {
+      return CodedError(absl::StatusCode::kPermissionDenied, "EVICTED",
+                        "this node has been evicted, so it no longer uses the cluster's keys");
+    }
+  }
+  return node_->MergeRecord(lines);
+}
+
 absl::Status KeyKeeper::Ask(uint64_t number, std::string payload, std::vector<std::string> names) {
   QueryParams params;
   params.name = std::string(kKeysQueryName);

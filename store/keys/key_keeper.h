@@ -61,6 +61,7 @@ class KeyKeeper final : public KeyHost, public std::enable_shared_from_this<KeyK
   Counters Count() const override;
   int64_t AdmittedMsOf(const std::string& member) const override;
   std::map<std::string, int64_t> EphemeralDelays() const override;
+  absl::Status MergeRecord(std::string_view lines) override;
   absl::Status RefreshKeys() override { return node_->RefreshKeys(); }
   void SeekKeys(std::string_view member) override { node_->SeekKeys(member); }
   absl::Status Ask(uint64_t number, std::string payload, std::vector<std::string> names) override;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -11,7 +12,9 @@
 #include "absl/strings/str_split.h"
 #include "crypto/base64.h"
 #include "crypto/pki/removal.h"
+#include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
@@ -27,6 +30,8 @@ constexpr int64_t kAgeMaxMs = int64_t{100} * 365 * 86'400'000;
 // A smaller difference is the time that the message took, and is not worth a write.
 constexpr int64_t kAgeStepMs = 500;
 constexpr size_t kDamageBytesMax = 600;
+// The labels of this many keys fit into a preamble.
+constexpr size_t kPreambleLabelsMax = 8;
 
 using Words = std::vector<std::string>;
 
@@ -53,10 +58,24 @@ std::set<KeyId> KnownKeys(const NodeKeys& ring, const KeyLineage& lineage) {
   return ids;
 }
 
-// The keys that must go and that this node still accepts.
-size_t CountStale(const KeyMarks& marks, const std::set<KeyId>& known) {
-  return static_cast<size_t>(std::count_if(
-      known.begin(), known.end(), [&](KeyId id) { return marks.Of(id) >= KeyMark::kLeaked; }));
+LabelSecrets SecretsOf(const KeyAgent::Snapshot& keys, bool with_former) {
+  LabelSecrets secrets;
+  for (const KeyId id : keys.lineage.ids()) {
+    if (with_former) secrets[id] = keys.lineage.SecretOf(id);
+  }
+  // The lineage may have a false secret from a member, so the key itself counts.
+  for (const NodeKey& key : keys.ring.keys)
+    secrets[key.key->id()] = HandOverSecret(*key.key).value_or(nullptr);
+  return secrets;
+}
+
+std::string LabelsLine(const KeyLabels& labels, const LabelSecrets& secrets = {}) {
+  if (!labels.has_orders()) return {};
+  return absl::StrCat("labels ", absl::Base64Escape(EncodeLabels(labels, secrets)), "\n");
+}
+
+bool ParseLabelsLine(const Words& words, std::string* bytes) {
+  return words.size() == 2 && words[0] == "labels" && absl::Base64Unescape(words[1], bytes);
 }
 
 }  // namespace
@@ -67,32 +86,118 @@ KeyLedger::KeyLedger(KeyAgent* agent, std::shared_ptr<NodeState> state)
   Load();
   CheckRecordFile();
   // A crash can come between the order to destroy a key and its removal from the table.
-  has_ring_changed_ = agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed));
+  DropDestroyed();
 }
 
-// ---- marks --------------------------------------------------------------------------------------
+// ---- orders -------------------------------------------------------------------------------------
 
 bool KeyLedger::OnRecord(const ClusterRecord& record) {
-  std::set<std::string> orders = RekeyOrders(record);
-  const Orders now{orders.size(), ShortDigest(absl::StrJoin(orders, "\n"))};
+  EvictionOrders now;
+  for (const Removal& removal : Removals(record)) {
+    if (removal.rekey == 0) continue;
+    now.lines.insert(record.evictions().LineOf(removal.name));
+    now.lines.insert(record.LineOf(ClusterRecord::kRemovalKind, removal.name));
+  }
+  if (!now.lines.empty()) now.digest = ShortDigest(absl::StrJoin(RekeyOrders(record), "\n"));
   const std::lock_guard lock(mutex_);
   has_record_ = has_record_ || record.Digest() != ClusterRecord().Digest();
-  bool is_new = false;
-  if (orders_) {
+  const bool is_new = now.digest != labels_.evictions;
+  if (std::exchange(has_seen_record_, true)) {
     has_lost_record_ = false;
-    is_new = !std::includes(orders_->begin(), orders_->end(), orders.begin(), orders.end());
-  } else if (stored_orders_) {
-    // A record that lost orders gets them again from a member, and they count as new then.
-    is_new =
-        now.count > 0 && now.count >= stored_orders_->count && now.digest != stored_orders_->digest;
+  } else {
+    has_lost_evictions_ = is_new && labels_.evictions != 0;
   }
-  orders_ = std::move(orders);
-  stored_orders_ = now;
-  if (!is_new) return false;
-  const NodeKeys ring = agent_->ring();
-  for (const NodeKey& key : ring.keys) Raise({key.key->id(), KeyMark::kExposed, key.number}, ring);
+  labels_.SetEvictions(now.digest);
+  if (now.lines != evictions_->lines) evictions_ = std::make_shared<EvictionOrders>(std::move(now));
+  return is_new;
+}
+
+KeyLedger::EvictionOrdersRef KeyLedger::evictions() const {
+  const std::lock_guard lock(mutex_);
+  return evictions_;
+}
+
+absl::Status KeyLedger::AddLeak(std::set<std::string> lock_out, int64_t now_ms) {
+  SOTTO_ASSIGN_OR_RETURN(const uint64_t random, RandomSeed64());
+  std::erase_if(lock_out, [](const std::string& name) { return !IsValidMemberName(name); });
+  const std::lock_guard lock(mutex_);
+  consent_ = {labels_.AddLeak(now_ms, random), std::move(lock_out)};
+  // Version 0.2.0 understands only marks.
+  const KeyAgent::Snapshot keys = agent_->snapshot();
+  for (const KeyId id : KnownKeys(keys.ring, keys.lineage))
+    Raise({id, KeyMark::kLeaked}, keys.ring);
   CloseMarks();
-  return true;
+  return absl::OkStatus();
+}
+
+std::optional<std::set<std::string>> KeyLedger::LockOutConsent() const {
+  const std::lock_guard lock(mutex_);
+  if (!consent_ || !labels_.OpenLeaks().contains(consent_->leak)) return std::nullopt;
+  return consent_->lock_out;
+}
+
+void KeyLedger::CloseLeaks(const std::set<LeakId>& leaks) {
+  const std::lock_guard lock(mutex_);
+  for (auto& [leak, is_closed] : labels_.leaks) is_closed = is_closed || leaks.contains(leak);
+  DropDestroyed();
+}
+
+// ---- keys ---------------------------------------------------------------------------------------
+
+KeyMark KeyLedger::Verdict(KeyId id) const {
+  const std::lock_guard lock(mutex_);
+  return VerdictIn(agent_->ring(), id);
+}
+
+KeyMark KeyLedger::VerdictIn(const NodeKeys& ring, KeyId id) const {
+  const KeyMark verdict = std::max(labels_.Judge(id), marks_.Of(id));
+  const bool is_needed = id == ring.sealing || (unlabelled_.contains(id) && IsCurrent(ring, id));
+  return is_needed ? std::min(verdict, KeyMark::kLeaked) : verdict;
+}
+
+// The keys of the ring and the lineage that have this verdict or a worse one.
+std::set<KeyId> KeyLedger::KeysFrom(KeyMark verdict, const KeyAgent::Snapshot& keys) const {
+  std::set<KeyId> ids = KnownKeys(keys.ring, keys.lineage);
+  std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) < verdict; });
+  return ids;
+}
+
+std::set<KeyId> KeyLedger::Leaked() const {
+  const std::lock_guard lock(mutex_);
+  const KeyAgent::Snapshot keys = agent_->snapshot();
+  std::set<KeyId> ids = KeysFrom(KeyMark::kLeaked, keys);
+  ids.merge(marks_.With(KeyMark::kLeaked));
+  std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) != KeyMark::kLeaked; });
+  return ids;
+}
+
+bool KeyLedger::HasLeak() const { return !labels().OpenLeaks().empty() || !Leaked().empty(); }
+
+KeyLabels KeyLedger::labels() const {
+  const std::lock_guard lock(mutex_);
+  return labels_;
+}
+
+void KeyLedger::LabelNew(KeyId id) {
+  const std::lock_guard lock(mutex_);
+  if (labels_.has_orders()) labels_.keys[id] = labels_.FreshLabel();
+}
+
+void KeyLedger::MergeTable(const KeyLabels& labels, std::set<KeyId> ids, int64_t now_ms) {
+  const std::lock_guard lock(mutex_);
+  labels_.Merge(labels, now_ms);
+  table_keys_ = std::move(ids);
+}
+
+void KeyLedger::NoteRowKey(KeyId id) {
+  const std::lock_guard lock(mutex_);
+  if (!labels_.has_orders()) return;
+  const RowKey now{id, ShortDigest(EncodeLabels(labels_.For({})))};
+  if (row_key_ && row_key_->orders == now.orders) {
+    if (row_key_->id != id) labels_.keys[id] = labels_.FreshLabel();
+  } else {
+    row_key_ = now;
+  }
 }
 
 void KeyLedger::MarkExposed(KeyId id) {
@@ -101,54 +206,23 @@ void KeyLedger::MarkExposed(KeyId id) {
   if (const NodeKey* key = ring.Find(id)) Raise({id, KeyMark::kExposed, key->number}, ring);
 }
 
-void KeyLedger::MarkAllLeaked() {
-  const std::lock_guard lock(mutex_);
-  const NodeKeys ring = agent_->ring();
-  const KeyLineage lineage = agent_->lineage();
-  for (const KeyId id : KnownKeys(ring, lineage)) Raise({id, KeyMark::kLeaked}, ring);
-  CloseMarks();
-  // Not stored: a node restored from a backup would mark every later key of the cluster.
-  is_collecting_leaks_ = true;
-}
-
-void KeyLedger::NoteUsed(KeyId id) {
-  const std::lock_guard lock(mutex_);
-  if (!is_collecting_leaks_) return;
-  // A key that this node holds before its activation may be the replacement, so it stays unmarked.
-  if (KnownKeys(agent_->ring(), agent_->lineage()).contains(id)) return;
-  if (used_elsewhere_.size() >= KeyMarks::kMax) used_elsewhere_.erase(used_elsewhere_.begin());
-  used_elsewhere_.insert(id);
-}
-
-bool KeyLedger::FinishLeak() {
-  const std::lock_guard lock(mutex_);
-  MarkLateKeys(agent_->ring());
-  if (!marks_.With(KeyMark::kLeaked).empty()) return false;
-  is_collecting_leaks_ = false;
-  used_elsewhere_.clear();
-  return true;
-}
-
-// Marks the keys that arrived after MarkAllLeaked and cannot be the replacement.
-bool KeyLedger::MarkLateKeys(const NodeKeys& ring) {
-  if (!is_collecting_leaks_) return false;
-  bool changed = false;
-  for (const NodeKey& key : ring.keys) {
-    const bool is_older = key.opens_only && !key.waits;
-    if (!is_older && !used_elsewhere_.contains(key.key->id())) continue;
-    changed = Raise({key.key->id(), KeyMark::kLeaked, key.number}, ring) || changed;
-  }
-  return changed;
-}
-
 void KeyLedger::Destroy(const std::set<KeyId>& ids) {
   const std::lock_guard lock(mutex_);
   const NodeKeys ring = agent_->ring();
-  // The stream that brought a key may have ended before the history.
-  MarkLateKeys(ring);
   for (const KeyId id : ids) Raise({id, KeyMark::kDestroyed}, ring);
   CloseMarks();
-  if (agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed))) has_ring_changed_ = true;
+  DropDestroyed();
+}
+
+void KeyLedger::DropDestroyed() {
+  const KeyAgent::Snapshot keys = agent_->snapshot();
+  std::erase_if(unlabelled_, [&](KeyId id) { return !IsCurrent(keys.ring, id); });
+  std::set<KeyId> ids = KnownKeys(keys.ring, keys.lineage);
+  ids.insert(table_keys_.begin(), table_keys_.end());
+  if (labels_.keys.size() > KeyLabels::kKeysMax) labels_ = labels_.For(ids);
+  ids.merge(marks_.With(KeyMark::kDestroyed));
+  std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) != KeyMark::kDestroyed; });
+  if (agent_->SetDestroyed(std::move(ids))) has_ring_changed_ = true;
 }
 
 bool KeyLedger::Raise(KeyMarks::Entry entry, const NodeKeys& ring) {
@@ -157,14 +231,16 @@ bool KeyLedger::Raise(KeyMarks::Entry entry, const NodeKeys& ring) {
   return marks_.Raise(entry);
 }
 
-// If the key in use has leaked, so have all older keys, including those that only this node knows.
+// Version 0.2.0 reports a leak without an order. If it marks the key in use, all older keys have
+// leaked too, including those that only this node knows.
 bool KeyLedger::CloseMarks() {
   // With a ring older than the lineage, the replacement would look like a removed key.
   const KeyAgent::Snapshot keys = agent_->snapshot();
   const NodeKeys& ring = keys.ring;
   const std::set<KeyId> known = KnownKeys(ring, keys.lineage);
   bool changed = false;
-  if (marks_.Of(ring.sealing) >= KeyMark::kLeaked) {
+  if (marks_.Of(ring.sealing) >= KeyMark::kLeaked &&
+      labels_.Judge(ring.sealing) < KeyMark::kLeaked) {
     for (const KeyId id : known) {
       if (!IsUpcoming(keys, id)) changed = Raise({id, KeyMark::kLeaked}, ring) || changed;
     }
@@ -187,16 +263,17 @@ KeyMarks KeyLedger::marks() const {
 
 bool KeyLedger::ApplyToAgent() {
   const std::lock_guard lock(mutex_);
-  const bool changed = agent_->SetDestroyed(marks_.With(KeyMark::kDestroyed));
-  return std::exchange(has_ring_changed_, false) || changed;
+  DropDestroyed();
+  return std::exchange(has_ring_changed_, false);
 }
 
 void KeyLedger::Describe(KeyClaim* claim) const {
   const std::lock_guard lock(mutex_);
-  claim->is_exposed = marks_.Of(claim->sealing_id) != KeyMark::kNone;
+  const KeyAgent::Snapshot keys = agent_->snapshot();
+  claim->is_exposed = VerdictIn(keys.ring, claim->sealing_id) != KeyMark::kNone;
   claim->leak_digest = durable_leak_digest_;
-  claim->stale_keys =
-      std::max(durable_stale_, CountStale(marks_, KnownKeys(agent_->ring(), agent_->lineage())));
+  claim->orders_digest = durable_orders_digest_;
+  claim->stale_keys = std::max(durable_stale_, KeysFrom(KeyMark::kLeaked, keys).size());
 }
 
 // ---- the age of the active key ------------------------------------------------------------------
@@ -225,6 +302,47 @@ bool KeyLedger::MergeAge(KeyId id, int64_t since_ms) {
 
 // ---- between members ----------------------------------------------------------------------------
 
+std::string KeyLedger::ExportLabels() const {
+  const std::lock_guard lock(mutex_);
+  if (!labels_.has_orders()) return EncodeLabels({});
+  const KeyAgent::Snapshot keys = agent_->snapshot();
+  std::set<KeyId> ids = {keys.ring.sealing};
+  for (const NodeKey& key : keys.ring.keys) {
+    if (ids.size() < kPreambleLabelsMax && agent_->MayPass(key.key->id()))
+      ids.insert(key.key->id());
+  }
+  return EncodeLabels(labels_.For(ids), SecretsOf(keys, /*with_former=*/false));
+}
+
+bool KeyLedger::MergeLabels(std::string_view labels, int64_t now_ms) {
+  const std::lock_guard lock(mutex_);
+  if (!KeyLabels(labels_).Merge(DecodeLabels(labels), now_ms)) return false;  // nothing to verify
+  // Without a KEK, the secret of a former key proves membership, because it obtains the newest key.
+  const LabelSecrets secrets = SecretsOf(agent_->snapshot(), agent_->policy().keks == nullptr);
+  return labels_.Merge(VerifyLabels(labels, secrets), now_ms);
+}
+
+absl::Status KeyLedger::Take(std::string_view wrapped, std::string_view labels, int64_t now_ms) {
+  const std::lock_guard lock(mutex_);
+  const absl::Status status = agent_->Take(wrapped, [&](const ClusterKey& key) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(const KekRef secret, HandOverSecret(key));
+    // An earlier label may belong to another key with this fingerprint.
+    labels_.keys.erase(key.id());
+    labels_.Merge(VerifyLabels(labels, {{key.id(), secret}}), now_ms);
+    if (labels_.Judge(key.id()) != KeyMark::kDestroyed) return absl::OkStatus();
+    // An earlier release sends no labels. Its rotation could never finish if the key were rejected.
+    if (labels.empty()) {
+      unlabelled_.insert(key.id());
+      return absl::OkStatus();
+    }
+    return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",
+                      absl::StrCat("a member offered the key ", ToString(key.id()),
+                                   ", which may be older than the last `sotto keys rotate --now`"));
+  });
+  DropDestroyed();
+  return status;
+}
+
 uint64_t KeyLedger::Digest() const {
   const KeyLineage lineage = agent_->lineage();
   std::string text;
@@ -232,7 +350,7 @@ uint64_t KeyLedger::Digest() const {
     absl::StrAppend(&text, id.value, " ", lineage.RankOf(id).number, "\n");
   }
   const std::lock_guard lock(mutex_);
-  return ShortDigest(text + marks_.Text());
+  return ShortDigest(text + marks_.Text() + LabelsLine(labels_.For(KnownKeys({}, lineage))));
 }
 
 std::string KeyLedger::Export(uint64_t their_digest, int64_t now_ms) const {
@@ -250,10 +368,13 @@ std::string KeyLedger::Export(uint64_t their_digest, int64_t now_ms) const {
   for (const KeyId id : lineage.ids()) {
     // The receiver gets an upcoming key by itself, and derives the secret from it.
     const bool is_shared =
-        id != ring.sealing && !IsUpcoming(keys, id) && marks_.Of(id) < KeyMark::kLeaked;
+        id != ring.sealing && !IsUpcoming(keys, id) && VerdictIn(ring, id) < KeyMark::kLeaked;
     absl::StrAppend(&text, "key ", ToString(id), " ", lineage.RankOf(id).number, " ",
                     is_shared ? EncodeBase64(lineage.SecretOf(id)->secret().view()) : "-", "\n");
   }
+  if (labels_.has_orders())
+    text +=
+        LabelsLine(labels_.For(KnownKeys(ring, lineage)), SecretsOf(keys, /*with_former=*/true));
   return text + marks_.Text();
 }
 
@@ -264,8 +385,10 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
   bool changed = !std::exchange(has_merged_, true) && !damage_.empty();
   std::vector<Words> keys;
   std::vector<KeyMarks::Entry> marks;
+  std::string labels;
   for (const std::string& line : Split(history, '\n')) {
     Words words = Split(line, ' ');
+    if (ParseLabelsLine(words, &labels)) continue;
     const std::optional<KeyId> id = words.size() < 3 ? std::nullopt : ParseKeyId(words[1]);
     int64_t number = 0;
     if (!id || !absl::SimpleAtoi(words[2], &number) || number < 0) continue;
@@ -278,28 +401,43 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
       marks.push_back(*mark);
     }
   }
-  changed = MarkLateKeys(ring) || changed;
   // A mark with a number from the future would outlast the marks of all real keys.
   const uint64_t highest = agent_->HighestKnownNumber();
   for (KeyMarks::Entry& mark : marks) {
     mark.number = std::min(mark.number, highest);
     changed = Raise(mark, ring) || changed;
   }
+  changed = MergeSecrets(keys, labels, now_ms) || changed;
+  changed = CloseMarks() || changed;
+  return changed || agent_->lineage_changes() != changes;
+}
+
+// `keys`: the lines "key FINGERPRINT NUMBER SECRET". A secret is kept only if it has not leaked.
+bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view labels,
+                             int64_t now_ms) {
+  const KeyAgent::Snapshot own = agent_->snapshot();
+  LabelSecrets sent;
+  for (const Words& words : keys) {
+    absl::StatusOr<SecretBytes> bytes = DecodeBase64(words[3]);
+    if (!bytes.ok()) continue;
+    const absl::StatusOr<KekRef> secret = Kek::Create(*std::move(bytes), /*allow_weak=*/true);
+    if (secret.ok()) sent.emplace(*ParseKeyId(words[1]), *secret);
+  }
+  bool changed = false;
+  if (KeyLabels(labels_).Merge(DecodeLabels(labels), now_ms)) {
+    LabelSecrets secrets = SecretsOf(own, /*with_former=*/true);
+    secrets.insert(sent.begin(), sent.end());
+    changed = labels_.Merge(VerifyLabels(labels, secrets), now_ms);
+  }
   for (const Words& words : keys) {
     const KeyId id = *ParseKeyId(words[1]);
     uint64_t number = 0;
-    if (!absl::SimpleAtoi(words[2], &number)) continue;
-    // A member sends a secret only for a key that it has replaced.
-    const bool is_replaced = words[3] != "-" && !IsCurrent(ring, id);
-    if (is_collecting_leaks_ && (is_replaced || used_elsewhere_.contains(id))) {
-      changed = Raise({id, KeyMark::kLeaked, std::min(number, highest)}, ring) || changed;
-    }
-    if (std::max(marks_.Of(id), marks_.Of(ring.sealing)) >= KeyMark::kLeaked) continue;
-    absl::StatusOr<SecretBytes> secret = DecodeBase64(words[3]);
-    if (secret.ok()) agent_->InheritSecret(id, number, *std::move(secret));
+    if (!sent.contains(id) || !absl::SimpleAtoi(words[2], &number)) continue;
+    if (std::max(VerdictIn(own.ring, id), marks_.Of(own.ring.sealing)) >= KeyMark::kLeaked)
+      continue;
+    agent_->InheritSecret(id, number, sent[id]->secret().Clone());
   }
-  changed = CloseMarks() || changed;
-  return changed || agent_->lineage_changes() != changes;
+  return changed;
 }
 
 // ---- on disk ------------------------------------------------------------------------------------
@@ -326,7 +464,6 @@ void KeyLedger::Load() {
     on_disk_ = "none";  // Save must write even an empty history, because the roster implies one.
     return;
   }
-  stored_orders_ = Orders();
   NoteDamage(lineage);
   // Earlier releases wrote neither this file nor the roster.
   if (!IsMissing(body.status()) || Roster::Exists(folder)) NoteDamage(body.status());
@@ -349,24 +486,31 @@ void KeyLedger::ParseStored(const std::string& line) {
   if (line == "has-record") has_record_ = true;
   if (line == "lost-record") has_lost_record_ = true;
   if (line.starts_with("damage ")) damage_ = line.substr(sizeof("damage ") - 1);
-  if (words.size() != 3) return;
-  Orders orders;
-  if (words[0] == "orders" && absl::SimpleAtoi(words[1], &orders.count) &&
-      absl::SimpleAtoi(words[2], &orders.digest)) {
-    stored_orders_ = orders;
+  if (std::string bytes; ParseLabelsLine(words, &bytes)) labels_ = DecodeLabels(bytes);
+  if (words.size() < 3) return;
+  if (LeakId leak; words[0] == "lock-out" && absl::SimpleAtoi(words[1], &leak.serial) &&
+                   absl::SimpleAtoi(words[2], &leak.random)) {
+    consent_ = {leak, {words.begin() + 3, words.end()}};
   }
   int64_t since_ms = 0;
   const std::optional<KeyId> id = ParseKeyId(words[1]);
   if (words[0] == "active" && id && absl::SimpleAtoi(words[2], &since_ms)) {
     active_since_[*id] = since_ms;
   }
+  if (uint64_t orders = 0; words[0] == "row" && id && absl::SimpleAtoi(words[2], &orders)) {
+    row_key_ = {*id, orders};
+  }
 }
 
 std::string KeyLedger::Format() const {
-  std::string text;
-  if (stored_orders_) {
-    absl::StrAppend(&text, "orders ", stored_orders_->count, " ", stored_orders_->digest, "\n");
+  std::string text = LabelsLine(labels_);
+  // After a downgrade, this line makes version 0.2.0 replace the key once if there is an eviction.
+  if (has_seen_record_ || had_history_) text += "orders 0 0\n";
+  if (consent_ && labels_.OpenLeaks().contains(consent_->leak)) {
+    absl::StrAppend(&text, "lock-out ", consent_->leak.serial, " ", consent_->leak.random, " ",
+                    absl::StrJoin(consent_->lock_out, " "), "\n");
   }
+  if (row_key_) absl::StrAppend(&text, "row ", ToString(row_key_->id), " ", row_key_->orders, "\n");
   if (has_record_) text += "has-record\n";
   if (has_lost_record_) text += "lost-record\n";
   if (!damage_.empty() && is_damage_stored_) absl::StrAppend(&text, "damage ", damage_, "\n");
@@ -382,8 +526,9 @@ absl::Status KeyLedger::Save() {
   const std::string text = Format();
   const KeyMarks marks = marks_;
   const uint64_t changes = agent_->lineage_changes();
-  const KeyLineage lineage = agent_->lineage();
-  const size_t stale = CountStale(marks, KnownKeys(agent_->ring(), lineage));
+  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const size_t stale = KeysFrom(KeyMark::kLeaked, keys).size();
+  const uint64_t orders_digest = labels_.LeakDigest();
   lock.unlock();
   absl::Status status;
   if (state_ != nullptr) {
@@ -391,7 +536,7 @@ absl::Status KeyLedger::Save() {
     status.Update(state_->AddRemovedKeys(agent_->removed()));
   }
   if (state_ != nullptr && changes != lineage_saved_) {
-    std::string secrets = lineage.Format();
+    std::string secrets = keys.lineage.Format();
     const absl::Status saved = KeyLineage::Save(state_->folder(), secrets);
     WipeText(&secrets);
     if (saved.ok()) lineage_saved_ = changes;
@@ -406,6 +551,7 @@ absl::Status KeyLedger::Save() {
   lock.lock();
   durable_leak_digest_ = marks.LeakDigest();
   durable_stale_ = stale;
+  durable_orders_digest_ = orders_digest;
   return status;
 }
 
@@ -428,6 +574,11 @@ void KeyLedger::OnCaughtUp(bool is_alone) {
   is_damage_stored_ = !is_alone;
   if (has_merged_) damage_.clear();
   if (has_merged_ || is_alone) has_lost_record_ = false;
+}
+
+bool KeyLedger::has_lost_evictions() const {
+  const std::lock_guard lock(mutex_);
+  return has_lost_evictions_;
 }
 
 bool KeyLedger::has_lost_record() const {

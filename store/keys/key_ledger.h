@@ -1,11 +1,7 @@
-// What a node must remember about keys beyond its key table, and shares with members: the marks on
-// keys, the age of the active key, and the lineage (decision 0028).
+// What a node must remember about keys beyond its key table, and shares with members: the orders
+// and labels (decision 0043), the marks, the age of the active key, and the lineage.
 //
-// When a node learns of an eviction that orders a key change, it marks every key that it holds as
-// exposed. Members exchange the record before any key, so a key that the evicted host ever had is
-// marked by the first honest node that holds it, and by every later holder that lacked the record.
-//
-// The marks and ages are stored in the file `key-history`. Times are Unix milliseconds.
+// All but the lineage are stored in the file `key-history`. Times are Unix milliseconds.
 // Threads: every method from any thread. Only the constructor and Save block on the disk.
 #ifndef SOTTO_STORE_KEYS_KEY_LEDGER_H_
 #define SOTTO_STORE_KEYS_KEY_LEDGER_H_
@@ -19,11 +15,13 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "crypto/pki/cluster_record.h"
 #include "store/files/node_state.h"
 #include "store/keys/key_agent.h"
+#include "store/keys/key_labels.h"
 #include "store/keys/key_marks.h"
 
 namespace sotto {
@@ -33,28 +31,51 @@ class KeyLedger {
   // Reads the state directory and checks its files. `state` null: nothing is stored.
   KeyLedger(KeyAgent* agent, std::shared_ptr<NodeState> state);
 
-  // ---- marks ------------------------------------------------------------------------------------
+  // ---- orders -----------------------------------------------------------------------------------
+
+  // The evictions that order a key change.
+  struct EvictionOrders {
+    uint64_t digest = 0;          // as KeyLabels::evictions
+    std::set<std::string> lines;  // of the cluster record
+  };
+  using EvictionOrdersRef = std::shared_ptr<const EvictionOrders>;
 
   // Returns whether the record orders a new key change.
   bool OnRecord(const ClusterRecord& record);
+  // Never null. The pointer changes only if the content does.
+  EvictionOrdersRef evictions() const;
+  // Every existing key has leaked. The operator agrees to lock out the hosts in `lock_out`.
+  absl::Status AddLeak(std::set<std::string> lock_out, int64_t now_ms);
+  // That consent, while its order is open.
+  std::optional<std::set<std::string>> LockOutConsent() const;
+  // From now on, this node rejects every key that misses one of these orders.
+  void CloseLeaks(const std::set<LeakId>& leaks);
+
+  // ---- keys -------------------------------------------------------------------------------------
+
+  // What must happen to the key, also to one that this node has never seen. kNone: it is fresh.
+  KeyMark Verdict(KeyId id) const;
+  // The known keys that have leaked and are not yet destroyed.
+  std::set<KeyId> Leaked() const;
+  // Whether there is such a key, or an open leak order.
+  bool HasLeak() const;
+  KeyLabels labels() const;
+  // This node has just drawn the key, so it covers all orders.
+  void LabelNew(KeyId id);
+  // The verified labels of the key table, which holds the keys `ids`.
+  void MergeTable(const KeyLabels& labels, std::set<KeyId> ids, int64_t now_ms);
+  // For a database with only the Systems row, which holds this key. The key is fresh if the row
+  // held another one when this node already knew all orders.
+  void NoteRowKey(KeyId id);
   // A member has just handed this key over, and says that it has a mark.
   void MarkExposed(KeyId id);
-  // Marks every key that this node knows as leaked. Until FinishLeak, it also marks the
-  // keys that members have used without this node, as on the other side of a partition, and the
-  // older keys that members hand over.
-  void MarkAllLeaked();
-  // Returns false while a leaked key is not yet destroyed. Otherwise stops marking further keys.
-  bool FinishLeak();
-  // A peer says that it encrypts with this key. Call it before this node takes the key. The claim
-  // counts once this node holds the key or a member's history lists it.
-  void NoteUsed(KeyId id);
   // The agent drops the keys at once. The mark of the key in use, or of a newer one, rises to
   // kLeaked only.
   void Destroy(const std::set<KeyId>& ids);
   KeyMarks marks() const;
   // Makes the agent drop the destroyed keys. Returns whether its ring changed since the last call.
   bool ApplyToAgent();
-  // Adds what this node reports about its marks.
+  // Adds what this node reports about its orders and marks.
   void Describe(KeyClaim* claim) const;
 
   // ---- the age of the active key ----------------------------------------------------------------
@@ -65,6 +86,12 @@ class KeyLedger {
 
   // ---- between members (KeyCourier) -------------------------------------------------------------
 
+  // For a preamble: the labels of the active key and of the newest others.
+  std::string ExportLabels() const;
+  // Returns whether anything changed.
+  bool MergeLabels(std::string_view labels, int64_t now_ms);
+  // As KeyAgent::Take. KEY_RETURNS also means that the key misses a closed leak order.
+  absl::Status Take(std::string_view wrapped, std::string_view labels, int64_t now_ms);
   uint64_t Digest() const;
   std::string Export(uint64_t their_digest, int64_t now_ms) const;
   // Skips lines that it cannot use. Returns whether anything changed.
@@ -84,20 +111,29 @@ class KeyLedger {
   bool had_history() const { return had_history_; }
   // Whether the cluster record was damaged or missing, and has not changed since.
   bool has_lost_record() const;
+  // Whether the record of this start differs from the one that the stored labels refer to.
+  bool has_lost_evictions() const;
 
  private:
-  // The key changes that were ordered when the marks were last brought up to date.
-  struct Orders {
-    size_t count = 0;
-    uint64_t digest = 0;
+  struct Consent {
+    LeakId leak;
+    std::set<std::string> lock_out;
+  };
+  struct RowKey {
+    KeyId id;
+    uint64_t orders = 0;  // a hash of the orders that this node knew when it saw the key
   };
 
   void Load();
   void CheckRecordFile();
   void ParseStored(const std::string& line);
   std::string Format() const;
-  // These four need mutex_.
-  bool MarkLateKeys(const NodeKeys& ring);
+  // These need mutex_.
+  KeyMark VerdictIn(const NodeKeys& ring, KeyId id) const;
+  std::set<KeyId> KeysFrom(KeyMark verdict, const KeyAgent::Snapshot& keys) const;
+  void DropDestroyed();
+  bool MergeSecrets(const std::vector<std::vector<std::string>>& keys, std::string_view labels,
+                    int64_t now_ms);
   bool Raise(KeyMarks::Entry entry, const NodeKeys& ring);
   bool CloseMarks();
   bool MergeAge(KeyId id, int64_t since_ms);
@@ -107,20 +143,25 @@ class KeyLedger {
   bool had_history_ = false;  // set by the constructor
 
   mutable std::mutex mutex_;  // guards what follows; taken before the agent's
+  KeyLabels labels_;
+  EvictionOrdersRef evictions_ = std::make_shared<EvictionOrders>();
+  std::optional<Consent> consent_;
+  std::optional<RowKey> row_key_;
+  std::set<KeyId> table_keys_;
+  std::set<KeyId> unlabelled_;  // new keys from earlier releases, accepted until they are replaced
   KeyMarks marks_;
   std::map<KeyId, int64_t> active_since_;  // of keys in the ring
   std::optional<KeyId> first_active_;      // the active key at this start
-  std::optional<Orders> stored_orders_;    // nothing: this node is new to the cluster
-  std::optional<std::set<std::string>> orders_;
+  bool has_seen_record_ = false;
+  bool has_lost_evictions_ = false;
   bool has_record_ = false;  // the file `evicted` must exist
   std::string damage_;
   bool is_damage_stored_ = true;
   bool has_lost_record_ = false;
   bool has_merged_ = false;
-  bool is_collecting_leaks_ = false;  // from MarkAllLeaked to FinishLeak
-  std::set<KeyId> used_elsewhere_;    // from NoteUsed
   bool has_ring_changed_ = false;
   uint64_t durable_leak_digest_ = 0;
+  uint64_t durable_orders_digest_ = 0;
   size_t durable_stale_ = 0;
 
   std::mutex save_mutex_;  // held during Save; guards what follows

@@ -21,8 +21,13 @@ namespace {
 constexpr char kKnownKeysHeader[] = "sotto-known-keys 1";
 constexpr char kKnownKeysFileName[] = "/known-keys";
 
-// Nothing of the key follows from it, and no frame is sealed with it.
-absl::StatusOr<KekRef> DeriveSecret(const ClusterKey& key) {
+absl::Status Damaged() {
+  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", "the file known-keys is damaged");
+}
+
+}  // namespace
+
+absl::StatusOr<KekRef> HandOverSecret(const ClusterKey& key) {
   SecretBytes secret(Kek::kKeyBytes);
   SOTTO_RETURN_IF_ERROR(HkdfSha256(key.secret().view(), {},
                                    internal::BytesOf(absl::StrCat("sotto/1 pass", key.cluster())),
@@ -30,15 +35,9 @@ absl::StatusOr<KekRef> DeriveSecret(const ClusterKey& key) {
   return Kek::Create(std::move(secret), /*allow_weak=*/true);
 }
 
-absl::Status Damaged() {
-  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", "the file known-keys is damaged");
-}
-
-}  // namespace
-
 absl::Status KeyLineage::Add(const ClusterKey& key, uint64_t number) {
   if (Knows(key.id())) return absl::OkStatus();
-  SOTTO_ASSIGN_OR_RETURN(KekRef secret, DeriveSecret(key));
+  SOTTO_ASSIGN_OR_RETURN(KekRef secret, HandOverSecret(key));
   keys_[key.id()] = {std::clamp(number, kFirstNumber, kNumberMax), std::move(secret)};
   Trim();
   return absl::OkStatus();

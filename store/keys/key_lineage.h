@@ -25,6 +25,9 @@
 
 namespace sotto {
 
+// The secret under which newer keys are handed over. It reveals nothing about `key`.
+absl::StatusOr<KekRef> HandOverSecret(const ClusterKey& key);
+
 class KeyLineage {
  public:
   // The newest are kept: five years of monthly changes, and as many as a preamble names.

@@ -1,4 +1,5 @@
-// What must happen to keys that outsiders may know: one mark for each key, by fingerprint.
+// Orders that name single keys by fingerprint: `sotto keys remove`, and the marks that version
+// 0.2.0 exchanges in place of labels (key_labels.h). A mark can condemn a key but never clear one.
 //
 // Any member may raise a mark, and no mark ever falls. Marks therefore merge in any order.
 // Threads: a plain value.

@@ -18,6 +18,8 @@ std::string EncodeKeyQuery(const KeyQuery& query) {
   for (const KeyId id : query.removed) absl::StrAppend(&text, " -", ToString(id));
   if (query.settled) absl::StrAppend(&text, " settled=", ToString(*query.settled));
   if (query.leak_digest != 0) absl::StrAppend(&text, " leaks=", query.leak_digest);
+  if (query.orders_digest != 0) absl::StrAppend(&text, " orders=", query.orders_digest);
+  if (query.is_fresh) text += " fresh";
   if (!query.waits_for.empty()) {
     const auto count =
         static_cast<std::ptrdiff_t>(std::min(query.waits_for.size(), KeyQuery::kWaitsForMax));
@@ -37,6 +39,8 @@ KeyQuery DecodeKeyQuery(std::string_view payload) {
     if (name == "use") query.use = ParseKeyId(value);
     if (name == "settled") query.settled = ParseKeyId(value);
     if (name == "leaks" && !absl::SimpleAtoi(value, &query.leak_digest)) query.leak_digest = 0;
+    if (name == "orders" && !absl::SimpleAtoi(value, &query.orders_digest)) query.orders_digest = 0;
+    if (name == "fresh") query.is_fresh = true;
     if (name != "waits") continue;
     for (const std::string& member : std::vector<std::string>(absl::StrSplit(value, ','))) {
       if (IsValidMemberName(member) && query.waits_for.size() < KeyQuery::kWaitsForMax) {

@@ -1,6 +1,7 @@
 // The payload of a `_sotto/keys` query: words separated by spaces (docs/rotation.md).
 //
 //   GENERATION [FP] [-FP]... [hold=FP | use=FP] [settled=FP] [leaks=DIGEST] [waits=NAME,...]
+//   [orders=DIGEST] [fresh]
 //
 // Earlier releases read the first three forms and skip the others. Threads: as plain functions.
 #ifndef SOTTO_STORE_KEYS_KEY_QUERY_H_
@@ -27,10 +28,12 @@ struct KeyQuery {
   uint64_t leak_digest = 0;      // KeyMarks::LeakDigest: fetch the marks if yours differ; 0: no
   std::vector<KeyId> removed;    // by an operator; for earlier releases, and for abandoned keys
   std::vector<std::string> waits_for;  // the members that hold up the change
+  uint64_t orders_digest = 0;  // KeyLabels::LeakDigest: fetch the orders if yours differ; 0: no
+  bool is_fresh = false;  // the key in `hold` or `use` has a label that covers all orders: fetch it
 };
 
 std::string EncodeKeyQuery(const KeyQuery& query);
-// Reads the words with "=". The node itself reads the others (KeyCourier).
+// Reads the named words. The node itself reads the others (KeyCourier).
 KeyQuery DecodeKeyQuery(std::string_view payload);
 
 }  // namespace sotto

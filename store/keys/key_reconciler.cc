@@ -59,12 +59,12 @@ void KeyReconciler::Step() {
   write_status_ = absl::OkStatus();
   refresh_due_ = context_.ledger.ApplyToAgent() || refresh_due_;
   const absl::StatusOr<std::shared_ptr<KeyTable>> table = context_.host.Table();
-  absl::StatusOr<KeyLook> look = table.ok() ? ReadTable(**table) : table.status();
+  absl::StatusOr<KeyLook> look =
+      table.ok() ? absl::StatusOr<KeyLook>(ReadTable(**table)) : table.status();
   absl::Status status = look.ok() ? look->status : look.status();
   const bool has_rows = look.ok() && look->read;
   bool is_read = has_rows;
   if (has_rows) {
-    refresh_due_ = refresh_due_ || look->ring_changed;
     Reconcile(&look->rows, **table);
   } else {
     const bool is_row_alone = IsNotAllowed(status);
@@ -84,17 +84,45 @@ void KeyReconciler::Step() {
   gossip_.SeekMissing();
 }
 
-absl::StatusOr<KeyLook> KeyReconciler::ReadTable(KeyTable& table) {
-  KeyAgent& agent = *context_.agent;
-  KeyLook look = agent.Look(table);
-  const auto read_again = [&] {
-    refresh_due_ = refresh_due_ || look.ring_changed;
-    look = agent.Look(table);
-  };
-  if (ErrorCode(look.status) == "KEY_TABLE_EMPTY") {
-    SOTTO_RETURN_IF_ERROR(table.Adopt(agent.policy(), context_.options.node));
-    read_again();
+// Exchanges the orders with the table, and only then takes its keys.
+KeyLook KeyReconciler::Look(KeyTable& table) {
+  using IfForeign = TableOrders::IfForeign;
+  TableOrders& orders = context_.orders;
+  KeyLook look;
+  absl::StatusOr<KeyRows> rows = orders.Attach(table, IfForeign::kSkip).Read();
+  if (!rows.ok()) {
+    look.status = rows.status();
+    return look;
   }
+  if (orders.is_table_behind()) {
+    // A node that sees a majority knows every CA of the cluster.
+    const IfForeign if_foreign =
+        context_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
+    write_status_.Update(orders.Attach(table, if_foreign).RunHook());
+  }
+  context_.evicted_rows.Observe(*rows, context_.host.UnixMs());
+  refresh_due_ = context_.ledger.ApplyToAgent() || refresh_due_;
+  look.status = repair_.Check(*rows);
+  if (!look.status.ok()) {
+    look.rows = *std::move(rows);
+    return look;
+  }
+  look = context_.agent->Judge(*std::move(rows));
+  // The key that was in use until now may be one that must be destroyed.
+  if (look.ring_changed) context_.ledger.ApplyToAgent();
+  refresh_due_ = refresh_due_ || look.ring_changed;
+  return look;
+}
+
+KeyLook KeyReconciler::ReadTable(KeyTable& table) {
+  KeyLook look = Look(table);
+  const auto read_again = [&] { look = Look(table); };
+  if (ErrorCode(look.status) == "KEY_TABLE_EMPTY") {
+    look.read = false;
+    look.status = table.Adopt(context_.agent->policy(), context_.options.node);
+    if (look.status.ok()) read_again();
+  }
+  if (repair_.Run(look, table)) read_again();
   if (!look.read) return look;
   ObserveMembers(look.rows);
   if (context_.own_store && StoreTakenKeys(look.rows.newest(), table)) read_again();
@@ -141,7 +169,8 @@ bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
       SOTTO_RETURN_IF_ERROR(context_.agent->NoteStored(key));
       return context_.ledger.Save();
     };
-    status.Update(table.TakeOver(context_.agent->policy(), params, newest++));
+    status.Update(context_.orders.Attach(table, TableOrders::IfForeign::kSkip)
+                      .TakeOver(context_.agent->policy(), params, newest++));
   }
   if (ErrorCode(status) == "KEY_RETURNS") return false;  // the agent drops such a key
   if (!status.ok()) {
@@ -162,13 +191,14 @@ void KeyReconciler::FollowSystemsRow(KeyLook* look, KeyTable& table) {
         reach, absl::StrCat("the row ", look->rows.row, " holds a new key, which is not used"));
     return;
   }
-  look->status = table.TakeExternal(context_.agent->policy());
+  // The new value would otherwise block the activation of an urgent replacement.
+  const bool is_urgent = context_.ledger.Verdict(context_.agent->ring().sealing) != KeyMark::kNone;
+  look->status = table.TakeExternal(context_.agent->policy(), /*makes_room=*/is_urgent);
   if (!look->status.ok()) return;
   context_.host.Log({LogLevel::kInfo,
                      "key_written_by_hand",
                      {{"row", look->rows.row}, {"store", table.database().display_url()}}});
-  refresh_due_ = refresh_due_ || look->ring_changed;
-  *look = context_.agent->Look(table);
+  *look = Look(table);
 }
 
 // For a database role that may not create sotto's tables. A change of the Systems row is only
@@ -177,6 +207,7 @@ absl::Status KeyReconciler::ReadRowAlone() {
   SystemsTable table(context_.host.database());
   SOTTO_ASSIGN_OR_RETURN(const StoredKey stored,
                          LoadClusterKey(table, context_.options.cluster, context_.agent->policy()));
+  context_.ledger.NoteRowKey(stored.key->id());
   const NodeKeys ring = context_.agent->ring();
   const NodeKey* key = ring.Find(ring.sealing);
   if (key != nullptr && key->key->secret() == stored.key->secret()) return absl::OkStatus();
@@ -194,6 +225,8 @@ void KeyReconciler::Reconcile(KeyRows* rows, KeyTable& table) {
   if (removals_.Apply(in_use ? std::optional(in_use->id) : std::nullopt, rows, table)) {
     refresh_due_ = true;
   }
+  const std::optional<KeyGossip::Sighting> announced = gossip_.reports().announced;
+  if (announced && context_.agent->DropUnnumbered(announced->id)) refresh_due_ = true;
   // The node's generation is on disk before it encrypts with a newer key.
   if (refresh_due_) write_status_.Update(context_.ledger.Save());
   RefreshNode();
@@ -290,15 +323,14 @@ void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
 
 std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
   std::vector<Unmet> unmet;
-  const KeyMarks marks = context_.ledger.marks();
   const KeyGossip::Reports reports = gossip_.reports();
   const KeyReport report = Report();
   const KeyId key = context_.agent->ring().sealing;
-  if (const KeyMark mark = marks.Of(key); mark != KeyMark::kNone) {
+  if (const KeyMark mark = context_.ledger.Verdict(key); mark != KeyMark::kNone) {
     unmet.push_back(KeyStillInUse(ToString(key), mark >= KeyMark::kLeaked,
                                   report.waits_for.empty() ? reports.waits_for : report.waits_for,
                                   report.blocked.ok() ? report.status : report.blocked));
-  } else if (!marks.With(KeyMark::kLeaked).empty()) {
+  } else if (context_.ledger.HasLeak()) {
     const std::set<std::string> absent = cleanup_.DownAnywhere(rows);
     std::vector<std::string> down;
     for (std::string& name : cleanup_.Needing(rows)) {
@@ -310,7 +342,12 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
   } else if (std::vector<std::string> names = cleanup_.Uninformed(rows); !names.empty()) {
     unmet.push_back(KeysNotConfirmed(std::move(names)));
   }
-  if (!reports.store_access.empty()) unmet.push_back(StoreStillReadable(reports.store_access));
+  if (auto hosts = context_.evicted_rows.Writing(context_.roster); !hosts.empty()) {
+    unmet.push_back(StoreStillReadable(std::move(hosts)));
+  }
+  if (auto hosts = context_.evicted_rows.WithAccess(); !hosts.empty()) {
+    unmet.push_back(StoreStillReadable(std::move(hosts)));
+  }
   if (!reports.write_status.ok()) {
     unmet.push_back(StateNotWritten(context_.options.node, reports.write_status));
   }

@@ -1,7 +1,7 @@
 // Key management of one node, without a thread or a clock (docs/rotation.md, decision 0028).
 //
 // Each Step reads the key table, gives the node its key ring, stores what members sent, and works
-// toward what the marks and the schedule require. The last good ring stays in use whatever happens
+// toward what the orders and the schedule require. The last good ring stays in use whatever happens
 // to the database. KeyKeeper runs the steps in a daemon; the simulator runs the same code.
 // Threads: Step from one thread, and it blocks on the database. The rest from any thread.
 // Ownership: the host is borrowed.
@@ -21,6 +21,7 @@
 #include "store/keys/key_survey.h"
 #include "store/keys/leak_cleanup.h"
 #include "store/keys/rotation_driver.h"
+#include "store/keys/table_repair.h"
 #include "store/keys/unmet.h"
 
 namespace sotto {
@@ -49,7 +50,7 @@ class KeyReconciler {
 
   // The table's rows as planning sees them: without uncounted members, with the key's true age.
   void Adjust(KeyRows* rows);
-  // What the marks require and the members' answers do not confirm.
+  // What the orders require and the members' answers do not confirm.
   std::vector<Unmet> FindUnmet(const KeyRows& rows) const;
   // Whether a key made in this store reaches every live member except the programs in `skip`.
   absl::Status CheckReach(const KeyRows& rows, const std::vector<std::string>& skip = {});
@@ -63,9 +64,11 @@ class KeyReconciler {
   KeySurvey& survey() { return survey_; }
   RotationDriver& driver() { return driver_; }
   LeakCleanup& cleanup() { return cleanup_; }
+  TableRepair& repair() { return repair_; }
 
  private:
-  absl::StatusOr<KeyLook> ReadTable(KeyTable& table);
+  KeyLook Look(KeyTable& table);
+  KeyLook ReadTable(KeyTable& table);
   bool StoreTakenKeys(uint64_t newest, KeyTable& table);
   void FollowSystemsRow(KeyLook* look, KeyTable& table);
   absl::Status ReadRowAlone();
@@ -82,6 +85,7 @@ class KeyReconciler {
   KeySurvey survey_{&context_};
   RotationDriver driver_{&context_, &gossip_, &survey_};
   LeakCleanup cleanup_{&context_, &survey_};
+  TableRepair repair_{&context_, &survey_};
 
   mutable std::mutex mutex_;  // guards report_
   KeyReport report_;

@@ -13,6 +13,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/keys/order_rows.h"
 #include "store/systems_rows.h"
 
 namespace sotto {
@@ -267,6 +268,7 @@ KeyRows& KeyRows::operator=(KeyRows&& other) noexcept {
   members = std::move(other.members);
   moved_to = std::move(other.moved_to);
   malformed = std::move(other.malformed);
+  labels = std::move(other.labels);
   foreign_row = std::move(other.foreign_row);
   same_key = std::move(other.same_key);
   return *this;
@@ -308,6 +310,12 @@ const KeyRow* KeyRows::Find(KeyId id) const {
 const KeyRow* KeyRows::FindLive(KeyId id) const {
   const KeyRow* key = Find(id);
   return key == nullptr || key->state == KeyState::kRemoved ? nullptr : key;
+}
+
+const KeyRow* KeyRows::FindUpcoming(KeyId id) const {
+  const KeyRow *key = Find(id), *in_use = active();
+  if (key == nullptr || key->state != KeyState::kPrepared) return nullptr;
+  return in_use == nullptr || key->generation > in_use->generation ? key : nullptr;
 }
 
 const KeyMember* KeyRows::FindMember(std::string_view name) const {
@@ -389,6 +397,7 @@ absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_vie
   if (!tables) return out;
   SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
   SOTTO_RETURN_IF_ERROR(ReadMembers(transaction, cluster, &out));
+  SOTTO_ASSIGN_OR_RETURN(out.labels, ReadLabelsRow(transaction, cluster));
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult moved,
       transaction.Run("SELECT MovedTo FROM ClusterMoves WHERE ClusterName = ?", {cluster}));

@@ -57,14 +57,15 @@ struct KeyMember {
 
 // All of one moment. Its values are overwritten when it goes.
 struct KeyRows {
-  std::string row;                 // the name of the Systems row in use
-  std::string value;               // what it holds; empty where `row_status` is not OK
-  absl::Status row_status;         // KEY_MISSING, KEY_ROW_TYPE, …
-  std::vector<KeyRow> keys;        // oldest first
-  std::vector<KeyMember> members;  // by name
-  std::string moved_to;            // the store that took over; empty: none
-  std::string malformed;           // a row of ours that is unreadable, and left out; or empty
-  // Not where the rows were locked:
+  std::string row;                    // the name of the Systems row in use
+  std::string value;                  // what it holds; empty where `row_status` is not OK
+  absl::Status row_status;            // KEY_MISSING, KEY_ROW_TYPE, …
+  std::vector<KeyRow> keys;           // oldest first
+  std::vector<KeyMember> members;     // by name
+  std::string moved_to;               // the store that took over; empty: none
+  std::string malformed;              // a row of ours that is unreadable, and left out; or empty
+  std::string labels;                 // encoded and not yet verified (order_rows.h); or empty
+                                      // Not where the rows were locked:
   std::string foreign_row;            // the name of a row in Systems that is not ours; empty: none
   std::vector<std::string> same_key;  // other clusters here whose ACTIVE key is this one's
 
@@ -81,8 +82,9 @@ struct KeyRows {
   // The next key if there is one, and otherwise the active one.
   const KeyRow* newest_usable() const { return next() != nullptr ? next() : active(); }
   const KeyRow* Find(uint64_t generation) const;
-  const KeyRow* Find(KeyId id) const;      // removed ones too
-  const KeyRow* FindLive(KeyId id) const;  // not REMOVED
+  const KeyRow* Find(KeyId id) const;          // removed ones too
+  const KeyRow* FindLive(KeyId id) const;      // not REMOVED
+  const KeyRow* FindUpcoming(KeyId id) const;  // PREPARED, and newer than the ACTIVE one
   const KeyMember* FindMember(std::string_view name) const;
   uint64_t newest() const;  // the highest generation, removed ones too; 0: none
 

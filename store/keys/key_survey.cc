@@ -21,6 +21,8 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   KeyQuery query;
   const KeyMarks marks = context_.ledger.marks();
   if (marks.LeakDigest() != KeyMarks().LeakDigest()) query.leak_digest = marks.LeakDigest();
+  const KeyLabels labels = context_.ledger.labels();
+  if (!labels.leaks.empty()) query.orders_digest = labels.LeakDigest();
   const int64_t now_ms = context_.host.SteadyMs();
   const std::lock_guard lock(mutex_);
   const KeyRow* active = rows.active();
@@ -31,6 +33,9 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
              now_ms - activated_ms_ < kRepeatActivationMs) {
     query.generation = active->generation;
     query.use = active->id;
+  }
+  if (const std::optional<KeyId> key = query.hold ? query.hold : query.use) {
+    query.is_fresh = labels.has_orders() && labels.Judge(*key) == KeyMark::kNone;
   }
   for (const auto& [id, until_ms] : removed_until_) {
     if (now_ms < until_ms) query.removed.push_back(id);
@@ -155,7 +160,8 @@ bool KeySurvey::RecordAnswers(const KeyRows& rows, KeyTable& table) {
   std::vector<KeyMember> records = RecordsFrom(answers, rows, context_.options.node);
   // Only a member that uses this store itself may keep its row alive.
   std::erase_if(records, [&](const KeyMember& member) {
-    return !context_.sharing.MayRecord(*rows.FindMember(member.name));
+    return context_.roster.IsEvicted(member.name) ||
+           !context_.sharing.MayRecord(*rows.FindMember(member.name));
   });
   if (records.empty()) return false;
   const absl::Status status = table.Record(records);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <tuple>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -96,6 +97,35 @@ absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
                    ToString(key.id()), ", which must be activated first"));
 }
 
+// Sets the Systems row in use, or adds it if it is missing.
+absl::Status WriteRowInUse(SqlTransaction& transaction, const KeyRows& rows,
+                           std::string_view value) {
+  return ErrorCode(rows.row_status) == "KEY_MISSING" ? AddSystemsRow(transaction, rows.row, value)
+                                                     : SetSystemsRow(transaction, rows.row, value);
+}
+
+// Without its own row, the cluster would overwrite the key of another cluster or program.
+void RequireOwnRow(std::string_view cluster, KeyRows* rows) {
+  if (rows->row != kClusterKeyRow) return;
+  rows->row = ClusterKeyRowOf(cluster);
+  rows->row_status = CodedError(StatusCode::kNotFound, "KEY_MISSING", "the row is missing");
+}
+
+// Puts the ACTIVE key back into a Systems row that holds no usable key.
+absl::Status ResetInvalidRow(SqlTransaction& transaction, std::string_view cluster,
+                             const KeyPolicy& policy, KeyRows* rows) {
+  const absl::StatusOr<SystemsKey> found =
+      rows->row_status.ok() ? KeyInSystems(*rows, cluster, policy) : rows->row_status;
+  const bool is_outdated = found.ok() && found->key != nullptr && IsWrappedKey(rows->value) &&
+                           found->key->generation() <= rows->newest();
+  if ((found.ok() && !is_outdated) || rows->active() == nullptr) return absl::OkStatus();
+  SOTTO_RETURN_IF_ERROR(WriteRowInUse(transaction, *rows, rows->active()->value));
+  WipeText(&rows->value);
+  rows->value = rows->active()->value;
+  rows->row_status = absl::OkStatus();
+  return absl::OkStatus();
+}
+
 absl::Status CheckBehind(const KeyRows& rows, const KeyPolicy& policy) {
   if (!IsBehind(rows, policy.generation_seen)) return absl::OkStatus();
   return Rollback(rows, policy.generation_seen);
@@ -121,11 +151,22 @@ KeyTable::KeyTable(std::shared_ptr<Database> database, std::string cluster, Cloc
       cluster_(std::move(cluster)),
       clock_(clock ? std::move(clock) : UnixMillis) {}
 
+KeyTable KeyTable::With(Hook hook) const {
+  KeyTable table(database_, cluster_, clock_);
+  table.hook_ = std::move(hook);
+  return table;
+}
+
+absl::Status KeyTable::RunHook() {
+  return Locked(
+      [](SqlTransaction& /*transaction*/, KeyRows& /*rows*/) { return absl::OkStatus(); });
+}
+
 absl::StatusOr<KeyRows> KeyTable::Read() {
   KeyRows rows;
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
     SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster_, /*lock=*/false));
-    return absl::OkStatus();
+    return hook_ ? hook_(transaction, rows, /*is_locked=*/false) : absl::OkStatus();
   };
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
   return rows;
@@ -134,7 +175,11 @@ absl::StatusOr<KeyRows> KeyTable::Read() {
 absl::Status KeyTable::Locked(const Change& change) {
   return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
     SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
-    return change(transaction, rows);
+    if (!hook_) return change(transaction, rows);
+    SOTTO_RETURN_IF_ERROR(hook_(transaction, rows, /*is_locked=*/true));
+    SOTTO_RETURN_IF_ERROR(change(transaction, rows));
+    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
+    return hook_(transaction, rows, /*is_locked=*/true);
   });
 }
 
@@ -168,14 +213,15 @@ absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
 
 absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, KeyRows& rows, std::string_view actor,
                                 size_t keys_max) {
-  const auto oldest = [&rows](KeyState state) {
-    return std::find_if(rows.keys.begin(), rows.keys.end(),
-                        [state](const KeyRow& key) { return key.state == state; });
+  // The first of the cheapest keys goes. The Systems row must keep a valid key.
+  const auto cost = [&rows](const KeyRow& key) {
+    const bool must_stay = key.state == KeyState::kActive || key.state == KeyState::kRemoved;
+    return std::tuple(must_stay, key.value == rows.value, !CheckUnused(rows, key).ok(),
+                      key.state != KeyState::kRetired);
   };
   while (!CheckRoom(rows, keys_max).ok()) {
-    auto key = oldest(KeyState::kRetired);
-    if (key == rows.keys.end()) key = oldest(KeyState::kPrepared);
-    if (key == rows.keys.end()) return CheckRoom(rows, keys_max);
+    const auto key = std::ranges::min_element(rows.keys, {}, cost);
+    if (std::get<0>(cost(*key))) return CheckRoom(rows, keys_max);
     key->retire_at_ms = Now();
     SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &*key, KeyState::kRemoved));
     SOTTO_RETURN_IF_ERROR(
@@ -232,6 +278,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
                                                      const PrepareParams& params) {
   Prepared out;
   const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    if (params.is_urgent)
+      SOTTO_RETURN_IF_ERROR(ResetInvalidRow(transaction, cluster_, policy, &rows));
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
     SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster_, policy));
@@ -355,7 +403,7 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
   });
 }
 
-absl::Status KeyTable::TakeExternal(const KeyPolicy& policy) {
+absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
   return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
@@ -368,7 +416,8 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy) {
       SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, known, KeyState::kPrepared));
       return Note(transaction, "external", "prepare", *known, "found in the row " + rows.row);
     }
-    SOTTO_RETURN_IF_ERROR(CheckRoom(rows));
+    SOTTO_RETURN_IF_ERROR(makes_room ? MakeRoom(transaction, rows, "external", kStoredKeysMax)
+                                     : CheckRoom(rows));
     if (IsWrappedKey(rows.value) && found.key->generation() <= rows.newest()) {
       return Forbidden(
           "KEY_ROLLBACK",
@@ -397,6 +446,10 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
   const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
     SOTTO_RETURN_IF_ERROR(CheckWellFormed(rows));
+    if (params.replaces && rows.Find(*params.replaces) != rows.active()) {
+      return CodedError(StatusCode::kAborted, "ROW_CHANGED", "another key was activated meanwhile");
+    }
+    if (params.has_own_row) RequireOwnRow(cluster_, &rows);
     const KeyRow* same = rows.Find(params.key->id());
     const bool is_active = same != nullptr && same == rows.active();
     if (same != nullptr && same->state != KeyState::kRemoved) {
@@ -408,16 +461,15 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
                          " in the database is a different key with the same fingerprint"));
       }
     }
-    const uint64_t generation = is_active ? same->generation : rows.newest() + 1;
+    const uint64_t generation =
+        is_active ? same->generation : std::max(rows.newest(), params.above) + 1;
     SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, WithGeneration(params.key, generation));
     KeyRow row = is_active ? KeyRow{*same} : KeyRow();
     const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
     WipeText(&row.value);
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
-    const absl::Status written = rows.row_status.ok()
-                                     ? SetSystemsRow(transaction, rows.row, row.value)
-                                     : AddSystemsRow(transaction, rows.row, row.value);
-    SOTTO_RETURN_IF_ERROR(written);
+    if (params.before_row) SOTTO_RETURN_IF_ERROR(params.before_row(*key));
+    SOTTO_RETURN_IF_ERROR(WriteRowInUse(transaction, rows, row.value));
     out = {generation, key->id(), is_active};
     if (is_active) return NotifyKeys(transaction, cluster_);
     if (same != nullptr) {
@@ -438,7 +490,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     row.actor = params.actor;
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
     return Note(transaction, params.actor, "replace", row,
-                "the other members' key, imported from a file");
+                params.before_row ? "a new key" : "the other members' key, imported from a file");
   };
   SOTTO_RETURN_IF_ERROR(Locked(change));
   return out;
@@ -546,6 +598,7 @@ absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
     row.generation = key.key->generation();
     row.id = key.key->id();
     row.state = key.state;
+    row.automatic = key.automatic;
     row.created_ms = row.activated_ms = Now();
     if (key.state == KeyState::kRetired) row.retire_at_ms = Now() + retire_after_ms;
     row.actor = std::string(actor);
@@ -559,9 +612,10 @@ absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
 }
 
 absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey> held,
-                               int64_t retire_after_ms, std::string_view actor) {
+                               int64_t retire_after_ms, std::string_view actor, bool has_own_row) {
   return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
+    if (has_own_row) RequireOwnRow(cluster_, &rows);
     const auto in_use = std::find_if(held.begin(), held.end(), [](const HeldKey& key) {
       return key.state == KeyState::kActive;
     });
@@ -604,8 +658,7 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
     SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef numbered, WithGeneration(key->key, generation));
     SOTTO_ASSIGN_OR_RETURN(std::string value, KeyRowText(*numbered, policy));
     const absl::Cleanup wipe = [&value] { WipeText(&value); };
-    return rows.row_status.ok() ? SetSystemsRow(transaction, rows.row, value)
-                                : AddSystemsRow(transaction, rows.row, value);
+    return WriteRowInUse(transaction, rows, value);
   });
 }
 

@@ -61,6 +61,14 @@ class KeyTable {
   Database& database() { return *database_; }
   int64_t Now() const { return clock_(); }
 
+  // Runs inside the transaction: after each read, and both before and after each change to the keys.
+  // It may write if `is_locked`. An error ends the transaction.
+  using Hook = std::function<absl::Status(SqlTransaction&, const KeyRows&, bool is_locked)>;
+  // The same table with this hook.
+  KeyTable With(Hook hook) const;
+  // Runs the hook under the lock, and changes no key.
+  absl::Status RunHook();
+
   absl::StatusOr<KeyRows> Read();
 
   // Takes over what Systems holds as the first ACTIVE key, where the table has none.
@@ -85,6 +93,8 @@ class KeyTable {
     std::optional<KeyId> replaces = std::nullopt;
     // In a full shared table, the oldest key is removed to make room.
     bool makes_room = false;
+    // The key answers an eviction or a leak. An invalid value in the Systems row is overwritten.
+    bool is_urgent = false;
   };
   // Adds the next generation, or gives the one that is PREPARED already; a `key` of another id than
   // that one's is KEY_STATE. ROW_CHANGED: the row holds a new key, and `key` is not the same.
@@ -117,12 +127,17 @@ class KeyTable {
   // A raw UPDATE of the Systems row: whatever key it holds becomes PREPARED, and is activated by
   // itself; the ACTIVE one is OK. The codes of ParseClusterKey where it holds none; nothing has
   // changed then.
-  absl::Status TakeExternal(const KeyPolicy& policy);
+  absl::Status TakeExternal(const KeyPolicy& policy, bool makes_room = false);
 
   struct ReplaceParams {
     ClusterKeyRef key;
     int64_t retire_after_ms = 0;  // of the key that was ACTIVE
     std::string actor;
+    std::optional<KeyId> replaces = std::nullopt;  // ROW_CHANGED unless this key is still ACTIVE
+    uint64_t above = 0;                            // the new generation is higher than this
+    bool has_own_row = false;                      // as in Restore
+    // As in PrepareParams. Set for a key that was just drawn.
+    std::function<absl::Status(const ClusterKey&)> before_row = nullptr;
   };
   // Makes `key` the ACTIVE one at once, whatever it was here before, and writes it into the Systems
   // row: for a host whose key is not that of the others. Nobody is waited for. `resumed`: it was
@@ -140,14 +155,16 @@ class KeyTable {
   struct HeldKey {
     ClusterKeyRef key;
     KeyState state = KeyState::kActive;
+    bool automatic = false;
   };
   // Mends the store from the keys that a node holds: adds those that a table which was set back
   // lacks, with their states; puts the value back into a row that has lost it; and the ACTIVE key
   // into a Systems row that is gone or holds no key. A key that is REMOVED there stays so
   // (KEY_RETURNS where the node seals with it). `retire_after_ms`: of the RETIRED ones that are
-  // added. KEY_STATE: nothing is to be mended.
+  // added. KEY_STATE: nothing is to be mended. `has_own_row`: the key belongs into the Systems row
+  // with the cluster's name, even if that row is gone.
   absl::Status Restore(const KeyPolicy& policy, std::span<const HeldKey> held,
-                       int64_t retire_after_ms, std::string_view actor);
+                       int64_t retire_after_ms, std::string_view actor, bool has_own_row = false);
 
   absl::StatusOr<std::vector<KeyEvent>> History(size_t limit);
 
@@ -155,7 +172,7 @@ class KeyTable {
   using Change = std::function<absl::Status(SqlTransaction&, KeyRows&)>;
   // Runs `change` under the row lock.
   absl::Status Locked(const Change& change);
-  // Wipes the oldest keys that do not seal until there are fewer than `keys_max`.
+  // Wipes old keys until there are fewer than `keys_max`. Keys that no member uses go first.
   absl::Status MakeRoom(SqlTransaction& transaction, KeyRows& rows, std::string_view actor,
                         size_t keys_max);
   // Writes `drawn` as the next generation.
@@ -174,6 +191,7 @@ class KeyTable {
   const std::shared_ptr<Database> database_;
   const std::string cluster_;
   const Clock clock_;
+  Hook hook_;
 };
 
 }  // namespace sotto

@@ -13,18 +13,14 @@ namespace {
 
 // Frames under the old key that are still in flight arrive within this time.
 constexpr int64_t kInFlightWaitMs = 500;
-// How long after its order the command's node waits for a member that does not confirm.
-constexpr int64_t kCollectMaxMs = 120'000;
 
 }  // namespace
 
 absl::Status LeakCleanup::Begin(std::set<std::string> lock_out) {
   {
     const std::lock_guard lock(mutex_);
-    context_.ledger.MarkAllLeaked();
-    lock_out_ = std::move(lock_out);
+    SOTTO_RETURN_IF_ERROR(context_.ledger.AddLeak(std::move(lock_out), context_.host.UnixMs()));
     awaited_.clear();
-    ordered_.reset();
   }
   context_.host.Wake(KeyWake::kNow);
   return context_.ledger.Save();
@@ -41,10 +37,10 @@ absl::Status LeakCleanup::Destroy(const std::set<KeyId>& ids) {
 }
 
 absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable& table) {
-  const KeyMarks marks = context_.ledger.marks();
   bool removed = false;
   for (const KeyRow& row : rows.keys) {
-    if (row.state != KeyState::kRetired || marks.Of(row.id) != KeyMark::kDestroyed) continue;
+    if (row.state != KeyState::kRetired || context_.ledger.Verdict(row.id) != KeyMark::kDestroyed)
+      continue;
     SOTTO_RETURN_IF_ERROR(table.Remove({row.generation,
                                         {},
                                         absl::StrCat("destruction (", context_.options.node, ")"),
@@ -74,11 +70,10 @@ std::set<std::string> LeakCleanup::DownAnywhere(const KeyRows& rows) const {
 }
 
 std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
-  const KeyMarks marks = context_.ledger.marks();
   const KeyAnswers answers = survey_.Answers();
   const auto is_safe = [&](const KeyRow* key) {
     return key != nullptr && key->state != KeyState::kRemoved &&
-           marks.Of(key->id) < KeyMark::kLeaked;
+           context_.ledger.Verdict(key->id) < KeyMark::kLeaked;
   };
   const auto has_moved = [&](const std::string& name) {
     if (const auto answer = answers.find(name); answer != answers.end()) {
@@ -92,16 +87,17 @@ std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
   std::set<std::string> known = DownAnywhere(rows);
   for (LivingMember& member : survey_.Living(rows)) known.insert(std::move(member.name));
   std::vector<std::string> names(known.begin(), known.end());
-  const std::lock_guard lock(mutex_);
+  const std::optional<std::set<std::string>> lock_out = context_.ledger.LockOutConsent();
   std::erase_if(names, [&](const std::string& name) {
     if (name == context_.options.node) return is_safe(rows.active());
-    return has_moved(name) || (lock_out_ && lock_out_->contains(name));
+    return has_moved(name) || (lock_out && lock_out->contains(name));
   });
   return names;
 }
 
 std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
   const uint64_t digest = context_.ledger.marks().LeakDigest();
+  const uint64_t orders = context_.ledger.labels().LeakDigest();
   const KeyAnswers answers = survey_.Answers();
   const std::set<std::string> programs = context_.sharing.Get().programs;
   const std::shared_ptr<const NodeView> view = context_.host.View();
@@ -127,7 +123,8 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
     } else if (const auto answer = answers.find(name); answer != answers.end()) {
       claim = answer->second.claim;
     }
-    if (claim.leak_digest != digest || claim.stale_keys != 0) names.push_back(name);
+    const bool lacks_orders = claim.orders_digest != 0 && claim.orders_digest != orders;
+    if (lacks_orders || claim.leak_digest != digest || claim.stale_keys != 0) names.push_back(name);
   }
   return names;
 }
@@ -151,16 +148,21 @@ std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
 void LeakCleanup::Finish(const KeyRows& rows) {
   const KeyRow* active = rows.active();
   if (active == nullptr) return;
-  const KeyMarks marks = context_.ledger.marks();
-  const std::set<KeyId> leaked = marks.With(KeyMark::kLeaked);
+  // Both are read before the members' keys are judged, so a later order is not closed with them.
+  const std::set<LeakId> open = context_.ledger.labels().OpenLeaks();
+  const std::set<KeyId> leaked = context_.ledger.Leaked();
+  const bool is_closed = open.empty() && leaked.empty();
+  const bool is_ordered_here = context_.ledger.LockOutConsent().has_value();
   std::unique_lock lock(mutex_);
-  const bool is_ordered_here = lock_out_.has_value(), is_informing = is_informing_;
+  is_informing_ = is_informing_ || is_ordered_here;
+  if (is_closed && !is_informing_) return timer_.Reset();
   lock.unlock();
-  if (leaked.empty() && !is_informing && !is_ordered_here) return timer_.Reset();
   // The rotation driver replaces the key first.
-  if (marks.Of(rows.newest_usable()->id) >= KeyMark::kLeaked || leaked.contains(active->id)) return;
+  if (context_.ledger.Verdict(rows.newest_usable()->id) >= KeyMark::kLeaked ||
+      leaked.contains(active->id))
+    return;
   const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.host.SteadyMs());
-  if (leaked.empty()) return Inform(rows, lasted_ms);
+  if (is_closed) return Inform(rows, lasted_ms);
   const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
   if (lasted_ms < (is_ordered_here ? kInFlightWaitMs : TakeOverDelayMs(rank))) {
     return context_.host.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
@@ -173,7 +175,7 @@ void LeakCleanup::Finish(const KeyRows& rows) {
     if (is_due) AskPaced(context_, survey_, query, lasted_ms);
     return;
   }
-  Order(leaked, rows);
+  Order(open, leaked, rows);
 }
 
 void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
@@ -185,43 +187,33 @@ void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
   }
   const std::lock_guard lock(mutex_);
   // An operator may have reported another leak meanwhile.
-  if (!context_.ledger.marks().With(KeyMark::kLeaked).empty()) return;
+  if (context_.ledger.HasLeak()) return;
   std::erase_if(awaited_, [&](const std::string& name) {
     return !std::binary_search(open.begin(), open.end(), name);
   });
   is_informing_ = !open.empty();
-  if (!open.empty() && IsOrderRecent(rows)) return;
-  if (!context_.ledger.FinishLeak()) return context_.host.Wake(KeyWake::kNow);
-  lock_out_.reset();
 }
 
-// A member that fetches the order may still bring an old key that this node never saw. The wait for
-// it is limited, because neither the marking nor the operator's consent may cover a later key.
-bool LeakCleanup::IsOrderRecent(const KeyRows& rows) {
-  const KeyId newest = rows.newest_usable()->id;
-  const int64_t now_ms = context_.host.SteadyMs();
-  if (!ordered_) ordered_ = {newest, now_ms};
-  return ordered_->replacement == newest && now_ms - ordered_->at_ms < kCollectMaxMs;
-}
-
-void LeakCleanup::Order(const std::set<KeyId>& leaked, const KeyRows& rows) {
+void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
+                        const KeyRows& rows) {
   std::set<std::string> known = context_.roster.Get().live;
   for (std::string& name : context_.Down(rows)) known.insert(std::move(name));
   std::unique_lock lock(mutex_);
+  const std::optional<std::set<std::string>> lock_out = context_.ledger.LockOutConsent();
   context_.ledger.Destroy(leaked);
+  context_.ledger.CloseLeaks(open);
   // The ledger keeps a key that is newer than the one in use. A later step tries again.
   std::set<KeyId> destroyed = leaked;
-  for (const KeyId id : context_.ledger.marks().With(KeyMark::kLeaked)) destroyed.erase(id);
-  if (destroyed.empty()) return;
-  std::erase_if(known, [&](const auto& name) { return lock_out_ && lock_out_->contains(name); });
-  ordered_.reset();
+  for (const KeyId id : context_.ledger.Leaked()) destroyed.erase(id);
+  if (destroyed.empty() && open.empty()) return;
+  std::erase_if(known, [&](const auto& name) { return lock_out && lock_out->contains(name); });
   informed_ = known;
   awaited_ = std::move(known);
   is_informing_ = true;
   context_.host.Log({LogLevel::kWarn,
                      "leaked_keys_destroyed",
                      {{"keys", absl::StrCat(destroyed.size())},
-                      {"locked_out", lock_out_ ? absl::StrJoin(*lock_out_, ",") : ""}}});
+                      {"locked_out", lock_out ? absl::StrJoin(*lock_out, ",") : ""}}});
   lock.unlock();
   for (const KeyId id : destroyed) {
     if (rows.FindLive(id) != nullptr) survey_.NoteRemoved(id);

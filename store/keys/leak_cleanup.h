@@ -1,6 +1,6 @@
 // Destroys leaked keys: the second half of `sotto keys rotate --now`.
 //
-// A leaked key is destroyed only after every known member encrypts with a key that has no mark,
+// A leaked key is destroyed only after every known member encrypts with a newer key,
 // except the hosts that the operator agreed to lock out. Otherwise two sides of a partition could
 // destroy the last key that they share.
 // Threads: Finish and RemoveDestroyed from the reconciler; the rest from any thread.
@@ -24,9 +24,9 @@ class LeakCleanup {
  public:
   LeakCleanup(KeyContext* context, KeySurvey* survey) : context_(*context), survey_(*survey) {}
 
-  // Marks every known key as leaked. This node finishes the work without the hosts in `lock_out`.
-  // That consent is not stored, so after a restart the operator has to give it again. Blocks on the
-  // disk. STATE_UNWRITABLE: the marks apply, but are not on disk yet.
+  // Records that every existing key has leaked. This node finishes the work without the hosts in
+  // `lock_out`, also after a restart. Blocks on the disk. STATE_UNWRITABLE: the order applies, but
+  // is not on disk yet.
   absl::Status Begin(std::set<std::string> lock_out);
   // Destroys retired keys on every member. Blocks on the disk.
   absl::Status Destroy(const std::set<KeyId>& ids);
@@ -41,7 +41,7 @@ class LeakCleanup {
   std::set<std::string> DownAnywhere(const KeyRows& rows) const;
   // The known hosts that may still need a leaked key, sorted.
   std::vector<std::string> Needing(const KeyRows& rows) const;
-  // The members of this version that have not confirmed this node's marks, sorted: the live ones,
+  // The members of this version that have not confirmed this node's orders, sorted: the live ones,
   // and those that this node's order was meant for.
   std::vector<std::string> Unconfirmed(const KeyRows& rows) const;
   // The members that may not have carried out this node's order, including those that run an
@@ -49,23 +49,13 @@ class LeakCleanup {
   std::vector<std::string> Uninformed(const KeyRows& rows) const;
 
  private:
-  // The first step at which every leaked key was destroyed on this node.
-  struct Ordered {
-    KeyId replacement;
-    int64_t at_ms = 0;
-  };
-
-  void Order(const std::set<KeyId>& leaked, const KeyRows& rows);
+  void Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked, const KeyRows& rows);
   void Inform(const KeyRows& rows, int64_t lasted_ms);
-  bool IsOrderRecent(const KeyRows& rows);  // needs mutex_
 
   KeyContext& context_;
   KeySurvey& survey_;
   mutable std::mutex mutex_;  // guards what follows
-  // The hosts that may be locked out. Set while this node works on an operator's command.
-  std::optional<std::set<std::string>> lock_out_;
   bool is_informing_ = false;
-  std::optional<Ordered> ordered_;
   // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
   std::set<std::string> awaited_;
   std::set<std::string> informed_;  // the members that were live at that order

@@ -16,16 +16,19 @@ namespace {
 constexpr size_t kDeputies = 2;
 // How long a member waits for the order to use a key, once it sees frames under it.
 constexpr int64_t kOrderWaitMs = 1'500;
+// A new host gets the label of its first key from the first member that it reaches.
+constexpr int64_t kFirstLabelWaitMs = 60'000;
+constexpr int64_t kUnnumberedWaitMs = 5'000;
 
 bool IsAboutReach(const absl::Status& blocked) {
   const std::string code = ErrorCode(blocked);
   return code == "STORE_NOT_SHARED" || code == "PEERS_NOT_REACHED";
 }
 
-bool HasExpiredMarkedKey(const KeyRows& rows, const KeyMarks& marks, int64_t now_ms) {
+bool HasExpiredStaleKey(const KeyRows& rows, const KeyLedger& ledger, int64_t now_ms) {
   return std::ranges::any_of(rows.keys, [&](const KeyRow& key) {
     return key.state == KeyState::kRetired && key.retire_at_ms <= now_ms &&
-           marks.Of(key.id) != KeyMark::kNone;
+           ledger.Verdict(key.id) != KeyMark::kNone;
   });
 }
 
@@ -46,8 +49,7 @@ size_t RankAmong(const std::vector<LivingMember>& living, const std::string& sel
       living.begin(), living.end(), [&](const LivingMember& one) { return one.name < self; }));
 }
 
-// Even the leader waits, so that an eviction reaches all members before the new key does. A member
-// that reads the new key from a shared table first would have to mark it as exposed.
+// Even the leader waits, because the node that took the operator's command usually does the work.
 int64_t TakeOverDelayMs(size_t rank) {
   const auto deputies = static_cast<int64_t>(std::min(rank, kDeputies + 1));
   return 3'000 + 3'000 * deputies + 500 * (static_cast<int64_t>(rank) - deputies);
@@ -74,6 +76,10 @@ std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable&
     KeyQuery query = survey_.QueryFor(rows);
     const int64_t lasted_ms = prepared_.ElapsedMs(rows.next()->id, context_.host.SteadyMs());
     if (lasted_ms > KeyHost::kAskTimeoutMs) query.waits_for = plan.waits_for;
+    // A key from a manual UPDATE has no number. Two such keys would wait for each other.
+    if (lasted_ms > kUnnumberedWaitMs && context_.is_apart && rows.next()->automatic) {
+      context_.agent->NoteNumber(rows.next()->id, context_.agent->HighestKnownNumber() + 1);
+    }
     AskPaced(context_, survey_, query, lasted_ms);
   }
   return plan;
@@ -84,11 +90,15 @@ std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable&
 // With a store for each host, every host activates the key in its own table.
 void RotationDriver::Follow(const KeyRows& rows, const std::vector<LivingMember>& living,
                             KeyTable& table) {
-  const KeyRow* next = rows.next();
-  if (next == nullptr || rows.active() == nullptr) return;
+  if (rows.next() == nullptr || rows.active() == nullptr) return;
   if (!context_.is_apart && NotSharing(rows, living).empty()) return;
-  const bool is_in_use = next->generation == context_.agent->ring().sealing_generation();
-  if (!is_in_use && !IsDueToFollow(rows, living)) return;
+  // A host that returns during a rotation gets two keys, and the members still use the older one.
+  const KeyId own = context_.agent->ring().sealing;
+  const auto next = std::find_if(rows.keys.rbegin(), rows.keys.rend(), [&](const KeyRow& key) {
+    return key.state == KeyState::kPrepared && rows.FindUpcoming(key.id) != nullptr &&
+           (key.id == own || IsDueToFollow(key, rows, living));
+  });
+  if (next == rows.keys.rend()) return;
   const absl::Status status =
       table.Activate(context_.agent->policy(),
                      {next->generation,
@@ -99,13 +109,10 @@ void RotationDriver::Follow(const KeyRows& rows, const std::vector<LivingMember>
   context_.host.Wake(status.ok() ? KeyWake::kNow : KeyWake::kHint);
 }
 
-bool RotationDriver::IsDueToFollow(const KeyRows& rows, const std::vector<LivingMember>& living) {
-  const KeyRow& next = *rows.next();
-  const KeyMarks marks = context_.ledger.marks();
-  // Never give up a safe key for an exposed one. A driver replaces the exposed key.
-  if (marks.Of(next.id) != KeyMark::kNone && marks.Of(rows.active()->id) == KeyMark::kNone) {
-    return false;
-  }
+bool RotationDriver::IsDueToFollow(const KeyRow& next, const KeyRows& rows,
+                                   const std::vector<LivingMember>& living) {
+  // Never give up a key for a less safe one. A driver replaces that one.
+  if (context_.ledger.Verdict(next.id) > context_.ledger.Verdict(rows.active()->id)) return false;
   const KeyGossip::Reports reports = gossip_.reports();
   if (reports.ordered && reports.ordered->id == next.id) return true;
   if (!reports.in_use || reports.in_use->id != next.id) return false;
@@ -129,13 +136,13 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
   const KeyRow* active = rows.active();
   if (active == nullptr) return {};
   const size_t rank = RankAmong(living, context_.options.node);
-  if (std::optional<RotationPlan> plan = PlanMarked(rows, living, rank)) return *std::move(plan);
+  if (std::optional<RotationPlan> plan = PlanStale(rows, living, rank)) return *std::move(plan);
   const int64_t now_ms = context_.host.UnixMs();
   const StoreSharing sharing = context_.Sharing();
   const KeyRow* next = rows.next();
-  const bool replaces_marked = context_.ledger.marks().Of(active->id) != KeyMark::kNone;
+  const bool replaces_stale = context_.ledger.Verdict(active->id) != KeyMark::kNone;
   if (next != nullptr && DrivesNext(*next, rank)) {
-    if (next->automatic || replaces_marked) return PlanActivation(rows, living, now_ms, sharing);
+    if (next->automatic || replaces_stale) return PlanActivation(rows, living, now_ms, sharing);
     // An operator activates this key. Members with their own store hear of it only from here.
     if (context_.own_store && next->actor != kActorMember) {
       RotationPlan plan =
@@ -152,8 +159,8 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
        overdue_.ElapsedMs(active->id, context_.host.SteadyMs()) > TakeOverDelayMs(rank));
   const std::vector<LivingMember> settled = WithSettled(living, rows);
   const bool is_large = living.size() > kUnpacedMembersMax;
-  // An outsider may have a marked key, so it is removed without a turn and without a query.
-  if (is_large && HasExpiredMarkedKey(rows, context_.ledger.marks(), now_ms) &&
+  // An outsider may have a stale key, so it is removed without a turn and without a query.
+  if (is_large && HasExpiredStaleKey(rows, context_.ledger, now_ms) &&
       PlanRemoval(rows, settled, now_ms, sharing).asks) {
     RotationPlan removal = PlanRemoval(rows, {}, now_ms, sharing);
     if (removal.step == RotationStep::kRemove) return removal;
@@ -169,20 +176,40 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
   return PlanRemoval(rows, settled, now_ms - TakeOverDelayMs(rank), sharing);
 }
 
-// Nothing: the newest key has no mark.
-std::optional<RotationPlan> RotationDriver::PlanMarked(const KeyRows& rows,
-                                                       const std::vector<LivingMember>& living,
-                                                       size_t rank) {
+std::string RotationDriver::WhyReplace(const KeyRows& rows) const {
   const KeyId newest = rows.newest_usable()->id;
-  const KeyMark mark = context_.ledger.marks().Of(newest);
-  if (mark == KeyMark::kNone) return std::nullopt;
-  context_.host.Wake(KeyWake::kHint);
-  if (marked_.ElapsedMs(newest, context_.host.SteadyMs()) < TakeOverDelayMs(rank)) {
-    return RotationPlan();
+  const KeyMark verdict = context_.ledger.Verdict(newest);
+  if (verdict == KeyMark::kExposed) return "an evicted host may have the key";
+  if (verdict != KeyMark::kNone) return "the key has leaked";
+  if (!context_.is_apart) return {};
+  // A host that had lost `known-keys` may have numbered its key too low. Nobody would follow it.
+  const KeyLineage lineage = context_.agent->lineage();
+  const KeyLineage::Rank rank = lineage.RankOf(newest);
+  const auto outranks = [&](const KeyRow& key) {
+    return key.activated_ms != 0 && lineage.RankOf(key.id) > rank;
+  };
+  const bool is_too_low =
+      rank.number > KeyLineage::kFirstNumber && std::ranges::any_of(rows.keys, outranks);
+  return is_too_low ? "the other members take the key for an old one" : "";
+}
+
+// Nothing: the newest key can stay.
+std::optional<RotationPlan> RotationDriver::PlanStale(const KeyRows& rows,
+                                                      const std::vector<LivingMember>& living,
+                                                      size_t rank) {
+  std::string why = WhyReplace(rows);
+  if (why.empty()) {
+    stale_.Reset();
+    return std::nullopt;
   }
-  return PlanReplacement(
-      rows, living, context_.Sharing(), {},
-      mark == KeyMark::kExposed ? "an evicted host may have the key" : "the key has leaked");
+  context_.host.Wake(KeyWake::kHint);
+  const StoreSharing sharing = context_.Sharing();
+  const bool is_joining =
+      !context_.ledger.had_history() && sharing.has_contacts && !sharing.reached;
+  const int64_t delay_ms = is_joining ? kFirstLabelWaitMs : TakeOverDelayMs(rank);
+  if (stale_.ElapsedMs(rows.newest_usable()->id, context_.host.SteadyMs()) < delay_ms)
+    return RotationPlan();
+  return PlanReplacement(rows, living, sharing, {}, std::move(why));
 }
 
 bool RotationDriver::DrivesNext(const KeyRow& next, size_t rank) {
@@ -235,6 +262,11 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
 
 absl::StatusOr<KeyTable::Prepared> RotationDriver::Prepare(KeyTable& table,
                                                            KeyTable::PrepareParams params) {
+  return AddKey(context_.orders.Attach(table, TableOrders::IfForeign::kDiscard), std::move(params));
+}
+
+absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
+                                                          KeyTable::PrepareParams params) {
   params.own_store = context_.is_apart;
   std::optional<KeyId> drawn;
   params.before_row = [this, &drawn](const ClusterKey& key) {
@@ -245,14 +277,16 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::Prepare(KeyTable& table,
   absl::StatusOr<KeyTable::Prepared> prepared = table.Prepare(policy, params);
   if (ErrorCode(prepared.status()) == "ROW_CHANGED") {
     // Somebody wrote a key into the Systems row. That key comes first.
-    SOTTO_RETURN_IF_ERROR(table.TakeExternal(policy));
+    SOTTO_RETURN_IF_ERROR(table.TakeExternal(policy, params.is_urgent));
     prepared = table.Prepare(policy, params);
   }
-  if (!prepared.ok() && drawn) {
-    // Otherwise the retries on a full disk would push the real keys out of the lineage.
-    const absl::StatusOr<KeyRows> rows = table.Read();
-    if (rows.ok() && rows->Find(*drawn) == nullptr) context_.agent->ForgetSecretOf(*drawn);
+  // The key that came first is no replacement unless it is fresh.
+  if (params.is_urgent && prepared.ok() && prepared->resumed &&
+      context_.ledger.Verdict(prepared->id) != KeyMark::kNone) {
+    params.replaces = prepared->id;
+    prepared = table.Prepare(policy, params);
   }
+  if (!prepared.ok() && drawn) context_.ForgetUnstored(*drawn, table);
   if (!prepared.ok()) return prepared;
   const std::lock_guard lock(mutex_);
   made_ = prepared->id;
@@ -263,11 +297,12 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::Prepare(KeyTable& table,
 absl::StatusOr<KeyTable::Prepared> RotationDriver::Replace(KeyTable& table,
                                                            const std::string& actor,
                                                            const std::vector<std::string>& skip) {
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
+  SOTTO_ASSIGN_OR_RETURN(KeyRows rows,
+                         context_.orders.Attach(table, TableOrders::IfForeign::kSkip).Read());
   context_.DropUncounted(&rows);
   const KeyRow* newest = rows.newest_usable();
   KeyTable::PrepareParams params{nullptr, true, actor};
-  if (newest != nullptr && context_.ledger.marks().Of(newest->id) == KeyMark::kNone) {
+  if (newest != nullptr && context_.ledger.Verdict(newest->id) == KeyMark::kNone) {
     return KeyTable::Prepared{newest->generation, newest->id, true};
   }
   if (newest != nullptr) {
@@ -275,7 +310,7 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::Replace(KeyTable& table,
                                               context_.Sharing(/*for_operator=*/true), skip, {});
     SOTTO_RETURN_IF_ERROR(plan.blocked);
     params.replaces = newest->id;
-    params.makes_room = true;
+    params.makes_room = params.is_urgent = true;
   }
   return Prepare(table, std::move(params));
 }
@@ -287,12 +322,14 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& row
   std::string event = "key_removed";
   if (plan.step == RotationStep::kPrepare) {
     const KeyId newest = rows.newest_usable()->id;
-    const bool is_marked = context_.ledger.marks().Of(newest) != KeyMark::kNone;
+    const bool is_stale = context_.ledger.Verdict(newest) != KeyMark::kNone;
     KeyTable::PrepareParams params{
-        nullptr, true, absl::StrCat(is_marked ? "replacement (" : "schedule (", node, ")")};
+        nullptr, true, absl::StrCat(is_stale ? "replacement (" : "schedule (", node, ")")};
     params.replaces = newest;
     params.makes_room = true;
-    SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared, Prepare(table, std::move(params)));
+    params.is_urgent = is_stale;
+    const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
+    SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared, AddKey(attached, std::move(params)));
     generation = prepared.generation;
     event = "key_prepared";
   } else if (plan.step == RotationStep::kActivate) {

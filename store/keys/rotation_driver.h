@@ -1,6 +1,6 @@
 // Moves a key change forward without an operator: prepares, spreads, activates and removes keys.
 //
-// Three things start a change: the schedule, a mark on the newest key (key_marks.h), and an
+// Three things start a change: the schedule, a newest key that is not fresh (key_labels.h), and an
 // automatic key in the table. The node that made a key drives its change. The leader drives too,
 // and the next members in name order step in after a delay. Several drivers are harmless, because
 // every step is one transaction of key_table.h that can be repeated.
@@ -57,17 +57,21 @@ class RotationDriver {
 
   // Adds a new key, or returns the prepared one. This node then drives an automatic key.
   absl::StatusOr<KeyTable::Prepared> Prepare(KeyTable& table, KeyTable::PrepareParams params);
-  // Returns the newest key if it has no mark, and otherwise prepares its replacement now.
-  // `skip`: programs that manage their own keys. STORE_NOT_SHARED, KEY_RING_FULL, DB_*.
+  // Returns the newest key if it is fresh, and otherwise prepares its replacement now.
+  // `skip`: programs that manage their own keys. STORE_NOT_SHARED, DB_*.
   absl::StatusOr<KeyTable::Prepared> Replace(KeyTable& table, const std::string& actor,
                                              const std::vector<std::string>& skip);
 
  private:
   void Follow(const KeyRows& rows, const std::vector<LivingMember>& living, KeyTable& table);
-  bool IsDueToFollow(const KeyRows& rows, const std::vector<LivingMember>& living);
+  absl::StatusOr<KeyTable::Prepared> AddKey(KeyTable table, KeyTable::PrepareParams params);
+  // Why the table's newest key must be replaced; empty if it need not be.
+  std::string WhyReplace(const KeyRows& rows) const;
+  bool IsDueToFollow(const KeyRow& next, const KeyRows& rows,
+                     const std::vector<LivingMember>& living);
   RotationPlan Plan(const KeyRows& rows, const std::vector<LivingMember>& living);
-  std::optional<RotationPlan> PlanMarked(const KeyRows& rows,
-                                         const std::vector<LivingMember>& living, size_t rank);
+  std::optional<RotationPlan> PlanStale(const KeyRows& rows,
+                                        const std::vector<LivingMember>& living, size_t rank);
   bool DrivesNext(const KeyRow& next, size_t rank);
   std::vector<LivingMember> WithSettled(std::vector<LivingMember> living,
                                         const KeyRows& rows) const;
@@ -83,7 +87,7 @@ class RotationDriver {
   std::optional<KeyId> made_;  // the last key that this process made
 
   // By the reconciler alone.
-  KeyTimer marked_, prepared_, overdue_;
+  KeyTimer stale_, prepared_, overdue_;
   uint64_t first_ask_ = 0;  // the question that a step waits for
   bool has_asked_first_ = false;
   std::optional<KeyId> settled_;  // this node has announced it

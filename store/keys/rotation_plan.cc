@@ -1,7 +1,6 @@
 #include "store/keys/rotation_plan.h"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -140,8 +139,9 @@ RotationPlan PlanReplacement(const KeyRows& rows, const std::vector<LivingMember
   plan.blocked.Update(CheckWellFormed(rows));
   plan.blocked.Update(CheckShared(rows, living, sharing, skip));
   if (!plan.blocked.ok()) return plan;
-  return PlanPreparation(rows, living, sharing, std::numeric_limits<int64_t>::max(),
-                         std::move(why));
+  plan.step = RotationStep::kPrepare;
+  plan.why = std::move(why);
+  return plan;
 }
 
 bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms) {
@@ -267,8 +267,8 @@ std::vector<std::string> Lacking(const KeyRows& rows, const std::vector<LivingMe
 
 bool IsDueToFollow(const KeyRows& rows, const std::vector<LivingMember>& living, KeyId heard,
                    int64_t heard_for_ms) {
-  const KeyRow* next = rows.next();
-  if (next == nullptr || next->id != heard) return false;
+  const KeyRow* next = rows.FindUpcoming(heard);
+  if (next == nullptr) return false;
   return heard_for_ms >= kFollowPatienceMs || Lacking(rows, living, next->generation).empty();
 }
 

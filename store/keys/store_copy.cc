@@ -283,7 +283,9 @@ absl::Status Copy::ReadAndWrite(SqlTransaction& source) {
   }
   report_.keys = from.rows.keys.size();
   report_.members = from.rows.members.size();
-  report_.events = from.history.size();
+  // The rows of order_rows.h are copied too, but they are no events.
+  report_.events = static_cast<size_t>(std::ranges::count_if(
+      from.history, [](const SqlRow& row) { return Spelled(row.front()) != "n-1"; }));
   report_.history_cut = from.history_cut;
   Say(2);
   SOTTO_RETURN_IF_ERROR(target_.Transact(

@@ -1,6 +1,6 @@
 // The faults and the operator's commands of the rotation simulator.
 //
-// Each function picks its hosts at random, and does nothing if no host fits. Threads: none.
+// A function without a host parameter picks its hosts at random, and does nothing if no host fits. Threads: none.
 #ifndef SOTTO_TESTS_SIM_ROTATION_ACTIONS_H_
 #define SOTTO_TESTS_SIM_ROTATION_ACTIONS_H_
 
@@ -10,9 +10,9 @@
 
 namespace sotto::rotation_sim {
 
-// Creates the hosts with one key, and starts them. The last one has `last_role`.
-void Found(World& world, size_t hosts, bool has_shared_store, Role last_role);
-// Starts a host that is down.
+// Creates the hosts with one key, and starts them.
+void Found(World& world, const Layout& layout);
+// Starts a host that is down. The start is retried while the shared table is behind.
 void StartHost(World& world, Host& host);
 // The host stops and never returns.
 void Remove(World& world, Host& host);
@@ -20,11 +20,35 @@ void Remove(World& world, Host& host);
 void Forget(World& world, const Host& host);
 // `sotto evict`. The command may end before it has told the members or replaced the key.
 void EvictHost(World& world, Host& victim);
+// For a host that is evicted already, this is `--access-removed`.
+void EvictOn(World& world, Host& host, Host& victim, bool keeps_access = false);
+void RotateOn(World& world, Host& host);
+void RotateNowOn(World& world, Host& host, const std::set<std::string>& lock_out);
+// The random duration of a fault that begins now.
+int64_t FaultMs(World& world);
+
+// ---- the database -------------------------------------------------------------------------------
+
+// Returns the backup's name.
+std::string BackUpTable(World& world);
+// An empty name empties the tables.
+void RestoreTable(World& world, const std::string& backup);
+// After a while, the shared table returns to its present state or is lost.
+void FailOver(World& world);
+// Writes a bare key of 16, 24 or 32 bytes into Systems.
+KeyId UpdateRowOn(World& world, const Host& host);
+void UpdateRow(World& world);
+// An intruder on the host copies every key from its database.
+void ReadAllKeys(World& world, Host& host);
 
 // ---- commands -----------------------------------------------------------------------------------
 void Rotate(World& world);
 void RotateNow(World& world);
 void Evict(World& world);
+// The evicted host can use the shared database for a while.
+void EvictWithAccess(World& world);
+// The daemon that took the command crashes before the command ends.
+void RestartDuringRotateNow(World& world);
 // A new host gets the current key and the record from a member.
 void Join(World& world);
 

@@ -42,6 +42,20 @@ void CheckOffers(SimNode& node, const std::vector<KeyId>& known) {
   }
 }
 
+// No evicted host ever had a key that the node takes for fresh, unless the node reports that the
+// host can still read the database.
+void CheckFreshKeys(SimNode& node) {
+  World& world = node.world();
+  for (const Removal& removal : Removals(node.record())) {
+    if (removal.has_store_access && Reports(node, "STORE_EXPOSED")) continue;
+    for (const KeyId id : world.Find(removal.name)->had) {
+      if (node.reconciler()->context().ledger.Verdict(id) != KeyMark::kNone) continue;
+      world.Fail(absl::StrCat("eviction: ", node.host().name, " takes ", ToString(id),
+                              " for fresh, but ", removal.name, " had it"));
+    }
+  }
+}
+
 std::string FindUnfinished(SimNode& node) {
   const std::string& name = node.host().name;
   if (const Host* holder = EvictedHolder(node)) {
@@ -72,7 +86,9 @@ void CheckAfterStart(SimNode& node) {
   std::erase_if(host.held_at_eviction, [&](const auto& held) {
     return !MustReplaceKeysOf(node, *world.Find(held.first));
   });
-  for (const Removal& removal : Removals(node.record())) host.held_at_eviction[removal.name];
+  for (const Removal& removal : Removals(node.record())) {
+    if (!removal.has_store_access) host.held_at_eviction[removal.name];
+  }
   const Confirmed& confirmed = host.confirmed;
   if (!confirmed.record.empty() && !node.record().Covers(confirmed.record)) {
     world.Fail("disk: " + host.name + " has lost an eviction that it confirmed");
@@ -81,6 +97,9 @@ void CheckAfterStart(SimNode& node) {
   for (const KeyId id : confirmed.leaked) {
     if (marks.Of(id) >= KeyMark::kLeaked) continue;
     world.Fail(absl::StrCat("disk: ", host.name, " has lost the mark of ", ToString(id)));
+  }
+  if (node.reconciler()->context().ledger.labels().Merge({0, confirmed.leaks, {}}, world.now_ms)) {
+    world.Fail("disk: " + host.name + " has lost a leak order that it confirmed");
   }
   const absl::StatusOr<KeyRows> rows = node.Rows();
   for (const KeyId id : confirmed.keys) {
@@ -94,6 +113,7 @@ void CheckAfterStep(SimNode& node) {
   const Host& host = node.host();
   World& world = node.world();
   if (!host.is_honest()) return;
+  CheckFreshKeys(node);
   const KeyId key = node.sealing();
   if (node.reconciler()->context().agent->NumberOf(key) == 0 && !host.storage.is_database_away) {
     world.Fail(absl::StrCat("leak: ", host.name, " has destroyed its active key ", ToString(key)));
@@ -121,7 +141,8 @@ void CheckNewRecord(SimNode& node) {
     }
     if (!MustReplaceKeysOf(node, *node.world().Find(name))) continue;
     const auto [held, is_new] = node.host().held_at_eviction.try_emplace(name);
-    if (!is_new) continue;
+    // At a start, the keys and the orders come from the table together. CheckFreshKeys applies.
+    if (!is_new || node.is_withholding_keys()) continue;
     for (const ClusterKeyRef& key : node.ring().keys()) held->second.insert(key->id());
   }
 }
@@ -157,6 +178,8 @@ void NoteClaim(SimNode& node, std::string_view claim) {
   if (!said) return node.world().Fail("a node's own claim cannot be decoded");
   Confirmed& confirmed = node.host().confirmed;
   if (!node.world().shared_database) confirmed.keys.insert(said->held_id);
+  const KeyLabels labels = node.reconciler()->context().ledger.labels();
+  if (said->orders_digest == labels.LeakDigest()) confirmed.leaks = labels.leaks;
   const KeyMarks marks = node.reconciler()->context().ledger.marks();
   if (said->leak_digest != marks.LeakDigest()) return;
   confirmed.leaked = marks.With(KeyMark::kLeaked);
@@ -193,8 +216,8 @@ void CheckKeysOf(SimNode& node) {
     if (row.state != KeyState::kRemoved || !world.keys.contains(row.id)) continue;
     // The node learns of a removal at its next step.
     const int64_t read_ms = node.read_ms();
-    node.After(kPollMs, [id = row.id, read_ms](SimNode& self) {
-      if (self.read_ms() == read_ms) return;
+    node.After(kPollMs, [id = row.id, read_ms, restores = world.table_restores](SimNode& self) {
+      if (self.read_ms() == read_ms || self.world().table_restores != restores) return;
       self.world().Count("removed_key_tried");
       if (!Decrypts(self, id)) return;
       self.world().Fail(
@@ -212,8 +235,9 @@ bool Reports(const SimNode& node, std::string_view code) {
 bool MustReplaceKeysOf(const SimNode& node, const Host& other) {
   if (!other.is_evicted) return false;
   const std::vector<Removal> removals = Removals(node.record());
-  return std::any_of(removals.begin(), removals.end(),
-                     [&](const Removal& removal) { return removal.name == other.name; });
+  return std::any_of(removals.begin(), removals.end(), [&](const Removal& removal) {
+    return removal.name == other.name && !removal.has_store_access;
+  });
 }
 
 const Host* EvictedHolder(const SimNode& node) {
@@ -230,7 +254,8 @@ std::string DescribeHosts(const World& world) {
     const KeyContext& context = host.node->reconciler()->context();
     absl::StrAppend(&text, host.name, " encrypts with ", ToString(host.node->sealing()), ", knows");
     for (const KeyId id : context.agent->lineage().ids()) {
-      absl::StrAppend(&text, " ", ToString(id), "#", context.agent->NumberOf(id));
+      absl::StrAppend(&text, " ", ToString(id), "#", context.agent->NumberOf(id), "/",
+                      static_cast<int>(context.ledger.Verdict(id)));
     }
     absl::StrAppend(&text, "\n", context.ledger.marks().Text());
   }

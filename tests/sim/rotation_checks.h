@@ -2,8 +2,9 @@
 //
 // A message starts with its subject:
 //   eviction  The cluster ends on a key that no evicted host ever had, and reports it until then.
-//   leak      After `keys rotate --now`, no live member accepts an older key. The key in use is
-//             never destroyed.
+//             No node ever takes such a key for fresh.
+//   leak      After `keys rotate --now`, no live member accepts any key that existed before
+//             the command. The key in use is never destroyed.
 //   disk      What a host confirmed is still there after a restart. Damage is reported.
 //   schedule  The key's age stays bounded, and a member of an earlier release pauses the schedule.
 //             A certificate alone obtains no key.

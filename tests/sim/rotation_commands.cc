@@ -56,15 +56,21 @@ void ReplaceKey(SimNode& node) {
 }
 
 // Polls as `keys rotate --now` does, and checks its promise when it would exit with 0.
-void AwaitDestruction(SimNode& node, const std::set<KeyId>& older) {
-  World& world = node.world();
-  if (!node.host().is_honest()) return;
-  bool is_done = node.reconciler()->context().ledger.marks().With(KeyMark::kLeaked).empty();
+// It goes on after a restart, as `keys status --wait` would.
+void AwaitDestruction(World& world, Host& commander, const std::set<KeyId>& older,
+                      uint64_t losses) {
+  if (!commander.is_honest() || commander.state_losses != losses) return;
+  bool is_done = commander.node && !commander.node->reconciler()->context().ledger.HasLeak();
   if (is_done) {
-    const absl::StatusOr<KeyRows> rows = node.Rows();
-    is_done = rows.ok() && node.reconciler()->cleanup().Unconfirmed(*rows).empty();
+    const absl::StatusOr<KeyRows> rows = commander.node->Rows();
+    is_done = rows.ok() && commander.node->reconciler()->cleanup().Unconfirmed(*rows).empty();
   }
-  if (!is_done) return node.After(500, [older](SimNode& self) { AwaitDestruction(self, older); });
+  if (!is_done) {
+    return world.After(500, [&world, &commander, older, losses] {
+      AwaitDestruction(world, commander, older, losses);
+    });
+  }
+  const SimNode& node = *commander.node;
   world.Note("rotate_now_done", node.host().name);
   for (Host& host : world.hosts) {
     if (&host != &node.host() && !node.SeesAlive(host)) continue;
@@ -76,10 +82,44 @@ void AwaitDestruction(SimNode& node, const std::set<KeyId>& older) {
   }
 }
 
+// Returns the host that took the command; null if there is none.
+Host* RotateNowAnywhere(World& world) {
+  Host* host = world.Pick(TakesCommands);
+  if (host == nullptr) return nullptr;
+  const absl::StatusOr<KeyRows> rows = host->node->Rows();
+  std::vector<std::string> down;
+  if (rows.ok() && world.rng.Chance(1, 2)) down = host->node->reconciler()->context().Down(*rows);
+  RotateNowOn(world, *host, {down.begin(), down.end()});
+  return host;
+}
+
+// Null if too few honest hosts would be left.
+Host* PickVictim(World& world) {
+  const auto is_honest = [](const Host& one) { return one.is_honest(); };
+  if (std::count_if(world.hosts.begin(), world.hosts.end(), is_honest) < 3) return nullptr;
+  return world.Pick([](const Host& one) { return !one.is_evicted; });
+}
+
+// No running node has the keys that the table lost, so only an operator can help.
+void AcceptRollback(World& world, Host& host) {
+  for (const Host& other : world.hosts) {
+    if (!other.node || !other.is_honest()) continue;
+    // That node repairs the table, or has yet to find out that it cannot.
+    if (other.storage.is_database_away || !other.node->reconciler()->Report().status.ok()) return;
+  }
+  world.Note("accept_rollback", host.name);
+  host.accepts_rollback = host.has_lost_state = true;
+  host.confirmed.destroyed.clear();
+  // This fails unless the table is empty.
+  ImportKey(world, host.database, DrawClusterKey(kCluster, 1).value()).IgnoreError();
+}
+
 }  // namespace
 
-void Found(World& world, size_t hosts, bool has_shared_store, Role last_role) {
-  if (last_role != Role::kLegacy && world.rng.Chance(has_shared_store ? 2 : 1, 4)) {
+void Found(World& world, const Layout& layout) {
+  const auto [hosts, has_shared_store, has_kek, last_role] = layout;
+  world.policy.accept_plain = true;
+  if (has_kek) {
     SecretBytes secret(Kek::kKeyBytes);
     world.Require(FillRandom(secret.mutable_view()), "drawing the KEK");
     world.policy.keks = KekRing::Create(Kek::Create(std::move(secret)).value(), {}).value();
@@ -102,13 +142,24 @@ void Found(World& world, size_t hosts, bool has_shared_store, Role last_role) {
 
 void StartHost(World& world, Host& host) {
   // An evicted host has lost its access to a shared database, and cannot start without it.
-  if (host.node || host.is_gone || (host.is_evicted && world.shared_database)) return;
+  const bool has_access = !host.is_evicted || !world.shared_database || host.keeps_access;
+  if (host.node || host.is_gone || !has_access) return;
   host.storage = {};
   host.is_losing_power = false;
   host.disturbed_ms = world.now_ms;
   world.Note("start", host.name);
   const absl::Status status = SimNode::Start(&world, &host);
-  if (host.is_honest()) world.Require(status, "disk: " + host.name + " does not start");
+  if (status.ok()) host.failed_starts = 0;
+  if (!host.is_honest()) return;
+  const std::string code = ErrorCode(status);
+  if (world.table_restores == 0 ||
+      (code != "KEY_ROLLBACK" && code != "KEY_RETURNS" && code != "KEY_MISSING")) {
+    world.Require(status, "disk: " + host.name + " does not start");
+    return;
+  }
+  world.Note("start_refused", absl::StrCat(host.name, " ", code));
+  if (++host.failed_starts > 10) AcceptRollback(world, host);
+  world.After(3'000, [&world, &host] { StartHost(world, host); });
 }
 
 void Remove(World& world, Host& host) {
@@ -132,52 +183,64 @@ void Rotate(World& world) {
   if (host == nullptr || world.rng.Chance(1, 2)) {
     host = world.Pick([](const Host& one) { return one.node && one.role != Role::kLegacy; });
   }
-  if (host == nullptr) return;
-  const StorageScope scope(&host->storage);
-  const auto prepared =
-      host->node->reconciler()->driver().Prepare(host->node->table(), {nullptr, true, kActor});
-  world.Note("rotate", host->name + " " + ErrorCode(prepared.status()));
+  if (host != nullptr) RotateOn(world, *host);
 }
 
-void RotateNow(World& world) {
-  Host* host = world.Pick(TakesCommands);
+void RotateOn(World& world, Host& host) {
+  const StorageScope scope(&host.storage);
+  const auto prepared =
+      host.node->reconciler()->driver().Prepare(host.node->table(), {nullptr, true, kActor});
+  world.Note("rotate", host.name + " " + ErrorCode(prepared.status()));
+}
+
+void RotateNow(World& world) { RotateNowAnywhere(world); }
+
+void RestartDuringRotateNow(World& world) {
+  Host* host = RotateNowAnywhere(world);
   if (host == nullptr) return;
-  SimNode& node = *host->node;
-  const absl::StatusOr<KeyRows> rows = node.Rows();
-  if (!rows.ok()) return;
-  std::set<std::string> lock_out;
-  if (world.rng.Chance(1, 2)) {
-    for (const std::string& name : node.reconciler()->context().Down(*rows)) {
-      lock_out.insert(name);
-      world.Find(name)->may_be_locked_out = true;
-    }
-  }
+  world.RunUntil(world.now_ms + world.Between(0, world.rng.Chance(1, 2) ? 150 : 1'500));
+  world.Note("crash_during_now", host->name);
+  host->node = nullptr;
+  world.After(FaultMs(world), [&world, host] { StartHost(world, *host); });
+}
+
+void RotateNowOn(World& world, Host& host, const std::set<std::string>& lock_out) {
+  SimNode& node = *host.node;
+  for (const std::string& name : lock_out) world.Find(name)->may_be_locked_out = true;
+  // Every key that exists anywhere, whether or not this host knows it.
   std::set<KeyId> older;
-  const int64_t active_ms = world.keys[node.sealing()].first_used_ms;
-  for (const auto& [id, key] : world.keys) {
-    const bool is_former = key.first_used_ms != 0 && key.first_used_ms < active_ms;
-    if (is_former || node.ring().Find(id) != nullptr) older.insert(id);
-  }
-  world.Note("rotate_now", absl::StrCat(host->name, " lock-out=", absl::StrJoin(lock_out, ",")));
-  const StorageScope scope(&host->storage);
+  for (const auto& [id, key] : world.keys) older.insert(id);
+  world.Note("rotate_now", absl::StrCat(host.name, " lock-out=", absl::StrJoin(lock_out, ",")));
+  const StorageScope scope(&host.storage);
   if (!node.reconciler()->cleanup().Begin(lock_out).ok()) return;
   if (world.rng.Chance(2, 3)) node.After(world.Between(1, 50), ReplaceKey);
-  AwaitDestruction(node, older);
+  AwaitDestruction(world, host, older, host.state_losses);
 }
 
 void EvictHost(World& world, Host& victim) {
   Host* host = world.Pick([&](const Host& one) { return TakesCommands(one) && &one != &victim; });
-  if (host == nullptr) return;
-  SimNode& node = *host->node;
+  // An eviction that was lost must be repeated somewhere.
+  if (host == nullptr && (victim.is_evicted || victim.role == Role::kLiar)) {
+    host = world.Pick([](const Host& one) { return one.node && one.is_honest(); });
+  }
+  if (host != nullptr) EvictOn(world, *host, victim);
+}
+
+void EvictOn(World& world, Host& host, Host& victim, bool keeps_access) {
+  SimNode& node = *host.node;
   const Credentials& authority = *ClusterAuthority().credentials;
   const int64_t until_ms = node.UnixMs();
-  const RecordEntry entry = EntryFor({victim.name, until_ms, until_ms}, node.record());
+  const RecordEntry entry =
+      EntryFor({victim.name, until_ms, until_ms, keeps_access}, node.record());
   const std::string lines =
       absl::StrCat(SignEviction(authority, kCluster, victim.name, until_ms).value(), "\n",
                    SignRecordEntry(authority, kCluster, entry).value(), "\n");
-  world.Note("evict", absl::StrCat(victim.name, " on ", host->name));
+  world.Note(keeps_access ? "evict_with_access" : "evict",
+             absl::StrCat(victim.name, " on ", host.name));
+  if (!victim.is_evicted || victim.keeps_access) ReadAllKeys(world, victim);
+  victim.keeps_access = keeps_access;
   victim.is_evicted = true;
-  victim.storage.is_database_away = world.shared_database != nullptr;
+  victim.storage.is_database_away = world.shared_database != nullptr && !keeps_access;
   node.LearnRecord(lines);
   if (world.rng.Chance(1, 4)) return;
   for (Host& other : world.hosts) {
@@ -187,14 +250,26 @@ void EvictHost(World& world, Host& victim) {
 }
 
 void Evict(World& world) {
-  const auto is_honest = [](const Host& one) { return one.is_honest(); };
-  if (std::count_if(world.hosts.begin(), world.hosts.end(), is_honest) < 3) return;
-  EvictHost(world, *world.Pick([](const Host& one) { return !one.is_evicted; }));
+  if (Host* victim = PickVictim(world)) EvictHost(world, *victim);
+}
+
+void EvictWithAccess(World& world) {
+  Host* victim = PickVictim(world);
+  Host* host = world.Pick([&](const Host& one) { return TakesCommands(one) && &one != victim; });
+  if (victim == nullptr || host == nullptr) return;
+  EvictOn(world, *host, *victim, /*keeps_access=*/true);
+  world.After(FaultMs(world), [&world, victim] { EvictHost(world, *victim); });
 }
 
 void Join(World& world) {
   Host* inviter = world.Pick(TakesCommands);
   if (inviter == nullptr) return;
+  // An issuer admits no host while its table is behind.
+  if (world.table_restores != 0) {
+    const absl::StatusOr<KeyRows> rows = inviter->node->Rows();
+    if (!rows.ok() || rows->active() == nullptr || rows->active()->id != inviter->node->sealing())
+      return;
+  }
   Host& host = AddHost(world, inviter->node->ring().sealing());
   world.Note("join", absl::StrCat(host.name, " through ", inviter->name));
   host.side = inviter->side;

@@ -19,12 +19,6 @@ constexpr int64_t kHourMs = 3'600'000, kDayMs = 24 * kHourMs;
 bool IsRunning(const Host& host) { return host.node != nullptr; }
 bool IsRunningHonestly(const Host& host) { return host.node && host.is_honest(); }
 
-int64_t FaultMs(World& world) {
-  const int64_t duration_ms = world.Between(1, world.rng.Chance(1, 2) ? 8'000 : 40'000);
-  world.faults_end_ms = std::max(world.faults_end_ms, world.now_ms + duration_ms);
-  return duration_ms;
-}
-
 void StartLater(World& world, Host& host) {
   world.After(FaultMs(world), [&world, &host] { StartHost(world, host); });
 }
@@ -33,6 +27,7 @@ void LoseState(Host& host) {
   host.node = nullptr;
   host.confirmed = {};
   host.has_lost_state = true;
+  ++host.state_losses;
 }
 
 bool MayLoseHost(const World& world) {
@@ -42,6 +37,12 @@ bool MayLoseHost(const World& world) {
 }
 
 }  // namespace
+
+int64_t FaultMs(World& world) {
+  const int64_t duration_ms = world.Between(1, world.rng.Chance(1, 2) ? 8'000 : 40'000);
+  world.faults_end_ms = std::max(world.faults_end_ms, world.now_ms + duration_ms);
+  return duration_ms;
+}
 
 void Partition(World& world) {
   std::string sides;
@@ -100,7 +101,7 @@ void CutDatabase(World& world) {
   host->storage.is_database_away = true;
   world.After(FaultMs(world), [&world, host] {
     world.Note("database_back", host->name);
-    host->storage.is_database_away = host->is_evicted;
+    host->storage.is_database_away = host->is_evicted && !host->keeps_access;
   });
 }
 

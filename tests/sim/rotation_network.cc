@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "tests/sim/rotation_checks.h"
 #include "tests/sim/rotation_liar.h"
 
@@ -61,6 +62,7 @@ struct Greeting {
   std::vector<KeyId> keys, can_offer, known;
   KeyId sealing;
   uint64_t sealing_number = 0, history_digest = 0;
+  std::string labels;
 
   bool Lists(KeyId id) const { return std::find(keys.begin(), keys.end(), id) != keys.end(); }
 };
@@ -82,6 +84,10 @@ Greeting Greet(SimNode& from, SimNode& to, const Greeting* theirs) {
   greeting.sealing = StreamKey(from, theirs);
   if (courier == nullptr) return greeting;
   greeting.known = courier->KnownKeys();
+  if (from.knows_labels() && to.knows_labels()) {
+    greeting.labels = courier->Labels();
+    to.courier()->OnLabels(greeting.labels);
+  }
   greeting.history_digest = courier->HistoryDigest();
   greeting.sealing_number = courier->NumberOf(greeting.sealing);
   if (to.courier() != nullptr && greeting.sealing_number != 0) {
@@ -94,10 +100,10 @@ std::string Offer(SimNode& from, KeyId id, const Greeting& theirs) {
   return from.courier() ? from.courier()->OfferTo(id, {theirs.sealing, theirs.known}) : "";
 }
 
-void PassKeys(SimNode& from, SimNode& to, const Greeting& theirs) {
+void PassKeys(SimNode& from, SimNode& to, const Greeting& own, const Greeting& theirs) {
   for (const ClusterKeyRef& key : from.ring().keys()) {
     const std::string wrapped = theirs.Lists(key->id()) ? "" : Offer(from, key->id(), theirs);
-    if (!wrapped.empty()) to.TakeKey(wrapped);
+    if (!wrapped.empty()) to.TakeKey(wrapped, own.labels);
   }
 }
 
@@ -122,7 +128,10 @@ struct StreamEnd {
   bool Read(const StreamEnd& other) const {
     if (newer ? *newer != other.key : node.ring().Find(other.key) == nullptr) return false;
     if (newer) node.ConsiderSealing(*newer);
-    if (!other.history.empty()) node.courier()->MergeHistory(other.history);
+    if (other.history.empty()) return true;
+    node.courier()->MergeHistory(node.knows_labels()
+                                     ? other.history
+                                     : absl::StrReplaceAll(other.history, {{"labels ", "? "}}));
     return true;
   }
 
@@ -219,10 +228,10 @@ bool RunStream(SimNode& client, SimNode& server, bool may_break) {
   Greeting of_server = Greet(server, client, nullptr);
   const Greeting of_client = Greet(client, server, &of_server);
   const bool wants_keys = LacksKeyOf(client, of_server);
-  PassKeys(client, server, of_server);
+  PassKeys(client, server, of_client, of_server);
   if (wants_keys) {
     of_server = Greet(server, client, &of_client);
-    PassKeys(server, client, of_client);
+    PassKeys(server, client, of_server, of_client);
   }
   if (may_break && world.rng.Chance(1, 10)) {
     world.Note("stream_broken", client.host().name);

@@ -52,6 +52,8 @@ absl::Status SimNode::Open() {
   SOTTO_RETURN_IF_ERROR(state->Bump().status());
   database_ = AccessDatabase(host_.database, &host_.storage, !world_.shared_database);
   table_ = std::make_shared<KeyTable>(database_, kCluster, [this] { return UnixMs(); });
+  if (std::exchange(host_.accepts_rollback, false))
+    SOTTO_RETURN_IF_ERROR(state->AcceptRollbackTo(1));
   KeyPolicy policy = world_.policy;
   policy.generation_seen = state->key_generation();
   const auto agent = std::make_shared<KeyAgent>(
@@ -59,7 +61,8 @@ absl::Status SimNode::Open() {
                         KeyLineage::Load(host_.directory)},
       NodeKeys());
   SOTTO_RETURN_IF_ERROR(table_->Adopt(policy, host_.name));
-  SOTTO_RETURN_IF_ERROR(agent->Look(*table_).status);
+  const absl::Status status = agent->Look(*table_).status;
+  if (agent->ring().keys.empty()) return status;
   SOTTO_RETURN_IF_ERROR(table_->Acknowledge(agent->Ack(UnixMs())));
   SOTTO_ASSIGN_OR_RETURN(const ProcessIdentityRef identity,
                          ProcessIdentity::Create(kCluster, host_.name));
@@ -74,7 +77,8 @@ absl::Status SimNode::Open() {
   if (host_.role == Role::kLegacy) return SetKeys({agent->ring().Keys(), agent->ring().sealing});
   reconciler_ = std::make_unique<KeyReconciler>(Options(state), this, agent);
   record_.Merge(ReadEvicted(host_.directory), kCluster, ClusterAuthority().certificates);
-  courier()->OnRecord(record_);
+  TellRecord();
+  is_withholding_keys_ = !reconciler_->context().orders.may_pass_keys();
   return RefreshKeys();
 }
 
@@ -120,6 +124,7 @@ void SimNode::Step() {
     const StorageScope scope(&host_.storage);
     reconciler_->Step();
   }
+  if (reconciler_->context().orders.may_pass_keys()) is_withholding_keys_ = false;
   if (!host_.storage.is_database_away) read_ms_ = world_.now_ms;
   StepWithin(kPollMs);
   CheckAfterStep(*this);
@@ -215,9 +220,9 @@ absl::Status SimNode::SetKeys(const KeySet& set) {
   return absl::OkStatus();
 }
 
-void SimNode::TakeKey(const std::string& wrapped) {
+void SimNode::TakeKey(const std::string& wrapped, const std::string& labels) {
   if (!reconciler_) return;
-  const absl::Status status = courier()->Take(wrapped);
+  const absl::Status status = courier()->TakeLabelled(wrapped, labels);
   if (status.ok()) world_.Require(RefreshKeys(), host_.name + " cannot use its ring");
   world_.Note(status.ok() ? "key_taken" : "key_refused", host_.name + " " + ErrorCode(status));
 }
@@ -253,10 +258,26 @@ void SimNode::LearnRecord(std::string_view lines) {
   if (next.evictions().UntilMs(host_.name) != 0) return;
   record_ = std::move(next);
   world_.Note("record_learned", absl::StrCat(host_.name, " ", record_.evictions().size()));
-  courier()->OnRecord(record_);
+  TellRecord();
   CheckNewRecord(*this);
   writer_.OnChanged();
   StoreRecord();
+}
+
+void SimNode::TellRecord() {
+  if (knows_labels()) return courier()->OnRecord(record_);
+  ClusterRecord without_orders;
+  without_orders.Merge(record_.evictions().Text(), kCluster, ClusterAuthority().certificates);
+  courier()->OnRecord(without_orders);
+  for (const ClusterKeyRef& key : ring_.keys()) courier()->OnExposed(key->id());
+}
+
+absl::Status SimNode::MergeRecord(std::string_view lines) {
+  if (absl::StrCat("\n", std::string(lines)).find("\n" + host_.name + " ") != std::string::npos) {
+    return CodedError(absl::StatusCode::kPermissionDenied, "EVICTED", "this node is evicted");
+  }
+  LearnRecord(lines);
+  return record_.Covers(lines) ? absl::OkStatus() : absl::InvalidArgumentError("not signed");
 }
 
 void SimNode::StoreRecord() {
@@ -295,6 +316,7 @@ absl::Status SimNode::Ask(uint64_t number, std::string payload, std::vector<std:
 
 void SimNode::OnKeysQuery(const Host& from, uint64_t number, const std::string& payload) {
   ReceivedQuery query{from.name, std::string(kKeysQueryName), payload};
+  if (!knows_labels()) query.payload = absl::StrReplaceAll(payload, {{" orders=", " ?"}});
   ++received_count_;
   std::memcpy(query.id.bytes.data(), &received_count_, sizeof(received_count_));
   received_[query.id] = {from.node, number};
@@ -321,8 +343,9 @@ void SimNode::Answer(const QueryId& query, std::string_view payload) {
   const std::shared_ptr<SimNode> asker = received ? received.mapped().from.lock() : nullptr;
   if (asker == nullptr) return;
   NoteClaim(*this, payload);
-  const std::string text =
+  std::string text =
       host_.role == Role::kLiar ? FalseClaim(*this, *asker, payload) : std::string(payload);
+  if (!knows_labels()) text = absl::StrReplaceAll(text, {{" orders=", " ?"}});
   SendDirectly(*this, asker->host(),
                [&from = host_, number = received.mapped().number, text](SimNode& to) {
                  to.OnAnswer(from, number, text);

@@ -48,6 +48,9 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
   KeyReconciler* reconciler() const { return reconciler_.get(); }
   KeyCourier* courier() const { return reconciler_ ? &reconciler_->gossip() : nullptr; }
   KeyTable& table() const { return *table_; }
+  bool knows_labels() const { return reconciler_ && host_.role != Role::kUnlabelled; }
+  // Whether this process has offered no key yet, because it had to read the table's orders first.
+  bool is_withholding_keys() const { return is_withholding_keys_; }
   // The table's rows as the reconciler plans with them.
   absl::StatusOr<KeyRows> Rows() const;
   const Keyring& ring() const { return ring_; }
@@ -68,7 +71,7 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
   const ClusterRecord& record() const { return record_; }
   bool Refuses(const Host& other) const { return record_.evictions().UntilMs(other.name) != 0; }
   void LearnRecord(std::string_view lines);
-  void TakeKey(const std::string& wrapped);
+  void TakeKey(const std::string& wrapped, const std::string& labels);
   void NoteUnknownKey(KeyId id);
   void ConsiderSealing(KeyId id);
   void OnKeysQuery(const Host& from, uint64_t number, const std::string& payload);
@@ -84,6 +87,7 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
   std::shared_ptr<const NodeView> View() const override;
   Counters Count() const override { return {}; }
   int64_t AdmittedMsOf(const std::string& /*member*/) const override { return 1; }
+  absl::Status MergeRecord(std::string_view lines) override;
   absl::Status RefreshKeys() override;
   void SeekKeys(std::string_view member) override;
   absl::Status Ask(uint64_t number, std::string payload, std::vector<std::string> names) override;
@@ -101,6 +105,7 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
   void StepWithin(int64_t pause_ms);
   void Step();
   void StoreRecord();
+  void TellRecord();
   void EndQuery(uint64_t number);
 
   World& world_;
@@ -120,6 +125,7 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
   int64_t stepped_ms_ = 0, read_ms_ = 0;
   std::optional<int64_t> step_due_ms_;
   int hasty_steps_ = 0;
+  bool is_withholding_keys_ = false;
   int64_t seek_after_ms_ = 0, unknown_key_after_ms_ = 0, queries_paid_ms_ = 0;
   std::map<uint64_t, std::set<size_t>> silent_;  // who has yet to answer each open query
   std::map<QueryId, Received> received_;

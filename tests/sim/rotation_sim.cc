@@ -30,6 +30,7 @@ struct Scenario {
   int64_t duration_ms = 36'000;
   bool has_schedule = false;
   Role last_role = Role::kHonest;
+  bool needs_shared_store = false;
 };
 
 // The schedule is off where it would hide a key change that never happens.
@@ -60,26 +61,37 @@ const std::vector<Scenario>& Scenarios() {
        110'000,
        true,
        Role::kLegacy},
+      {"manual",
+       {UpdateRow, UpdateRow, RotateNow, RestartDuringRotateNow, RestartDuringRotateNow, Evict,
+        Rotate, Partition, Restart, CutDatabase, Join}},
+      {.name = "database",
+       .actions = {FailOver, FailOver, FailOver, UpdateRow, EvictWithAccess, Evict, RotateNow,
+                   RestartDuringRotateNow, Rotate, Rotate, Partition, Restart, CutDatabase, Join},
+       .needs_shared_store = true},
   };
   return scenarios;
 }
 
 class Run {
  public:
-  explicit Run(uint64_t seed)
-      : world_(seed),
-        scenario_(Scenarios()[seed % Scenarios().size()]),
-        has_shared_store_(seed % 2 == 1 && scenario_.last_role != Role::kLegacy) {}
+  Run(uint64_t seed, const Scenario& scenario) : world_(seed), scenario_(scenario) {}
 
-  RotationSimResult Execute() {
+  RotationSimResult ExecuteAtRandom(bool prefers_shared_store) {
+    const bool is_legacy = scenario_.last_role == Role::kLegacy;
+    const bool is_shared = scenario_.needs_shared_store || (prefers_shared_store && !is_legacy);
+    const Layout layout{static_cast<size_t>(world_.Between(3, 5)), is_shared,
+                        !is_legacy && world_.rng.Chance(is_shared ? 2 : 1, 4), scenario_.last_role};
+    return Execute(layout, [this](World& /*world*/) { Disturb(); });
+  }
+
+  RotationSimResult Execute(const Layout& layout, const std::function<void(World&)>& script) {
     world_.Note("scenario", scenario_.name);
     world_.rotation = {scenario_.has_schedule ? kIntervalMs : 0, 30'000};
     world_.may_lie_destroy = scenario_.last_role == Role::kLiar && world_.rng.Chance(1, 2);
-    Found(world_, static_cast<size_t>(world_.Between(3, 5)), has_shared_store_,
-          scenario_.last_role);
+    Found(world_, layout);
     world_.After(500, [this] { Tick(); });
     world_.RunUntil(kStartMs + 4'000);
-    Disturb();
+    script(world_);
     Heal();
     if (scenario_.has_schedule) AwaitScheduledRotation();
     CheckEnd();
@@ -110,22 +122,36 @@ class Run {
     world_.RunUntil(std::max(world_.now_ms + 1'000, world_.faults_end_ms));
     world_.Note("heal", "");
     for (Host& host : world_.hosts) {
-      if (host.role == Role::kLegacy) {
+      if (host.role == Role::kLegacy || host.role == Role::kUnlabelled) {
         host.role = Role::kHonest;  // an upgrade
         host.node = nullptr;
       }
       StartHost(world_, host);
     }
+    // A host cannot start until the shared table is repaired.
+    const int64_t end_ms = world_.now_ms + kHealMaxMs;
+    while (const Host* down =
+               world_.Pick([](const Host& one) { return one.is_honest() && !one.node; })) {
+      if (world_.now_ms > end_ms) world_.Fail("agreement: " + down->name + " never starts");
+      if (world_.has_failed()) break;
+      world_.RunUntil(world_.now_ms + 1'000);
+    }
     if (world_.has_failed()) return;
     for (Host& host : world_.hosts) {
       if (host.is_gone && !scenario_.has_schedule) Forget(world_, host);
+    }
+    RepeatLostEvictions();
+    AwaitAgreement();
+  }
+
+  // No remaining member has stored the eviction, so the operator repeats the command.
+  void RepeatLostEvictions() {
+    for (Host& host : world_.hosts) {
       const auto knows = [&](const Host& one) {
         return one.is_honest() && MustReplaceKeysOf(*one.node, host);
       };
-      // No member had stored the eviction, so the operator repeats the command.
       if (host.is_evicted && world_.Pick(knows) == nullptr) EvictHost(world_, host);
     }
-    AwaitAgreement();
   }
 
   void AwaitAgreement() {
@@ -156,6 +182,7 @@ class Run {
       Remove(world_, host);
       Forget(world_, host);
     }
+    RepeatLostEvictions();
   }
 
   void AwaitScheduledRotation() {
@@ -194,7 +221,8 @@ class Run {
     world_.After(1'000, [this] { Tick(); });
     NoteFaults();
     RunGossipRound(world_);
-    for (const Host& host : world_.hosts) {
+    for (Host& host : world_.hosts) {
+      if (host.keeps_access) ReadAllKeys(world_, host);
       if (host.role == Role::kLiar && host.node && world_.rng.Chance(1, 2)) Lie(*host.node);
     }
     if (world_.result.counts["clock_jump"] != 0) renewals_.RunRound();
@@ -262,7 +290,6 @@ class Run {
 
   World world_;
   const Scenario& scenario_;
-  const bool has_shared_store_;
   Renewals renewals_{&world_};
   int64_t schedule_free_ms_ = kStartMs;  // since then nothing may delay the schedule
   int64_t reported_ms_ = kStartMs;
@@ -276,12 +303,21 @@ void GossipForever(World& world) {
 }  // namespace
 }  // namespace rotation_sim
 
-RotationSimResult RunRotationSim(uint64_t seed) { return rotation_sim::Run(seed).Execute(); }
+RotationSimResult RunRotationSim(uint64_t seed) {
+  const std::vector<rotation_sim::Scenario>& scenarios = rotation_sim::Scenarios();
+  return rotation_sim::Run(seed, scenarios[seed % scenarios.size()]).ExecuteAtRandom(seed % 2 == 1);
+}
+
+RotationSimResult RunRotationScript(uint64_t seed, const rotation_sim::Layout& layout,
+                                    const std::function<void(rotation_sim::World&)>& script) {
+  const rotation_sim::Scenario scenario{"script", {}};
+  return rotation_sim::Run(seed, scenario).Execute(layout, script);
+}
 
 RotationSimResult RunOneRotation(size_t hosts, bool has_shared_store) {
   rotation_sim::World world(hosts);
   world.rotation = {0, 10'000};
-  Found(world, hosts, has_shared_store, rotation_sim::Role::kHonest);
+  Found(world, {hosts, has_shared_store});
   rotation_sim::GossipForever(world);
   world.RunUntil(world.now_ms + 5'000);
   world.result.counts.clear();

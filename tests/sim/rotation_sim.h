@@ -9,10 +9,15 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 
 namespace sotto {
+namespace rotation_sim {
+struct Layout;
+struct World;
+}  // namespace rotation_sim
 
 struct RotationSimResult {
   std::string violation;                   // the first invariant that failed; empty if all held
@@ -21,10 +26,13 @@ struct RotationSimResult {
 };
 
 // Consecutive seeds cover every scenario on both kinds of store within this many runs.
-inline constexpr uint64_t kRotationSimVariants = 14;
+inline constexpr uint64_t kRotationSimVariants = 18;
 
 // The seed selects the scenario, the store, the faults and the keys.
 RotationSimResult RunRotationSim(uint64_t seed);
+// The same with a script in place of the random faults.
+RotationSimResult RunRotationScript(uint64_t seed, const rotation_sim::Layout& layout,
+                                    const std::function<void(rotation_sim::World&)>& script);
 
 // One rotation without faults. counts["message"] has its queries, answers and streams.
 RotationSimResult RunOneRotation(size_t hosts, bool has_shared_store);

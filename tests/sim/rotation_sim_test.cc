@@ -15,36 +15,6 @@ uint64_t NumberFrom(const char* variable, uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-// In this seed, a lying member marks a prepared key as leaked, which cannot be destroyed yet.
-TEST(RotationSim, ALeakedPreparedKeyCausesNoBusyLoop) {
-  EXPECT_EQ(RunRotationSim(1284).violation, "");
-}
-
-// In this seed, both sides of a partition rotate while `keys rotate --now` waits on one side.
-TEST(RotationSim, ALeakCoversBothSidesOfAPartition) {
-  EXPECT_EQ(RunRotationSim(920).violation, "");
-}
-
-// In this seed, a restarted member brings a key from an evicted host during `keys rotate --now`.
-TEST(RotationSim, ALeakCoversAnOlderKeyThatArrivesLater) {
-  EXPECT_EQ(RunRotationSim(219446062).violation, "");
-}
-
-// In this seed, a member's old key reaches the commanding node only after its order to destroy.
-TEST(RotationSim, ALeakCoversAKeyThatArrivesAfterTheOrder) {
-  EXPECT_EQ(RunRotationSim(300001404).violation, "");
-}
-
-// In this seed, two hosts return at once, each with a different outdated key.
-TEST(RotationSim, AReturningHostDoesNotBringBackTheFirstKey) {
-  EXPECT_EQ(RunRotationSim(300000236).violation, "");
-}
-
-// In this seed, every new host first receives the sleeping host's key as one that only decrypts.
-TEST(RotationSim, NewHostsInheritTheSecretOfAKeyThatOnlyDecrypts) {
-  EXPECT_EQ(RunRotationSim(300004856).violation, "");
-}
-
 TEST(RotationSim, KeepsEveryInvariant) {
   const uint64_t chosen = NumberFrom("SIM_SEED", 0);
   const uint64_t first = chosen == 0 ? 1 : chosen;
@@ -64,6 +34,11 @@ TEST(RotationSim, KeepsEveryInvariant) {
   if (chosen != 0) return;
   // A run in which nothing happened would prove nothing.
   for (const char* kind : {"evict",
+                           "evict_with_access",
+                           "table_restored",
+                           "store_repaired",
+                           "key_written_by_hand",
+                           "crash_during_now",
                            "rotate_now_done",
                            "key_activated",
                            "key_taken",

@@ -5,9 +5,13 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdlib>
+#include <map>
+#include <optional>
 #include <span>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -38,6 +42,68 @@ bool TakeWrite(Storage* storage) {
   --storage->writes_left;
   return true;
 }
+
+// Repeats the result of a SELECT until a write may have changed it. Most steps find the table
+// unchanged, and parsing their statements would take half of a run's time.
+class CachingConnection final : public SqlConnection {
+ public:
+  explicit CachingConnection(std::shared_ptr<SqlConnection> file) : file_(std::move(file)) {}
+
+  SqlDialect dialect() const override { return SqlDialect::kSqlite; }
+  bool IsUsable() override { return true; }
+
+  absl::StatusOr<SqlResult> Run(std::string_view sql, std::span<const SqlParam> params,
+                                SqlTime deadline) override {
+    if (!sql.starts_with("SELECT")) {
+      if (const auto mode = std::exchange(deferred_, std::nullopt)) {
+        SOTTO_RETURN_IF_ERROR(file_->Begin(*mode, deadline));
+      }
+      std::erase_if(results_, [&](const auto& result) { return ShareATable(sql, result.first); });
+      return file_->Run(sql, params, deadline);
+    }
+    std::string key(sql);
+    for (const SqlParam& param : params) {
+      key += '\n';
+      if (const auto* text = std::get_if<std::string_view>(&param)) key += *text;
+      if (const auto* number = std::get_if<int64_t>(&param)) absl::StrAppend(&key, *number);
+    }
+    auto found = results_.find(key);
+    if (found == results_.end()) {
+      SOTTO_ASSIGN_OR_RETURN(const SqlResult result, file_->Run(sql, params, deadline));
+      found = results_.emplace(std::move(key), result.rows).first;
+    }
+    SqlResult result;
+    result.rows = found->second;
+    return result;
+  }
+
+  absl::Status Begin(SqlMode mode, SqlTime /*deadline*/) override {
+    deferred_ = mode;
+    return absl::OkStatus();
+  }
+  absl::Status Commit(SqlTime deadline) override {
+    return std::exchange(deferred_, std::nullopt) ? absl::OkStatus() : file_->Commit(deadline);
+  }
+  absl::Status Rollback(SqlTime deadline) override {
+    if (std::exchange(deferred_, std::nullopt)) return absl::OkStatus();
+    results_.clear();
+    return file_->Rollback(deadline);
+  }
+
+ private:
+  // A write to any other table counts as a write to all.
+  static bool ShareATable(std::string_view write, std::string_view read) {
+    for (const char* table : {"ClusterMembers", "ClusterKeyHistory", "ClusterKeys", "Systems"}) {
+      if (write.find(table) != std::string_view::npos)
+        return read.find(table) != std::string_view::npos;
+    }
+    return true;
+  }
+
+  const std::shared_ptr<SqlConnection> file_;
+  std::optional<SqlMode> deferred_;  // of a transaction that has not written yet
+  std::map<std::string, std::vector<SqlRow>> results_;
+};
 
 // Hosts run one at a time, so those that share a file can also share its connection.
 class Access final : public SqlConnection {
@@ -133,6 +199,7 @@ absl::StatusOr<std::shared_ptr<SqlConnection>> OpenSqliteFile(const std::string&
                               "PRAGMA locking_mode = EXCLUSIVE"}) {
     SOTTO_RETURN_IF_ERROR(file->Run(setting, {}, SqlTime::max()).status());
   }
+  file = std::make_shared<CachingConnection>(std::move(file));
   if (!is_new || !empty_database.empty()) return file;
   Storage storage;
   const std::shared_ptr<Database> database = AccessDatabase(file, &storage, true);

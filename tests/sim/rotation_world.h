@@ -19,6 +19,7 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/protocol/rng.h"
 #include "store/cluster_key.h"
+#include "store/keys/key_labels.h"
 #include "store/keys/rotation_plan.h"
 #include "tests/sim/rotation_sim.h"
 #include "tests/sim/rotation_system.h"
@@ -33,8 +34,17 @@ class SimNode;
 
 enum class Role : uint8_t {
   kHonest,
-  kLiar,    // runs the production code, and also sends what rotation_liar.h makes up
-  kLegacy,  // runs an earlier release that keeps one key and cannot receive others
+  kLiar,        // runs the production code, and also sends what rotation_liar.h makes up
+  kLegacy,      // runs an earlier release that keeps one key and cannot receive others
+  kUnlabelled,  // models version 0.2.0 with its own database: it has marks, but no orders or labels
+};
+
+// The cluster at the start of a run.
+struct Layout {
+  size_t hosts = 3;
+  bool has_shared_store = false;
+  bool has_kek = false;
+  Role last_role = Role::kHonest;
 };
 
 // What a host has told others that it has on disk.
@@ -42,6 +52,7 @@ struct Confirmed {
   std::string record;
   std::set<KeyId> keys;
   std::set<KeyId> leaked;
+  std::map<LeakId, bool> leaks;
   std::set<KeyId> destroyed;  // by a `keys rotate --now` that has finished
 };
 
@@ -59,6 +70,9 @@ struct Host {
   uint32_t boots = 0;
   std::set<std::string> peers;  // the members that it has met
   bool is_evicted = false;
+  bool keeps_access = false;  // to the shared database, although it is evicted
+  int failed_starts = 0;      // in a row, because the shared table was behind
+  bool accepts_rollback = false;
   bool is_gone = false;           // it never returns
   bool is_losing_power = false;   // it stops when its disk accepts no more writes
   std::shared_ptr<SimNode> node;  // null while the host is down
@@ -70,6 +84,7 @@ struct Host {
   Confirmed confirmed;
   int64_t disturbed_ms = 0;  // the last time at which it had a fault
   bool has_lost_state = false;
+  uint64_t state_losses = 0;
   bool may_be_locked_out = false;
 };
 
@@ -117,6 +132,7 @@ struct World {
   RotationSettings rotation;
   std::shared_ptr<SqlConnection> shared_database;  // null: each host has its own
   bool is_lossy = false;
+  int table_restores = 0;
   bool may_lie_destroy = false;  // the liar also orders keys destroyed
   std::deque<Host> hosts;
   std::map<KeyId, Key> keys;  // every key that was ever in a ring

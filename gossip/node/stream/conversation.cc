@@ -128,6 +128,7 @@ absl::Status Conversation::AcceptPreamble(const Preamble& preamble) {
   if (!boot_id.ok()) return boot_id.status();
   peer_ = Source{preamble.name, *boot_id};
   parts_->keys.NoteKeyNumber(preamble);
+  parts_->keys.NoteLabels(preamble);
   return absl::OkStatus();
 }
 

@@ -61,8 +61,10 @@ absl::Status CaReset::Finish() {
 absl::Status CaReset::ReplaceClusterKey() {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, parts_.keys->Table());
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(parts_.config.node.cluster, 1));
-  SOTTO_RETURN_IF_ERROR(
-      table->Replace(parts_.keys->agent().policy(), {key, 0, "ca rotate"}).status());
+  KeyContext& context = parts_.keys->reconciler().context();
+  // The evictions in the table were signed by the former CA.
+  KeyTable attached = context.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
+  SOTTO_RETURN_IF_ERROR(context.ReplaceAtOnce(attached, {key, 0, "ca rotate"}));
   return parts_.keys->DestroyOlderKeys();
 }
 

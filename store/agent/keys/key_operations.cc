@@ -15,7 +15,9 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
 #include "store/agent/keys/key_holders.h"
+#include "store/agent/temporary_error.h"
 #include "store/cluster_key.h"
+#include "store/schema.h"
 
 namespace sotto {
 namespace {
@@ -26,6 +28,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds kAskAgain{900};
 // How long one request waits for all its queries together. `sotto` gives a request 15 s.
 constexpr std::chrono::seconds kAnswersWithin{12};
+constexpr std::chrono::seconds kProbeWithin{1};
 // As long a refusal is told of in the status.
 constexpr int64_t kMismatchMs = 600'000;
 
@@ -96,7 +99,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   absl::StatusOr<KeyRows> rows = table.ok() ? ReadShared(**table) : table.status();
   if (ask) {
     Ask(rows.ok() ? table->get() : nullptr, /*is_news=*/false, deadline);
-    if (table.ok()) rows = ReadShared(**table);
+    if (rows.ok()) rows = ReadShared(**table);
   }
   if (rows.ok() && rows->keys.empty()) {
     out.store = CodedError(absl::StatusCode::kNotFound, "KEY_TABLE_EMPTY",
@@ -120,26 +123,28 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
 
 void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
   out->unmet = keys_.FindUnmet(rows);
-  const KeyMarks marks = keys_.context().ledger.marks();
+  const KeyLedger& ledger = keys_.context().ledger;
   const KeyAnswers answers = keys_.survey().Answers();
   const std::set<std::string> programs = keys_.context().sharing.Get().programs;
   const std::shared_ptr<const NodeView> view = node_->View();
   for (const MemberInfo& member : view->members) {
     if (!IsLiving(member.state)) continue;
     const auto answer = answers.find(member.name);
-    bool is_exposed = member.is_self && marks.Of(view->sealing_key) != KeyMark::kNone;
+    bool is_exposed = member.is_self && ledger.Verdict(view->sealing_key) != KeyMark::kNone;
     if (!member.is_self && answer != answers.end()) {
       const KeyClaim& claim = answer->second.claim;
-      is_exposed = claim.is_exposed || marks.Of(claim.sealing_id) != KeyMark::kNone;
+      is_exposed = claim.is_exposed || ledger.Verdict(claim.sealing_id) != KeyMark::kNone;
     }
     if (is_exposed) out->exposed.push_back(member.name);
     if (member.claims->software.empty() || programs.contains(member.name)) {
       out->cannot_confirm.push_back(member.name);
     }
   }
-  out->has_leaked_keys = !marks.With(KeyMark::kLeaked).empty();
+  out->has_leaked_keys = ledger.HasLeak();
   if (out->has_leaked_keys) out->needing = keys_.cleanup().Needing(rows);
-  if (!marks.With(KeyMark::kDestroyed).empty())
+  const KeyLabels labels = ledger.labels();
+  if (labels.leaks.size() > labels.OpenLeaks().size() ||
+      !ledger.marks().With(KeyMark::kDestroyed).empty())
     out->unconfirmed = keys_.cleanup().Unconfirmed(rows);
 }
 
@@ -265,6 +270,17 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
 
 // ---- the steps ----------------------------------------------------------------------------------
 
+absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
+  const absl::Status status = keeper_->Report().status;
+  if (ErrorCode(status) == "EVICTED") return status;
+  if (keys_.context().store_away && IsTemporary(status)) {
+    // The database may be back. A short probe tells that without the usual retries.
+    keeper_->Wake(KeyWake::kNow);
+    if (!ReadSchemaVersion(*keeper_->database(), Clock::now() + kProbeWithin).ok()) return status;
+  }
+  return keeper_->Table();
+}
+
 absl::StatusOr<KeyRows> KeyOperations::ReadShared(KeyTable& table) const {
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
   keys_.Adjust(&rows);
@@ -292,7 +308,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
 
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
   const Clock::time_point deadline = Clock::now() + kAnswersWithin;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
   // The answers tell who cannot receive keys.
   Ask(table.get(), /*is_news=*/false, deadline);
@@ -301,22 +317,27 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
     SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
   }
   const KeyRow* newest = rows.newest_usable();
-  const bool is_marked =
-      newest != nullptr && keys_.context().ledger.marks().Of(newest->id) != KeyMark::kNone;
+  const bool is_stale =
+      newest != nullptr && keys_.context().ledger.Verdict(newest->id) != KeyMark::kNone;
   SOTTO_ASSIGN_OR_RETURN(
       const KeyTable::Prepared prepared,
-      is_marked ? keys_.driver().Replace(*table, order.actor, order.skip)
-                : keys_.driver().Prepare(*table, {nullptr, order.automatic, order.actor}));
+      is_stale ? keys_.driver().Replace(*table, order.actor, order.skip)
+               : keys_.driver().Prepare(*table, {nullptr, order.automatic, order.actor}));
   return Describe(prepared, *table, deadline);
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
   const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  if (const absl::Status status = keeper_->Report().status; ErrorCode(status) == "EVICTED") {
+    return status;
+  }
   if (order.leaked) {
     SOTTO_RETURN_IF_ERROR(keys_.cleanup().Begin({order.lock_out.begin(), order.lock_out.end()}));
   }
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
-  // The members get the marks before the new key.
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  // One failed read ends the request, before further calls wait for their deadlines too.
+  SOTTO_RETURN_IF_ERROR(table->Read().status());
+  // The members get the order before the new key.
   Ask(table.get(), /*is_news=*/true, deadline);
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared,
                          keys_.driver().Replace(*table, order.actor, order.skip));
@@ -345,7 +366,7 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
 
 absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   const Clock::time_point deadline = Clock::now() + kAnswersWithin;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadShared(*table));
   ActivateOrder order = asked;
   // Two were made at once, each in a store of its own: the newer one is everybody's.
@@ -417,7 +438,8 @@ absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order)
 
 absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
   const Clock::time_point deadline = Clock::now() + kAnswersWithin;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  SOTTO_RETURN_IF_ERROR(table->Read().status());
   // A live member's row may be older than what it does.
   Ask(table.get(), /*is_news=*/false, deadline);
   absl::Status status = TryRemove(*table, order);
@@ -431,21 +453,11 @@ absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
 }
 
 absl::StatusOr<std::vector<KeyEvent>> KeyOperations::KeyHistory(uint64_t limit) {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   return table->History(limit);
 }
 
 // ---- verify -------------------------------------------------------------------------------------
-
-std::vector<KeyTable::HeldKey> KeyOperations::Held() const {
-  const NodeKeys ring = keeper_->agent().ring();
-  std::vector<KeyTable::HeldKey> held;
-  for (const NodeKey& key : ring.keys) {
-    // What no table has confirmed is not written into one.
-    if (!key.provisional) held.push_back({key.key, ring.StateOf(key)});
-  }
-  return held;
-}
 
 // Members refuse this node for its key, and none takes it in: the store is not to be set to what is
 // held here.
@@ -466,12 +478,11 @@ absl::Status KeyOperations::CheckNotSplit() const {
 absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
                                                                 const std::string& actor) {
   const Clock::time_point deadline = Clock::now() + kAnswersWithin;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper_->Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   bool repaired = false;
   const absl::Status not_split = CheckNotSplit();
   if (repair && not_split.ok()) {
-    const absl::Status status = table->Restore(
-        keeper_->agent().policy(), Held(), keys_.context().options.rotation.retire_after_ms, actor);
+    const absl::Status status = keys_.repair().Restore(*table, actor);
     repaired = status.ok();
     if (!status.ok() && ErrorCode(status) != "KEY_STATE") return status;
     if (repaired) Ask(table.get(), /*is_news=*/true, deadline);

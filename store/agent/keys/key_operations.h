@@ -49,7 +49,8 @@ class KeyOperations final : public KeyAdmin {
   absl::Status CheckUnsharedHold(const KeyRows& rows, const std::vector<LivingMember>& living,
                                  const ActivateOrder& order, std::vector<std::string>* must) const;
   absl::Status CheckNotSplit() const;
-  std::vector<KeyTable::HeldKey> Held() const;
+  // Fails quickly if this node is evicted or the database is known to be down.
+  absl::StatusOr<std::shared_ptr<KeyTable>> UsableTable() const;
 
   KeyKeeper* const keeper_;
   KeyReconciler& keys_;

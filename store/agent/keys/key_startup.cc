@@ -253,6 +253,7 @@ std::shared_ptr<KeyKeeper> MakeKeyKeeper(const KeyStartup& start, const FirstKey
   if (!start.is_read_only) options.log = start.log;
   options.state = start.state;
   options.cache = cache;
+  options.may_create_tables = StoreOptionsOf(config).create;
   options.sharing.one_machine = !IsServerStore(config);
   options.sharing.local_server = IsLocalServer(config.store.url);
   options.sharing.state_dir = config.node.state_dir;

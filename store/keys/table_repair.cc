@@ -1,0 +1,145 @@
+#include "store/keys/table_repair.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/schema.h"
+
+namespace sotto {
+namespace {
+
+constexpr int64_t kRepairTurnMs = 1'000;
+// Time for a restore to load its rows, or for a member with newer keys to repair the table first.
+constexpr int64_t kRepairPatienceMs = 5'000;
+
+// Whether `held` can be written without giving a key two generations, or a generation two keys.
+bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
+  return std::ranges::all_of(held, [&](const KeyTable::HeldKey& key) {
+    const KeyRow* row = rows.Find(key.key->id());
+    const bool is_removed = row != nullptr && row->state == KeyState::kRemoved;
+    return row == rows.Find(key.key->generation()) &&
+           !(is_removed && key.state == KeyState::kActive);
+  });
+}
+
+}  // namespace
+
+absl::Status TableRepair::Check(const KeyRows& rows) {
+  const NodeKeys ring = context_.agent->ring();
+  const NodeKey* own = ring.Find(ring.sealing);
+  if (rows.Find(ring.sealing) != nullptr) {
+    if (rows.row_status.ok()) has_own_row_ = rows.row != kClusterKeyRow;
+    return absl::OkStatus();
+  }
+  // The reconciler is about to store a key that a member sent for this host's own table.
+  if (own == nullptr || (own->provisional && own->wrapped.empty())) return absl::OkStatus();
+  const KeyRow* active = rows.active();
+  const KeyLedger& ledger = context_.ledger;
+  const bool is_unsafe =
+      active != nullptr && ledger.Verdict(active->id) > ledger.Verdict(ring.sealing);
+  const bool has_lost_row = rows.keys.empty() && has_own_row_ && rows.row == kClusterKeyRow;
+  if (!rows.moved_to.empty() || (!is_unsafe && !has_lost_row)) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+      absl::StrCat(
+          "the database has lost the key ", ToString(ring.sealing),
+          ", which this node uses. The database was probably restored from an old backup"));
+}
+
+TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
+  const std::string code = ErrorCode(look.status);
+  if (code == "DB_TABLE_MISSING")
+    return context_.options.may_create_tables ? Fault::kLost : Fault::kNone;
+  const KeyRows& rows = look.rows;
+  if (rows.row.empty() || !rows.moved_to.empty() || !rows.malformed.empty()) return Fault::kNone;
+  if (rows.keys.empty()) return Fault::kLost;
+  const KeyRow* active = rows.active();
+  if (active == nullptr) return Fault::kNone;
+  const NodeKeys ring = context_.agent->ring();
+  const bool is_stored = !ring.Find(ring.sealing)->provisional;
+  if (is_stored && active->generation < ring.sealing_generation()) {
+    return FitsInto(rows, HeldKeys()) ? Fault::kBehind : Fault::kDiverged;
+  }
+  const bool is_refused = code == "KEY_ROLLBACK" || code == "KEY_RETURNS";
+  return is_refused && active->id != ring.sealing ? Fault::kDiverged : Fault::kNone;
+}
+
+// A minority repairs too, only later. The other hosts may be unable to start until it does.
+int64_t TableRepair::DelayMs(Fault fault, const KeyLook& look) const {
+  const size_t rank = RankAmong(survey_.Living(look.rows), context_.options.node);
+  const bool is_clear = fault == Fault::kBehind && !look.status.ok();
+  return kRepairTurnMs * std::min<int64_t>(static_cast<int64_t>(rank), 4) +
+         (is_clear ? 0 : kRepairPatienceMs) + (context_.SeesMajority() ? 0 : kRepairPatienceMs);
+}
+
+bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
+  const Fault fault = Diagnose(look);
+  if (fault == Fault::kNone) {
+    timer_.Reset();
+    return false;
+  }
+  KeyHost& host = context_.host;
+  host.Wake(KeyWake::kHint);
+  context_.UpdateRoster(*host.View());
+  const KeyId active = look.rows.active() == nullptr ? KeyId() : look.rows.active()->id;
+  if (timer_.ElapsedMs(active, host.SteadyMs()) < DelayMs(fault, look)) return false;
+  const std::string actor = absl::StrCat("repair (", context_.options.node, ")");
+  const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
+  const absl::Status status = fault == Fault::kDiverged
+                                  ? WriteNewKey(attached, actor, active)
+                                  : WriteBack(attached, actor, context_.options.may_create_tables);
+  // Another member was faster.
+  if (ErrorCode(status) == "KEY_STATE" || ErrorCode(status) == "ROW_CHANGED") return false;
+  log_.Report(host, "store_not_repaired", status, LogLevel::kError);
+  if (!status.ok()) return false;
+  timer_.Reset();
+  host.Log(
+      {LogLevel::kWarn,
+       "store_repaired",
+       {{"store", table.database().display_url()},
+        {"why", fault == Fault::kLost ? "the keys were missing" : "the keys were out of date"}}});
+  survey_.Ask({context_.agent->ring().newest()});  // wakes the members that share the table
+  return true;
+}
+
+absl::Status TableRepair::Restore(KeyTable& table, const std::string& actor) {
+  return WriteBack(context_.orders.Attach(table, TableOrders::IfForeign::kDiscard), actor,
+                   /*may_create=*/true);
+}
+
+std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
+  const NodeKeys ring = context_.agent->ring();
+  std::vector<KeyTable::HeldKey> held;
+  for (const NodeKey& key : ring.keys) {
+    // A member must not be able to bring a key into a shared table.
+    if (!key.provisional) held.push_back({key.key, ring.StateOf(key), key.automatic});
+  }
+  return held;
+}
+
+absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bool may_create) {
+  const auto restore = [&] {
+    return table.Restore(context_.agent->policy(), HeldKeys(),
+                         context_.options.rotation.retire_after_ms, actor, has_own_row_);
+  };
+  const absl::Status status = restore();
+  if (!may_create || ErrorCode(status) != "DB_TABLE_MISSING") return status;
+  SOTTO_RETURN_IF_ERROR(CreateMissingTables(
+      table.database(), std::chrono::steady_clock::now() + std::chrono::seconds(5)));
+  return restore();
+}
+
+absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, KeyId active) {
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
+  KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
+  params.replaces = active;
+  params.above = std::max(context_.agent->ring().newest(), context_.agent->generation_seen());
+  params.has_own_row = has_own_row_;
+  return context_.ReplaceAtOnce(table, std::move(params));
+}
+
+}  // namespace sotto

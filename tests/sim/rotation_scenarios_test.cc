@@ -1,0 +1,370 @@
+// Scripted runs of the rotation simulator. Each script runs with several seeds, which vary the keys,
+// the leader and the delays. All invariants apply, and the cluster must agree after the script.
+#include <filesystem>
+
+#include "gossip/base/coded_error.h"
+#include "gtest/gtest.h"
+#include "tests/sim/rotation_actions.h"
+#include "tests/sim/rotation_checks.h"
+#include "tests/sim/rotation_network.h"
+#include "tests/sim/rotation_node.h"
+#include "tests/sim/rotation_sim.h"
+
+namespace sotto::rotation_sim {
+namespace {
+
+constexpr Layout kOwn{4, false, false}, kOwnWithKek{4, false, true};
+constexpr Layout kShared{4, true, false}, kSharedWithKek{4, true, true};
+
+void Play(std::initializer_list<Layout> layouts,
+          const std::function<void(World&, Host&, Host&, Host&, Host&)>& script) {
+  for (const Layout& layout : layouts) {
+    for (uint64_t seed = 1; seed <= 2; ++seed) {
+      const RotationSimResult run = RunRotationScript(seed, layout, [&](World& world) {
+        script(world, world.hosts[0], world.hosts[1], world.hosts[2], world.hosts[3]);
+      });
+      EXPECT_EQ(run.violation, "");
+      ASSERT_FALSE(testing::Test::HasFailure()) << run.history;
+    }
+  }
+}
+
+void Wait(World& world, int seconds) { world.RunUntil(world.now_ms + int64_t{1'000} * seconds); }
+
+KeyId KeyOf(const Host& host) { return host.node->sealing(); }
+
+// Returns the new key.
+KeyId RotateAndWait(World& world, Host& host) {
+  const KeyId before = KeyOf(host);
+  RotateOn(world, host);
+  Wait(world, 8);
+  EXPECT_NE(KeyOf(host), before);
+  return KeyOf(host);
+}
+
+// From here on, the simulator fails if a member that confirmed accepts any earlier key.
+void FinishRotateNow(World& world, Host& host, const std::set<std::string>& lock_out = {}) {
+  const uint64_t before = world.result.counts["rotate_now_done"];
+  RotateNowOn(world, host, lock_out);
+  Wait(world, 25);
+  EXPECT_EQ(world.result.counts["rotate_now_done"], before + 1);
+}
+
+void ExpectSameKey(World& world, const Host& a, const Host& b) {
+  Wait(world, 40);
+  EXPECT_EQ(KeyOf(a), KeyOf(b));
+}
+
+// ---- leaks ----------------------------------------------------------------------------------------
+
+TEST(LateKeys, ALockedOutSideReturnsWithAHigherNumber) {
+  Play({kOwnWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    c.side = d.side = 1;
+    RotateAndWait(world, c);
+    RotateAndWait(world, c);
+    FinishRotateNow(world, a, {c.name, d.name});
+    c.side = d.side = 0;
+    ExpectSameKey(world, a, c);
+  });
+}
+
+TEST(LateKeys, ALockedOutHostReturnsWithAnEvictionAndItsReplacement) {
+  Play({kOwnWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    c.side = 1;
+    EvictOn(world, c, d);
+    Wait(world, 15);
+    c.node = nullptr;
+    FinishRotateNow(world, a, {c.name});
+    c.side = 0;
+    StartHost(world, c);
+    ExpectSameKey(world, a, c);
+  });
+}
+
+TEST(LateKeys, ALockedOutHostBringsAKeyFromAnEvictedHost) {
+  Play({kOwnWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    c.side = d.side = 1;
+    EvictOn(world, a, d);
+    const KeyId key = RotateAndWait(world, d);
+    EXPECT_EQ(KeyOf(c), key);
+    FinishRotateNow(world, a, {c.name});
+    c.side = d.side = 0;
+    ExpectSameKey(world, a, c);
+  });
+}
+
+TEST(LateKeys, ALeakWaitsForTheOtherSideAndCoversItsKeys) {
+  Play({kOwn}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    c.side = d.side = 1;
+    RotateAndWait(world, c);
+    RotateAndWait(world, c);
+    RotateNowOn(world, a, {});
+    Wait(world, 20);
+    EXPECT_TRUE(Reports(*a.node, "KEY_NOT_DESTROYED"));
+    c.side = d.side = 0;
+    ExpectSameKey(world, a, c);
+    EXPECT_EQ(world.result.counts["rotate_now_done"], 1U);
+  });
+}
+
+TEST(LateKeys, TwoSidesThatLockedEachOtherOutMergeAndThenRest) {
+  Play({kOwnWithKek, kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    c.side = d.side = 1;
+    FinishRotateNow(world, a, {c.name, d.name});
+    FinishRotateNow(world, c, {a.name, b.name});
+    c.side = d.side = 0;
+    ExpectSameKey(world, a, c);
+    const size_t keys = world.keys.size();
+    Wait(world, 120);
+    EXPECT_EQ(world.keys.size(), keys);
+  });
+}
+
+TEST(LateKeys, TheOrderAndTheConsentSurviveARestart) {
+  Play({kOwn, kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    d.node = nullptr;
+    RotateNowOn(world, a, {d.name});
+    a.node = nullptr;
+    StartHost(world, a);
+    Wait(world, 30);
+    EXPECT_EQ(world.result.counts["rotate_now_done"], 1U);
+  });
+}
+
+TEST(LateKeys, ARowWrittenBeforeTheLeakIsDestroyedAndOneWrittenAfterItStays) {
+  Play({kShared, kSharedWithKek, kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
+    const KeyId leaked = UpdateRowOn(world, a);
+    FinishRotateNow(world, a);
+    EXPECT_EQ(world.keys[leaked].first_used_ms, 0);
+    const KeyId chosen = UpdateRowOn(world, a);
+    Wait(world, 40);
+    EXPECT_EQ(KeyOf(b), chosen);
+  });
+}
+
+TEST(LateKeys, AFullRingOrAMistypedRowDoesNotBlockTheReplacement) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    for (int i = 0; i < 3; ++i) {
+      RotateOn(world, a);
+      Wait(world, 2);
+    }
+    EXPECT_EQ(a.node->ring().keys().size(), kStoredKeysMax);
+    UpdateRowOn(world, a);
+    FinishRotateNow(world, a);
+    for (const char* sql : {"UPDATE Systems SET Value = 'oops'", "UPDATE Systems SET Value = NULL",
+                            "DELETE FROM Systems"}) {
+      EXPECT_TRUE(a.database->Run(sql, {}, SqlTime::max()).ok());
+      FinishRotateNow(world, a);
+    }
+  });
+}
+
+// ---- evictions ------------------------------------------------------------------------------------
+
+TEST(LateKeys, AMemberThatMissedTheEvictionRotatesAndVanishes) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    c.side = d.side = 1;
+    EvictOn(world, a, d);
+    Wait(world, 15);
+    const KeyId key = RotateAndWait(world, c);
+    EXPECT_FALSE(d.had.contains(key)) << "the table told the member of the eviction";
+    Remove(world, c);
+    d.side = 0;
+  });
+}
+
+TEST(LateKeys, TheEvictedHostsKeyWaitsInTheTable) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    c.side = d.side = 1;
+    a.storage.is_database_away = b.storage.is_database_away = true;
+    const KeyId key = RotateAndWait(world, d);
+    Remove(world, c);
+    EvictOn(world, a, d);
+    Wait(world, 5);
+    a.storage.is_database_away = b.storage.is_database_away = false;
+    ExpectSameKey(world, a, b);
+    EXPECT_NE(KeyOf(a), key);
+    d.side = 0;
+  });
+}
+
+TEST(LateKeys, AnEvictionThatAPowerLossErasedIsRepeated) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    EvictOn(world, a, d);
+    a.node = nullptr;
+    StartHost(world, a);
+    Wait(world, 5);
+    EXPECT_FALSE(a.node->Refuses(d));
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    EXPECT_FALSE(d.had.contains(KeyOf(a)));
+  });
+}
+
+TEST(LateKeys, AnEvictedHostWithAccessStopsByItselfAndIsReportedIfItWrites) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    EvictOn(world, a, d, /*keeps_access=*/true);
+    Wait(world, 30);
+    EXPECT_EQ(ErrorCode(d.node->reconciler()->Report().status), "EVICTED");
+    EXPECT_EQ(d.node->ring().Find(KeyOf(a)), nullptr);
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    EXPECT_FALSE(Reports(*b.node, "STORE_EXPOSED"));
+    EXPECT_TRUE(a.node->table().Acknowledge({d.name, 1, 1, "", world.now_ms}).ok());
+    Wait(world, 11);
+    EXPECT_TRUE(Reports(*b.node, "STORE_EXPOSED"));
+    EvictOn(world, a, d);
+  });
+}
+
+TEST(LateKeys, AJoinOrARestartAfterTheOrdersCausesNoRotation) {
+  Play({kOwn, kSharedWithKek}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    FinishRotateNow(world, a);
+    b.node = nullptr;
+    EvictOn(world, a, d);
+    Wait(world, 20);
+    const KeyId key = KeyOf(a);
+    StartHost(world, b);
+    Wait(world, 10);
+    Join(world);
+    ExpectSameKey(world, b, world.hosts.back());
+    EXPECT_EQ(KeyOf(b), key);
+  });
+}
+
+// ---- the shared table -----------------------------------------------------------------------------
+
+TEST(SharedTable, ALaggingOrLostTableGetsTheKeyBack) {
+  for (const bool is_lost : {false, true}) {
+    Play({kShared, kSharedWithKek}, [is_lost](World& world, Host& a, Host& b, Host&, Host&) {
+      const std::string backup = is_lost ? "" : BackUpTable(world);
+      FinishRotateNow(world, a);
+      const KeyId key = KeyOf(a);
+      RestoreTable(world, backup);
+      b.node = nullptr;
+      StartHost(world, b);
+      EXPECT_EQ(b.node, nullptr);
+      Wait(world, 30);
+      ASSERT_NE(b.node, nullptr);
+      EXPECT_EQ(KeyOf(b), key);
+      EXPECT_EQ(world.result.counts["store_repaired"], 1U);
+    });
+  }
+}
+
+TEST(SharedTable, ARestoredTableThatHasRotatedSinceGetsANewKey) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    d.node = nullptr;
+    FinishRotateNow(world, a, {d.name});
+    for (Host* host : {&a, &b, &c}) host->storage.is_database_away = true;
+    RestoreTable(world, backup);
+    StartHost(world, d);
+    const KeyId unlabelled = RotateAndWait(world, d);
+    for (Host* host : {&a, &b, &c}) host->storage.is_database_away = false;
+    ExpectSameKey(world, a, d);
+    EXPECT_FALSE(a.had.contains(unlabelled));
+  });
+}
+
+// ---- progress -------------------------------------------------------------------------------------
+
+// The next key waits for a member with a full disk, so `returning` gets it beside the one in use.
+void ReturnDuringARotation(World& world, Host& driver, Host& slow, Host& returning) {
+  const KeyId key = KeyOf(driver);
+  slow.storage.writes_left = 0;
+  RotateOn(world, driver);
+  Wait(world, 2);
+  StartHost(world, returning);
+  Wait(world, 22);
+  EXPECT_EQ(KeyOf(driver), key);
+  EXPECT_EQ(KeyOf(returning), key);
+  slow.storage.writes_left = Storage::kUnlimited;
+}
+
+TEST(KeyProgress, AHostThatReturnsDuringAStalledRotationUsesTheCurrentKey) {
+  Play({kOwn}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    d.node = nullptr;
+    RotateAndWait(world, a);
+    ReturnDuringARotation(world, a, b, d);
+  });
+}
+
+TEST(KeyProgress, AHostWithADestroyedKeyReturnsDuringARotation) {
+  Play({kOwnWithKek}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    d.node = nullptr;
+    FinishRotateNow(world, a, {d.name});
+    ReturnDuringARotation(world, a, b, d);
+  });
+}
+
+TEST(KeyProgress, AHostLosesItsKeyNumbersAndRotatesAlone) {
+  Play({kOwn}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    RotateAndWait(world, a);
+    RotateAndWait(world, a);
+    d.side = 1;
+    d.node = nullptr;
+    d.has_lost_state = true;
+    std::filesystem::remove(d.directory + "/known-keys");
+    StartHost(world, d);
+    RotateAndWait(world, d);
+    d.side = 0;
+    ExpectSameKey(world, a, d);
+  });
+}
+
+TEST(KeyProgress, TwoHostsReturnWithDifferentOldKeys) {
+  Play({kOwnWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    d.node = nullptr;
+    RotateAndWait(world, a);
+    c.node = nullptr;
+    const KeyId key = RotateAndWait(world, a);
+    Wait(world, 45);
+    Join(world);
+    StartHost(world, c);
+    StartHost(world, d);
+    ExpectSameKey(world, c, d);
+    EXPECT_EQ(KeyOf(d), key);
+  });
+}
+
+TEST(KeyProgress, TwoHostsGetDifferentManualKeysAtOnce) {
+  Play({kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
+    const std::set<KeyId> keys = {UpdateRowOn(world, a), UpdateRowOn(world, b)};
+    for (Host* host : {&a, &b}) host->node->Wake(KeyWake::kNow);
+    ExpectSameKey(world, a, b);
+    EXPECT_TRUE(keys.contains(KeyOf(a)));
+  });
+}
+
+TEST(KeyProgress, ALeakedPreparedKeyCausesNoBusyLoop) {
+  Play({kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
+    b.storage.writes_left = 0;
+    RotateOn(world, a);
+    Wait(world, 1);
+    KeyMarks marks;
+    marks.Raise({a.node->Rows()->next()->id, KeyMark::kLeaked, 2});
+    a.node->courier()->MergeHistory(marks.Text());
+    Wait(world, 30);
+    b.storage.writes_left = Storage::kUnlimited;
+  });
+}
+
+TEST(KeyProgress, AKeyOfVersion020IsReplacedOnce) {
+  Play({{4, false, false, Role::kUnlabelled}, {4, false, true, Role::kUnlabelled}},
+       [](World& world, Host& a, Host&, Host& c, Host& old) {
+         FinishRotateNow(world, a);
+         EvictOn(world, a, c);
+         ExpectSameKey(world, a, old);
+         const size_t keys = world.keys.size();
+         RotateOn(world, old);
+         ExpectSameKey(world, a, old);
+         RotateAndWait(world, a);
+         Wait(world, 120);
+         EXPECT_EQ(KeyOf(old), KeyOf(a));
+         EXPECT_EQ(world.keys.size(), keys + 3);
+       });
+}
+
+}  // namespace
+}  // namespace sotto::rotation_sim
