@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds programs that embed sotto as strangers would, and runs them. A step of tools/check.
+"""Builds programs that embed sotto as strangers would, and runs them. A step of .ci/run.
 
 From Debian's packages, unpacked in a folder: the program of docs/library.md, docs/examples and a
 program with an io_context of its own, by pkg-config, with g++ and clang++, with and without RTTI.

@@ -1,6 +1,6 @@
 """Counts what a `bazel test` did, from its event file and the XML that each test wrote.
 
-  count_tests.py EVENTS.json   prints "PASSED FAILED", then a line for each failure
+  count_tests.py EVENTS.json   prints "PASSED FAILED SKIPPED", then a line for each failure
 """
 
 import json
@@ -11,21 +11,25 @@ import xml.etree.ElementTree as ElementTree
 
 
 def count_cases(report):
-    """(passed, names of the failed) of one test.xml."""
-    passed, failed = 0, []
+    """(passed, names of the failed, skipped) of one test.xml."""
+    passed, failed, skipped = 0, [], 0
     for case in report.iter("testcase"):
         if case.find("failure") is not None or case.find("error") is not None:
             failed.append(".".join(filter(None, [case.get("classname"), case.get("name")])))
-        elif case.get("status", "run") == "run" and case.find("skipped") is None:
+        elif (case.get("status", "run") != "run" or case.get("result") == "skipped"
+              or case.find("skipped") is not None):
+            skipped += 1
+        else:
             passed += 1
-    return passed, failed
+    return passed, failed, skipped
 
 
-def settle(passed, failed, status, label):
-    """One target's counts: never fewer failures than its status admits, never nothing at all."""
-    if status in ("PASSED", "FLAKY"):
-        return max(passed, 1), [f"{label} {name}" for name in failed]
-    return passed, [f"{label} {name}" for name in failed] or [f"{label} ({status})"]
+def settle(passed, failed, skipped, status, label):
+    """One target's counts. A failed target has a failure, and one without cases is a skip."""
+    failures = [f"{label} {name}" for name in failed]
+    if status not in ("PASSED", "FLAKY"):
+        return passed, failures or [f"{label} ({status})"], skipped
+    return passed, failures, skipped if passed or failed else max(skipped, 1)
 
 
 def _path(uri):
@@ -34,7 +38,7 @@ def _path(uri):
 
 
 def count(events):
-    """(passed, failures) of a whole build-event file, one JSON object a line."""
+    """(passed, failures, skipped) of a whole build-event file, one JSON object a line."""
     reports, status, broken = {}, {}, []
     for line in events:
         event = json.loads(line)
@@ -49,20 +53,20 @@ def count(events):
         if "targetCompleted" in ident and "aborted" not in event:
             if not event.get("completed", {}).get("success", False):
                 broken.append(ident["targetCompleted"]["label"])
-    total, failures = 0, []
+    total, failures, skips = 0, [], 0
     for label, result in sorted(status.items()):
-        passed, failed = 0, []
+        passed, failed, skipped = 0, [], 0
         for path in set(reports.get(label, [])):
             if path and os.path.exists(path):
                 try:
-                    some_passed, some_failed = count_cases(ElementTree.parse(path).getroot())
+                    some = count_cases(ElementTree.parse(path).getroot())
                 except ElementTree.ParseError:
                     continue
-                passed, failed = passed + some_passed, failed + some_failed
-        passed, failed = settle(passed, failed, result, label)
-        total, failures = total + passed, failures + failed
+                passed, failed, skipped = passed + some[0], failed + some[1], skipped + some[2]
+        passed, failed, skipped = settle(passed, failed, skipped, result, label)
+        total, failures, skips = total + passed, failures + failed, skips + skipped
     failures += [f"{label} (did not build)" for label in sorted(set(broken) - set(status))]
-    return total, failures
+    return total, failures, skips
 
 
 def main(arguments):
@@ -70,8 +74,8 @@ def main(arguments):
         print(__doc__, file=sys.stderr)
         return 2
     with open(arguments[0], encoding="utf-8") as file:
-        passed, failures = count(file)
-    print(passed, len(failures))
+        passed, failures, skipped = count(file)
+    print(passed, len(failures), skipped)
     for line in failures:
         print(line)
     return 0

@@ -291,12 +291,16 @@ class Counts(unittest.TestCase):
             '<testcase name="b" status="run"><failure message="x"/></testcase>'
             '<testcase name="c" status="notrun"/>'
             '<testcase name="d" status="run"><skipped/></testcase></testsuite></testsuites>')
-        self.assertEqual(count_tests.count_cases(report), (1, ["b"]))
+        self.assertEqual(count_tests.count_cases(report), (1, ["b"], 2))
 
     def test_a_target_that_failed_without_a_failing_case_counts_as_one(self):
-        self.assertEqual(count_tests.settle(3, [], "TIMEOUT", "//a:b"), (3, ["//a:b (TIMEOUT)"]))
-        self.assertEqual(count_tests.settle(3, ["x"], "FAILED", "//a:b"), (3, ["//a:b x"]))
-        self.assertEqual(count_tests.settle(0, [], "PASSED", "//a:b"), (1, []))
+        self.assertEqual(count_tests.settle(3, [], 0, "TIMEOUT", "//a:b"),
+                         (3, ["//a:b (TIMEOUT)"], 0))
+        self.assertEqual(count_tests.settle(3, ["x"], 1, "FAILED", "//a:b"), (3, ["//a:b x"], 1))
+
+    def test_a_target_that_ran_no_case_is_no_pass(self):
+        self.assertEqual(count_tests.settle(0, [], 4, "PASSED", "//a:b"), (0, [], 4))
+        self.assertEqual(count_tests.settle(0, [], 0, "PASSED", "//a:b"), (0, [], 1))
 
 
 if __name__ == "__main__":

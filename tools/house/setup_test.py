@@ -98,7 +98,15 @@ class Setup(unittest.TestCase):
         self.assertFalse(sets[0] & {"postgresql", "mariadb-server", "tcpdump", "clang-16"})
         self.assertEqual(set(self.run_setup("--list")[1].split()), sets[2])
 
-    def test_the_check_set_has_every_compiler_that_the_examples_use(self) -> None:
+    def test_only_ci_installs_linters_and_packaging_tools(self) -> None:
+        check, package, ci, release, everything = (
+            set(self.run_setup(name, "--list")[1].split())
+            for name in ("check", "package", "ci", "release", "all"))
+        self.assertLess(check | package, ci)
+        self.assertLess(ci | release, everything)
+        self.assertLessEqual({"flake8", "mypy", "lintian", "debhelper"}, ci - check)
+
+    def test_the_ci_set_has_every_compiler_that_the_examples_use(self) -> None:
         compilers = subprocess.run(
             [sys.executable, "-B", "-c", "import out_of_tree; print(out_of_tree.VARIANTS)"],
             cwd=os.path.join(os.path.dirname(SETUP), "../tests/examples"), check=True, text=True,
@@ -106,7 +114,7 @@ class Setup(unittest.TestCase):
         versions = set(re.findall(r"'clang\+\+-(\d+)'", compilers))
         self.assertTrue(versions)
         self.assertLessEqual({f"clang-{version}" for version in versions},
-                             set(self.run_setup("check", "--list")[1].split()))
+                             set(self.run_setup("ci", "--list")[1].split()))
 
     def test_what_is_missing_is_told_of_the_set_alone(self) -> None:
         self.assertEqual(self.run_setup("build", "--missing"), (1, "libabsl-dev\nlibpq-dev\n"))

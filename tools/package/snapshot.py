@@ -3,7 +3,7 @@
   python3 tools/package/snapshot.py DIR
 
 With SOTTO_BUILT=DIR, tools/install and tools/package/deb use these copies and do not run Bazel.
-tools/check uses this to test the packages while Bazel runs the other tests.
+tools/check uses this to test the programs while Bazel runs the other tests, and to package them.
 """
 
 import os
