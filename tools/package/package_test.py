@@ -2,6 +2,7 @@
 """
 
 import fcntl
+import glob
 import itertools
 import os
 import re
@@ -20,6 +21,14 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 
 
 class Contents(unittest.TestCase):
+    def test_no_shipped_unit_starts_a_stopped_sottod(self) -> None:
+        units = [path for top in ("cmd", "docs", "tools") for suffix in ("service", "conf")
+                 for path in glob.glob(f"{top}/**/*.{suffix}", root_dir=ROOT, recursive=True)]
+        self.assertTrue(units)
+        for path in units:
+            with open(os.path.join(ROOT, path), encoding="utf-8") as file:
+                self.assertNotRegex(file.read(), r"(?m)^(Wants|Requires|BindsTo|Upholds)=.*sottod")
+
     def test_public_headers_reach_headers_of_ours_and_no_heavy_ones(self):
         for library in contents.LIBRARIES:
             for header in library.headers:
