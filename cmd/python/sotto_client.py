@@ -138,19 +138,26 @@ class _Connection(http.client.HTTPConnection):
 
 
 class Lease:
-    """A held lock. A thread renews it. Use Client.lock() to get one."""
+    """A held lock. A thread renews it. Use Client.lock() to get one.
+
+    The lease belongs to the process that acquired it. In a forked child, it is not valid and
+    release() does nothing.
+    """
 
     def __init__(self, client: "Client", granted: Any, sent: float, ttl: float) -> None:
         self.token: int = granted["token"]  # give it to the resource with each write
         self._client, self._ttl = client, ttl
         self._handle: str = granted["handle"]
         self._deadline: float = sent + granted["valid_s"]
+        self._pid = os.getpid()
         self._lock = threading.Lock()
         self._is_released = threading.Event()
         threading.Thread(target=self._renew, args=(sent,), daemon=True).start()
 
     def remaining(self) -> float:
         """Returns for how many seconds the lease is valid. Once it is 0, it stays 0."""
+        if os.getpid() != self._pid:  # checked first, because a fork can copy a locked mutex
+            return 0.0
         with self._lock:
             return 0.0 if self._is_released.is_set() else max(0.0, self._deadline - _uptime())
 
@@ -160,6 +167,8 @@ class Lease:
 
     def release(self) -> None:
         """Lets another holder start. If sottod cannot be reached, the lease expires instead."""
+        if os.getpid() != self._pid:
+            return
         self._is_released.set()
         with contextlib.suppress(SottoError):
             self._client.call("POST", "/v1/leases/release", {"handle": self._handle})
@@ -169,13 +178,16 @@ class Lease:
             sent = _uptime()
             if not self.valid():
                 return
-            with contextlib.suppress(SottoError):
+            try:
                 body = {"handle": self._handle}
                 data = self._client.call("POST", "/v1/leases/renew", body)["data"]
                 with self._lock:
                     if _uptime() < self._deadline:
                         self._handle, self._deadline = data["handle"], sent + data["valid_s"]
                         renewed = sent
+            except SottoError as error:
+                if error.code == "LOCK_LOST":
+                    self._is_released.set()
 
 
 class Client:

@@ -325,6 +325,26 @@ class LockTest(WaitingTest):
                 self.cluster.daemons["c"].send_signal(signal.SIGCONT)
         self.assertFalse(later.valid())
 
+    def test_python_keeps_a_lease_from_a_forked_child(self) -> None:
+        with self.client("c").lock("forked", ttl=60) as lease:
+            if (child := os.fork()) == 0:
+                try:
+                    was_valid = lease.valid()
+                    lease.release()
+                    os._exit(int(was_valid))
+                finally:
+                    os._exit(2)
+            self.assertEqual(os.waitpid(child, 0)[1], 0)
+            self.assertTrue(lease.valid())
+            self.client("c").call("POST", "/v1/leases/renew", {"handle": lease._handle})
+
+    def test_python_ends_a_lease_that_sottod_reports_as_lost(self) -> None:
+        client = self.client("c")
+        with client.lock("lost", ttl=4) as lease:
+            client.call("POST", "/v1/leases/release", {"handle": lease._handle})
+            lease._deadline = float("inf")  # so that it cannot simply expire
+            self.expect(lambda: not lease.valid())
+
     def test_a_handle_works_only_at_its_node_and_until_its_release(self):
         granted = self.client("a").call("POST", "/v1/leases/acquire", {"name": "http"})["data"]
         body = {"handle": granted["handle"]}
