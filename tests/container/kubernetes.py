@@ -128,7 +128,8 @@ class Story:
         self.values: dict[str, object] = {
             "image.repository": "localhost/sotto", "image.tag": "test", "issuers.replicas": 3,
             "members.replicas": 2, "members.forgetAfter": "10s",
-            "settings.rotation.retire_after": "1s"}
+            "settings.rotation.retire_after": "1s", "settings.node.tags.Zone": "a",
+            "networkPolicy.enabled": "true"}
         self.ca = ""  # the fingerprint, which identifies the cluster
         self.secrets: list[str] = []
 
@@ -180,9 +181,13 @@ class Story:
         self.settle(3, 2)
         expect("PRIVATE KEY" not in run("helm", "get", "all", "sotto"), "Helm has a private key")
         expect(sotto("sotto-0", "invite", "gw-9")["token"], "an issuer pod creates no token")
+        expect(all(row["tags"] == {"Zone": "a"} for row in sotto("sotto-0", "members")),
+               "a member lacks the tag from the settings")
         job, = get("jobs")
-        option, deadline = job["spec"]["template"]["spec"]["containers"][0]["command"][-2:]
-        expect(option == "--not-after" and 0 < int(deadline) - time.time() <= 3600,
+        option = job["spec"]["template"]["spec"]["containers"][0]["command"][-2:]
+        config, = get("configmaps", "-l", "app.kubernetes.io/component=bootstrap")
+        expect(option == ["--not-after", "$(NOT_AFTER)"]
+               and 0 < int(config["data"]["not-after"]) - time.time() <= 3600,
                "the bootstrap Job does not expire within an hour")
 
     def new_addresses(self) -> None:
@@ -298,6 +303,21 @@ class Story:
         run("kubectl", "delete", "pods,pvc,secrets", "--all")
         self.ca = ""
 
+    def template_applies_twice(self) -> None:
+        self.remove_everything()
+        values = self.values | {"issuers.replicas": 1, "members.kind": "Deployment",
+                                "members.replicas": 1}
+        for role in ("issuers", "members"):
+            values[f"{role}.existingSecret"] = role
+            apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": role},
+                   "stringData": {"secret": secrets.token_hex(32)}})
+        for _ in range(2):
+            manifest = run("helm", "template", "sotto", CHART,
+                           *(f"--set={key}={value}" for key, value in values.items()))
+            run("kubectl", "apply", "-f", "-", stdin=manifest)
+            self.settle(1, 1)
+        run("kubectl", "delete", "--cascade=foreground", "-f", "-", stdin=manifest)
+
     def compose(self) -> None:
         """Runs each service of the Compose example as a pod with the same settings."""
         self.remove_everything()
@@ -345,7 +365,8 @@ def objects_of(name: str, service: Any) -> list[dict[str, Any]]:
 
 STEPS = ("install", "founder_loses_its_volume", "one_volume_remains", "new_addresses", "scale_up",
          "scale_down", "many_rotations", "sidecar", "daemon_set", "reinstall",
-         "all_volumes_are_lost", "failed_install_is_repaired", "replace_secret", "compose")
+         "all_volumes_are_lost", "failed_install_is_repaired", "replace_secret",
+         "template_applies_twice", "compose")
 
 
 def run_steps(steps: list[str]) -> int:

@@ -13,6 +13,8 @@ clusterDomain: cluster.local
 
 # Whether `helm install` runs the Job that creates the cluster.
 bootstrap: true
+# The Unix time after which that Job does nothing. Default: one hour after the chart is rendered.
+bootstrapNotAfter: 0
 
 # Settings of sottod for all pods, as in docs/configuration.md. Example: rotation.interval: 7d
 settings: {}
@@ -27,6 +29,10 @@ issuers:
     storageClassName: ""  # default: the Kubernetes cluster's default class
   resources:
     requests: {cpu: 10m, memory: 32Mi}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  podLabels: {}
   podAnnotations: {}
   nodeSelector: {}
   tolerations: []
@@ -41,10 +47,26 @@ members:
   forgetAfter: 1m
   resources:
     requests: {cpu: 10m, memory: 32Mi}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  podLabels: {}
   podAnnotations: {}
   nodeSelector: {}
   tolerations: []
   affinity: {}
+
+# Limits incoming traffic. Each list has NetworkPolicy peers. Default: the pods of this namespace.
+networkPolicy:
+  enabled: false
+  gossipFrom: [{podSelector: {}}]  # port 7950; the chart's own pods are always allowed
+  metricsFrom: [{podSelector: {}}]  # port 7951
+
+# Needs the Prometheus Operator.
+podMonitor:
+  enabled: false
+  labels: {}
+  interval: ""  # default: the scrape interval of Prometheus
 
 podSecurityContext:
   runAsNonRoot: true

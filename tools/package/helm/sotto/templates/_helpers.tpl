@@ -4,10 +4,19 @@
 {{- $name | replace "." "-" | trunc 40 | trimSuffix "-" -}}
 {{- end }}
 
+{{- define "sotto.releaseLabels" -}}
+app.kubernetes.io/name: sotto
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Takes the chart's labels as text, and the user's. The chart's win, because selectors use them. */}}
+{{- define "sotto.mergeLabels" -}}
+{{ merge (first . | fromYaml) (last . | default dict) | toJson }}
+{{- end }}
+
 {{/* Takes the root context and a component: issuer, member or bootstrap. */}}
 {{- define "sotto.labels" -}}
-app.kubernetes.io/name: sotto
-app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+{{ include "sotto.releaseLabels" (first .) }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
@@ -74,25 +83,44 @@ readinessProbe:
   timeoutSeconds: 3
 {{- end }}
 
-{{/* The settings as variables. Takes nested maps as well, which `--set settings.a.b=c` creates. */}}
-{{- define "sotto.variables" -}}
+{{/* Takes a prefix and nested settings. Returns a flat map from dotted names to strings. */}}
+{{- define "sotto.flatten" -}}
 {{- $prefix := first . -}}
 {{- range $key, $value := last . }}
-{{- $name := print $prefix ($key | replace "." "__" | upper) }}
+{{- $name := print $prefix $key }}
 {{- if kindIs "map" $value }}
-{{- include "sotto.variables" (list (print $name "__") $value) }}
+{{- include "sotto.flatten" (list (print $name ".") $value) }}
 {{- else if kindIs "float64" $value }}
-{{ $name }}: {{ int64 $value | quote }}
-{{- else }}
-{{ $name }}: {{ ternary (join "," $value) $value (kindIs "slice" $value) | quote }}
+{{ quote $name }}: {{ ternary (int64 $value) $value (eq (floor $value) $value) | quote }}
+{{- else if not (kindIs "invalid" $value) }}
+{{ quote $name }}: {{ ternary (join "," $value) $value (kindIs "slice" $value) | quote }}
 {{- end }}
 {{- end }}
 {{- end }}
 
+{{/* Takes the same arguments as sotto.pod. extraEnv is first, so that a setting can use $(NAME). */}}
 {{- define "sotto.env" -}}
-{{- $given := include "sotto.variables" (list "SOTTO_" .Values.settings) | fromYaml -}}
-- {name: SOTTO_CLUSTER, value: {{ .Values.cluster | default (include "sotto.name" .) | quote }}}
-{{- range $name, $value := merge $given (dict "SOTTO_HTTP__BIND" "0.0.0.0:7951") }}
+{{- $root := first . -}}
+{{- $variables := dict "SOTTO_HTTP__BIND" "0.0.0.0:7951" -}}
+{{- range $key, $value := include "sotto.flatten" (list "" $root.Values.settings) | fromYaml }}
+  {{- if regexMatch "^(service|handler)([.]|$)" $key }}
+    {{- fail (print "settings: " $key " cannot be set here, because it needs a configuration file") }}
+  {{- else if hasPrefix "node.tags." $key }}
+    {{- if contains "," $value }}
+      {{- fail (print "settings: " $key " cannot contain a comma, because commas separate the tags") }}
+    {{- end }}
+    {{- $tags := list $variables.SOTTO_NODE__TAGS (print (trimPrefix "node.tags." $key) "=" $value) }}
+    {{- $_ := set $variables "SOTTO_NODE__TAGS" (compact $tags | join ",") }}
+  {{- else if or $value (ne $key "http.bind") }}
+    {{- $_ := set $variables (print "SOTTO_" ($key | replace "." "__" | upper)) $value }}
+  {{- end }}
+{{- end -}}
+- {name: SOTTO_CLUSTER, value: {{ $root.Values.cluster | default (include "sotto.name" $root) | quote }}}
+{{- range (last .).extraEnv }}
+{{- $_ := unset $variables .name }}
+- {{ toJson . }}
+{{- end }}
+{{- range $name, $value := $variables }}
 - {name: {{ $name }}, value: {{ quote $value }}}
 {{- end }}
 {{- end }}

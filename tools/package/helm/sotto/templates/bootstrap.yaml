@@ -2,6 +2,7 @@
 Only this Job makes an issuer create a cluster, and Kubernetes never repeats a finished Job.
 An upgrade renders it only if its predecessor has not finished, for example with a wrong image.
 A rollback creates the Job again from the stored manifest, so the Job expires after one hour.
+The deadline is in a ConfigMap, because a second apply must not change the Job's immutable template.
 It is not a hook, because `helm install --wait` runs hooks after the pods are ready.
 */}}
 {{- $name := print (include "sotto.name" .) "-bootstrap-" }}
@@ -13,6 +14,15 @@ It is not a hook, because `helm install --wait` runs hooks after the pods are re
 {{- end }}
 {{- if and .Values.bootstrap $is_due }}
 {{- $labels := include "sotto.labels" (list . "bootstrap") }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}{{ .Release.Revision }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- $labels | nindent 4 }}
+data:
+  not-after: {{ .Values.bootstrapNotAfter | default (add (now | unixEpoch) 3600) | int64 | quote }}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -23,15 +33,18 @@ spec:
   backoffLimit: 1000
   template:
     metadata:
-      labels: {{- $labels | nindent 8 }}
+      labels: {{ include "sotto.mergeLabels" (list $labels .Values.issuers.podLabels) }}
     spec:
       {{- include "sotto.pod" (list . .Values.issuers) | nindent 6 }}
       restartPolicy: OnFailure
       terminationGracePeriodSeconds: 1
       containers:
         - {{ include "sotto.container" (list . .Values.issuers) | indent 10 | trim }}
-          command: [sotto, bootstrap, --not-after, {{ add (now | unixEpoch) 3600 | quote }}]
+          command: [sotto, bootstrap, --not-after, "$(NOT_AFTER)"]
           env:
+            - name: NOT_AFTER
+              valueFrom:
+                configMapKeyRef: {name: {{ $name }}{{ .Release.Revision }}, key: not-after}
             - {name: SOTTO_ISSUERS, value: {{ include "sotto.issuers" . | quote }}}
             - {name: SOTTO_ISSUER_SECRET_FILE, value: /etc/sotto/issuer/secret}
           volumeMounts:

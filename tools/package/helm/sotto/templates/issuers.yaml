@@ -30,7 +30,7 @@ spec:
     matchLabels: {{- $labels | nindent 6 }}
   template:
     metadata:
-      labels: {{- $labels | nindent 8 }}
+      labels: {{ include "sotto.mergeLabels" (list $labels .Values.issuers.podLabels) }}
       annotations: {{ toJson .Values.issuers.podAnnotations }}
     spec:
       {{- include "sotto.pod" (list . .Values.issuers) | nindent 6 }}
@@ -50,7 +50,7 @@ spec:
         - {{ include "sotto.container" (list . .Values.issuers) | indent 10 | trim }}
           {{- include "sotto.portsAndProbes" "/readyz/issuer" | nindent 10 }}
           env:
-            {{- include "sotto.env" . | nindent 12 }}
+            {{- include "sotto.env" (list . .Values.issuers) | nindent 12 }}
             - {name: SOTTO_ISSUERS, value: {{ include "sotto.issuers" . | quote }}}
             - {name: SOTTO_ISSUER_SECRET_FILE, value: /etc/sotto/issuer/secret}
             - {name: SOTTO_MEMBER_SECRET_FILE, value: /etc/sotto/member/secret}
@@ -59,9 +59,15 @@ spec:
             - {name: state, mountPath: /var/lib/sotto}
             - {name: issuer-secret, mountPath: /etc/sotto/issuer, readOnly: true}
             - {name: member-secret, mountPath: /etc/sotto/member, readOnly: true}
+            {{- range .Values.issuers.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         {{- include "sotto.secretVolume" (list . "issuer") | nindent 8 }}
         {{- include "sotto.secretVolume" (list . "member") | nindent 8 }}
+        {{- range .Values.issuers.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

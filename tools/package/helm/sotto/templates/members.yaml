@@ -13,7 +13,7 @@ spec:
     matchLabels: {{- $labels | nindent 6 }}
   template:
     metadata:
-      labels: {{- $labels | nindent 8 }}
+      labels: {{ include "sotto.mergeLabels" (list $labels .Values.members.podLabels) }}
       annotations: {{ toJson .Values.members.podAnnotations }}
     spec:
       {{- include "sotto.pod" (list . .Values.members) | nindent 6 }}
@@ -22,7 +22,7 @@ spec:
         - {{ include "sotto.container" (list . .Values.members) | indent 10 | trim }}
           {{- include "sotto.portsAndProbes" "/readyz" | nindent 10 }}
           env:
-            {{- include "sotto.env" . | nindent 12 }}
+            {{- include "sotto.env" (list . .Values.members) | nindent 12 }}
             - {name: SOTTO_ISSUERS, value: {{ include "sotto.service" . | quote }}}
             - {name: SOTTO_MEMBER_SECRET_FILE, value: /etc/sotto/member/secret}
             {{- if eq .Values.members.kind "DaemonSet" }}
@@ -31,6 +31,12 @@ spec:
           volumeMounts:
             - {name: state, mountPath: /var/lib/sotto}
             - {name: member-secret, mountPath: /etc/sotto/member, readOnly: true}
+            {{- range .Values.members.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - {name: state, emptyDir: {medium: Memory}}
         {{- include "sotto.secretVolume" (list . "member") | nindent 8 }}
+        {{- range .Values.members.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
