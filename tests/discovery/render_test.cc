@@ -52,6 +52,21 @@ TEST(ServiceTemplate, ListsServedInstancesInOrder) {
       "top\n  a:web 10.0.0.1:80 2,\n  b:web [fd00::1]:80 2\nend\n");
 }
 
+TEST(ServiceTemplate, RemovesOnlyStandaloneLines) {
+  for (const auto& [text, expected] : std::vector<std::pair<std::string, std::string>>{
+           {"a\n  {{#labels.x}}\nb\n\t{{/labels.x}} \nc\n", "a\nc\n"},
+           {"a\r\n{{^last}}\r\nb\r\n{{/last}}\r\nc\r\n", "a\r\nc\r\n"},
+           {"{{ #last }}\n\n{{ /last }}\n\n", "\n\n"},
+           {"a\n {{! two\nlines }}\n{{!port}}\nb\n", "a\nb\n"},
+           {"a {{! c }}\n {{! c }} b\n", "a \n  b\n"},
+           {" {{labels.x}}\n {{&port}}\n", " \n 80\n"},
+           {" {{#last}}{{/last}}\n", " \n"},
+           {"{\n{{#last}}\n}\n{{/last}}\n", "{\n}\n"}}) {
+    EXPECT_EQ(Rendered(" {{#services.web}}\n" + text + " {{/services.web}}", {Web("a")}), expected);
+  }
+  EXPECT_EQ(Rendered("a\n{{#services.web}}\nb\n{{/services.web}}\nc", {}), "a\nc");
+}
+
 TEST(ServiceTemplate, LabelsAreOptionalAndNotEscaped) {
   EXPECT_EQ(Rendered("{{#services.web}}{{member}}{{#labels.u}} {{labels.u}}{{/labels.u}};"
                      "{{/services.web}}",

@@ -107,42 +107,92 @@ bool IsPlainText(const api::Instance& instance) {
          ParseIp(instance.address).has_value();
 }
 
-mustache::data VariablesOf(const api::Instance& instance, bool last) {
+// A section is entered if its name is in this map.
+using Variables = std::map<std::string, std::string>;
+using InstancesByTag = std::map<std::string, std::vector<Variables>>;
+
+Variables VariablesOf(const api::Instance& instance, bool last) {
   const Endpoint endpoint{ParseIp(instance.address)->ip, static_cast<uint16_t>(instance.port)};
-  mustache::data variables;
-  variables.set("address", instance.address);
-  variables.set("endpoint", ToString(endpoint));
-  variables.set("id", instance.id);
-  variables.set("last", last);
-  variables.set("member", instance.member);
-  // Neither part can contain a colon, so no member can copy the name of another's instance.
-  variables.set("name", absl::StrCat(instance.member, ":", instance.id));
-  variables.set("port", absl::StrCat(instance.port));
-  variables.set("weight", absl::StrCat(instance.weight));
-  mustache::data labels;
+  Variables variables = {
+      {"address", instance.address},
+      {"endpoint", ToString(endpoint)},
+      {"id", instance.id},
+      {"member", instance.member},
+      // Neither part can contain a colon, so no member can copy the name of another's instance.
+      {"name", absl::StrCat(instance.member, ":", instance.id)},
+      {"port", absl::StrCat(instance.port)},
+      {"weight", absl::StrCat(instance.weight)}};
+  if (last) variables["last"] = "";
   for (const auto& [name, value] : instance.labels) {
-    if (!value.empty()) labels.set(name, value);
+    if (!value.empty()) variables[std::string(kLabelPrefix) + name] = value;
   }
-  variables.set("labels", labels);
   return variables;
+}
+
+// Removes the indentation and the line ending around each section tag or comment that is alone on
+// its line, as the Mustache specification requires.
+std::string TrimStandaloneTags(std::string_view text) {
+  std::string out;
+  size_t copied = 0;
+  for (size_t begin = 0, end = 0; (begin = text.find("{{", end)) != text.npos;) {
+    end = text.find("}}", begin + 2);
+    if (end == text.npos) break;
+    end += 2;
+    const char kind = text[text.find_first_not_of(" \t\n\v\f\r", begin + 2)];
+    if (kind != '#' && kind != '^' && kind != '/' && kind != '!') continue;
+    const size_t line = text.substr(0, begin).find_last_not_of(" \t") + 1;  // npos + 1 is 0
+    if (line > 0 && text[line - 1] != '\n') continue;
+    size_t next = std::min(text.find_first_not_of(" \t", end), text.size());
+    if (text.substr(next).starts_with("\r\n")) ++next;
+    if (next < text.size() && text[next] != '\n') continue;
+    out.append(text.substr(copied, line - copied)).append(text.substr(begin, end - begin));
+    copied = std::min(next + 1, text.size());
+  }
+  return out.append(text.substr(copied));
+}
+
+absl::Status ParseTags(const std::string& text, Component* root) {
+  mustache::context<std::string> no_data;
+  mustache::context_internal<std::string> state(no_data);
+  std::string error;
+  const mustache::parser<std::string> parser(text, state, *root, error);
+  return error.empty() ? absl::OkStatus() : InvalidTemplate(Escape(error) + " (a byte offset)");
+}
+
+// The library's renderer is not used, because it drops other lines than the specification does.
+void Expand(const Component& parent, const InstancesByTag& services, const Variables& variables,
+            std::string* out) {
+  for (const Component& child : parent.children) {
+    const bool inverted = child.tag.type == tag_type::section_begin_inverted;
+    const auto service = services.find(child.tag.name);
+    const auto variable = variables.find(child.tag.name);
+    const bool is_set = variable != variables.end();
+    if (child.tag.type == tag_type::text) {
+      out->append(child.text);
+    } else if (!child.tag.is_section_begin()) {
+      if (is_set && child.tag.type != tag_type::comment) out->append(variable->second);
+    } else if (service == services.end()) {
+      if (is_set != inverted) Expand(child, services, variables, out);
+    } else if (!inverted) {
+      for (const Variables& instance : service->second) Expand(child, services, instance, out);
+    } else if (service->second.empty()) {
+      Expand(child, services, variables, out);
+    }
+  }
 }
 
 }  // namespace
 
-absl::StatusOr<ServiceTemplate> ServiceTemplate::Parse(std::string text) {
+absl::StatusOr<ServiceTemplate> ServiceTemplate::Parse(const std::string& text) {
   SOTTO_RETURN_IF_ERROR(CheckLimits(text));
-  mustache::context<std::string> no_data;
-  mustache::context_internal<std::string> state(no_data);
   Component root;
-  std::string error;
-  const mustache::parser<std::string> parser(text, state, root, error);
-  if (!error.empty()) return InvalidTemplate(Escape(error) + " (a byte offset)");
+  SOTTO_RETURN_IF_ERROR(ParseTags(text, &root));
   std::set<std::string> services;
   SOTTO_RETURN_IF_ERROR(CheckTags(text, root, /*in_service=*/false, &services));
   if (services.empty()) {
     return InvalidTemplate("the template names no service; add {{#services.NAME}}");
   }
-  return ServiceTemplate(std::move(text), std::move(services));
+  return ServiceTemplate(TrimStandaloneTags(text), std::move(services));
 }
 
 absl::StatusOr<std::string> ServiceTemplate::Render(std::span<const api::Instance> instances,
@@ -151,7 +201,7 @@ absl::StatusOr<std::string> ServiceTemplate::Render(std::span<const api::Instanc
   for (const api::Instance& instance : instances) {
     if (instance.served && IsPlainText(instance)) by_service[instance.service].push_back(&instance);
   }
-  mustache::data lists;
+  InstancesByTag lists;
   for (const std::string& service : services_) {
     std::vector<const api::Instance*>& served = by_service[service];
     if (served.size() < min) {
@@ -162,15 +212,16 @@ absl::StatusOr<std::string> ServiceTemplate::Render(std::span<const api::Instanc
     std::ranges::sort(served, {}, [](const api::Instance* instance) {
       return std::tie(instance->member, instance->id);
     });
-    mustache::list list;
+    std::vector<Variables>& list = lists[std::string(kServicePrefix) + service];
     for (const api::Instance* instance : served) {
       list.push_back(VariablesOf(*instance, instance == served.back()));
     }
-    lists.set(service, list);
   }
-  mustache::mustache engine(text_);
-  engine.set_custom_escape([](const std::string& value) { return value; });
-  return engine.render(mustache::data("services", lists));
+  Component root;
+  SOTTO_RETURN_IF_ERROR(ParseTags(text_, &root));
+  std::string out;
+  Expand(root, lists, {}, &out);
+  return out;
 }
 
 }  // namespace sotto::cli

@@ -24,7 +24,7 @@ class ServiceTemplate {
   static constexpr size_t kBytesMax = size_t{256} * 1024;
   static constexpr size_t kSectionsMax = 256;
 
-  static absl::StatusOr<ServiceTemplate> Parse(std::string text);
+  static absl::StatusOr<ServiceTemplate> Parse(const std::string& text);
 
   // The services that the template names. There is at least one.
   const std::set<std::string>& services() const { return services_; }
