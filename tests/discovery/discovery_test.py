@@ -202,6 +202,41 @@ class ThreeHosts(Processes):
                          ("alive", "dead", "alive"), ("z0", "z1", "z2")))
         wait_for(f"Prometheus has {wanted}", lambda: discovered() == wanted)
 
+    def test_render_reads_the_template_again_on_sighup(self) -> None:
+        template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"
+        self.cluster.run(0, "services", "add", "db", "5432")
+        template.write_text("{{#services.web}}{{labels.zone}}{{/services.web}};")
+        process = self.spawn("render", self.cluster.cli(
+            0, "render", "--template", str(template), "--to", output, "--min", "0", "--",
+            "sh", "-c", f"cat {output} >>{output}.history"))
+        self.wait_for_log("render", "reload command succeeded")
+        template.write_text("{{#services.db}}{{port}}{{/services.db}};")
+        process.send_signal(signal.SIGHUP)
+        self.wait_for_log("render", "reload command succeeded", 2)
+        template.write_text("{{")
+        process.send_signal(signal.SIGHUP)
+        self.wait_for_log("render", "keeps the previous template")
+        self.cluster.run(0, "services", "add", "db", "5433")
+        self.wait_for_log("render", "reload command succeeded", 3)
+        self.assertEqual(read(f"{output}.history"), "z0z1z2;5432;5433;")
+        process.terminate()
+        self.assertEqual(process.wait(60), 0)
+
+    def test_render_keeps_the_acl_and_adds_none(self) -> None:
+        template, output = pathlib.Path(self.folder, "t"), pathlib.Path(self.folder, "out")
+        template.write_text("{{#services.web}}x{{/services.web}}")
+        subprocess.run(["setfacl", "--default", "-m", "u:4001:r", self.folder], check=True)
+        for acl in ("u::rw,u:4002:r,g::-,o::-", "u::rw,g::r,o::-"):
+            output.write_text("old")
+            subprocess.run(["setfacl", "--set", acl, output], check=True)
+            os.setxattr(output, "user.origin", b"test")
+            before = subprocess.check_output(["getfacl", "-p", output])
+            self.cluster.run(0, "render", "--template", str(template), "--to", str(output),
+                             "--once")
+            self.assertEqual(output.read_text(), "xxx")
+            self.assertEqual(subprocess.check_output(["getfacl", "-p", output]), before)
+            self.assertEqual(os.getxattr(output, "user.origin"), b"test")
+
     def test_render_keeps_the_file_until_it_can_do_better(self):
         cluster, template, output = self.cluster, f"{self.folder}/t", f"{self.folder}/out"
         pathlib.Path(template).write_text("{{#services.web}}{{labels.zone}} {{/services.web}}")

@@ -1,5 +1,8 @@
 #include "cmd/sotto/render/command.h"
 
+#include <signal.h>
+
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -62,8 +65,8 @@ OutputFile::Commands CommandsOf(const RenderFlags& flags) {
 }
 
 absl::StatusOr<ServiceTemplate> LoadTemplate(const std::string& path) {
-  SOTTO_ASSIGN_OR_RETURN(std::string text, ReadPlainFile(path, ServiceTemplate::kBytesMax));
-  absl::StatusOr<ServiceTemplate> parsed = ServiceTemplate::Parse(std::move(text));
+  SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadPlainFile(path, ServiceTemplate::kBytesMax));
+  absl::StatusOr<ServiceTemplate> parsed = ServiceTemplate::Parse(text);
   if (!parsed.ok()) return WithContext(parsed.status(), path);
   return parsed;
 }
@@ -100,26 +103,47 @@ int FailRender(Context& context, const absl::Status& status) {
   return context.Fail(complaint);
 }
 
-// Follows the services until a signal arrives, through any number of restarts of sottod.
+// Records SIGHUP while it exists.
+class HangupFlag {
+ public:
+  HangupFlag() {
+    struct sigaction action {};
+    action.sa_handler = [](int) { raised_ = true; };
+    action.sa_flags = SA_RESTART;
+    sigaction(SIGHUP, &action, &before_);
+  }
+  ~HangupFlag() { sigaction(SIGHUP, &before_, nullptr); }
+  HangupFlag(const HangupFlag&) = delete;
+  HangupFlag& operator=(const HangupFlag&) = delete;
+
+  bool Take() { return raised_.exchange(false); }
+
+ private:
+  static inline std::atomic<bool> raised_ = false;
+  struct sigaction before_ {};
+};
+
+// Follows the services until SIGINT or SIGTERM, through any number of restarts of sottod.
 class RenderLoop {
  public:
-  RenderLoop(Context& context, const RenderFlags& flags, const ServiceTemplate& source,
-             OutputFile& file)
-      : context_(context), flags_(flags), source_(source), file_(file) {}
+  RenderLoop(Context& context, const RenderFlags& flags, ServiceTemplate source, OutputFile& file)
+      : context_(context), flags_(flags), source_(std::move(source)), file_(file) {}
 
   int Run(const ApiClient& client) {
     ApiClient::StreamHandler handler;
     handler.on_event = [this](const api::StreamEvent& event) { return OnEvent(event); };
     handler.on_tick = [this] { return Step(); };
     handler.tick_s = kRenderTickSeconds;
-    do {
+    while (!interrupt_.raised()) {
       const absl::Status status =
           client.Watch(api::kGetServicesStream, RequestFor(source_), handler);
-      if (status.ok()) break;
-      // A wrong socket or a missing permission shows as a failed start.
-      if (!instances_ && !MayPass(status)) return context_.Fail(ExplainOldDaemon(status));
-      Warn(status, "The file stays as it is until sottod is ready.", &stream_warning_);
-    } while (interrupt_.Sleep(2 * kRenderTickSeconds) && Step());
+      if (!status.ok()) {
+        // A wrong socket or a missing permission shows as a failed start.
+        if (!was_ready_ && !MayPass(status)) return context_.Fail(ExplainOldDaemon(status));
+        Warn(status, "The file stays as it is until sottod is ready.", &stream_warning_);
+      }
+      if (interrupt_.Sleep(2 * kRenderTickSeconds)) Step();
+    }
     return file_.reload_pending() ? kExitPartial : kExitOk;
   }
 
@@ -130,15 +154,33 @@ class RenderLoop {
     const std::optional<boost::json::value> json = api::ParseJson(event.data);
     if (event.event != "snapshot" || !json) return Step();
     instances_ = api::ReadResponse(api::kGetServicesStream, *json).data;
+    was_ready_ = true;
     if (!std::exchange(stream_warning_, "").empty()) context_.Note("sottod is ready.");
     schedule_.OnChange(Clock::now());
     return Step();
   }
 
-  // Returns false when the process should exit.
+  // Returns false if the open stream does not fit the new template.
+  bool ReloadTemplate() {
+    absl::StatusOr<ServiceTemplate> loaded = LoadTemplate(flags_.template_path);
+    schedule_.OnChange(Clock::now());
+    if (!loaded.ok()) {
+      std::string no_earlier_warning;
+      Warn(loaded.status(), "sotto keeps the previous template.", &no_earlier_warning);
+      return true;
+    }
+    const bool same_stream = RequestFor(*loaded).name == RequestFor(source_).name;
+    source_ = *std::move(loaded);
+    context_.Note("Read " + Escape(flags_.template_path) + " again.");
+    if (!same_stream) instances_.reset();
+    return same_stream;
+  }
+
+  // Returns false when the stream should be closed.
   bool Step() {
     if (interrupt_.raised()) return false;
-    if (!schedule_.IsDue(Clock::now())) return true;
+    if (hangup_.Take() && !ReloadTemplate()) return false;
+    if (!instances_ || !schedule_.IsDue(Clock::now())) return true;
     const auto text = source_.Render(*instances_, static_cast<size_t>(flags_.min));
     const absl::Status status = UpdateOutput(context_, flags_, file_, text);
     if (status.ok()) {
@@ -160,11 +202,13 @@ class RenderLoop {
 
   Context& context_;
   const RenderFlags& flags_;
-  const ServiceTemplate& source_;
+  ServiceTemplate source_;
   OutputFile& file_;
   Interrupt interrupt_;
+  HangupFlag hangup_;
   RenderSchedule schedule_;
-  std::optional<std::vector<api::Instance>> instances_;  // unset until sottod is first ready
+  std::optional<std::vector<api::Instance>> instances_;  // unset until they are known for source_
+  bool was_ready_ = false;
   std::string stream_warning_;
   std::string file_warning_;
 };

@@ -1,8 +1,10 @@
 #include "cmd/sotto/render/output_file.h"
 
 #include <fcntl.h>
+#include <linux/limits.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -21,6 +23,7 @@ namespace sotto::cli {
 namespace {
 
 constexpr mode_t kNewFileMode = 0644;
+constexpr const char* kAclAttribute = "system.posix_acl_access";
 constexpr std::string_view kReloadMark = "reload pending\n";
 
 // For the call that has just failed.
@@ -31,6 +34,32 @@ absl::Status CannotWrite(const std::string& path) {
   if (error == ENOSPC)
     return CodedError(absl::StatusCode::kResourceExhausted, "DISK_FULL", message);
   return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE", message);
+}
+
+// Sets errno if it fails.
+bool CopyAttribute(const std::string& from, int to, const char* name) {
+  std::string value(XATTR_SIZE_MAX, '\0');
+  const ssize_t size = getxattr(from.c_str(), name, value.data(), value.size());
+  return size >= 0 && fsetxattr(to, name, value.data(), static_cast<size_t>(size), 0) == 0;
+}
+
+// Copies the user attributes and the SELinux label, where this process may. Other attributes, such
+// as capabilities and integrity hashes, are valid only for the old content.
+void CopyFileLabels(const std::string& from, int to) {
+  std::string names(XATTR_LIST_MAX, '\0');
+  if (listxattr(from.c_str(), names.data(), names.size()) <= 0) return;
+  for (const char* at = names.c_str(); *at != '\0'; at += std::strlen(at) + 1) {
+    const std::string_view name = at;
+    if (name.starts_with("user.") || name == "security.selinux") CopyAttribute(from, to, at);
+  }
+}
+
+// If `from` has no ACL, this removes the one that `to` may have inherited from its directory.
+absl::Status CopyAcl(const std::string& from, int to) {
+  const auto has_none = [] { return errno == ENODATA || errno == ENOTSUP; };
+  if (CopyAttribute(from, to, kAclAttribute)) return absl::OkStatus();
+  if (has_none() && (fremovexattr(to, kAclAttribute) == 0 || has_none())) return absl::OkStatus();
+  return CannotWrite("the ACL of " + from);
 }
 
 }  // namespace
@@ -77,6 +106,9 @@ absl::StatusOr<bool> OutputFile::Replace(std::string_view text) {
   const uid_t owner = geteuid() == 0 ? old.st_uid : geteuid();
   const bool same_group = exists && fchown(written.get(), owner, old.st_gid) == 0;
   const mode_t mode = exists ? old.st_mode & (same_group ? 0775 : 0705) : kNewFileMode;
+  if (exists) CopyFileLabels(path_, written.get());
+  // With another group, the ACL would give that group the rights of the old one.
+  if (same_group) SOTTO_RETURN_IF_ERROR(CopyAcl(path_, written.get()));
   if (fchmod(written.get(), mode) != 0) return CannotWrite(candidate);
   if (commands_.check) SOTTO_RETURN_IF_ERROR(commands_.check(candidate));
   SOTTO_RETURN_IF_ERROR(Install(candidate));

@@ -30,7 +30,7 @@ class OutputFile {
   // If `path` is a symbolic link, its target is replaced.
   static absl::StatusOr<OutputFile> Open(const std::string& path, Commands commands);
 
-  // Returns whether the content has changed. The file keeps its owner and its mode, but is never
+  // Returns whether the content has changed. The file keeps its owner, mode and ACL, but is never
   // writable by everyone. After an error it has its old content.
   absl::StatusOr<bool> Replace(std::string_view text);
 
