@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <map>
@@ -55,31 +56,68 @@ absl::StatusOr<std::string> PlainPemPath(const std::string& path) {
   return absl::StrCat("/proc/self/fd/", copy.get());
 }
 
+absl::StatusOr<SecretBytes> ReadStorePassword(const StoreOptions& options) {
+  if (options.password.empty()) return SecretBytes();
+  absl::StatusOr<SecretBytes> password =
+      ReadSecretSource(options.password, kStorePasswordBytesMax, options.also_owner);
+  if (!password.ok()) return WithContext(password.status(), "the database password");
+  if (std::ranges::count(password->view(), 0) == 0) return password;
+  return CodedError(absl::StatusCode::kInvalidArgument, "SECRET_EMPTY",
+                    "the database password contains a NUL byte");
+}
+
+// Reads the password and the CA file again for each connection to a server.
+class ReloadingDriver : public SqlDriver {
+ public:
+  ReloadingDriver(StoreUrl url, StoreOptions options)
+      : url_(std::move(url)), options_(std::move(options)) {}
+
+  SqlDialect dialect() const override { return url_.dialect; }
+  const std::string& display_url() const override { return url_.display; }
+
+  // Replaces the underlying driver if the password or the path of the plain PEM has changed.
+  absl::Status Load(const SecretBytes& password) {
+    StoreUrl url = url_;
+    const absl::StatusOr<std::string> ca_file = url.tls ? PlainPemPath(url.ca_file) : url.ca_file;
+    if (!ca_file.ok()) return WithContext(ca_file.status(), "the CA file for the database server");
+    if (driver_ != nullptr && password == password_ && *ca_file == ca_file_) {
+      return absl::OkStatus();
+    }
+    url.ca_file = *ca_file;
+    const auto make = url.dialect == SqlDialect::kMysql ? MakeMysqlDriver : MakePostgresDriver;
+    SOTTO_ASSIGN_OR_RETURN(driver_, make(std::move(url), password.Clone()));
+    password_ = password.Clone();
+    ca_file_ = *ca_file;
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool may_create,
+                                                         SqlTime deadline) override {
+    // The file can be missing or empty while it is replaced. The last password may still work.
+    const absl::StatusOr<SecretBytes> password = ReadStorePassword(options_);
+    SOTTO_RETURN_IF_ERROR(Load(password.ok() ? *password : password_));
+    auto connection = driver_->Connect(may_create, deadline);
+    if (password.ok() || ErrorCode(connection.status()) != "DB_AUTH_FAILED") return connection;
+    return CodedError(connection.status().code(), "DB_AUTH_FAILED",
+                      absl::StrCat(connection.status().message(),
+                                   "; sotto used the previous password, because it cannot read ",
+                                   password.status().message()));
+  }
+
+ private:
+  const StoreUrl url_;
+  const StoreOptions options_;
+  std::unique_ptr<SqlDriver> driver_;  // uses password_ and ca_file_
+  SecretBytes password_;
+  std::string ca_file_;
+};
+
 absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
                                                             const StoreOptions& options) {
-  SecretBytes password;
-  if (!options.password.empty()) {
-    absl::StatusOr<SecretBytes> read =
-        ReadSecretSource(options.password, kStorePasswordBytesMax, options.also_owner);
-    if (!read.ok()) return WithContext(read.status(), "the database password");
-    for (const uint8_t byte : read->view()) {
-      if (byte == 0) {
-        return CodedError(absl::StatusCode::kInvalidArgument, "SECRET_EMPTY",
-                          "the database password contains a NUL byte");
-      }
-    }
-    password = *std::move(read);
-  }
-  if (url.tls) {
-    const absl::StatusOr<std::string> authorities = PlainPemPath(url.ca_file);
-    if (!authorities.ok()) {
-      return WithContext(authorities.status(), "the CA file for the database server");
-    }
-    url.ca_file = *authorities;
-  }
-  return url.dialect == SqlDialect::kMysql
-             ? MakeMysqlDriver(std::move(url), std::move(password))
-             : MakePostgresDriver(std::move(url), std::move(password));
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes password, ReadStorePassword(options));
+  auto driver = std::make_unique<ReloadingDriver>(std::move(url), options);
+  SOTTO_RETURN_IF_ERROR(driver->Load(password));
+  return driver;
 }
 
 }  // namespace

@@ -38,7 +38,8 @@ struct StoreOptions {
   std::string sqlite_vfs;
 };
 
-// The database behind the URL; connects at the first transaction.
+// The database behind the URL; connects at the first transaction. Each connection reads the
+// password and the CA file again.
 // STORE_URL_INVALID; the codes of ReadSecretSource; FILE_MISSING, FILE_UNREADABLE for a file of
 // authorities; DB_CLIENT_MISSING where the server's client library is not installed.
 absl::StatusOr<std::shared_ptr<Database>> OpenDatabase(std::string_view url,

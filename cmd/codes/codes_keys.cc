@@ -14,8 +14,9 @@ constexpr CodeInfo kKeysPages[] = {
     {"DB_AUTH_FAILED", "The database server rejected the login.",
      "The user or password is wrong, or no access rule on the server matches (pg_hba.conf, or the "
      "host part of a MySQL account).",
-     "Check the user in store.url and the password in store.password_file. The database server's "
-     "log has details."},
+     "Check the user in store.url and the password in store.password_file. sottod reads that file "
+     "for each connection. A password from the environment or from a systemd credential needs a "
+     "restart. The database server's log has details."},
     {"DB_BINLOG_FORMAT",
      "The MySQL server's binary log format is incompatible with sotto's writes.",
      "The server uses statement-based logging, or a table's storage engine does not support the "
