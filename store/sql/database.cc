@@ -20,6 +20,7 @@ constexpr milliseconds kRetryFirst{5};
 constexpr milliseconds kRetryMax{100};
 // For a ROLLBACK after a deadline has passed: the connection may still be good.
 constexpr milliseconds kRollbackTime{200};
+constexpr std::chrono::seconds kPrimarySearchInterval{3};
 
 milliseconds Jittered(milliseconds base) {
   thread_local std::minstd_rand random(std::random_device{}());
@@ -36,6 +37,56 @@ int RankOf(const absl::Status& status) {
   if (code == "DB_CONNECTION_LOST") return 2;
   return 3;
 }
+
+// A connection that closes at its first use after `epoch` has changed.
+class RevocableConnection : public SqlConnection {
+ public:
+  RevocableConnection(std::unique_ptr<SqlConnection> inner, std::string_view where,
+                      std::shared_ptr<const std::atomic<uint64_t>> epoch, uint64_t opened_in)
+      : dialect_(inner->dialect()),
+        closed_(internal::DbLost(where, "sotto closed it")),
+        epoch_(std::move(epoch)),
+        opened_in_(opened_in),
+        inner_(std::move(inner)) {}
+
+  SqlDialect dialect() const override { return dialect_; }
+  bool IsUsable() override { return IsOpen() && inner_->IsUsable(); }
+  absl::StatusOr<SqlResult> Run(std::string_view sql, std::span<const SqlParam> params,
+                                SqlTime deadline) override {
+    return IsOpen() ? inner_->Run(sql, params, deadline) : closed_;
+  }
+  absl::Status Begin(SqlMode mode, SqlTime deadline) override {
+    return IsOpen() ? inner_->Begin(mode, deadline) : closed_;
+  }
+  absl::Status Commit(SqlTime deadline) override {
+    return IsOpen() ? inner_->Commit(deadline) : closed_;
+  }
+  absl::Status Rollback(SqlTime deadline) override {
+    return IsOpen() ? inner_->Rollback(deadline) : closed_;
+  }
+  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
+    return IsOpen() ? inner_->IsReadOnly(deadline) : closed_;
+  }
+  absl::Status Listen(std::string_view channel, SqlTime deadline) override {
+    return IsOpen() ? inner_->Listen(channel, deadline) : closed_;
+  }
+  absl::StatusOr<std::optional<SqlNotification>> WaitForNotification(SqlTime until,
+                                                                     int wake_fd) override {
+    return IsOpen() ? inner_->WaitForNotification(until, wake_fd) : closed_;
+  }
+
+ private:
+  bool IsOpen() {
+    if (*epoch_ != opened_in_) inner_.reset();
+    return inner_ != nullptr;
+  }
+
+  const SqlDialect dialect_;
+  const absl::Status closed_;
+  const std::shared_ptr<const std::atomic<uint64_t>> epoch_;
+  const uint64_t opened_in_;
+  std::unique_ptr<SqlConnection> inner_;
+};
 
 }  // namespace
 
@@ -81,7 +132,9 @@ absl::StatusOr<std::unique_ptr<SqlConnection>> Database::Connect(SqlTime deadlin
     return internal::DbTimeout(display_url(),
                                "waiting for another request to release the connection");
   }
-  return driver_->Connect(/*may_create=*/false, deadline);
+  const uint64_t epoch = *epoch_;
+  SOTTO_ASSIGN_OR_RETURN(auto connection, driver_->Connect(/*may_create=*/false, deadline));
+  return std::make_unique<RevocableConnection>(std::move(connection), display_url(), epoch_, epoch);
 }
 
 absl::Status Database::Ready(SqlTime deadline) {
@@ -93,15 +146,34 @@ absl::Status Database::Ready(SqlTime deadline) {
   return absl::OkStatus();
 }
 
+absl::Status Database::Begin(SqlMode mode, bool is_new, SqlTime deadline) {
+  SOTTO_RETURN_IF_ERROR(connection_->Begin(mode, deadline));
+  SOTTO_ASSIGN_OR_RETURN(const bool is_read_only, connection_->IsReadOnly(deadline));
+  if (is_new)
+    next_primary_search_ = is_read_only ? Clock::now() + kPrimarySearchInterval : SqlTime();
+  // A demoted primary no longer receives changes, so reads must leave it too.
+  const bool may_stay = mode == SqlMode::kRead && (is_new || Clock::now() < next_primary_search_);
+  return is_read_only && !may_stay ? internal::DbReadOnly(display_url()) : absl::OkStatus();
+}
+
+// A server that is demoted during a transaction may still commit it.
+absl::Status Database::CheckStillWritable(SqlTime deadline) {
+  const absl::StatusOr<bool> is_read_only = connection_->IsReadOnly(deadline);
+  // PostgreSQL rejects the query in an aborted transaction. Commit reports that case.
+  if (!is_read_only.ok()) return connection_->IsUsable() ? absl::OkStatus() : is_read_only.status();
+  return *is_read_only ? internal::DbReadOnly(display_url()) : absl::OkStatus();
+}
+
 Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline,
                                 bool may_have_committed) {
   const bool is_new = connection_ == nullptr || !connection_->IsUsable();
   absl::Status status = Ready(deadline);
   if (!status.ok()) return {status, may_have_committed};
-  status = connection_->Begin(mode, deadline);
+  status = Begin(mode, is_new, deadline);
   if (status.ok()) {
     SqlTransaction transaction(*connection_, display_url(), deadline, may_have_committed);
     status = body(transaction);
+    if (status.ok() && mode != SqlMode::kRead) status = CheckStillWritable(deadline);
     if (status.ok()) {
       status = connection_->Commit(deadline);
       if (status.ok()) return {status, may_have_committed};
@@ -112,6 +184,7 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
   // A server that was the primary when we came. Another one takes writes by now, behind the same
   // name or in the same list.
   const bool is_demoted = !is_new && ErrorCode(status) == "DB_READ_ONLY";
+  if (is_demoted) ++*epoch_;
   // A server may end a session and answer the body with something else first.
   if (is_demoted || !connection_->Rollback(std::max(deadline, Clock::now() + kRollbackTime)).ok()) {
     connection_.reset();

@@ -8,11 +8,14 @@
 // DB_TOO_MANY_CLIENTS, and DB_REFUSED once there was a connection, are tried again after short
 // pauses with jitter; at the deadline the most telling of them is returned. So is DB_READ_ONLY on a
 // connection from before: it is given up, and a new one may lead to the new primary.
+// Nothing is written to a read-only server. Reads use one only while no primary is found.
 #ifndef SOTTO_STORE_SQL_DATABASE_H_
 #define SOTTO_STORE_SQL_DATABASE_H_
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <functional>
 #include <initializer_list>
 #include <memory>
@@ -75,7 +78,8 @@ class Database {
   }
   absl::Status Transact(SqlMode mode, const Body& body, SqlTime deadline);
 
-  // A connection of the caller's own, for Listen. One attempt.
+  // A connection of the caller's own, for Listen. One attempt. It closes at its next use after
+  // this object has left the server.
   absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(SqlTime deadline);
 
  private:
@@ -87,11 +91,15 @@ class Database {
   };
 
   absl::Status Ready(SqlTime deadline);
+  absl::Status Begin(SqlMode mode, bool is_new, SqlTime deadline);
+  absl::Status CheckStillWritable(SqlTime deadline);
   Attempt Try(SqlMode mode, const Body& body, SqlTime deadline, bool may_have_committed);
   bool IsWorthRetrying(const absl::Status& status) const;
 
   const std::unique_ptr<SqlDriver> driver_;
   const std::chrono::milliseconds default_deadline_;
+  // Incremented to close the connections that Connect has returned.
+  const std::shared_ptr<std::atomic<uint64_t>> epoch_ = std::make_shared<std::atomic<uint64_t>>(0);
   std::mutex mutex_;  // guards is_taken_
   std::condition_variable free_;
   bool is_taken_ = false;
@@ -99,6 +107,7 @@ class Database {
   std::unique_ptr<SqlConnection> connection_;
   bool may_create_;
   bool was_connected_ = false;
+  SqlTime next_primary_search_;  // until then, reads stay on a read-only server
 };
 
 }  // namespace sotto

@@ -426,6 +426,14 @@ class MysqlConnection : public SqlConnection {
     return Query("ROLLBACK", false, deadline).status();
   }
 
+  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
+    SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
+                           Query("SELECT @@GLOBAL.read_only", false, deadline));
+    if (const std::string* word = result.Text(0, 0)) return *word != "OFF";
+    const int64_t* number = result.Number(0, 0);
+    return number != nullptr && *number != 0;
+  }
+
  private:
   // MariaDB can refuse a lock at once, and the caller's loop then does the waiting; MySQL waits for
   // whole seconds only.
@@ -569,12 +577,8 @@ class MysqlDriver : public SqlDriver {
   }
 
   absl::Status CheckWritable(SqlConnection& connection, SqlTime deadline) const {
-    SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
-                           connection.Run("SELECT @@GLOBAL.read_only", {}, deadline));
-    const int64_t* is_read_only = result.Number(0, 0);
-    if (is_read_only == nullptr || *is_read_only == 0) return absl::OkStatus();
-    return DbError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", url_.display,
-                   "the server is read-only");
+    SOTTO_ASSIGN_OR_RETURN(const bool is_read_only, connection.IsReadOnly(deadline));
+    return is_read_only ? internal::DbReadOnly(url_.display) : absl::OkStatus();
   }
 
   void SetOptions(MYSQL* mysql) const {

@@ -256,9 +256,10 @@ class PostgresConnection : public SqlConnection {
   }
 
   absl::Status Begin(SqlMode mode, SqlTime deadline) override {
+    // READ WRITE would override default_transaction_read_only on a demoted primary.
     const char* isolation = mode == SqlMode::kRead    ? "REPEATABLE READ READ ONLY"
-                            : mode == SqlMode::kWrite ? "SERIALIZABLE READ WRITE"
-                                                      : "READ COMMITTED READ WRITE";
+                            : mode == SqlMode::kWrite ? "SERIALIZABLE"
+                                                      : "READ COMMITTED";
     // 0 would mean no limit.
     const int64_t left = std::max<int64_t>(LeftUntil(deadline).count(), 1);
     return Simple(
@@ -284,6 +285,14 @@ class PostgresConnection : public SqlConnection {
   absl::Status Rollback(SqlTime deadline) override {
     if (!IsUsable()) return absl::OkStatus();  // the server does it
     return Simple("ROLLBACK", deadline);
+  }
+
+  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
+    SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
+                           Run("SELECT 1 WHERE pg_is_in_recovery() OR "
+                               "current_setting('default_transaction_read_only') = 'on'",
+                               {}, deadline));
+    return !result.rows.empty();
   }
 
   absl::Status Listen(std::string_view channel, SqlTime deadline) override {

@@ -121,6 +121,9 @@ class SqlConnection {
   virtual absl::Status Commit(SqlTime deadline) = 0;
   virtual absl::Status Rollback(SqlTime deadline) = 0;
 
+  // Whether the server is a standby or is set to read-only, even if this user could still write.
+  virtual absl::StatusOr<bool> IsReadOnly(SqlTime /*deadline*/) { return false; }
+
   // Asks for notifications of `channel` (lower-case letters, digits, "_").
   // UNIMPLEMENTED DB_NO_NOTIFY: not PostgreSQL; poll instead.
   virtual absl::Status Listen(std::string_view channel, SqlTime deadline);

@@ -31,6 +31,11 @@ inline absl::Status DbLost(std::string_view where, std::string_view why) {
                  absl::StrCat("the connection was lost: ", std::string(why)));
 }
 
+inline absl::Status DbReadOnly(std::string_view where) {
+  return DbError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", where,
+                 "the server is read-only");
+}
+
 inline absl::Status DbPasswordMissing(std::string_view where, const std::string& user) {
   return DbError(absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED", where,
                  absl::StrCat("the server requires a password for \"", user,

@@ -370,17 +370,15 @@ TEST(ServerConformance, AServerThatTakesNoWrites) {
   const std::string database = NewStore();
   const auto table = OpenTable(database);
   SOTTO_ASSERT_OK(table->InsertIfAbsent("a", "1"));
-  // On PostgreSQL only a standby refuses: a setting of the database is for the client to override.
   const auto session = Server().Session(database);
   session->Run(IsMysql()
                    ? "SET GLOBAL read_only = 1"
                    : "ALTER DATABASE " + database + " SET default_transaction_read_only = on");
   Server().EndSessions();
   EXPECT_THAT(table->Get("a"), IsOkAndHolds(Eq("1")));
-  if (IsMysql()) {
-    EXPECT_THAT(table->InsertIfAbsent("b", "1"), HasCode("DB_READ_ONLY"));
-    session->Run("SET GLOBAL read_only = 0");
-  }
+  EXPECT_THAT(table->InsertIfAbsent("b", "1"), HasCode("DB_READ_ONLY"));
+  session->Run(IsMysql() ? "SET GLOBAL read_only = 0"
+                         : "ALTER DATABASE " + database + " RESET ALL");
   EXPECT_THAT(table->InsertIfAbsent("b", "1"), IsOkAndHolds(Eq("1")));
 }
 
