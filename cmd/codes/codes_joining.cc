@@ -10,7 +10,8 @@ constexpr CodeInfo kJoiningPages[] = {
      "Set the clock with `timedatectl`, then run the same `sotto join` command again."},
     {"EVICTED", "This node has been evicted from the cluster.",
      "`sotto evict` was run for this node, another host replaced it, or its certificate is in a "
-     "revocation list. The node admits no hosts and runs no failover handlers.",
+     "revocation list. The node admits no hosts, runs no failover handlers and refuses key "
+     "commands. If it uses a database server, it disconnects and does not start again.",
      "To rejoin, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. The "
      "host keeps its configuration."},
     {"EVICTIONS_FULL", "No more members can be evicted.",

@@ -18,6 +18,7 @@
 #include "store/agent/keys/gift.h"
 #include "store/agent/operations.h"
 #include "store/agent/paused_loop_internal.h"
+#include "store/agent/settings.h"
 #include "store/agent/ticker_internal.h"
 #include "store/certificates/issuer.h"
 
@@ -56,10 +57,15 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
   SOTTO_ASSIGN_OR_RETURN(parts.state, OpenState(config, parts.log));
   parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log);
+  parts.eviction_guard = std::make_shared<EvictionGuard>(config.node.name, config.node.state_dir,
+                                                         parts.tls->files().cert_pem, parts.log);
+  // A node cannot start without a key, and a server has the key that replaced the evicted node's.
+  if (IsServerStore(config)) SOTTO_RETURN_IF_ERROR(parts.eviction_guard->CheckMayUseDatabase());
   unlink((config.node.state_dir + "/left").c_str());  // a start undoes `sotto leave`
   std::unique_ptr<PeerBook> peers = OpenPeers(config, parts.log);
   SOTTO_ASSIGN_OR_RETURN(parts.keys, KeyService::Open({config, parts.state, peers->Peers(),
                                                        parts.log, accept_rollback}));
+  parts.eviction_guard->GuardDatabase(parts.keys->keeper());
   parts.boot_number = parts.state->boot_number();  // KeyService::Open has raised it
   const bool wants_hints = config.discovery.enabled && !parts.keys->started_from_cache();
   FirstContacts contacts = ChooseFirstContacts(
@@ -72,8 +78,6 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
 
 void MakeJoinServer(AgentParts& parts) {
   const AgentConfig::Node& own = parts.config.node;
-  parts.eviction_guard = std::make_shared<EvictionGuard>(own.name, own.state_dir,
-                                                         parts.tls->files().cert_pem, parts.log);
   const std::shared_ptr<KeyKeeper>& keeper = parts.keys->keeper();
   parts.join_server = std::make_shared<JoinServer>(JoinServer::Options{
       own.cluster, own.state_dir,
@@ -142,9 +146,14 @@ void MakeServices(boost::asio::io_context& timers, AgentParts& parts) {
   parts.issuers = std::make_unique<IssuerService>(
       IssuerService::Options{config.node.cluster, config.node.name, config.node.state_dir, node,
                              parts.tls->keeper().get(), parts.queries.get(), parts.log});
+  // A stolen CA key may have evicted this node. Under its new CA, the node needs the database back.
+  const auto reload_tls = [&parts] {
+    absl::Status status = parts.tls->Reload();
+    parts.eviction_guard->Update(*parts.node);
+    return status;
+  };
   CaKeeper::Parts ca;
-  ca.host = {config, node, keeper, parts.join_server.get(),
-             std::bind_front(&TlsIdentity::Reload, parts.tls.get())};
+  ca.host = {config, node, keeper, parts.join_server.get(), reload_tls};
   ca.renew_soon = [&timers, issuers = parts.issuers.get()] {
     issuers->WakeRounds();
     boost::asio::post(timers, [issuers] { issuers->Tick(); });

@@ -96,6 +96,8 @@ absl::StatusOr<EvictOutcome> EvictMember(AgentParts& parts, const EvictOrder& or
   parts.join_server->Reconcile().IgnoreError();
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, Evict(*parts.node, *parts.keys->keeper(),
                                                      parts.config.node.state_dir, order));
+  // If only the evicted host rejected this node, the key change needs the database back.
+  parts.eviction_guard->Update(*parts.node);
   if (!parts.config.encryption.kek.empty()) outcome.still_knows.emplace_back("encryption.kek");
   if (!parts.config.store.password.empty() || !parts.config.store.password_file.empty()) {
     outcome.still_knows.emplace_back("store.password");

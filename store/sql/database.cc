@@ -107,6 +107,7 @@ class Database::Turn {
     if (!is_mine_) return;
     {
       const std::lock_guard<std::mutex> lock(database_.mutex_);
+      if (!database_.suspension_.ok()) database_.connection_.reset();
       database_.is_taken_ = false;
     }
     database_.free_.notify_one();
@@ -133,11 +134,31 @@ absl::StatusOr<std::unique_ptr<SqlConnection>> Database::Connect(SqlTime deadlin
                                "waiting for another request to release the connection");
   }
   const uint64_t epoch = *epoch_;
+  SOTTO_RETURN_IF_ERROR(CheckNotSuspended());
   SOTTO_ASSIGN_OR_RETURN(auto connection, driver_->Connect(/*may_create=*/false, deadline));
   return std::make_unique<RevocableConnection>(std::move(connection), display_url(), epoch_, epoch);
 }
 
+void Database::Suspend(absl::Status reason) {
+  SOTTO_CHECK(!reason.ok());
+  const std::lock_guard lock(mutex_);
+  suspension_ = std::move(reason);
+  ++*epoch_;
+  if (!is_taken_) connection_.reset();
+}
+
+void Database::Resume() {
+  const std::lock_guard lock(mutex_);
+  suspension_ = absl::OkStatus();
+}
+
+absl::Status Database::CheckNotSuspended() {
+  const std::lock_guard lock(mutex_);
+  return suspension_;
+}
+
 absl::Status Database::Ready(SqlTime deadline) {
+  SOTTO_RETURN_IF_ERROR(CheckNotSuspended());
   if (connection_ != nullptr && connection_->IsUsable()) return absl::OkStatus();
   connection_.reset();
   SOTTO_ASSIGN_OR_RETURN(connection_, driver_->Connect(may_create_, deadline));
@@ -174,6 +195,7 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
     SqlTransaction transaction(*connection_, display_url(), deadline, may_have_committed);
     status = body(transaction);
     if (status.ok() && mode != SqlMode::kRead) status = CheckStillWritable(deadline);
+    if (status.ok()) status = CheckNotSuspended();
     if (status.ok()) {
       status = connection_->Commit(deadline);
       if (status.ok()) return {status, may_have_committed};

@@ -82,6 +82,11 @@ class Database {
   // this object has left the server.
   absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(SqlTime deadline);
 
+  // Closes the connections, and makes every call fail with `reason` until Resume. It does not wait
+  // for a running transaction, which is rolled back unless it is already committing.
+  void Suspend(absl::Status reason);
+  void Resume();
+
  private:
   class Turn;
   struct Attempt {
@@ -90,6 +95,7 @@ class Database {
     bool is_demoted = false;  // the server takes no writes any more, and was given up
   };
 
+  absl::Status CheckNotSuspended();
   absl::Status Ready(SqlTime deadline);
   absl::Status Begin(SqlMode mode, bool is_new, SqlTime deadline);
   absl::Status CheckStillWritable(SqlTime deadline);
@@ -100,9 +106,10 @@ class Database {
   const std::chrono::milliseconds default_deadline_;
   // Incremented to close the connections that Connect has returned.
   const std::shared_ptr<std::atomic<uint64_t>> epoch_ = std::make_shared<std::atomic<uint64_t>>(0);
-  std::mutex mutex_;  // guards is_taken_
+  std::mutex mutex_;  // guards is_taken_ and suspension_
   std::condition_variable free_;
   bool is_taken_ = false;
+  absl::Status suspension_;
   // What follows belongs to the call whose turn it is.
   std::unique_ptr<SqlConnection> connection_;
   bool may_create_;

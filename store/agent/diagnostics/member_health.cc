@@ -198,6 +198,11 @@ void AddFlapping(const HealthFacts& s, Notes& notes) {
 
 void AddStore(const HealthFacts& s, Notes& notes) {
   if (s.is_store_ok) return;
+  if (s.store_code == "EVICTED") {
+    const bool is_reported = std::ranges::count(notes, s.store_code, &HealthNote::code) > 0;
+    if (!is_reported) Add(notes, NoteLevel::kRed, s.store_code, std::string(s.store_message));
+    return;
+  }
   // A key row that cannot be used needs a person; a database that is away only keeps rotation off.
   const bool about_key = s.store_code.starts_with("KEY") || s.store_code.starts_with("KEK");
   Add(notes, about_key ? NoteLevel::kRed : NoteLevel::kYellow, s.store_code,

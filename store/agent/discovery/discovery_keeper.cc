@@ -233,6 +233,7 @@ void DiscoveryKeeper::Look(const NodeView& view, int dials) {
 }
 
 void DiscoveryKeeper::Note(std::string_view doing, const absl::Status& status, absl::Status* held) {
+  if (ErrorCode(status) == "EVICTED") return;  // health reports the eviction itself
   std::string before;
   {
     const std::lock_guard lock(mutex_);

@@ -17,6 +17,7 @@
 #include "store/agent/eviction/token_revocation.h"
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer.h"
+#include "store/keys/key_keeper.h"
 
 namespace sotto {
 namespace {
@@ -72,6 +73,32 @@ EvictionGuard::EvictionGuard(std::string name, std::string state_dir,
       self_(state_dir_, AdmissionOf(certificate_pem)),
       stored_text_(self_.stored_text()) {}
 
+absl::Status EvictionGuard::DatabaseRefusal() const {
+  if (!self_.is_evicted() || self_.RejectedBy().empty()) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED",
+                    absl::StrCat(name_, " has been evicted, so it no longer uses the database"));
+}
+
+absl::Status EvictionGuard::CheckMayUseDatabase() const {
+  const std::lock_guard lock(mutex_);
+  return DatabaseRefusal();
+}
+
+void EvictionGuard::GuardDatabase(std::shared_ptr<KeyKeeper> keeper) {
+  const std::lock_guard lock(mutex_);
+  keeper_ = std::move(keeper);
+  if (!DatabaseRefusal().ok()) ApplyToDatabase();
+}
+
+void EvictionGuard::ApplyToDatabase() {
+  if (absl::Status refusal = DatabaseRefusal(); refusal.ok()) {
+    keeper_->database()->Resume();
+  } else {
+    keeper_->database()->Suspend(std::move(refusal));
+  }
+  keeper_->Wake(KeyWake::kNow);  // its thread owns the LISTEN connection
+}
+
 void EvictionGuard::Begin(Node* node, JoinServer* server, AgentQueries* queries) {
   node_ = node;
   server_ = server;
@@ -89,8 +116,11 @@ void EvictionGuard::Update(Node& node) {
   const std::string admission = has_reloaded ? AdmissionOf(node.Tls().cert_pem) : "";
   const std::lock_guard lock(mutex_);
   const bool was_evicted = self_.is_evicted();
-  if (has_reloaded) self_.SetAdmission(admission, UnixMillis());
+  const bool had_database = DatabaseRefusal().ok();
+  const bool is_readmitted = has_reloaded && admission != self_.admission();
+  if (is_readmitted) self_.SetAdmission(admission, UnixMillis());
   self_.Update(*node.View(), refusals, trust->evictions(), UnixMillis());
+  if (is_readmitted || DatabaseRefusal().ok() != had_database) ApplyToDatabase();
   if (self_.is_evicted() == was_evicted) return;
   if (was_evicted) {
     log_({LogLevel::kInfo, "node_accepted_again", {}});

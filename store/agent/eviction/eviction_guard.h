@@ -1,5 +1,5 @@
-// Applies evictions to the daemon itself. It stops an evicted node from admitting hosts and from
-// running failover handlers, and it revokes the join tokens of evicted hosts.
+// Applies evictions to the daemon itself. It stops an evicted node from admitting hosts, running
+// failover handlers and using its database. It also revokes the join tokens of evicted hosts.
 //
 // Threads: safe. Disk writes run on a thread of its own, which exists only while there is work.
 // Ownership: the node and the join server are borrowed from Begin() to Stop().
@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <vector>
@@ -23,11 +24,19 @@
 
 namespace sotto {
 
+class KeyKeeper;
+
 class EvictionGuard {
  public:
   // `certificate_pem`: the certificate that the node starts with.
   EvictionGuard(std::string name, std::string state_dir, const std::string& certificate_pem,
                 LogSink log);
+
+  // FAILED_PRECONDITION EVICTED if members have rejected this node. A damaged file is not enough,
+  // because the node needs the current key before a member can accept it again.
+  absl::Status CheckMayUseDatabase() const;
+  // Suspends the keeper's database whenever that check fails. Call it before the node starts.
+  void GuardDatabase(std::shared_ptr<KeyKeeper> keeper);
 
   // Reconciles the tokens once, and registers the handler for token_revocation.h.
   void Begin(Node* node, JoinServer* server, AgentQueries* queries);
@@ -35,6 +44,8 @@ class EvictionGuard {
   void Stop() { worker_.Join(); }
   // Call it every few seconds. It retries failed writes.
   void Tick();
+  // Decides now whether this node is evicted.
+  void Update(Node& node);
 
   bool is_evicted() const;
   // FAILED_PRECONDITION ISSUER_EVICTED. Contacts a few members first, to notice a recent eviction.
@@ -44,8 +55,9 @@ class EvictionGuard {
   std::vector<HealthNote> Notes() const;
 
  private:
-  void Update(Node& node);
-  std::string EvictedText() const;  // under mutex_
+  std::string EvictedText() const;       // under mutex_
+  absl::Status DatabaseRefusal() const;  // under mutex_
+  void ApplyToDatabase();                // under mutex_
   std::string TokenInputs() const;
   void StoreEviction();
   void ReconcileTokens();
@@ -57,6 +69,7 @@ class EvictionGuard {
 
   mutable std::mutex mutex_;  // guards what follows; never held while something blocks
   SelfEviction self_;
+  std::shared_ptr<KeyKeeper> keeper_;
   std::string stored_text_;
   absl::Status store_status_;
   std::string reconciled_inputs_;  // TokenInputs() at the last success

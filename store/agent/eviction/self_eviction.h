@@ -37,6 +37,7 @@ class SelfEviction {
   void Update(const NodeView& view, const std::vector<Refusal>& refusals,
               const Evictions& evictions, int64_t now_unix_ms);
 
+  const std::string& admission() const { return admission_; }
   bool is_evicted() const { return is_evicted_; }
   // Whether this member has rejected this node's certificate recently. It is then not dead.
   bool IsRejectedBy(std::string_view member) const { return rejections_.contains(member); }
