@@ -21,9 +21,13 @@ constexpr CodeInfo kRotationPages[] = {
      "--now "
      "--yes-lock-out NAME`."},
     {"STORE_EXPOSED", "An evicted host may still read the cluster key from the shared database.",
-     "An eviction revokes the host's certificate. It cannot revoke the host's database login.",
-     "Change the database password or block the host. Then run `sotto evict NAME --access-removed` "
-     "on an issuer, which changes the key again."},
+     "An eviction cannot revoke the host's database login, and a password change closes no open "
+     "connection. sotto notices an evicted sottod that writes to the database. It cannot detect a "
+     "host that only reads.",
+     "Disable the host's role, or change the password of a shared role. End the role's connections "
+     "with `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'ROLE'` "
+     "(PostgreSQL) or `KILL USER 'ROLE'` (MariaDB). Then run `sotto evict NAME --access-removed` "
+     "on an issuer, which changes the key again. Use one role per host; see docs/database.md."},
     {"INTERRUPTED", "The command was interrupted before it finished.",
      "It received Ctrl-C or SIGTERM. Completed steps are not undone.",
      "Run the same command again to resume."},

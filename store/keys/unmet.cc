@@ -59,13 +59,32 @@ Unmet KeysNotConfirmed(std::vector<std::string> members) {
   return {"KEY_NOT_DESTROYED", std::move(text), std::move(members)};
 }
 
+std::string RemoveAccessAdvice(const std::string& host) {
+  return absl::StrCat(
+      "Disable the host's database role, or change the password if the hosts share a role. "
+      "Neither closes open connections, so end them too. PostgreSQL: `SELECT "
+      "pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'ROLE'`. "
+      "MariaDB: `KILL USER 'ROLE'`. Then run `sotto evict ",
+      host,
+      " --access-removed` on an issuer to change the key again. sotto cannot verify that the "
+      "access is gone, because it does not see a host that only reads. "
+      "Give each host its own role, so that you can disable one host alone.");
+}
+
 Unmet StoreStillReadable(std::vector<std::string> hosts) {
   std::string text =
       absl::StrCat(hosts.size() == 1 ? "The evicted host " : "The evicted hosts ", NameList(hosts),
-                   " may still read the cluster key from the shared database. Remove that access, "
-                   "for example by "
-                   "changing the database password. Then run `sotto evict ",
-                   hosts.front(), " --access-removed` on an issuer to change the key again.");
+                   " may still read the cluster key from the shared database. ",
+                   RemoveAccessAdvice(hosts.front()));
+  return {"STORE_EXPOSED", std::move(text), std::move(hosts)};
+}
+
+Unmet StoreUsedByEvicted(std::vector<std::string> hosts) {
+  std::string text =
+      absl::StrCat(hosts.size() == 1 ? "The evicted host " : "The evicted hosts ", NameList(hosts),
+                   " wrote to the shared database after the access was recorded as removed, and "
+                   "may have the current key. ",
+                   RemoveAccessAdvice(hosts.front()));
   return {"STORE_EXPOSED", std::move(text), std::move(hosts)};
 }
 

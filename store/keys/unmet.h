@@ -28,6 +28,10 @@ Unmet KeysStillNeeded(const std::vector<std::string>& down, const std::vector<st
 Unmet KeysNotConfirmed(std::vector<std::string> members);
 // STORE_EXPOSED: evicted hosts may still be able to read the shared database.
 Unmet StoreStillReadable(std::vector<std::string> hosts);
+// STORE_EXPOSED: evicted hosts wrote to the database after `evict --access-removed`.
+Unmet StoreUsedByEvicted(std::vector<std::string> hosts);
+// The steps that remove an evicted host's database access.
+std::string RemoveAccessAdvice(const std::string& host);
 // STATE_UNWRITABLE and STATE_CORRUPT, on `node`.
 Unmet StateNotWritten(const std::string& node, const absl::Status& why);
 Unmet StateDamaged(const absl::Status& why, std::vector<std::string> down);

@@ -156,6 +156,7 @@ TEST_F(Evict, WarnsOfDatabaseAccessUntilItIsRemoved) {
   const RunResult evicted = Run({"gw-3", "--yes"});
   EXPECT_EQ(evicted.exit, 0) << evicted.err;
   EXPECT_THAT(evicted.err, AllOf(HasSubstr("gw-3 may still read new keys from the shared database"),
+                                 HasSubstr("pg_terminate_backend"), HasSubstr("KILL USER"),
                                  HasSubstr("`sotto evict gw-3 --access-removed`")));
   const RunResult removed = Run({"gw-3", "--access-removed"});
   EXPECT_EQ(removed.exit, 0) << removed.err;
@@ -163,6 +164,19 @@ TEST_F(Evict, WarnsOfDatabaseAccessUntilItIsRemoved) {
   EXPECT_EQ(Posted("/v1/evict").back(),
             json::parse(R"({"name":"gw-3","rekey":true,"access_removed":true})"));
   EXPECT_EQ(Posted("/v1/keys/replace").size(), 2u) << "the key changes again";
+}
+
+TEST_F(Evict, AccessRemovedFailsWhileTheDatabaseIsExposed) {
+  json::value status = json::parse(KeyStatus(/*is_current=*/true));
+  status.at("data").at("security") = json::parse(
+      R"({"unmet":[{"code":"STORE_EXPOSED","message":"gw-3 wrote","members":["gw-3"]}]})");
+  AnswersKeyStatus(/*is_current=*/true);
+  AnswersAKeyChange();
+  daemon_.Answer("GET /v1/keys/status?ask=1", json::serialize(status));
+  Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[]})");
+  const RunResult result = Run({"gw-3", "--access-removed"});
+  EXPECT_EQ(result.exit, 3) << result.err;
+  EXPECT_THAT(result.err, AllOf(HasSubstr("STORE_EXPOSED"), HasSubstr("gw-3 wrote")));
 }
 
 TEST_F(Evict, AccessRemovedDoesNotComeFromTheEnvironment) {

@@ -22,6 +22,7 @@
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/keys/unmet.h"
 
 namespace sotto::cli {
 namespace {
@@ -161,8 +162,8 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const api::Evicti
                  setting + "). Change it.");
   }
   if (data.has_store_access) {
-    context.Note(name + " may still read new keys from the shared database. Remove its access, " +
-                 "then run `sotto evict " + name + " --access-removed`.");
+    context.Note(name + " may still read new keys from the shared database. " +
+                 RemoveAccessAdvice(name));
   }
   if (data.was_issuer) {
     context.Note(name + " was an issuer and still has the CA private key, so it can admit hosts. " +
@@ -195,6 +196,23 @@ Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& dat
   }
   complaint.Add("state", state);
   return complaint.Add("do", "run `sotto status` on those members");
+}
+
+// An evicted sottod that reads the new key records that in the database, where the members see it.
+int CheckAccessIsGone(Context& context, const ApiClient& client, const std::string& name) {
+  const auto status = client.Call(api::kGetKeyStatus, {.ask = true});
+  if (!status.ok()) return context.Fail(status.status());
+  const KeySecurity security = status->data.security.value_or(KeySecurity());
+  for (const api::Requirement& unmet : security.unmet) {
+    if (unmet.code != "STORE_EXPOSED") continue;
+    Complaint complaint{
+        kExitPartial, unmet.code, "the key was changed, but an evicted host may still read it", {}};
+    return context.Fail(complaint.Add("do", unmet.message));
+  }
+  context.Note("sotto cannot verify that " + name +
+               " has lost read access. The members report STORE_EXPOSED if it writes to the "
+               "database again.");
+  return kExitOk;
 }
 
 int RunEvict(Context& context, const EvictFlags& flags) {
@@ -233,6 +251,9 @@ int RunEvict(Context& context, const EvictFlags& flags) {
   // A member of this version that has not confirmed would hold up the key change too.
   const bool may_rotate = !flags.keep_key && (!can_check || Awaited(data, data.unheard).empty());
   if (exit == kExitOk && may_rotate) exit = RotateToNewKey(context);
+  if (exit == kExitOk && may_rotate && flags.access_removed) {
+    exit = CheckAccessIsGone(context, *client, flags.name);
+  }
   const bool is_confirmed = confirmed == live && Awaited(data, data.issuers_pending).empty();
   if (is_confirmed) return exit;
   const int partial = context.Fail(UnconfirmedComplaint(flags, data, can_check));
