@@ -195,14 +195,14 @@ absl::StatusOr<StoredKey> LoadOrCreateClusterKey(SystemsTable& table, std::strin
   if (!policy.may_create || ErrorCode(found.status()) != "KEY_MISSING") return found;
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef drawn, DrawClusterKey(cluster, kFirstGeneration));
   SOTTO_ASSIGN_OR_RETURN(std::string minted, KeyRowText(*drawn, policy));
-  absl::StatusOr<std::string> held = table.InsertIfAbsent(kClusterKeyRow, minted);
+  SOTTO_ASSIGN_OR_RETURN(const std::string row, table.RowForKey(cluster, kClusterKeyRow, minted));
+  absl::StatusOr<std::string> held = table.InsertIfAbsent(row, minted);
   const bool created = held.ok() && *held == minted;
   WipeText(&minted);
   if (!held.ok()) return held.status();
   // What the table holds counts, not what we drew: another process may have been first.
-  SOTTO_ASSIGN_OR_RETURN(
-      StoredKey stored,
-      KeyOfRow(table, {std::string(kClusterKeyRow), *std::move(held)}, cluster, policy));
+  SOTTO_ASSIGN_OR_RETURN(StoredKey stored,
+                         KeyOfRow(table, {row, *std::move(held)}, cluster, policy));
   stored.created = created;
   return stored;
 }
@@ -234,8 +234,10 @@ absl::StatusOr<StoredKey> ImportClusterKey(SystemsTable& table, const ClusterKey
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef written, NumberedBeside(key, held));
   SOTTO_ASSIGN_OR_RETURN(std::string wanted, KeyRowText(*written, policy));
   const auto wipe_wanted = absl::MakeCleanup([&wanted] { WipeText(&wanted); });
-  SOTTO_RETURN_IF_ERROR(table.Replace(row, before, wanted));
-  return StoredKey{written, row, true, kek};
+  SOTTO_ASSIGN_OR_RETURN(const std::string target, table.RowForKey(key->cluster(), row, wanted));
+  SOTTO_RETURN_IF_ERROR(target == row ? table.Replace(row, before, wanted)
+                                      : table.Replace(target, std::nullopt, wanted));
+  return StoredKey{written, target, true, kek};
 }
 
 absl::StatusOr<std::string> GenerateKeyText(size_t key_bytes) {

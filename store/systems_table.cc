@@ -3,10 +3,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/kek/envelope.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/key_row_choice.h"
 #include "store/sql/sql_internal.h"
 
 namespace sotto {
@@ -88,6 +90,18 @@ absl::Status SystemsTable::Replace(std::string_view name,
     return is_absent ? AddSystemsRow(transaction, name, value)
                      : SetSystemsRow(transaction, name, value);
   });
+}
+
+absl::StatusOr<std::string> SystemsTable::RowForKey(std::string_view cluster, std::string_view row,
+                                                    std::string_view value) {
+  std::string chosen(row);
+  if (database_ == nullptr || !IsWrappedKey(value)) return chosen;
+  const auto choose = [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(chosen, ChooseKeyRow(transaction, cluster, row, value));
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, choose));
+  return chosen;
 }
 
 }  // namespace sotto

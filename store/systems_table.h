@@ -48,8 +48,12 @@ class SystemsTable {
   // The URL without a password, for logs and `status`.
   virtual std::string DisplayUrl() const;
 
+  // See ChooseKeyRow in key_row_choice.h. A table without a database returns `row`.
+  absl::StatusOr<std::string> RowForKey(std::string_view cluster, std::string_view row,
+                                        std::string_view value);
+
  protected:
-  // For a class that overrides every method above: there is no database behind it.
+  // For a class that overrides every virtual method: there is no database behind it.
   SystemsTable() = default;
 
  private:

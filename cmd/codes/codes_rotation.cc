@@ -120,7 +120,8 @@ constexpr CodeInfo kRotationPages[] = {
      "peers.",
      "To rotate the key, stop the other application, run `sotto keys rotate`, and start the "
      "application again. To rotate automatically, move the cluster to its own database with "
-     "`sotto store copy`."},
+     "`sotto store copy`. To leave the application's key unchanged, give the cluster its own row; "
+     "see docs/database.md."},
 };
 
 }  // namespace

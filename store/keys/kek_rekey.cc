@@ -10,9 +10,9 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
+#include "store/key_row_choice.h"
 #include "store/keys/kek_backup_internal.h"
 #include "store/schema.h"
-#include "store/systems_rows.h"
 
 namespace sotto {
 namespace {
@@ -324,7 +324,7 @@ absl::Status Change::Write(SqlTransaction& transaction, std::string_view action)
     Say(slot.row ? WhereOf(*slot.row) : "systems");
     SOTTO_RETURN_IF_ERROR(
         slot.row ? SetKeyValue(transaction, params_.cluster, slot.row->generation, slot.wanted)
-                 : SetSystemsRow(transaction, rows_.row, slot.wanted));
+                 : StoreKeyInSystems(transaction, params_.cluster, rows_.row, slot.wanted));
   }
   KeyEvent event{params_.now_ms, params_.actor, std::string(action), "", 0, {}};
   event.detail = absl::StrCat(report_.changed, " values",
@@ -357,6 +357,9 @@ absl::Status Change::Attempt(SqlTransaction& transaction, Planner plan, std::str
   report_.changed = static_cast<size_t>(std::count_if(
       slots_.begin(), slots_.end(), [](const Slot& slot) { return !slot.wanted.empty(); }));
   report_.as_they_were = slots_.size() - report_.changed;
+  SOTTO_ASSIGN_OR_RETURN(const std::string row, ChooseKeyRow(transaction, params_.cluster,
+                                                             rows_.row, slots_.back().wanted));
+  if (row != rows_.row) report_.new_row = row;
   if (report_.changed == 0 && transaction.may_have_committed()) report_ = before;
   if (params_.dry_run || report_.changed == 0) return absl::OkStatus();
   return Write(transaction, action);

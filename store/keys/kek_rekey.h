@@ -95,6 +95,7 @@ struct RekeyReport {
   size_t changed = 0;  // values, the Systems row included
   size_t as_they_were = 0;
   bool backed_up = false;
+  std::string new_row;  // the Systems row that the key moved to (key_row_choice.h); or empty
   struct Skipped {
     std::string where;  // as in KekTrouble
     std::string why;

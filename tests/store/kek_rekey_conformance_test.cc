@@ -142,6 +142,33 @@ class KekRekeyConformance : public testing::Test {
   const std::string database_;
 };
 
+TEST_F(KekRekeyConformance, LeavesAnotherProgramsRowReadable) {
+  Run(std::string("INSERT INTO Systems VALUES ('Version', '9'), ('") + kRow + "', '" + kKeyA +
+      "')");
+  KeyPolicy policy = With({kOld});
+  policy.accept_plain = policy.allow_weak = true;
+  SOTTO_ASSERT_OK(EnsureSchema(*Base(), Soon()));
+  SOTTO_ASSERT_OK(KeyTable(Base(), kCluster).Adopt(policy, "gw-1"));
+  const auto report = Rekey(policy);
+  SOTTO_ASSERT_OK(report);
+  EXPECT_EQ(report->new_row, "ClusterEncryptionKey:edge");
+  EXPECT_EQ(Rows().row, report->new_row);
+  ExpectMirrored();
+
+  const auto imported =
+      ImportClusterKey(*OpenTable(database_), *DrawClusterKey("core", 1), policy, /*replace=*/true);
+  SOTTO_ASSERT_OK(imported);
+  EXPECT_EQ(imported->row, "ClusterEncryptionKey:core");
+  EXPECT_EQ(*OpenTable(database_)->Get(kRow), kKeyA);
+}
+
+TEST_F(KekRekeyConformance, AFirstWrappedKeyLeavesTheCommonRowToAnotherProgram) {
+  Run("INSERT INTO Systems VALUES ('Version', '9')");
+  Fill();
+  ExpectMirrored();
+  EXPECT_THAT(OpenTable(database_)->Get(kRow), HasCode("ROW_MISSING"));
+}
+
 TEST_F(KekRekeyConformance, WrapsEveryValueAndKeepsEveryKey) {
   Fill();
   EXPECT_THAT(States(With({kNew, kOld})), ElementsAre("active", "retired, rekey pending 2 3 4 S"));

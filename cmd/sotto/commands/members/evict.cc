@@ -198,6 +198,15 @@ Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& dat
   return complaint.Add("do", "run `sotto status` on those members");
 }
 
+// Without a KEK, the new key replaces the one that the other program reads.
+void WarnIfRowIsShared(Context& context, const ApiClient& client) {
+  const auto status = client.Call(api::kGetKeyStatus);
+  if (!status.ok() || status->data.remark.code != "SYSTEMS_SHARED") return;
+  context.Note(
+      "The eviction changes the cluster key, which another program may read from the table "
+      "Systems. See `sotto explain SYSTEMS_SHARED`.");
+}
+
 // An evicted sottod that reads the new key records that in the database, where the members see it.
 int CheckAccessIsGone(Context& context, const ApiClient& client, const std::string& name) {
   const auto status = client.Call(api::kGetKeyStatus, {.ask = true});
@@ -231,6 +240,7 @@ int RunEvict(Context& context, const EvictFlags& flags) {
       return context.Fail(Unknown(flags.name, question->near));
     }
     WarnIfLockVoter(context, *client, flags.name);
+    if (!flags.keep_key) WarnIfRowIsShared(context, *client);
     if (!context.Confirm(question->text)) return context.Fail(context.NotConfirmed());
   }
   client->set_timeout_s(kCallTimeoutS);
