@@ -135,10 +135,11 @@ constexpr CodeInfo kKekPages[] = {
      "with `sotto kek rekey --accept-plain`. To always accept unencrypted keys, set "
      "encryption.accept_plain_update = true."},
     {"KEY_ROLLBACK", "The database holds an older cluster key than this node has already used.",
-     "The database was restored from an old backup, or someone wrote an old value to it.",
-     "If a node is still running, run `sotto keys verify --repair` there to write its keys back. "
-     "If none is running and the restore was intended, start each node once with `sottod "
-     "--accept-rollback`."},
+     "The database failed over to a lagging replica, it was restored from an old backup, or "
+     "someone wrote an old value to it.",
+     "Running nodes that are in contact with the cluster repair the table automatically. If the "
+     "error lasts, run `sotto keys verify --repair` on one of them. If none is running and the "
+     "restore was intended, start each node once with `sottod --accept-rollback`."},
 };
 
 }  // namespace

@@ -93,8 +93,11 @@ constexpr CodeInfo kKeysPages[] = {
      "Check the host, port or socket in store.url. `ss -ltn` on the server lists its listening "
      "ports."},
     {"DB_TABLE_MISSING", "The database has no Systems table, where sotto stores the cluster key.",
-     "The database belongs to another application or has not been initialized.",
-     "Check store.url. To let sottod create the table, set store.create = true."},
+     "The database belongs to another application, has not been initialized, or has lost its "
+     "tables.",
+     "Check store.url. To let sottod create the table, set store.create = true. If the tables were "
+     "lost, run the statements from `sotto store schema`. Running nodes then write their keys "
+     "back."},
     {"DB_TIMEOUT", "The database did not respond in time.",
      "The server is hung or overloaded, the network is dropping packets, or DNS is slow.",
      "Retry. If the error persists, test the connection from this host with psql or mariadb."},

@@ -91,8 +91,9 @@ constexpr CodeInfo kRotationPages[] = {
      "Start those members, remove them with `sotto forget NAME`, or lock them out with "
      "--yes-lock-out NAME."},
     {"KEY_TABLE_EMPTY", "The ClusterKeys table has no rows for this cluster yet.",
-     "No node has started with this database since the table was created.",
-     "Start sottod on one node. It copies the key from the Systems table."},
+     "No node has started with this database since the table was created, or the rows were lost.",
+     "Start sottod on one node. It copies the key from the Systems table. Running nodes write lost "
+     "rows back automatically."},
     {"KEY_TABLE_MALFORMED", "The ClusterKeys or ClusterMembers table contains an invalid row.",
      "The table was edited manually or only partly restored from a backup. sotto does not change "
      "keys until the row is fixed.",

@@ -2,18 +2,41 @@
 
 #include <algorithm>
 #include <string>
+#include <string_view>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/agent/settings.h"
 
 namespace sotto {
+namespace {
+
+// Running members repair a shared database that is behind or lost, so a later start can succeed.
+absl::Status RetryableIfRepairable(const KeyStartup& start, const absl::Status& status) {
+  constexpr std::string_view kRepairable[] = {"DB_DATABASE_MISSING", "DB_TABLE_MISSING",
+                                              "KEY_MISSING",         "KEY_RETURNS",
+                                              "KEY_ROLLBACK",        "KEY_TABLE_EMPTY"};
+  const std::string code = ErrorCode(status);
+  if (!IsServerStore(start.config) || start.state->key_generation() == 0 || start.accept_rollback ||
+      std::ranges::count(kRepairable, code) == 0) {
+    return status;
+  }
+  return CodedError(
+      absl::StatusCode::kUnavailable, code,
+      absl::StrCat(status.message(),
+                   ". This node can start once a running member has repaired the database"));
+}
+
+}  // namespace
 
 absl::StatusOr<std::unique_ptr<KeyService>> KeyService::Open(const KeyStartup& start) {
   std::unique_ptr<KeyService> service(new KeyService());
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, service->ReadKeks(start.config));
-  SOTTO_ASSIGN_OR_RETURN(const FirstKeys keys, ReadFirstKeys(start, std::move(keks)));
+  const absl::StatusOr<FirstKeys> read = ReadFirstKeys(start, std::move(keks));
+  if (!read.ok()) return RetryableIfRepairable(start, read.status());
+  const FirstKeys& keys = *read;
   SOTTO_RETURN_IF_ERROR(RecordStart(*keys.agent, start.state.get()));
   service->started_from_cache_ = keys.from_cache;
   service->cache_ = MakeKeyCache(start, keys);
