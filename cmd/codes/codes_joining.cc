@@ -51,12 +51,13 @@ constexpr CodeInfo kJoiningPages[] = {
      "The host count, validity period or node name is invalid, or this node has no address that "
      "other hosts can reach.",
      "See `sotto invite --help` for the allowed values, and check gossip.advertise."},
-    {"ISSUER_NOT_SYNCED",
-     "The issuer cannot tell whether the join token is valid or the node name is free.",
+    {"ISSUER_NOT_SYNCED", "The issuer cannot admit a host at the moment.",
      "It has reached no member since it started, and another issuer may have revoked the token. Or "
-     "it is cut off, and the name's last host may still be running.",
-     "Start or reconnect the other members, or run `sotto forget NAME` for those that will not "
-     "return. Otherwise create a token on this issuer with `sotto invite NAME`."},
+     "it is cut off, and the name's last host may still be running. Or the shared database is "
+     "down, out of date, or waiting for `sotto kek rekey`.",
+     "Run `sotto status` on the issuer, and try again when the cause is gone. If members are "
+     "missing, start them, run `sotto forget NAME` for those that will not return, or create a "
+     "token on this issuer with `sotto invite NAME`."},
     {"ISSUER_NOT_TRUSTED",
      "The members do not trust the CA that this node uses to issue certificates.",
      "The cluster's CA was replaced, or this CA belongs to another cluster.",

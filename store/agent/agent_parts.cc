@@ -81,8 +81,10 @@ void MakeJoinServer(AgentParts& parts) {
   const std::shared_ptr<KeyKeeper>& keeper = parts.keys->keeper();
   parts.join_server = std::make_shared<JoinServer>(JoinServer::Options{
       own.cluster, own.state_dir,
-      [config = parts.config, keeper] { return GiftOf(config, keeper->agent()); }, parts.log,
-      [guard = parts.eviction_guard](Node& node) { return guard->CheckMayAdmit(node); },
+      [config = parts.config, keeper] {
+        return GiftOf(config, keeper->agent(), *keeper->database());
+      },
+      parts.log, [guard = parts.eviction_guard](Node& node) { return guard->CheckMayAdmit(node); },
       [keeper](const std::string& name) -> std::optional<MemberState> {
         const Roster::Census census = keeper->reconciler().context().roster.Get();
         if (census.dead.contains(name)) return MemberState::kDead;

@@ -10,9 +10,10 @@
 namespace sotto {
 
 // Where all share a database server, its URL, in which no password stands: the key is there. Else
-// the key itself, and the KEK that is to wrap it. FAILED_PRECONDITION KEY_MISSING; codes of
-// ReadTlsFiles. Blocks on the disk.
-absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent);
+// the key itself, and the KEK that is to wrap it. FAILED_PRECONDITION KEY_MISSING.
+// ISSUER_NOT_SYNCED: the host would not get the current key from the server. Blocks on `database`.
+absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent,
+                                   Database& database);
 
 }  // namespace sotto
 
