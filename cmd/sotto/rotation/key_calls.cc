@@ -1,5 +1,7 @@
 #include "cmd/sotto/rotation/key_calls.h"
 
+#include <algorithm>
+
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -36,15 +38,17 @@ KeyStatus ReadKeyStatus(const api::Response<api::KeyStatus>& response) {
   return {response.data, response.observer, response.as_of};
 }
 
+ApiKeyCalls::ApiKeyCalls(api::ApiClient client, double timeout_s) : client_(std::move(client)) {
+  client_.set_timeout_s(std::max(timeout_s, kStepTimeoutS));
+}
+
 absl::StatusOr<KeyStatus> ApiKeyCalls::Look(bool ask) {
-  client_.set_timeout_s(kStepTimeoutS);
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client_.Call(api::kGetKeyStatus, {.ask = ask}));
   return ReadKeyStatus(envelope);
 }
 
 absl::StatusOr<PreparedKey> ApiKeyCalls::Prepare(const std::vector<std::string>& skip,
                                                  bool automatic) {
-  client_.set_timeout_s(kStepTimeoutS);
   api::PrepareKeyRequest body{.automatic = automatic};
   auto envelope = client_.Call(api::kPostKeyPrepare, body);
   // An older daemon takes no names here, and most rotations need none.
@@ -57,19 +61,16 @@ absl::StatusOr<PreparedKey> ApiKeyCalls::Prepare(const std::vector<std::string>&
 
 absl::StatusOr<PreparedKey> ApiKeyCalls::Replace(const std::vector<std::string>& skip, bool leaked,
                                                  const std::vector<std::string>& lock_out) {
-  client_.set_timeout_s(kStepTimeoutS);
   return ReadPrepared(
       client_.Call(api::kPostKeyReplace, {.skip = skip, .leaked = leaked, .lock_out = lock_out}));
 }
 
 absl::Status ApiKeyCalls::Activate(uint64_t generation, const std::vector<std::string>& skip,
                                    std::optional<int64_t> retire_after_s) {
-  client_.set_timeout_s(kStepTimeoutS);
   return client_.Call(api::kPostKeyActivate, {generation, skip, retire_after_s}).status();
 }
 
 absl::Status ApiKeyCalls::Remove(uint64_t generation) {
-  client_.set_timeout_s(kStepTimeoutS);
   return client_.Call(api::kPostKeyRemove, {.generation = generation}).status();
 }
 

@@ -59,7 +59,8 @@ class KeyCalls {
 
 class ApiKeyCalls final : public KeyCalls {
  public:
-  explicit ApiKeyCalls(api::ApiClient client) : client_(std::move(client)) {}
+  // `timeout_s` can extend the time limit of each call, but not shorten it.
+  explicit ApiKeyCalls(api::ApiClient client, double timeout_s = 0);
 
   absl::StatusOr<KeyStatus> Look(bool ask) override;
   absl::StatusOr<PreparedKey> Prepare(const std::vector<std::string>& skip,

@@ -139,7 +139,9 @@ bool Rotation::Open() {
   if (pause_->interrupted()) return Stop(RotationEnd::kInterrupted);
   const bool replaces = status_.security && (order_.now || order_.after_eviction);
   if (!replaces && ResumeActivated()) return true;
-  const auto prepared = Patiently([this] { return Start(); });
+  // sottod has already retried a database that it reports as down.
+  const bool is_database_down = !status_.store.ok && status_.store.code.starts_with("DB_");
+  const auto prepared = is_database_down ? Start() : Patiently([this] { return Start(); });
   if (!prepared.ok()) return Stop(RotationEnd::kFailed, prepared.status());
   if (prepared->key.generation == 0) {
     return Stop(RotationEnd::kFailed,

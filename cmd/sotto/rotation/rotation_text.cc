@@ -318,6 +318,8 @@ void AddRemovalAdvice(const RotationRecord& record, Complaint* complaint) {
 
 Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint = ComplaintOf(record.status);
+  // The database is down. A longer --timeout would not help.
+  if (complaint.code == "DB_TIMEOUT") complaint.exit = kExitTryAgain;
   const bool is_started = record.to.generation != 0;
   const bool is_leak_recorded = record.is_leak_recorded && complaint.exit != kExitForbidden;
   if (!is_started && !is_leak_recorded && !order.after_eviction) return complaint;

@@ -159,7 +159,7 @@ int RunRotate(Context& context, const KeysRotateFlags& flags) {
   order.lock_out = flags.lock_out;
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  ApiKeyCalls calls(*std::move(client));
+  ApiKeyCalls calls(*std::move(client), context.TimeoutOr(0));
   if (flags.dry_run) return DryRun(context, calls, order);
   return Finish(context, Watch(context, calls, order), order);
 }
@@ -171,7 +171,7 @@ int RotateToNewKey(Context& context) {
   constexpr int kRoundsMax = 5;
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  ApiKeyCalls calls(*std::move(client));
+  ApiKeyCalls calls(*std::move(client), context.TimeoutOr(0));
   RotationOrder order;
   order.timeout_s = context.TimeoutOr(kTimeoutS);
   order.after_eviction = true;

@@ -38,7 +38,9 @@ bool IsHere(const KeyStatus& status, const std::string& id) {
 std::string HolderNote(const KeyHolder& member, const KeyStatus& status) {
   std::vector<std::string> notes;
   if (!member.trouble.empty()) notes.push_back(member.trouble);
-  if (!member.in_store && !member.held_id.empty() && !IsHere(status, member.held_id)) {
+  // A member's row is also missing while the database is down or lost.
+  const bool is_separate = status.store.ok && !member.in_store;
+  if (is_separate && !member.held_id.empty() && !IsHere(status, member.held_id)) {
     notes.push_back("has key " + member.held_id + ", which is not in this database");
   }
   if (!member.in_store && !member.held && member.held_id.empty()) {
@@ -48,7 +50,7 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status) {
   } else if (member.held.value_or(0) < status.active.generation) {
     notes.push_back("lacks generation " + std::to_string(status.active.generation));
   }
-  if (!member.in_store) notes.emplace_back("separate database");
+  if (is_separate) notes.emplace_back("separate database");
   if (member.key_drops.value_or(0) > 0) {
     notes.push_back(HumanCount(*member.key_drops) + " undecryptable frames dropped");
   }
@@ -111,6 +113,7 @@ std::string ScheduleText(const KeyStatus& status) {
   const std::string& leader = status.leader;
   std::string text =
       next.empty() ? "no rotation is scheduled" : "next rotation at " + MinuteText(next);
+  if (next.empty() && !status.store.ok) text = "unknown until the database recovers";
   if (!next.empty() && !leader.empty()) text += ", started by " + leader;
   return text + "; members accept an old key for " +
          HumanDuration(static_cast<double>(status.retire_after_s));

@@ -243,7 +243,7 @@ int RunEvict(Context& context, const EvictFlags& flags) {
     if (!flags.keep_key) WarnIfRowIsShared(context, *client);
     if (!context.Confirm(question->text)) return context.Fail(context.NotConfirmed());
   }
-  client->set_timeout_s(kCallTimeoutS);
+  client->set_timeout_s(std::max(kCallTimeoutS, context.TimeoutOr(0)));
   bool can_check = false;
   auto envelope = Order(*client, flags, &can_check);
   if (!envelope.ok()) return context.Fail(envelope.status());
