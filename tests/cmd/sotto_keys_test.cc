@@ -379,6 +379,7 @@ TEST_F(Keys, ConsentToALockOutDoesNotLieInTheEnvironment) {
 std::string StatusWithALeftHost(const Standing& standing) {
   json::value status = json::parse(StatusOf(standing));
   status.at("data").at("members").at(2).at("state") = "left";
+  status.at("data").at("members").at(2).at("in_store") = false;
   status.at("data").as_object()["security"] = json::object();
   return json::serialize(status);
 }
@@ -394,6 +395,26 @@ TEST_F(Keys, RotateTakesNoConsentFromTheEnvironment) {
   ASSERT_EQ(posts.size(), 2u);
   EXPECT_EQ(posts[0].second.at("lock_out"), json::parse("[]"));
   EXPECT_EQ(posts[1].second.at("lock_out"), json::parse(R"(["gw-3"])"));
+}
+
+TEST_F(Keys, ADryRunLocksOutNoHostThatSharesTheDatabase) {
+  json::value status = json::parse(StatusWithALeftHost({}));
+  status.at("data").at("members").at(2).at("in_store") = true;
+  daemon_->Answer(kAsk, json::serialize(status));
+  EXPECT_THAT(Ask({"rotate", "--dry-run", "--now"}).out, HasSubstr("destroy all older keys"));
+}
+
+TEST_F(Keys, AKnownDatabaseOutageIsReportedWithoutRetries) {
+  json::value status = json::parse(StatusWithALeftHost({}));
+  status.at("data").at("store") = json::object{{"ok", false}, {"code", "DB_TIMEOUT"}};
+  status.at("data").as_object().erase("next_rotation_at");
+  daemon_->Answer(kAsk, json::serialize(status));
+  daemon_->Answer("POST /v1/keys/replace", Problem(504, "DB_TIMEOUT", "no answer"), 504);
+  EXPECT_EQ(Ask({"rotate", "--now"}).exit, 75);
+  EXPECT_EQ(Posts().size(), 1u);
+  const std::string shown = Ask({"status"}).out;
+  EXPECT_THAT(shown, HasSubstr("unknown until the database recovers"));
+  EXPECT_THAT(shown, ::testing::Not(HasSubstr("separate database")));
 }
 
 TEST_F(Keys, ADryRunNamesAHostThatStoppedCleanly) {

@@ -554,7 +554,7 @@ TEST_F(CurrentDaemon, NowKeepsTheOldKeysForAHostThatIsDown) {
     world.member("gw-6").state = state;
     world.member("gw-6").takes_after = kNever;
     world.security->has_leaked_keys = true;
-    world.security->needing = {"gw-6"};
+    world.security->needing = {"gw-2", "gw-6"};  // gw-2 is alive, and only slow
     const Shown shown = RunIt(world, {.now = true});
     EXPECT_EQ(shown.exit, 5) << shown.text;
     EXPECT_FALSE(shown.record.removed);

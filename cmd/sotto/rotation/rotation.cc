@@ -307,12 +307,12 @@ bool Rotation::AwaitDestruction() {
     status_ = *std::move(look);
     record_.security = status_.security.value_or(KeySecurity());
     const KeySecurity& security = record_.security;
-    const bool is_one_down =
-        std::any_of(security.needing.begin(), security.needing.end(), [&](const std::string& name) {
-          const KeyHolder* member = status_.Find(name);
-          return member == nullptr || !member->living || absl::c_linear_search(order_.skip, name);
-        });
-    if (is_one_down) {
+    const auto is_catching_up = [&](const std::string& name) {
+      const KeyHolder* member = status_.Find(name);
+      return member != nullptr && member->living && !absl::c_linear_search(order_.skip, name);
+    };
+    if (!absl::c_all_of(security.needing, is_catching_up)) {
+      std::erase_if(record_.security.needing, is_catching_up);
       return Stop(RotationEnd::kFailed,
                   CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
                              "some hosts still need an older key"));
