@@ -206,7 +206,7 @@ TEST_F(KekVerbs, RekeyAndBack) {
   const RunResult done = Kek({"--progress", "plain", "rekey", "--backup", Path("b")}, Both());
   EXPECT_EQ(done.exit, 0) << done.err;
   EXPECT_TRUE(Has(done.err, "backup\n")) << done.err;
-  EXPECT_TRUE(Has(done.err, "commit\n")) << done.err;
+  EXPECT_TRUE(Has(done.err, "committing the changes\n")) << done.err;
   ExpectNoSecret(done);
   EXPECT_NE(Value(), before);
   EXPECT_TRUE(Has(ReadFile(Path("b")), before));

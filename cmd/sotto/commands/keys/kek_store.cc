@@ -228,6 +228,16 @@ int RunCheck(Context& context, const KekStoreFlags& flags) {
   return holders && !holders->Silent().empty() ? kExitPartial : kExitOk;
 }
 
+// The text for a step of RekeyParams::progress.
+std::string RekeyStepText(std::string_view step) {
+  if (step == "lock") return "locking the stored keys";
+  if (step == "open") return "decrypting the stored keys";
+  if (step == "backup") return "writing the backup";
+  if (step == "systems") return "updating the row in the Systems table";
+  if (step == "commit") return "committing the changes";
+  return "updating the key of " + std::string(step);
+}
+
 absl::StatusOr<RekeyReport> Change(Context& context, const KekStoreFlags& flags,
                                    const StoreTarget& target) {
   SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
@@ -255,7 +265,7 @@ absl::StatusOr<RekeyReport> Change(Context& context, const KekStoreFlags& flags,
     return absl::OkStatus();
   };
   params.progress = [&progress](std::string_view step) {
-    progress.Update(std::string(step), {{"step", std::string(step)}});
+    progress.Update(RekeyStepText(step), {{"step", std::string(step)}});
   };
   return flags.rollback.empty() ? RekeyStore(*database, params) : RollBackStore(*database, params);
 }
