@@ -15,6 +15,8 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/keys/gift.h"
+#include "store/schema.h"
 #include "store/systems_rows.h"
 #include "tests/store/sql_relay.h"
 #include "tests/store/store_under_test.h"
@@ -64,6 +66,123 @@ TEST(ServerConformance, TheCaFileMayBeUtf16) {
     const std::string url = Server().TcpUrl(database, "localhost", tls.substr(0, value) + path);
     const absl::Status status = OpenSystemsTable(url, Within(seconds(60))).status();
     EXPECT_EQ(ErrorCode(status), is_right ? "" : "DB_TLS_UNTRUSTED") << status;
+  }
+}
+
+TEST(ServerConformance, AChangedCaFileIsUsedForTheNextConnection) {
+  const TempDir folder;
+  const std::string path = folder.File("ca.crt"), tls = Server().TlsParameters();
+  const size_t value = tls.find('=') + 1;
+  const auto write = [&](bool is_right, bool is_utf16) {
+    std::ofstream file(path);
+    if (is_utf16) file << "\xff\xfe";
+    for (const char c : ReadFile(Server().TlsParameters(is_right).substr(value))) {
+      file << c << std::string(is_utf16 ? 1 : 0, '\0');
+    }
+  };
+  write(/*is_right=*/false, /*is_utf16=*/true);
+  const auto base = OpenDatabase(
+      Server().TcpUrl(NewStore(), "localhost", tls.substr(0, value) + path), Server().Options());
+  SOTTO_ASSERT_OK(base);
+  for (const bool is_utf16 : {true, false, true}) {
+    for (const bool is_right : {true, false}) {
+      write(is_right, is_utf16);
+      const absl::Status status = (*base)->Connect(steady_clock::now() + seconds(60)).status();
+      EXPECT_EQ(ErrorCode(status), is_right ? "" : "DB_TLS_UNTRUSTED") << status;
+    }
+  }
+}
+
+TEST(ServerConformance, AChangedPasswordIsUsedForTheNextConnection) {
+  const TempDir folder;
+  const std::string path = folder.File("password");
+  setenv("CREDENTIALS_DIRECTORY", folder.path().c_str(), 1);
+  for (const std::string& source : {"file:" + path, std::string("credential:password")}) {
+    std::ofstream(path) << "outdated";
+    ASSERT_EQ(chmod(path.c_str(), 0600), 0);
+    const auto base = OpenDatabase(Store().Url(NewStore()), {.password = source});
+    SOTTO_ASSERT_OK(base);
+    const auto connect = [&] {
+      return (*base)->Connect(steady_clock::now() + seconds(60)).status();
+    };
+    EXPECT_THAT(connect(), HasCode("DB_AUTH_FAILED"));
+    std::ofstream(path) << "";
+    EXPECT_THAT(Describe(connect()), testing::HasSubstr("used the previous password"));
+    std::ofstream(path) << DatabaseServer::kPassword;
+    SOTTO_EXPECT_OK(connect());
+    unlink(path.c_str());
+    SOTTO_EXPECT_OK(connect());
+  }
+  unsetenv("CREDENTIALS_DIRECTORY");
+}
+
+TEST(ServerConformance, ReadsAndWritesLeaveADemotedPrimary) {
+  const std::string database = NewStore();
+  const auto old = IsMysql() ? DatabaseServer::StartMariadb() : DatabaseServer::StartPostgres();
+  old->Session("")->Run("CREATE DATABASE " + database);
+  old->Session(database)->Run(Store().MattermostTable());
+  // MariaDB lets this user write despite read_only.
+  if (IsMysql()) old->Session("")->Run("GRANT ALL ON *.* TO sotto");
+  const std::string url = Server().TcpUrl(
+      database, absl::StrCat("127.0.0.1:", old->port(), ",127.0.0.1"), Server().NoTlsParameters());
+  const auto reader = OpenSystemsTable(url, Within(seconds(60)));
+  const auto writer = OpenDatabase(url, Within(seconds(60)));
+  SOTTO_ASSERT_OK(reader);
+  SOTTO_ASSERT_OK(writer);
+  SOTTO_ASSERT_OK(CheckSystemsTable(**writer));
+  const auto listener = (*writer)->Connect(steady_clock::now() + seconds(60));
+  SOTTO_ASSERT_OK(listener);
+  int attempts = 0;
+  const auto body = [&](SqlTransaction& transaction) {
+    if (++attempts == 1) old->Demote();
+    return AddSystemsRow(transaction, "a", "1");
+  };
+  SOTTO_EXPECT_OK((*writer)->Transact(SqlMode::kLocked, body));
+  EXPECT_EQ(old->Session(database)->Run("SELECT count(*) FROM Systems"), "0");
+  EXPECT_THAT((*reader)->Get("a"), IsOkAndHolds(Eq("1")));
+  EXPECT_FALSE((*listener)->IsUsable());
+}
+
+TEST(ServerConformance, SuspensionRollsBackAndRefusesCallsUntilResumed) {
+  const auto base = OpenBase(NewStore());
+  const auto body = [&](SqlTransaction& transaction) {
+    base->Suspend(CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED", "evicted"));
+    return AddSystemsRow(transaction, "a", "1");
+  };
+  EXPECT_THAT(base->Transact(SqlMode::kWrite, body), HasCode("EVICTED"));
+  EXPECT_THAT(CheckSystemsTable(*base), HasCode("EVICTED"));
+  EXPECT_THAT(base->Connect(steady_clock::now() + seconds(60)).status(), HasCode("EVICTED"));
+  base->Resume();
+  EXPECT_THAT(SystemsTable(base).Get("a"), HasCode("ROW_MISSING"));
+}
+
+TEST(ServerConformance, AHostIsAdmittedOnlyIfItCanReadTheCurrentKey) {
+  const std::string database = NewStore();
+  const auto base = OpenBase(database);
+  KeyTable table(base, "edge");
+  SOTTO_ASSERT_OK(EnsureSchema(*base, steady_clock::now() + seconds(60)));
+  SOTTO_ASSERT_OK(LoadOrCreateClusterKey(*OpenTable(database), "edge", {.may_create = true}));
+  SOTTO_ASSERT_OK(table.Adopt({}, "gw-1"));
+  KeyAgent agent({"edge", "gw-1"}, {});
+  SOTTO_ASSERT_OK(agent.Look(table).status);
+  AgentConfig config;
+  config.store.url = "postgres://db.invalid/app";  // only parsed
+  const auto admit = [&] { return GiftOf(config, agent, *base).status(); };
+  SOTTO_ASSERT_OK(table.Prepare({}, {.actor = "test"}));
+  SOTTO_ASSERT_OK(table.Activate({}, {2, {}, 0, "test"}));
+  SOTTO_EXPECT_OK(admit());  // the table may be ahead of the issuer
+  SOTTO_ASSERT_OK(agent.Look(table).status);
+
+  agent.SetKeks(*KekRing::Create(*ParseKekText(*GenerateKeyText(32)), {}), /*accept_plain=*/true);
+  EXPECT_THAT(Describe(admit()), testing::HasSubstr("sotto kek rekey"));
+  agent.SetKeks(nullptr, /*accept_plain=*/false);
+  SOTTO_EXPECT_OK(admit());
+  for (const char* damage :
+       {"UPDATE ClusterKeys SET State = CASE Generation WHEN 1 THEN 'ACTIVE' ELSE 'PREPARED' END",
+        "DELETE FROM ClusterKeys WHERE Generation = 2", "UPDATE ClusterKeys SET Generation = 3",
+        "DELETE FROM ClusterKeys", "DROP TABLE ClusterKeys", "DROP TABLE Systems"}) {
+    Store().Session(database)->Run(damage);
+    EXPECT_THAT(admit(), HasCode("ISSUER_NOT_SYNCED")) << damage;
   }
 }
 

@@ -117,6 +117,25 @@ std::string DatabaseServer::NewFolder(const std::string& name) const {
   return path;
 }
 
+void DatabaseServer::Demote() const {
+  if (dialect() == SqlDialect::kMysql) {
+    Session("")->Run("SET GLOBAL read_only = 1");
+    return;
+  }
+  Session("")->Run("ALTER SYSTEM SET default_transaction_read_only = on");
+  Session("")->Run("SELECT pg_reload_conf()");
+  const auto deadline = std::chrono::steady_clock::now() + kStartTime;
+  while (Session("")->Run("SHOW default_transaction_read_only") != "on") {
+    if (std::chrono::steady_clock::now() > deadline) Fail("it stays writable");
+    std::this_thread::sleep_for(milliseconds(20));
+  }
+}
+
+void DatabaseServer::SetOwnerPassword(const std::string& password) const {
+  const char* clause = dialect() == SqlDialect::kMysql ? " IDENTIFIED BY '" : " PASSWORD '";
+  Session("")->Run(absl::StrCat("ALTER USER ", kOwner, clause, password, "'"));
+}
+
 void DatabaseServer::Stop() {
   process_->Signal(stop_signal_);
   if (!process_->Wait(kStopTime).has_value()) Fail("it does not stop");

@@ -42,6 +42,8 @@ class DatabaseServer {
 
   static std::unique_ptr<DatabaseServer> StartPostgres();
   static std::unique_ptr<DatabaseServer> StartMariadb();
+  // A streaming replica of a server from StartPostgres, with the same certificate.
+  static std::unique_ptr<DatabaseServer> StartPostgresStandby(const DatabaseServer& primary);
 
   DatabaseServer(const DatabaseServer&) = delete;
   DatabaseServer& operator=(const DatabaseServer&) = delete;
@@ -70,6 +72,9 @@ class DatabaseServer {
 
   // Ends every session of kOwner.
   virtual void EndSessions() = 0;
+  // Makes the server read-only, as a planned switchover does. Sessions stay open.
+  void Demote() const;
+  void SetOwnerPassword(const std::string& password) const;
   // Stops it in good order; starts it again on the same port.
   void Stop();
   void Start();

@@ -70,6 +70,7 @@ class PostgresServer : public DatabaseServer {
             120);
     std::ofstream(absl::StrCat(Data(), "/pg_hba.conf"))
         << "local all " << kAdmin << " trust\n"
+        << "local replication " << kAdmin << " trust\n"
         << "local all all scram-sha-256\nhost all all 127.0.0.1/32 scram-sha-256\n"
         << "host all all ::1/128 scram-sha-256\n";
     Start();
@@ -82,6 +83,18 @@ class PostgresServer : public DatabaseServer {
         ->Run(absl::StrCat("GRANT CREATE ON SCHEMA public TO ", kOwner,
                            "; ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO ", kOwner,
                            "; ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ", kReader));
+  }
+
+  // A standby of the server with this directory and port.
+  PostgresServer(const TempDir& primary, uint16_t port) : DatabaseServer(SIGINT) {
+    RunTool({PostgresProgram("pg_basebackup"), "-D", Data(), "-h", primary.path(), "-p",
+             absl::StrCat(port), "-U", kAdmin, "--write-recovery-conf", "--checkpoint=fast",
+             "--no-sync"},
+            120);
+    for (const char* name : {"ca.crt", "server.crt", "server.key"}) {
+      std::ofstream(folder_.File(name)) << std::ifstream(primary.File(name)).rdbuf();
+    }
+    Start();
   }
 
   SqlDialect dialect() const override { return SqlDialect::kPostgres; }
@@ -157,6 +170,11 @@ std::unique_ptr<DatabaseServer> DatabaseServer::StartPostgres() {
   auto server = std::make_unique<PostgresServer>();
   server->OfferTls(true);
   return server;
+}
+
+std::unique_ptr<DatabaseServer> DatabaseServer::StartPostgresStandby(
+    const DatabaseServer& primary) {
+  return std::make_unique<PostgresServer>(primary.folder_, primary.port_);
 }
 
 }  // namespace sotto
