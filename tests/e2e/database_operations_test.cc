@@ -1,0 +1,191 @@
+// Real daemons on a shared server, during password changes, failovers, evictions and data loss.
+#include <gmock/gmock.h>
+#include <sys/stat.h>
+
+#include <atomic>
+#include <csignal>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "tests/e2e/rotation_fixture.h"
+#include "tests/e2e/tool.h"
+
+namespace sotto {
+namespace {
+
+class DatabaseOperations : public RotationTest {
+ protected:
+  void SetUp() override {
+    RotationTest::SetUp();
+    ASSERT_EQ(mkdir(folder_.File("ca").c_str(), 0700), 0);
+    WriteSecret("ca/ca.crt", lab_->authority().certificate_pem);
+    WriteSecret("ca/ca.key", lab_->authority().key_pem);
+  }
+  void WriteSecret(const std::string& file, const std::string& text) const {
+    ASSERT_TRUE(WriteNewFile(folder_.File(file), text, 0600).ok());
+  }
+  bool Await(const std::function<bool()>& condition) const {
+    return lab_->WaitUntil(Seconds(60), condition);
+  }
+
+  // Runs `sotto` on the node, and returns its exit code. The output is in last_.
+  std::optional<int> Sotto(int node, std::vector<std::string> words) {
+    std::filesystem::remove(folder_.File("tool.log"));
+    words.insert(words.begin(), {"--config", lab_->File(node, "sottod.toml"), "--yes"});
+    Tool tool(words, folder_.File("tool.log"));
+    const std::optional<int> exit = tool.Wait(Seconds(120));
+    last_ = tool.Output();
+    return exit;
+  }
+  std::optional<int> Evict(std::vector<std::string> words) {
+    words.insert(words.begin(), {"evict", "--ca-dir", folder_.File("ca")});
+    return Sotto(0, std::move(words));
+  }
+  std::optional<int> ExitOfStart(int node) {
+    EXPECT_TRUE(lab_->Start(node).ok());
+    return lab_->process(node)->Wait(Seconds(60));
+  }
+
+  std::string OpenSessions() const {
+    return Sql(GetParam() == SqlDialect::kMysql
+                   ? "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER = 'sotto'"
+                   : "SELECT COUNT(*) FROM pg_stat_activity WHERE usename = 'sotto'");
+  }
+  void SaveTables() const {
+    for (const char* table : kTables)
+      Sql(absl::StrCat("CREATE TABLE Old", table, " AS SELECT * FROM ", table));
+  }
+  // Has the effect of a failover to a replica that stopped at SaveTables.
+  void RestoreTables() const {
+    const auto session = Session();
+    session->Run("BEGIN");
+    for (const char* table : kTables) {
+      session->Run(absl::StrCat("DELETE FROM ", table));
+      session->Run(absl::StrCat("INSERT INTO ", table, " SELECT * FROM Old", table));
+    }
+    session->Run("COMMIT");
+  }
+  void LoseDatabase() const {
+    const auto session = server_->Session("");
+    session->Run("DROP DATABASE " + database_ +
+                 (GetParam() == SqlDialect::kMysql ? "" : " WITH (FORCE)"));
+    session->Run("CREATE DATABASE " + database_);
+  }
+
+  static constexpr const char* kTables[] = {"Systems", "ClusterKeys", "ClusterKeyHistory"};
+};
+
+TEST_P(DatabaseOperations, AnEvictedNodeDisconnectsAndDoesNotStartAgain) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2));
+  ASSERT_EQ(Evict({"n2"}), 0) << last_;
+  ASSERT_TRUE(Await([&] { return StoreCode(1) == "\"EVICTED\""; })) << StoreCode(1);
+  ASSERT_TRUE(Await([&] { return std::filesystem::exists(lab_->File(1, "state/revoked")); }));
+  ASSERT_EQ(Evict({"n2", "--access-removed"}), 0) << last_;
+  EXPECT_EQ(Sotto(1, {"keys", "rotate"}), 5) << last_;
+  EXPECT_THAT(last_, testing::HasSubstr("EVICTED"));
+  EXPECT_NE(SealsWith(1), ActiveId());
+  lab_->Kill(0);
+  EXPECT_TRUE(Await([&] { return OpenSessions() == "0"; })) << OpenSessions();
+
+  lab_->Kill(1);
+  server_->Stop();  // an attempt to connect would exit 75
+  EXPECT_EQ(ExitOfStart(1), 78);
+}
+
+TEST_P(DatabaseOperations, AStartIsRetryableWhileTheDatabaseIsBehindOrLost) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(1));
+  const std::string first = SealsWith(0);
+  SaveTables();
+  ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;
+  lab_->Kill(0);
+  RestoreTables();
+  EXPECT_EQ(ExitOfStart(0), 75);
+  {
+    const auto daemon = ChildProcess::Start(
+        {.argv = {TestSottod(), "--config", lab_->File(0, "sottod.toml"), "--accept-rollback"},
+         .output = lab_->File(0, "log")});
+    ASSERT_TRUE(daemon.ok()) << daemon.status();
+    EXPECT_TRUE(Await([&] { return SealsWith(0) == first; }));
+  }
+  LoseDatabase();
+  EXPECT_EQ(ExitOfStart(0), 75);
+  EXPECT_EQ(Sql("SELECT COUNT(*) FROM Systems"), "0");
+}
+
+INSTANTIATE_TEST_SUITE_P(Servers, DatabaseOperations,
+                         testing::Values(SqlDialect::kPostgres, SqlDialect::kMysql), NameOfStore);
+
+class ReplicatedDatabase : public DatabaseOperations {
+ protected:
+  // Promotes `other`, which then holds the demoted primary.
+  void SwitchOver(std::unique_ptr<DatabaseServer>& other) {
+    server_->Demote();
+    const std::string position = Sql("SELECT pg_current_wal_flush_lsn()");
+    std::swap(server_, other);
+    ASSERT_TRUE(
+        Await([&] { return Sql("SELECT pg_last_wal_replay_lsn() >= '" + position + "'") == "t"; }));
+    ASSERT_EQ(Sql("SELECT pg_promote()"), "t");
+  }
+};
+
+TEST_P(ReplicatedDatabase, TrafficSurvivesPasswordChangeFailoverEvictionAndLeak) {
+  std::unique_ptr<DatabaseServer> other = DatabaseServer::StartPostgresStandby(*server_);
+  const std::string url =
+      other->TcpUrl(database_, absl::StrCat("localhost:", server_->port(), ",localhost"),
+                    server_->TlsParameters());
+  for (int i = 0; i < 3; ++i) ASSERT_TRUE(lab_->Start(AddNode(url)).ok());
+  ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(60))) << Views();
+  const auto since = NextEvents();
+  std::atomic<bool> is_over{false};
+  std::atomic<int> answered{0}, lost{0};
+  std::thread traffic([&, client = lab_->CommandClient(0)] {
+    while (!is_over) {
+      const auto ping = client.Call(api::kGetPing, {.name = "n2", .timeout_s = 10});
+      ++(ping.ok() && ping->data.udp_s.has_value() ? answered : lost);
+      std::this_thread::sleep_for(Millis(50));
+    }
+  });
+  const absl::Cleanup stop = [&] {
+    is_over = true;
+    traffic.join();
+  };
+
+  server_->SetOwnerPassword("second-password");
+  WriteSecret("sql.pass", "second-password");
+  server_->EndSessions();
+  ASSERT_EQ(Sotto(1, {"keys", "rotate"}), 0) << last_;
+
+  const std::string before_failover = ActiveId();
+  ASSERT_NO_FATAL_FAILURE(SwitchOver(other));
+  ASSERT_EQ(Sotto(2, {"keys", "rotate"}), 0) << last_;
+  EXPECT_NE(ActiveId(), before_failover);
+  EXPECT_TRUE(AllSealWith(All(), ActiveId()));
+  EXPECT_EQ(other->Session(database_)->Run("SELECT MAX(Generation) FROM ClusterKeys"), "2");
+  ExpectNoKeyDrops(All());
+  other->Stop();
+
+  ASSERT_EQ(Evict({"n3"}), 0) << last_;
+  ASSERT_TRUE(Await([&] { return StoreCode(2) == "\"EVICTED\""; })) << StoreCode(2);
+  ASSERT_EQ(Evict({"n3", "--access-removed"}), 0) << last_;
+  ASSERT_EQ(Sotto(1, {"keys", "rotate", "--now"}), 0) << last_;
+  EXPECT_TRUE(Await([&] { return IsSettled({0, 1}); })) << Keys();
+  EXPECT_NE(SealsWith(2), ActiveId());
+
+  const int so_far = answered;
+  EXPECT_TRUE(Await([&] { return answered > so_far; }));
+  EXPECT_EQ(lost, 0);
+  EXPECT_THAT(Said("died", since),
+              testing::Not(testing::Contains(testing::AnyOf("n1:n2", "n2:n1"))));
+  for (const int node : All()) EXPECT_TRUE(lab_->process(node)->Running());
+}
+
+INSTANTIATE_TEST_SUITE_P(Servers, ReplicatedDatabase, testing::Values(SqlDialect::kPostgres),
+                         NameOfStore);
+
+}  // namespace
+}  // namespace sotto
