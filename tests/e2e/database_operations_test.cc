@@ -117,6 +117,79 @@ TEST_P(DatabaseOperations, AStartIsRetryableWhileTheDatabaseIsBehindOrLost) {
   EXPECT_EQ(Sql("SELECT COUNT(*) FROM Systems"), "0");
 }
 
+TEST_P(DatabaseOperations, MembersRepairALostDatabase) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2));
+  ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;
+  const std::string key = ActiveId();
+  LoseDatabase();
+  ASSERT_TRUE(Await([&] {
+    return (lab_->LogOf(0) + lab_->LogOf(1)).find("store_repaired") != std::string::npos;
+  }));
+  EXPECT_EQ(ActiveId(), key);
+  lab_->Kill(1);
+  ASSERT_TRUE(lab_->Start(1).ok());
+  EXPECT_TRUE(Await([&] { return AllSealWith(All(), key); }));
+}
+
+TEST_P(DatabaseOperations, MembersRepairATableThatRevivesADestroyedKey) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2));
+  SaveTables();
+  ASSERT_EQ(Sotto(0, {"keys", "rotate", "--now"}), 0) << last_;
+  const std::string key = ActiveId();
+  RestoreTables();
+  ASSERT_TRUE(Await([&] { return IsSettled(All()); })) << Keys();
+  ASSERT_TRUE(lab_->Start(AddNode(StoreUrl())).ok());
+  EXPECT_TRUE(Await([&] { return AllSealWith(All(), key); }));
+}
+
+TEST_P(DatabaseOperations, NowDestroysAManualKeyThatWasNotImportedYet) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(1, "60s"));
+  Write(kKey192);
+  ASSERT_EQ(Sotto(0, {"keys", "rotate", "--now"}), 0) << last_;
+  EXPECT_TRUE(Await([&] { return IsSettled(All()); })) << Keys();
+  EXPECT_EQ(Sql(absl::StrCat("SELECT COUNT(*) FROM ClusterKeys WHERE Value = '", kKey192, "'")),
+            "0");
+}
+
+TEST_P(DatabaseOperations, MembersReplaceAKeyThatAnEvictedHostLeftInTheTable) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2));
+  const std::string first = ActiveId();
+  // A node that is frozen in a transaction could hold a lock.
+  lab_->process(0)->Signal(SIGSTOP);
+  server_->EndSessions();
+  ASSERT_EQ(Sotto(1, {"keys", "rotate", "--skip", "n1"}), 0) << last_;
+  const std::string exposed = ActiveId();
+  lab_->Kill(1);
+  server_->Stop();
+  lab_->process(0)->Signal(SIGCONT);
+  EXPECT_EQ(Evict({"n2"}), 75) << last_;
+  server_->Start();
+  EXPECT_TRUE(Await([&] {
+    const std::string key = ActiveId();
+    return key != first && key != exposed && SealsWith(0) == key;
+  })) << Keys();
+}
+
+TEST_P(DatabaseOperations, NowNeedsNoConsentForADownHostThatSharesTheDatabase) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(3));
+  lab_->Kill(2);
+  ASSERT_TRUE(lab_->WaitAgree({0, 1}, {0, 1}, Seconds(60))) << Views();
+  ASSERT_EQ(Sotto(0, {"keys", "rotate", "--now"}), 0) << last_;
+  ASSERT_TRUE(lab_->Start(2).ok());
+  EXPECT_TRUE(Await([&] { return lab_->AllAgree(All(), All()) && IsSettled(All()); })) << Views();
+}
+
+TEST_P(DatabaseOperations, NowWithAKekLeavesAnotherProgramsRowReadable) {
+  Sql("CREATE TABLE Systems (Name VARCHAR(64) PRIMARY KEY, Value VARCHAR(1024))");
+  Sql(absl::StrCat("INSERT INTO Systems VALUES ('Version', '9'), ('ClusterEncryptionKey', '",
+                   kKey192, "')"));
+  UseKek();
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2, "500ms", "accept_plain_update = true\n"));
+  ASSERT_EQ(Sotto(0, {"keys", "rotate", "--now"}), 0) << last_;
+  EXPECT_EQ(Sql("SELECT Value FROM Systems WHERE Name = 'ClusterEncryptionKey'"), kKey192);
+  EXPECT_TRUE(AllSealWith(All(), ActiveId()));
+}
+
 INSTANTIATE_TEST_SUITE_P(Servers, DatabaseOperations,
                          testing::Values(SqlDialect::kPostgres, SqlDialect::kMysql), NameOfStore);
 
