@@ -188,8 +188,11 @@ absl::Status KeyKeeper::MergeRecord(std::string_view lines) {
   if (const int64_t until_ms = evictions.UntilMs(name); until_ms != 0) {
     SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(node_->Tls().cert_pem));
     if (until_ms >= AdmittedMs(*own)) {
-      return CodedError(absl::StatusCode::kPermissionDenied, "EVICTED",
-                        "this node has been evicted, so it no longer uses the cluster's keys");
+      absl::Status evicted =
+          CodedError(absl::StatusCode::kPermissionDenied, "EVICTED",
+                     "this node has been evicted, so it no longer uses the cluster's keys");
+      database_->Suspend(evicted);  // EvictionGuard resumes it after a new admission
+      return evicted;
     }
   }
   return node_->MergeRecord(lines);

@@ -343,7 +343,7 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
     unmet.push_back(KeysNotConfirmed(std::move(names)));
   }
   if (auto hosts = context_.evicted_rows.Writing(context_.roster); !hosts.empty()) {
-    unmet.push_back(StoreStillReadable(std::move(hosts)));
+    unmet.push_back(StoreUsedByEvicted(std::move(hosts)));
   }
   if (auto hosts = context_.evicted_rows.WithAccess(); !hosts.empty()) {
     unmet.push_back(StoreStillReadable(std::move(hosts)));

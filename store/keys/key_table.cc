@@ -13,6 +13,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/key_row_choice.h"
 #include "store/systems_rows.h"
 
 namespace sotto {
@@ -97,13 +98,6 @@ absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
                    ToString(key.id()), ", which must be activated first"));
 }
 
-// Sets the Systems row in use, or adds it if it is missing.
-absl::Status WriteRowInUse(SqlTransaction& transaction, const KeyRows& rows,
-                           std::string_view value) {
-  return ErrorCode(rows.row_status) == "KEY_MISSING" ? AddSystemsRow(transaction, rows.row, value)
-                                                     : SetSystemsRow(transaction, rows.row, value);
-}
-
 // Without its own row, the cluster would overwrite the key of another cluster or program.
 void RequireOwnRow(std::string_view cluster, KeyRows* rows) {
   if (rows->row != kClusterKeyRow) return;
@@ -119,7 +113,7 @@ absl::Status ResetInvalidRow(SqlTransaction& transaction, std::string_view clust
   const bool is_outdated = found.ok() && found->key != nullptr && IsWrappedKey(rows->value) &&
                            found->key->generation() <= rows->newest();
   if ((found.ok() && !is_outdated) || rows->active() == nullptr) return absl::OkStatus();
-  SOTTO_RETURN_IF_ERROR(WriteRowInUse(transaction, *rows, rows->active()->value));
+  SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster, rows->row, rows->active()->value));
   WipeText(&rows->value);
   rows->value = rows->active()->value;
   rows->row_status = absl::OkStatus();
@@ -348,7 +342,7 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
     key->activated_ms = now;
     SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, key, KeyState::kActive));
     if (rows.value != key->value) {
-      SOTTO_RETURN_IF_ERROR(SetSystemsRow(transaction, rows.row, key->value));
+      SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster_, rows.row, key->value));
     }
     std::string detail = absl::StrCat("replaces generation ", old_generation);
     if (!params.without.empty()) {
@@ -390,7 +384,8 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
     if (key->state == KeyState::kPrepared) SOTTO_RETURN_IF_ERROR(CheckUnused(rows, *key));
     // A raw UPDATE that is given up gives the row back.
     if (key->state == KeyState::kPrepared && rows.value == key->value) {
-      SOTTO_RETURN_IF_ERROR(SetSystemsRow(transaction, rows.row, rows.active()->value));
+      SOTTO_RETURN_IF_ERROR(
+          StoreKeyInSystems(transaction, cluster_, rows.row, rows.active()->value));
     }
     const KeyState before = key->state;
     key->retire_at_ms = Now();
@@ -469,7 +464,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     WipeText(&row.value);
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
     if (params.before_row) SOTTO_RETURN_IF_ERROR(params.before_row(*key));
-    SOTTO_RETURN_IF_ERROR(WriteRowInUse(transaction, rows, row.value));
+    SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster_, rows.row, row.value));
     out = {generation, key->id(), is_active};
     if (is_active) return NotifyKeys(transaction, cluster_);
     if (same != nullptr) {
@@ -658,7 +653,7 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
     SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef numbered, WithGeneration(key->key, generation));
     SOTTO_ASSIGN_OR_RETURN(std::string value, KeyRowText(*numbered, policy));
     const absl::Cleanup wipe = [&value] { WipeText(&value); };
-    return WriteRowInUse(transaction, rows, value);
+    return StoreKeyInSystems(transaction, cluster_, rows.row, value);
   });
 }
 

@@ -205,7 +205,8 @@ absl::Status CheckCompany(const StoreSharing& sharing) {
 }
 
 absl::Status CheckOwnTable(const KeyRows& rows) {
-  if (rows.foreign_row.empty()) return absl::OkStatus();
+  if (rows.foreign_row.empty() || rows.row.starts_with(ClusterKeyRowOf("")))
+    return absl::OkStatus();
   return Blocked(
       "SYSTEMS_SHARED",
       absl::StrCat("scheduled key rotation is off, because another program also uses the "

@@ -11,6 +11,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
+#include "store/key_row_choice.h"
 #include "store/keys/key_rows.h"
 #include "store/open_store.h"
 #include "store/schema.h"
@@ -240,12 +241,16 @@ absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
   if (!held.row_status.ok()) {
     // A row of the wrong shape is not ours to overwrite.
     if (ErrorCode(held.row_status) != "KEY_MISSING") return held.row_status;
+    SOTTO_ASSIGN_OR_RETURN(report_.row,
+                           ChooseKeyRow(target, params_.cluster, report_.row, from.rows.value));
     return AddSystemsRow(target, report_.row, from.rows.value);
   }
   if (held.value == from.rows.value) return absl::OkStatus();
   const std::string own_row = ClusterKeyRowOf(params_.cluster);
   if (found_ == Found::kUnfinished && (held.row == own_row || held.row == from.rows.row)) {
-    return SetSystemsRow(target, held.row, from.rows.value);
+    SOTTO_ASSIGN_OR_RETURN(report_.row,
+                           ChooseKeyRow(target, params_.cluster, held.row, from.rows.value));
+    return StoreKeyInSystems(target, params_.cluster, report_.row, from.rows.value);
   }
   // The row of all clusters holds another one's key; our own wins over it.
   report_.row = own_row;
