@@ -85,6 +85,10 @@ std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
     return row != nullptr && row->sealing && is_safe(rows.Find(*row->sealing));
   };
   std::set<std::string> known = DownAnywhere(rows);
+  // A host that shares the database server reads the new key there when it returns.
+  if (!context_.own_store) {
+    std::erase_if(known, [&](const std::string& name) { return rows.FindMember(name) != nullptr; });
+  }
   for (LivingMember& member : survey_.Living(rows)) known.insert(std::move(member.name));
   std::vector<std::string> names(known.begin(), known.end());
   const std::optional<std::set<std::string>> lock_out = context_.ledger.LockOutConsent();
@@ -197,7 +201,10 @@ void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
 void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
                         const KeyRows& rows) {
   std::set<std::string> known = context_.roster.Get().live;
-  for (std::string& name : context_.Down(rows)) known.insert(std::move(name));
+  for (std::string& name : context_.Down(rows)) {
+    // A host that shares the database server finds the order there when it returns.
+    if (context_.own_store || rows.FindMember(name) == nullptr) known.insert(std::move(name));
+  }
   std::unique_lock lock(mutex_);
   const std::optional<std::set<std::string>> lock_out = context_.ledger.LockOutConsent();
   context_.ledger.Destroy(leaked);
