@@ -59,7 +59,6 @@ ExitCode ExitCodeOf(const absl::Status& status) {
   if (IsRefusal(code)) return kExitRefused;
   // Somebody else wrote at the same moment.
   if (code == "ROW_CHANGED" || code == "DB_CONFLICT") return kExitTryAgain;
-  if (code == "ISSUER_NOT_SYNCED") return kExitTryAgain;
   switch (status.code()) {
     case absl::StatusCode::kOk:
       return kExitOk;
