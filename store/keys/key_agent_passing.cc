@@ -94,6 +94,8 @@ bool KeyAgent::UseNewer(KeyId id) {
   if (key->provisional && table_counts_) return false;
   ring_.sealing = id;
   if (!key->provisional) generation_seen_ = std::max(generation_seen_, key->key->generation());
+  // The shared table cannot confirm this key now, but the history must list the key in use.
+  if (!key->wrapped.empty() && lineage_.Add(*key->key, key->number).ok()) ++lineage_changes_;
   return true;
 }
 

@@ -194,10 +194,14 @@ void KeyLedger::NoteRowKey(KeyId id) {
   if (!labels_.has_orders()) return;
   const RowKey now{id, ShortDigest(EncodeLabels(labels_.For({})))};
   if (row_key_ && row_key_->orders == now.orders) {
-    if (row_key_->id != id) labels_.keys[id] = labels_.FreshLabel();
-  } else {
-    row_key_ = now;
+    if (row_key_->id != id) labels_.keys.try_emplace(id, labels_.FreshLabel());
+    return;
   }
+  row_key_ = now;
+  // Keys that exist now are listed, so that a restored row cannot pass for a new key.
+  labels_.keys.try_emplace(id);
+  for (const KeyId known : KnownKeys(agent_->ring(), agent_->lineage()))
+    labels_.keys.try_emplace(known);
 }
 
 void KeyLedger::MarkExposed(KeyId id) {

@@ -191,9 +191,10 @@ void KeyReconciler::FollowSystemsRow(KeyLook* look, KeyTable& table) {
         reach, absl::StrCat("the row ", look->rows.row, " holds a new key, which is not used"));
     return;
   }
-  // The new value would otherwise block the activation of an urgent replacement.
-  const bool is_urgent = context_.ledger.Verdict(context_.agent->ring().sealing) != KeyMark::kNone;
-  look->status = table.TakeExternal(context_.agent->policy(), /*makes_room=*/is_urgent);
+  // The new value would otherwise block an urgent replacement, or a rotation that has begun.
+  const bool makes_room = look->rows.next() != nullptr ||
+                          context_.ledger.Verdict(context_.agent->ring().sealing) != KeyMark::kNone;
+  look->status = table.TakeExternal(context_.agent->policy(), makes_room);
   if (!look->status.ok()) return;
   context_.host.Log({LogLevel::kInfo,
                      "key_written_by_hand",

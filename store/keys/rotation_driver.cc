@@ -342,6 +342,12 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& row
     for (const LivingMember& member : living) {
       if (member.held.value_or(0) < generation) params.must_hold.push_back(member.name);
     }
+    // Hosts that are down can order a key from a manual UPDATE only if it has a number.
+    if (context_.is_apart && rows.Find(generation)->actor != kActorMember) {
+      context_.agent->NoteNumber(rows.Find(generation)->id,
+                                 context_.agent->HighestKnownNumber() + 1);
+      SOTTO_RETURN_IF_ERROR(context_.ledger.Save());
+    }
     SOTTO_RETURN_IF_ERROR(table.Activate(context_.agent->policy(), params));
     survey_.NoteActivated(rows.Find(generation)->id);
     event = "key_activated";

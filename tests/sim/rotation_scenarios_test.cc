@@ -337,6 +337,18 @@ TEST(KeyProgress, TwoHostsGetDifferentManualKeysAtOnce) {
   });
 }
 
+TEST(KeyProgress, BothSidesOfAPartitionActivateAManualKey) {
+  Play({kOwn}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    d.side = 1;
+    RotateAndWait(world, d);
+    UpdateRowOn(world, a);
+    UpdateRowOn(world, d);
+    Wait(world, 20);
+    d.side = 0;
+    ExpectSameKey(world, a, d);
+  });
+}
+
 TEST(KeyProgress, ALeakedPreparedKeyCausesNoBusyLoop) {
   Play({kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
     b.storage.writes_left = 0;

@@ -71,13 +71,19 @@ class Host {
     SOTTO_EXPECT_OK(ledger->Save());
   }
   void Rotate() {
+    ledger->LabelNew(Id(last_ + 1));
+    ReadLateKey();
+  }
+  // The table gets a key that another host made, without a label.
+  void ReadLateKey() {
     ++last_;
     Read();
   }
+  void CloseLeaks() const { ledger->CloseLeaks(ledger->labels().OpenLeaks()); }
   void Hear(const Host& other, int64_t their_now = kNow) const {
     ledger->Merge(other.ledger->Export(ledger->Digest(), their_now), kNow);
   }
-  KeyMark Mark(uint8_t seed) const { return ledger->marks().Of(Id(seed)); }
+  KeyMark Mark(uint8_t seed) const { return ledger->Verdict(Id(seed)); }
   KeyPeer Peer() const { return {agent->ring().sealing, agent->KnownKeys()}; }
 
   TempDir folder;
@@ -132,80 +138,104 @@ TEST(KeyLedger, ARestartWritesTheKnownKeysOnlyIfTheyDiffer) {
   EXPECT_TRUE(KeyLineage::Load(host.folder.path()).Knows(Id(3)));
 }
 
-TEST(KeyLedger, ALeakCoversTheKeysOfTheOtherSideOfAPartition) {
+TEST(KeyLedger, ALeakCoversKeysThatThisNodeHasNeverSeen) {
   Host here(1, 1);
   const Host there(1, 3);
-  here.ledger->MarkAllLeaked();
-  here.ledger->NoteUsed(Id(3));
-  EXPECT_EQ(here.Mark(3), KeyMark::kNone) << "a certificate alone must not mark a key";
-  here.Hear(there);
-  EXPECT_EQ(here.Mark(2), KeyMark::kLeaked);
+  SOTTO_ASSERT_OK(here.ledger->AddLeak({}, kNow));
+  there.Hear(here);
   EXPECT_EQ(here.Mark(3), KeyMark::kLeaked);
+  EXPECT_EQ(there.Mark(3), KeyMark::kLeaked);
+  here.ReadLateKey();
+  here.CloseLeaks();
+  EXPECT_EQ(here.Mark(2), KeyMark::kLeaked) << "the key in use is replaced first";
+  EXPECT_EQ(here.Mark(3), KeyMark::kDestroyed);
 }
 
-TEST(KeyLedger, ALeakCoversAKeyThatArrivedWithoutAHistory) {
-  Host host(1, 1);
-  host.ledger->MarkAllLeaked();
-  host.ledger->NoteUsed(Id(2));
-  host.Rotate();
-  host.ledger->Destroy({Id(1)});
-  EXPECT_EQ(host.Mark(2), KeyMark::kLeaked);
+TEST(KeyLedger, ACertificateAloneCannotReportALeak) {
+  const Host host(1, 1), member(1, 1), outsider(9, 9);
+  SOTTO_ASSERT_OK(outsider.ledger->AddLeak({}, kNow));
+  SOTTO_ASSERT_OK(member.ledger->AddLeak({}, kNow));
+  EXPECT_FALSE(host.ledger->MergeLabels(outsider.ledger->ExportLabels(), kNow));
+  EXPECT_EQ(host.Mark(1), KeyMark::kNone);
+  EXPECT_TRUE(host.ledger->MergeLabels(member.ledger->ExportLabels(), kNow));
+  EXPECT_EQ(host.Mark(1), KeyMark::kLeaked);
 }
 
 // A member gives `host` the key `seed`, which is older than the key that `host` uses.
-void PassOlderKey(const Host& host, uint8_t seed) {
+absl::Status PassOlderKey(const Host& host, uint8_t seed, const std::string& labels) {
   const KekRef secret = host.agent->lineage().SecretOf(host.agent->ring().sealing);
-  SOTTO_ASSERT_OK(
-      host.agent->Take(EncodePassedKey({false, false, *WrapKey(*MakeKey(seed, seed), *secret)})));
+  return host.ledger->Take(EncodePassedKey({false, false, *WrapKey(*MakeKey(seed, seed), *secret)}),
+                           labels, kNow);
 }
 
 TEST(KeyLedger, ALeakCoversAnOlderKeyThatArrivesLater) {
   Host host(5, 5);
-  host.ledger->MarkAllLeaked();
+  SOTTO_ASSERT_OK(host.ledger->AddLeak({}, kNow));
   host.Rotate();
-  PassOlderKey(host, 2);
-  host.ledger->Merge("", kNow);
+  SOTTO_ASSERT_OK(PassOlderKey(host, 2, EncodeLabels({})));
   EXPECT_EQ(host.Mark(2), KeyMark::kLeaked);
-  PassOlderKey(host, 3);  // without a history
-  host.ledger->Destroy({Id(2), Id(5)});
-  EXPECT_EQ(host.Mark(3), KeyMark::kLeaked);
+  host.CloseLeaks();
+  EXPECT_EQ(host.agent->ring().keys.size(), 1U);
+  SOTTO_ASSERT_OK(host.ledger->Save());
+  host.Start({});
+  EXPECT_THAT(PassOlderKey(host, 3, EncodeLabels({})), HasCode("KEY_RETURNS"));
+  SOTTO_EXPECT_OK(PassOlderKey(host, 4, ""));  // from version 0.2.0
+  EXPECT_EQ(host.agent->ring().keys.size(), 1U);
   EXPECT_EQ(host.Mark(6), KeyMark::kNone);
-
-  host.ledger->Destroy({Id(3)});
-  PassOlderKey(host, 4);  // after the order
-  EXPECT_FALSE(host.ledger->FinishLeak());
-  EXPECT_EQ(host.Mark(4), KeyMark::kLeaked);
-
-  host.ledger->Destroy({Id(4)});
-  EXPECT_TRUE(host.ledger->FinishLeak());
-  PassOlderKey(host, 1);
-  host.ledger->Merge("", kNow);
-  EXPECT_EQ(host.Mark(1), KeyMark::kNone);
 }
 
 TEST(KeyLedger, ALeakSparesTheReplacementAndLaterKeys) {
-  Host host(1, 1);
-  host.ledger->MarkAllLeaked();
+  Host host(1, 1), peer(1, 1);
+  SOTTO_ASSERT_OK(host.ledger->AddLeak({}, kNow));
   host.Rotate();
-  host.ledger->NoteUsed(Id(2));
-  host.ledger->Destroy({Id(1)});
-  EXPECT_TRUE(host.ledger->FinishLeak());
-  host.ledger->NoteUsed(Id(3));
-  host.Hear(Host(2, 3));
-  EXPECT_EQ(host.Mark(2), KeyMark::kNone);
+  host.CloseLeaks();
+  peer.ReadLateKey();
+  peer.Hear(host);
+  peer.Rotate();
+  host.ReadLateKey();
+  host.Hear(peer);
+  EXPECT_EQ(peer.Mark(2), KeyMark::kNone);
   EXPECT_EQ(host.Mark(3), KeyMark::kNone);
 }
 
 TEST(KeyLedger, ALeakSparesAReplacementThatIsNotYetInTheTable) {
   Host host(1, 1);
   Host peer(1, 1);
-  host.ledger->MarkAllLeaked();
-  peer.ledger->MarkAllLeaked();
-  SOTTO_ASSERT_OK(host.agent->NoteMade(*MakeKey(2)));
-  host.Hear(peer);
+  SOTTO_ASSERT_OK(host.ledger->AddLeak({}, kNow));
   peer.Hear(host);
+  host.ledger->LabelNew(Id(2));
+  SOTTO_ASSERT_OK(host.agent->NoteMade(*MakeKey(2)));
+  peer.Hear(host);
+  host.Hear(peer);
   EXPECT_EQ(host.Mark(2), KeyMark::kNone);
-  EXPECT_EQ(peer.Mark(2), KeyMark::kNone);
+  EXPECT_EQ(peer.ledger->marks().Of(Id(2)), KeyMark::kNone);
+}
+
+TEST(KeyLedger, WithOnlyTheSystemsRowAKeyIsFreshIfItWasWrittenAfterTheEviction) {
+  Host host(1, 1);
+  host.ledger->OnRecord(Evicting("x", true));
+  host.ledger->NoteRowKey(Id(2));
+  SOTTO_ASSERT_OK(host.ledger->Save());
+  host.Start(Evicting("x", true));
+  host.ledger->NoteRowKey(Id(3));
+  EXPECT_EQ(host.Mark(2), KeyMark::kExposed);
+  EXPECT_EQ(host.Mark(3), KeyMark::kNone);
+}
+
+TEST(KeyLedger, WithOnlyTheSystemsRowAnOldKeyNeverBecomesFresh) {
+  Host host(1, 2);
+  host.ledger->OnRecord(Evicting("x", true));
+  host.ledger->NoteRowKey(Id(2));
+  host.ledger->NoteRowKey(Id(1));
+  EXPECT_EQ(host.Mark(1), KeyMark::kExposed);
+}
+
+TEST(KeyLedger, InheritsTheSecretOfAKeyThatOnlyDecrypts) {
+  const Host host(5, 5), member(2, 5);
+  SOTTO_ASSERT_OK(PassOlderKey(host, 2, ""));
+  EXPECT_FALSE(host.agent->lineage().Knows(Id(2)));
+  host.Hear(member);
+  EXPECT_TRUE(host.agent->lineage().Knows(Id(2)));
 }
 
 TEST(KeyLedger, ACrashBetweenTheRecordAndTheMarksLosesNothing) {
@@ -214,12 +244,16 @@ TEST(KeyLedger, ACrashBetweenTheRecordAndTheMarksLosesNothing) {
   EXPECT_EQ(host.Mark(1), KeyMark::kExposed);
 }
 
-TEST(KeyLedger, AJoinerDoesNotMarkItsKeyForPastEvictions) {
-  Host host(1, 1);
+TEST(KeyLedger, AJoinerTrustsItsKeyOnceAMemberSendsTheLabel) {
+  Host host(2, 2), member(1, 1);
+  member.ledger->OnRecord(Evicting("x", true));
+  member.Rotate();
   std::filesystem::remove(host.folder.File("key-history"));
   std::filesystem::remove(host.folder.File("known-keys"));
   host.Start(Evicting("x", true));
-  EXPECT_EQ(host.Mark(1), KeyMark::kNone);
+  EXPECT_EQ(host.Mark(2), KeyMark::kExposed);
+  host.ledger->MergeLabels(member.ledger->ExportLabels(), kNow);
+  EXPECT_EQ(host.Mark(2), KeyMark::kNone);
   SOTTO_EXPECT_OK(host.ledger->damage());
 }
 

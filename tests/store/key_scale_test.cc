@@ -97,6 +97,7 @@ class LargeCluster final : public KeyHost {
   std::shared_ptr<const NodeView> View() const override { return view_; }
   Counters Count() const override { return {}; }
   int64_t AdmittedMsOf(const std::string&) const override { return 1; }
+  absl::Status MergeRecord(std::string_view) override { return absl::OkStatus(); }
   absl::Status RefreshKeys() override { return absl::OkStatus(); }
   void SeekKeys(std::string_view member) override { sought.emplace_back(member); }
   absl::Status Ask(uint64_t number, std::string payload, std::vector<std::string>) override {
@@ -286,35 +287,16 @@ void OrderWithoutConfirmation(LargeCluster& cluster) {
   ASSERT_THAT(cluster.keys->cleanup().Unconfirmed(cluster.Rows()), ElementsAre(NameOf(1)));
 }
 
-// The mark that a key gets when a member's history lists it as replaced.
-KeyMark MarkOfAReplacedKey(LargeCluster& cluster) {
-  cluster.keys->gossip().MergeHistory("key 1234-5678 1 c2VjcmV0\n");
-  return cluster.keys->context().ledger.marks().Of(*ParseKeyId("1234-5678"));
-}
-
-bool MayLockOut(LargeCluster& cluster) {
-  return std::ranges::count(cluster.keys->cleanup().Needing(cluster.Rows()), NameOf(2)) == 0;
-}
-
-TEST(KeysAtScale, ALeakCoversLateKeysForTwoMinutesAfterTheOrder) {
-  for (const auto& [wait_ms, mark] :
-       {std::pair(119'000, KeyMark::kLeaked), {121'000, KeyMark::kNone}}) {
-    LargeCluster cluster(3, 0);
-    ASSERT_NO_FATAL_FAILURE(OrderWithoutConfirmation(cluster));
-    cluster.now_ms += wait_ms;
-    cluster.keys->Step();
-    EXPECT_EQ(MayLockOut(cluster), mark == KeyMark::kLeaked);
-    EXPECT_EQ(MarkOfAReplacedKey(cluster), mark);
-  }
-}
-
-TEST(KeysAtScale, AnUnconfirmedLeakDoesNotCoverTheNextRotation) {
+TEST(KeysAtScale, ALeakCoversLateKeysWithoutATimeLimitButNotTheNextRotation) {
   LargeCluster cluster(3, 0);
   ASSERT_NO_FATAL_FAILURE(OrderWithoutConfirmation(cluster));
-  cluster.Prepare();
+  cluster.now_ms += 3'600'000;
+  const KeyId next = cluster.Prepare();
   cluster.keys->Step();
-  EXPECT_FALSE(MayLockOut(cluster));
-  EXPECT_EQ(MarkOfAReplacedKey(cluster), KeyMark::kNone);
+  const KeyLedger& ledger = cluster.keys->context().ledger;
+  EXPECT_EQ(ledger.Verdict(*ParseKeyId("1234-5678")), KeyMark::kDestroyed);
+  EXPECT_EQ(ledger.Verdict(next), KeyMark::kNone);
+  EXPECT_EQ(ledger.LockOutConsent(), std::nullopt) << "the consent ends with its order";
 }
 
 TEST(KeysAtScale, AnExposedOrLeakedKeyExpiresWithoutATurnOrAQuery) {

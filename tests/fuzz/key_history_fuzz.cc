@@ -1,0 +1,53 @@
+// Any bytes as a member's key history, labels, key query or answer. None of them can take the
+// active key away, and labels without a valid MAC change nothing.
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "gossip/base/check.h"
+#include "store/keys/key_ledger.h"
+#include "store/keys/key_query.h"
+
+namespace sotto {
+namespace {
+
+constexpr int64_t kNowMs = 1'800'000'000'000;
+
+void CheckLedger(std::string_view bytes) {
+  // The key is fixed, so that the corpus can name its fingerprint.
+  static const ClusterKeyRef key =
+      ClusterKey::Create(SecretBytes(32), "edge", 1, /*allow_weak=*/true).value();
+  NodeKeys ring;
+  ring.keys.push_back({key, KeyState::kActive});
+  ring.sealing = key->id();
+  KeyAgent agent({"edge", "n1"}, ring);
+  KeyLedger ledger(&agent, nullptr);
+  SOTTO_CHECK(!ledger.MergeLabels(bytes, kNowMs));
+  ledger.Merge(bytes, kNowMs);
+  ledger.Merge(ledger.Export(0, kNowMs), kNowMs);
+  ledger.ApplyToAgent();
+  SOTTO_CHECK(agent.ring().Find(key->id()) != nullptr);
+}
+
+void CheckRoundTrips(std::string_view bytes) {
+  const KeyLabels labels = DecodeLabels(bytes);
+  if (labels.keys.size() <= KeyLabels::kKeysMax) {
+    SOTTO_CHECK(DecodeLabels(EncodeLabels(labels)) == labels);
+  }
+  const KeyQuery query = DecodeKeyQuery(bytes);
+  SOTTO_CHECK(DecodeKeyQuery(EncodeKeyQuery(query)).hold == query.hold);
+  if (const std::optional<KeyClaim> claim = DecodeKeyClaim(bytes)) {
+    const std::optional<KeyClaim> again = DecodeKeyClaim(EncodeKeyClaim(*claim));
+    SOTTO_CHECK(again && again->held_id == claim->held_id);
+  }
+}
+
+}  // namespace
+}  // namespace sotto
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  sotto::CheckLedger(bytes);
+  sotto::CheckRoundTrips(bytes);
+  return 0;
+}
