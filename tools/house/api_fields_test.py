@@ -11,7 +11,7 @@ from typing import Any, Iterator
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SCHEMA = "docs/api.schema.json"
-RELEASES = ("4a81758", "de741cc")
+RELEASES = ("4a81758", "de741cc", "eec99be")
 
 
 def fields(definitions: dict[str, Any], node: Any, path: str) -> Iterator[str]:
