@@ -6,6 +6,7 @@
 namespace sotto {
 
 void EvictedRows::OnRecord(const ClusterRecord& record) {
+  const bool had_access = !WithAccess().empty();
   const std::lock_guard lock(mutex_);
   std::map<std::string, Host> former = std::exchange(hosts_, {});
   for (const Removal& removal : Removals(record)) {
@@ -13,10 +14,13 @@ void EvictedRows::OnRecord(const ClusterRecord& record) {
     const Host& known = former[removal.name];
     const bool is_same = known.removal == removal && known.version == version;
     hosts_[removal.name] = is_same ? known : Host{removal, version, std::nullopt};
+    if (had_access) hosts_[removal.name].since_ms.reset();
   }
 }
 
 void EvictedRows::Observe(const KeyRows& rows, int64_t now_ms) {
+  // A host with access is reported anyway, and it also writes the rows of other evicted hosts.
+  if (!WithAccess().empty()) return;
   const std::lock_guard lock(mutex_);
   for (const KeyMember& row : rows.members) {
     const auto found = hosts_.find(row.name);

@@ -84,7 +84,11 @@ bool KeyGossip::UseNewer(KeyId id) {
   if (ledger.Verdict(id) > ledger.Verdict(context_.agent->ring().sealing)) return false;
   if (context_.is_apart && !context_.store_away) {
     // Members that lack the key would not understand this node. The rotation driver checks first.
+    const NodeKeys ring = context_.agent->ring();
     const std::lock_guard lock(mutex_);
+    // The wait does not start again if the members move on before this node has followed them.
+    const NodeKey* former = reports_.in_use ? ring.Find(reports_.in_use->id) : nullptr;
+    if (former != nullptr && ring.StateOf(*former) == KeyState::kPrepared) reports_.in_use->id = id;
     Sight(&reports_.in_use, id);
     context_.host.Wake(KeyWake::kNotified);
     return false;

@@ -36,8 +36,9 @@ absl::StatusOr<KekRef> HandOverSecret(const ClusterKey& key) {
 }
 
 absl::Status KeyLineage::Add(const ClusterKey& key, uint64_t number) {
-  if (Knows(key.id())) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(KekRef secret, HandOverSecret(key));
+  // A member may have sent a false secret before the key arrived.
+  if (Knows(key.id()) && SecretOf(key.id())->secret() == secret->secret()) return absl::OkStatus();
   keys_[key.id()] = {std::clamp(number, kFirstNumber, kNumberMax), std::move(secret)};
   Trim();
   return absl::OkStatus();

@@ -235,6 +235,11 @@ void KeyReconciler::Reconcile(KeyRows* rows, KeyTable& table) {
   if (!refresh_due_) Acknowledge(*rows, table);
   const std::optional<RotationPlan> plan = driver_.Drive(*rows, table);
   cleanup_.Finish(*rows);
+  // The node stops decrypting with a destroyed key before it confirms the destruction.
+  if (context_.ledger.ApplyToAgent()) {
+    refresh_due_ = true;
+    RefreshNode();
+  }
   if (!plan) return;
   blocked_log_.Report(context_.host, "rotation_blocked", plan->blocked,
                       plan->by_design ? LogLevel::kInfo : LogLevel::kWarn);

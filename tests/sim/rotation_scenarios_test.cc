@@ -131,6 +131,17 @@ TEST(LateKeys, TheOrderAndTheConsentSurviveARestart) {
   });
 }
 
+TEST(LateKeys, TheLastLiveHostConfirmsOnlyAfterItStoppedDecrypting) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    for (Host* host : {&b, &c, &d}) host->node = nullptr;
+    const KeyId leaked = KeyOf(a);
+    RotateNowOn(world, a, {});
+    for (int ms = 0; ms < 30'000 && world.result.counts["leaked_keys_destroyed"] == 0; ++ms)
+      world.RunUntil(world.now_ms + 1);
+    EXPECT_EQ(a.node->ring().Find(leaked), nullptr);
+  });
+}
+
 TEST(LateKeys, ARowWrittenBeforeTheLeakIsDestroyedAndOneWrittenAfterItStays) {
   Play({kShared, kSharedWithKek, kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
     const KeyId leaked = UpdateRowOn(world, a);

@@ -230,6 +230,13 @@ TEST(KeyLedger, WithOnlyTheSystemsRowAnOldKeyNeverBecomesFresh) {
   EXPECT_EQ(host.Mark(1), KeyMark::kExposed);
 }
 
+TEST(KeyLineage, AKeyReplacesAFalseSecret) {
+  KeyLineage lineage;
+  lineage.AddSecret(Id(2), 1, *HandOverSecret(*MakeKey(9)));
+  SOTTO_ASSERT_OK(lineage.Add(*MakeKey(2), 2));
+  EXPECT_EQ(lineage.SecretOf(Id(2))->id(), (*HandOverSecret(*MakeKey(2)))->id());
+}
+
 TEST(KeyLedger, InheritsTheSecretOfAKeyThatOnlyDecrypts) {
   const Host host(5, 5), member(2, 5);
   SOTTO_ASSERT_OK(PassOlderKey(host, 2, ""));

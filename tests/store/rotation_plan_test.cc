@@ -255,10 +255,10 @@ TEST(RotationOfOneMachine, AnEarlierReleaseThatIsDownPausesOnlyTheSchedule) {
             RotationStep::kPrepare);
 }
 
-TEST(PlanReplacement, MakesRoomUnlessALiveMemberNeedsTheOldestKey) {
+TEST(PlanReplacement, IsNotBlockedByAFullRing) {
   KeyRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kRetired),
                         Row(3, KeyState::kRetired), Row(4, KeyState::kActive)});
-  EXPECT_THAT(PlanReplacement(rows, kLiving, {}, {}, "").blocked, HasCode("KEY_RING_FULL"));
+  EXPECT_EQ(PlanReplacement(rows, kLiving, {}, {}, "").step, RotationStep::kPrepare);
   rows.members[0].sealing = rows.members[1].sealing = 4;  // c is down, and still has the first
   EXPECT_EQ(PlanReplacement(rows, kLiving, {}, {}, "").step, RotationStep::kPrepare);
 }
