@@ -34,6 +34,8 @@ class EvictedRows {
     int64_t version = 0;              // of the record's entry
     std::optional<int64_t> since_ms;  // a row with a later time was written after `removal`
     bool has_written = false;
+    int64_t row_ms = 0;  // the row's time at the last read
+    int advances = 0;    // how often in a row that time has risen
   };
 
   mutable std::mutex mutex_;  // guards hosts_

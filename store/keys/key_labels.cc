@@ -34,7 +34,7 @@ SecretBytes LabelMac(KeyId id, const Hash256& body, const LabelSecrets& secrets)
   return mac;
 }
 
-// A key that covers a newer order was also made after the older ones that are dropped here.
+// The newer orders stand in for the older ones that are dropped here.
 void TrimLeaks(KeyLabels* labels) {
   const auto is_closed = [](const auto& leak) { return leak.second; };
   while (labels->leaks.size() > KeyLabels::kLeaksMax) {

@@ -207,7 +207,7 @@ absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
 
 absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, KeyRows& rows, std::string_view actor,
                                 size_t keys_max) {
-  // The first of the cheapest keys goes. The Systems row must keep a valid key.
+  // Prefer the oldest unused retired key. The Systems row must keep a valid key.
   const auto cost = [&rows](const KeyRow& key) {
     const bool must_stay = key.state == KeyState::kActive || key.state == KeyState::kRemoved;
     return std::tuple(must_stay, key.value == rows.value, !CheckUnused(rows, key).ok(),

@@ -190,7 +190,7 @@ std::string RotationDriver::WhyReplace(const KeyRows& rows) const {
   };
   const bool is_too_low =
       rank.number > KeyLineage::kFirstNumber && std::ranges::any_of(rows.keys, outranks);
-  return is_too_low ? "the other members take the key for an old one" : "";
+  return is_too_low ? "the other members treat the key as outdated" : "";
 }
 
 // Nothing: the newest key can stay.

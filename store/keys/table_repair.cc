@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -24,6 +25,18 @@ bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
     return row == rows.Find(key.key->generation()) &&
            !(is_removed && key.state == KeyState::kActive);
   });
+}
+
+// False for a key that this node got from a member and has not yet seen in the table.
+bool IsActiveKeyStored(const NodeKeys& ring) { return !ring.Find(ring.sealing)->provisional; }
+
+absl::Status WriteOrCreate(KeyTable& table, bool may_create,
+                           const std::function<absl::Status()>& write) {
+  const absl::Status status = write();
+  if (!may_create || ErrorCode(status) != "DB_TABLE_MISSING") return status;
+  SOTTO_RETURN_IF_ERROR(CreateMissingTables(
+      table.database(), std::chrono::steady_clock::now() + std::chrono::seconds(5)));
+  return write();
 }
 
 }  // namespace
@@ -60,8 +73,7 @@ TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
   const KeyRow* active = rows.active();
   if (active == nullptr) return Fault::kNone;
   const NodeKeys ring = context_.agent->ring();
-  const bool is_stored = !ring.Find(ring.sealing)->provisional;
-  if (is_stored && active->generation < ring.sealing_generation()) {
+  if (IsActiveKeyStored(ring) && active->generation < ring.sealing_generation()) {
     return FitsInto(rows, HeldKeys()) ? Fault::kBehind : Fault::kDiverged;
   }
   const bool is_refused = code == "KEY_ROLLBACK" || code == "KEY_RETURNS";
@@ -72,8 +84,9 @@ TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
 int64_t TableRepair::DelayMs(Fault fault, const KeyLook& look) const {
   const size_t rank = RankAmong(survey_.Living(look.rows), context_.options.node);
   const bool is_clear = fault == Fault::kBehind && !look.status.ok();
+  const bool is_informed = context_.SeesMajority() && IsActiveKeyStored(context_.agent->ring());
   return kRepairTurnMs * std::min<int64_t>(static_cast<int64_t>(rank), 4) +
-         (is_clear ? 0 : kRepairPatienceMs) + (context_.SeesMajority() ? 0 : kRepairPatienceMs);
+         (is_clear ? 0 : kRepairPatienceMs) + (is_informed ? 0 : kRepairPatienceMs);
 }
 
 bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
@@ -89,9 +102,10 @@ bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
   if (timer_.ElapsedMs(active, host.SteadyMs()) < DelayMs(fault, look)) return false;
   const std::string actor = absl::StrCat("repair (", context_.options.node, ")");
   const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
-  const absl::Status status = fault == Fault::kDiverged
-                                  ? WriteNewKey(attached, actor, active)
-                                  : WriteBack(attached, actor, context_.options.may_create_tables);
+  const absl::Status status =
+      fault == Fault::kDiverged || !IsActiveKeyStored(context_.agent->ring())
+          ? WriteNewKey(attached, actor, active)
+          : WriteBack(attached, actor, context_.options.may_create_tables);
   // Another member was faster.
   if (ErrorCode(status) == "KEY_STATE" || ErrorCode(status) == "ROW_CHANGED") return false;
   log_.Report(host, "store_not_repaired", status, LogLevel::kError);
@@ -122,15 +136,10 @@ std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
 }
 
 absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bool may_create) {
-  const auto restore = [&] {
+  return WriteOrCreate(table, may_create, [&] {
     return table.Restore(context_.agent->policy(), HeldKeys(),
                          context_.options.rotation.retire_after_ms, actor, has_own_row_);
-  };
-  const absl::Status status = restore();
-  if (!may_create || ErrorCode(status) != "DB_TABLE_MISSING") return status;
-  SOTTO_RETURN_IF_ERROR(CreateMissingTables(
-      table.database(), std::chrono::steady_clock::now() + std::chrono::seconds(5)));
-  return restore();
+  });
 }
 
 absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, KeyId active) {
@@ -139,7 +148,8 @@ absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, 
   params.replaces = active;
   params.above = std::max(context_.agent->ring().newest(), context_.agent->generation_seen());
   params.has_own_row = has_own_row_;
-  return context_.ReplaceAtOnce(table, std::move(params));
+  return WriteOrCreate(table, context_.options.may_create_tables,
+                       [&] { return context_.ReplaceAtOnce(table, params); });
 }
 
 }  // namespace sotto

@@ -225,6 +225,13 @@ TEST(LateKeys, AnEvictedHostWithAccessStopsByItselfAndIsReportedIfItWrites) {
     Wait(world, 11);
     EXPECT_TRUE(Reports(*b.node, "STORE_EXPOSED"));
     EvictOn(world, a, d);
+    for (int write = 0; write < 4; ++write) {
+      const int64_t slow_clock_ms = world.now_ms - 600'000;
+      EXPECT_TRUE(a.node->table().Acknowledge({d.name, 1, 1, "", slow_clock_ms}).ok());
+      Wait(world, 11);
+    }
+    EXPECT_TRUE(Reports(*b.node, "STORE_EXPOSED"));
+    EvictOn(world, a, d);
   });
 }
 
@@ -261,6 +268,19 @@ TEST(SharedTable, ALaggingOrLostTableGetsTheKeyBack) {
       EXPECT_EQ(world.result.counts["store_repaired"], 1U);
     });
   }
+}
+
+TEST(SharedTable, ANodeThatGotItsKeyFromAMemberRepairsWithANewKey) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    d.storage.is_database_away = true;
+    const KeyId key = RotateAndWait(world, a);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    RestoreTable(world, "");
+    d.storage.is_database_away = false;
+    Wait(world, 30);
+    EXPECT_EQ(world.result.counts["store_repaired"], 1U);
+    EXPECT_NE(KeyOf(d), key);
+  });
 }
 
 TEST(SharedTable, ARestoredTableThatHasRotatedSinceGetsANewKey) {

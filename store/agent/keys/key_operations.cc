@@ -136,7 +136,8 @@ void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
       is_exposed = claim.is_exposed || ledger.Verdict(claim.sealing_id) != KeyMark::kNone;
     }
     if (is_exposed) out->exposed.push_back(member.name);
-    if (member.claims->software.empty() || programs.contains(member.name)) {
+    const bool lacks_labels = answer != answers.end() && answer->second.claim.orders_digest == 0;
+    if (lacks_labels || member.claims->software.empty() || programs.contains(member.name)) {
       out->cannot_confirm.push_back(member.name);
     }
   }
