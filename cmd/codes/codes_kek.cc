@@ -137,8 +137,9 @@ constexpr CodeInfo kKekPages[] = {
     {"KEY_ROLLBACK", "The database holds an older cluster key than this node has already used.",
      "The database failed over to a lagging replica, it was restored from an old backup, or "
      "someone wrote an old value to it.",
-     "Running nodes that are in contact with the cluster repair the table automatically. If the "
-     "error lasts, run `sotto keys verify --repair` on one of them. If none is running and the "
+     "Running nodes repair the table automatically. If the error lasts, check that only one server "
+     "in store.url is writable, and run `sotto keys verify --repair` on a running node. If none is "
+     "running and the "
      "restore was intended, start each node once with `sottod --accept-rollback`."},
 };
 

@@ -15,6 +15,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/agent/diagnostics/reverse_ping.h"
 #include "store/agent/discovery/first_contacts.h"
+#include "store/agent/eviction/stored_eviction.h"
 #include "store/agent/keys/gift.h"
 #include "store/agent/operations.h"
 #include "store/agent/paused_loop_internal.h"
@@ -65,6 +66,10 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   std::unique_ptr<PeerBook> peers = OpenPeers(config, parts.log);
   SOTTO_ASSIGN_OR_RETURN(parts.keys, KeyService::Open({config, parts.state, peers->Peers(),
                                                        parts.log, accept_rollback}));
+  if (IsServerStore(config) && !parts.keys->started_from_cache()) {
+    SOTTO_RETURN_IF_ERROR(
+        CheckStoredEvictions(config, parts.tls->files(), *parts.keys->keeper()->database()));
+  }
   parts.eviction_guard->GuardDatabase(parts.keys->keeper());
   parts.boot_number = parts.state->boot_number();  // KeyService::Open has raised it
   const bool wants_hints = config.discovery.enabled && !parts.keys->started_from_cache();

@@ -5,6 +5,7 @@
 
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/keys/rotation_plan.h"
 
 namespace sotto {
 
@@ -99,6 +100,15 @@ std::vector<std::string> KeyContext::Down(const KeyRows& rows) const {
 bool KeyContext::SeesMajority() const {
   const auto [live, known] = roster.Get().Voters();
   return live * 2 > known;
+}
+
+void KeyContext::WarnIfRowShared(const KeyRows& rows) const {
+  if (CheckOwnTable(rows).ok() || agent->policy().keks != nullptr) return;
+  host.Log({LogLevel::kWarn,
+            "shared_row_changed",
+            {{"code", "SYSTEMS_SHARED"},
+             {"row", rows.row},
+             {"message", "the row has a new key. Restart any other program that reads it"}}});
 }
 
 void KeyContext::ForgetUnstored(KeyId id, KeyTable& table) const {

@@ -67,6 +67,8 @@ struct KeyContext {
   std::vector<std::string> Down(const KeyRows& rows) const;
   // Whether most known members are live.
   bool SeesMajority() const;
+  // Call it after a change of the Systems row. Another program may read that row.
+  void WarnIfRowShared(const KeyRows& rows) const;
   // Gives a new key its number and its label, durably, before the key is written to the table.
   absl::Status NoteMade(const ClusterKey& key);
   // The write of that key failed. Retries must not push the real keys out of the lineage.

@@ -350,6 +350,7 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& row
     }
     SOTTO_RETURN_IF_ERROR(table.Activate(context_.agent->policy(), params));
     survey_.NoteActivated(rows.Find(generation)->id);
+    context_.WarnIfRowShared(rows);
     event = "key_activated";
   } else {
     SOTTO_RETURN_IF_ERROR(table.Remove({generation,

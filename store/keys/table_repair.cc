@@ -16,6 +16,8 @@ namespace {
 constexpr int64_t kRepairTurnMs = 1'000;
 // Time for a restore to load its rows, or for a member with newer keys to repair the table first.
 constexpr int64_t kRepairPatienceMs = 5'000;
+// A false row must not use up the generations.
+constexpr uint64_t kLostGenerationsMax = 10'000;
 
 // Whether `held` can be written without giving a key two generations, or a generation two keys.
 bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
@@ -40,6 +42,24 @@ absl::Status WriteOrCreate(KeyTable& table, bool may_create,
 }
 
 }  // namespace
+
+void RecordRefusedStart(const KeyAgent& agent, KeyTable& table) {
+  KeyMember row = agent.Ack(table.Now());
+  if (row.trouble != "KEY_ROLLBACK") return;
+  row.sealing = agent.generation_seen();
+  table.Acknowledge(row).IgnoreError();  // the next start tries again
+}
+
+uint64_t LostGeneration(const KeyRows& rows) {
+  uint64_t lost = 0;
+  for (const KeyMember& row : rows.members) {
+    const uint64_t used = row.sealing.value_or(0);
+    if (row.trouble == "KEY_ROLLBACK" && IsBehind(rows, used) &&
+        used <= rows.newest() + kLostGenerationsMax)
+      lost = std::max(lost, used);
+  }
+  return lost;
+}
 
 absl::Status TableRepair::Check(const KeyRows& rows) {
   const NodeKeys ring = context_.agent->ring();
@@ -77,7 +97,11 @@ TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
     return FitsInto(rows, HeldKeys()) ? Fault::kBehind : Fault::kDiverged;
   }
   const bool is_refused = code == "KEY_ROLLBACK" || code == "KEY_RETURNS";
-  return is_refused && active->id != ring.sealing ? Fault::kDiverged : Fault::kNone;
+  if (is_refused && active->id != ring.sealing) return Fault::kDiverged;
+  if (!context_.is_apart && LostGeneration(rows) != 0) return Fault::kDiverged;
+  // Only Systems was restored, and its key is older than an eviction or a leak.
+  return code == "KEY_RETURNS" && context_.ledger.labels().has_orders() ? Fault::kLost
+                                                                        : Fault::kNone;
 }
 
 // A minority repairs too, only later. The other hosts may be unable to start until it does.
@@ -104,7 +128,7 @@ bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
   const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
   const absl::Status status =
       fault == Fault::kDiverged || !IsActiveKeyStored(context_.agent->ring())
-          ? WriteNewKey(attached, actor, active)
+          ? WriteNewKey(attached, actor, look.rows)
           : WriteBack(attached, actor, context_.options.may_create_tables);
   // Another member was faster.
   if (ErrorCode(status) == "KEY_STATE" || ErrorCode(status) == "ROW_CHANGED") return false;
@@ -116,6 +140,7 @@ bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
        "store_repaired",
        {{"store", table.database().display_url()},
         {"why", fault == Fault::kLost ? "the keys were missing" : "the keys were out of date"}}});
+  context_.WarnIfRowShared(look.rows);
   survey_.Ask({context_.agent->ring().newest()});  // wakes the members that share the table
   return true;
 }
@@ -142,11 +167,13 @@ absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bo
   });
 }
 
-absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, KeyId active) {
+absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
+                                      const KeyRows& rows) {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
   KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
-  params.replaces = active;
-  params.above = std::max(context_.agent->ring().newest(), context_.agent->generation_seen());
+  params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
+  params.above = std::max(
+      {context_.agent->ring().newest(), context_.agent->generation_seen(), LostGeneration(rows)});
   params.has_own_row = has_own_row_;
   return WriteOrCreate(table, context_.options.may_create_tables,
                        [&] { return context_.ReplaceAtOnce(table, params); });

@@ -18,6 +18,12 @@
 
 namespace sotto {
 
+// A node that cannot start on an outdated table says so in its row. The running nodes may have
+// missed the lost keys, and would otherwise never notice.
+void RecordRefusedStart(const KeyAgent& agent, KeyTable& table);
+// The highest generation above the active one that such a row names; 0 if there is none.
+uint64_t LostGeneration(const KeyRows& rows);
+
 class TableRepair {
  public:
   TableRepair(KeyContext* context, KeySurvey* survey) : context_(*context), survey_(*survey) {}
@@ -38,7 +44,7 @@ class TableRepair {
   int64_t DelayMs(Fault fault, const KeyLook& look) const;
   std::vector<KeyTable::HeldKey> HeldKeys() const;
   absl::Status WriteBack(KeyTable table, const std::string& actor, bool may_create);
-  absl::Status WriteNewKey(KeyTable table, const std::string& actor, KeyId active);
+  absl::Status WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows);
 
   KeyContext& context_;
   KeySurvey& survey_;

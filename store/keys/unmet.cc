@@ -91,7 +91,8 @@ Unmet StoreUsedByEvicted(std::vector<std::string> hosts) {
 Unmet StateNotWritten(const std::string& node, const absl::Status& why) {
   return {"STATE_UNWRITABLE",
           absl::StrCat(node, " cannot store security state: ", why.message(),
-                       ". Free disk space or fix the permissions. sottod retries every second."),
+                       ". Free disk space, fix the permissions, or make the database writable. "
+                       "sottod retries every second."),
           {node}};
 }
 

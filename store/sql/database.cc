@@ -129,10 +129,7 @@ Database::Database(std::unique_ptr<SqlDriver> driver, milliseconds deadline, boo
 
 absl::StatusOr<std::unique_ptr<SqlConnection>> Database::Connect(SqlTime deadline) {
   const Turn turn(*this, deadline);  // the driver serves one call at a time
-  if (!turn.is_mine()) {
-    return internal::DbTimeout(display_url(),
-                               "waiting for another request to release the connection");
-  }
+  if (!turn.is_mine()) return WhyBusy();
   const uint64_t epoch = *epoch_;
   SOTTO_RETURN_IF_ERROR(CheckNotSuspended());
   SOTTO_ASSIGN_OR_RETURN(auto connection, driver_->Connect(/*may_create=*/false, deadline));
@@ -157,11 +154,29 @@ absl::Status Database::CheckNotSuspended() {
   return suspension_;
 }
 
+bool IsServerDown(const absl::Status& status) {
+  const std::string code = ErrorCode(status);
+  return code == "DB_REFUSED" || code == "DB_HOST_UNREACHABLE";
+}
+
+// The call that holds the connection may be waiting for a server that is down.
+absl::Status Database::WhyBusy() {
+  const std::lock_guard lock(mutex_);
+  if (IsServerDown(last_connect_)) return last_connect_;
+  return internal::DbTimeout(display_url(),
+                             "waiting for another request to release the connection");
+}
+
 absl::Status Database::Ready(SqlTime deadline) {
   SOTTO_RETURN_IF_ERROR(CheckNotSuspended());
   if (connection_ != nullptr && connection_->IsUsable()) return absl::OkStatus();
   connection_.reset();
-  SOTTO_ASSIGN_OR_RETURN(connection_, driver_->Connect(may_create_, deadline));
+  auto connection = driver_->Connect(may_create_, deadline);
+  {
+    const std::lock_guard lock(mutex_);
+    last_connect_ = connection.status();
+  }
+  SOTTO_ASSIGN_OR_RETURN(connection_, std::move(connection));
   may_create_ = false;
   was_connected_ = true;
   return absl::OkStatus();
@@ -221,15 +236,12 @@ bool Database::IsWorthRetrying(const absl::Status& status) const {
     if (code == passing) return true;
   }
   // A server that restarts. Before the first connection it is more likely a wrong address.
-  return was_connected_ && (code == "DB_REFUSED" || code == "DB_HOST_UNREACHABLE");
+  return was_connected_ && IsServerDown(status);
 }
 
 absl::Status Database::Transact(SqlMode mode, const Body& body, SqlTime deadline) {
   const Turn turn(*this, deadline);
-  if (!turn.is_mine()) {
-    return internal::DbTimeout(display_url(),
-                               "waiting for another request to release the connection");
-  }
+  if (!turn.is_mine()) return WhyBusy();
   milliseconds pause = kRetryFirst;
   bool may_have_committed = false;
   absl::Status telling;  // OK: none so far

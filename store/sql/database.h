@@ -59,6 +59,9 @@ class SqlTransaction {
   const bool may_have_committed_;
 };
 
+// Whether the error says that no server accepts connections.
+bool IsServerDown(const absl::Status& status);
+
 class Database {
  public:
   // Called once for each attempt, so it starts from nothing each time; an error rolls back.
@@ -96,6 +99,7 @@ class Database {
   };
 
   absl::Status CheckNotSuspended();
+  absl::Status WhyBusy();
   absl::Status Ready(SqlTime deadline);
   absl::Status Begin(SqlMode mode, bool is_new, SqlTime deadline);
   absl::Status CheckStillWritable(SqlTime deadline);
@@ -106,10 +110,11 @@ class Database {
   const std::chrono::milliseconds default_deadline_;
   // Incremented to close the connections that Connect has returned.
   const std::shared_ptr<std::atomic<uint64_t>> epoch_ = std::make_shared<std::atomic<uint64_t>>(0);
-  std::mutex mutex_;  // guards is_taken_ and suspension_
+  std::mutex mutex_;  // guards is_taken_, suspension_ and last_connect_
   std::condition_variable free_;
   bool is_taken_ = false;
   absl::Status suspension_;
+  absl::Status last_connect_;
   // What follows belongs to the call whose turn it is.
   std::unique_ptr<SqlConnection> connection_;
   bool may_create_;

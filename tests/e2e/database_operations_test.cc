@@ -97,6 +97,18 @@ TEST_P(DatabaseOperations, AnEvictedNodeDisconnectsAndDoesNotStartAgain) {
   EXPECT_EQ(ExitOfStart(1), 78);
 }
 
+TEST_P(DatabaseOperations, AHostThatWasDownFindsItsEvictionInTheDatabase) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2));
+  lab_->Kill(1);
+  ASSERT_EQ(Evict({"n2"}), 0) << last_;
+  EXPECT_EQ(ExitOfStart(1), 78);
+  EXPECT_EQ(Sotto(1, {"keys", "export", "--config", lab_->File(1, "sottod.toml"), "--to",
+                      lab_->File(1, "key")}),
+            5)
+      << last_;
+  EXPECT_THAT(last_, testing::HasSubstr("EVICTED"));
+}
+
 TEST_P(DatabaseOperations, AStartIsRetryableWhileTheDatabaseIsBehindOrLost) {
   ASSERT_NO_FATAL_FAILURE(StartCluster(1));
   const std::string first = SealsWith(0);

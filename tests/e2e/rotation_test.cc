@@ -195,6 +195,11 @@ TEST_P(FileRotation, AnOldBackupIsRefusedAndMended) {
   Rotate(0, All());
   ASSERT_FALSE(HasFatalFailure());
   const std::string id = next_id_;
+  // The trigger holds the automatic repair back.
+  RawSqlite(folder_.File("kek.db"))
+      .Run(
+          "CREATE TRIGGER NoRepair BEFORE INSERT ON ClusterKeyHistory BEGIN SELECT RAISE(ABORT, "
+          "'not yet'); END");
   RawSqlite(folder_.File("kek.db"))
       .Run("ATTACH '" + folder_.File("backup.db") +
            "' AS old; DELETE FROM ClusterKeys; INSERT INTO ClusterKeys SELECT * FROM "
@@ -209,9 +214,8 @@ TEST_P(FileRotation, AnOldBackupIsRefusedAndMended) {
   ASSERT_TRUE(lab_->Start(2).ok());
   EXPECT_EQ(lab_->process(2)->Wait(Seconds(20)), 78);
   EXPECT_NE(lab_->LogOf(2).find("KEY_ROLLBACK"), std::string::npos);
-  // Those that run give back what they hold.
-  const auto mended = lab_->Post(0, "/v1/keys/verify", json::object{{"repair", true}});
-  ASSERT_TRUE(mended.ok()) << Problem(mended);
+  // The running nodes repair the table without a command.
+  RawSqlite(folder_.File("kek.db")).Run("DROP TRIGGER NoRepair");
   for (const int node : {0, 1}) EXPECT_TRUE(AwaitCode(node, "null")) << StoreCode(node);
   ASSERT_TRUE(lab_->Start(2).ok());
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();

@@ -62,7 +62,10 @@ absl::Status SimNode::Open() {
       NodeKeys());
   SOTTO_RETURN_IF_ERROR(table_->Adopt(policy, host_.name));
   const absl::Status status = agent->Look(*table_).status;
-  if (agent->ring().keys.empty()) return status;
+  if (agent->ring().keys.empty()) {
+    if (world_.shared_database) RecordRefusedStart(*agent, *table_);
+    return status;
+  }
   SOTTO_RETURN_IF_ERROR(table_->Acknowledge(agent->Ack(UnixMs())));
   SOTTO_ASSIGN_OR_RETURN(const ProcessIdentityRef identity,
                          ProcessIdentity::Create(kCluster, host_.name));

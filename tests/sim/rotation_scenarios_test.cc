@@ -283,6 +283,34 @@ TEST(SharedTable, ANodeThatGotItsKeyFromAMemberRepairsWithANewKey) {
   });
 }
 
+TEST(SharedTable, ARefusedStartTellsTheNodeThatMissedTheLeak) {
+  Play({kShared, kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    const KeyId leaked = KeyOf(d);
+    d.node = nullptr;
+    FinishRotateNow(world, a);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    RestoreTable(world, backup);
+    StartHost(world, d);
+    StartHost(world, a);
+    Wait(world, 60);
+    EXPECT_NE(a.node, nullptr);
+    EXPECT_EQ(world.result.counts["accept_rollback"], 0U);
+    EXPECT_EQ(d.node->ring().Find(leaked), nullptr);
+  });
+}
+
+TEST(SharedTable, ADestroyedKeyInTheSystemsRowIsOverwritten) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string restore = "UPDATE Systems SET Value = '" + a.node->Rows()->value + "'";
+    FinishRotateNow(world, a);
+    const std::string value = a.node->Rows()->value;
+    EXPECT_TRUE(a.database->Run(restore, {}, SqlTime::max()).ok());
+    Wait(world, 25);
+    EXPECT_EQ(a.node->Rows()->value, value);
+  });
+}
+
 TEST(SharedTable, ARestoredTableThatHasRotatedSinceGetsANewKey) {
   Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
     const std::string backup = BackUpTable(world);

@@ -161,8 +161,9 @@ absl::StatusOr<PreparedKey> Rotation::Start() {
   if (status_.security && (order_.now || order_.after_eviction)) {
     record_.automatic = true;
     absl::StatusOr<PreparedKey> key = calls_->Replace(order_.skip, order_.now, order_.lock_out);
-    const bool has_reached_daemon = !ErrorCode(key.status()).starts_with("DAEMON_");
-    record_.is_leak_recorded = order_.now && (record_.is_leak_recorded || has_reached_daemon);
+    const std::string code = ErrorCode(key.status());
+    const bool is_recorded = !code.starts_with("DAEMON_") && code != "EVICTED";
+    record_.is_leak_recorded = order_.now && (record_.is_leak_recorded || is_recorded);
     return key;
   }
   // The daemons would activate the key with their own retention time.
@@ -318,6 +319,10 @@ bool Rotation::AwaitDestruction() {
                              "some hosts still need an older key"));
     }
     if (status_.store.ok && !security.has_leaked_keys && security.unconfirmed.empty()) {
+      for (const auto& unmet : security.unmet) {
+        if (unmet.code != "STORE_EXPOSED") continue;
+        record_.remark += (record_.remark.empty() ? "" : ". ") + unmet.code + ": " + unmet.message;
+      }
       record_.removed = security.cannot_confirm.empty();
       return record_.removed || Stop(RotationEnd::kStalled);
     }

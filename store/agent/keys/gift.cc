@@ -8,6 +8,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/agent/settings.h"
+#include "store/keys/table_repair.h"
 #include "store/schema.h"
 
 namespace sotto {
@@ -42,7 +43,7 @@ bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const KeyAgent& ag
            (*key)->generation() >= ring.sealing_generation();
   }
   const KeyRow* active = rows.active();
-  return active != nullptr && rows.Find(ring.sealing) != nullptr &&
+  return active != nullptr && LostGeneration(rows) == 0 && rows.Find(ring.sealing) != nullptr &&
          active->generation >= ring.sealing_generation();
 }
 

@@ -95,7 +95,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   const bool is_away = keys_.context().store_away && !report.status.ok();
   if (is_away) keeper_->Wake(KeyWake::kHint);
   absl::StatusOr<std::shared_ptr<KeyTable>> table =
-      is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : keeper_->Table();
+      is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
   absl::StatusOr<KeyRows> rows = table.ok() ? ReadShared(**table) : table.status();
   if (ask) {
     Ask(rows.ok() ? table->get() : nullptr, /*is_news=*/false, deadline);
@@ -274,10 +274,14 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
 absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
   const absl::Status status = keeper_->Report().status;
   if (ErrorCode(status) == "EVICTED") return status;
-  if (keys_.context().store_away && IsTemporary(status)) {
-    // The database may be back. A short probe tells that without the usual retries.
-    keeper_->Wake(KeyWake::kNow);
-    if (!ReadSchemaVersion(*keeper_->database(), Clock::now() + kProbeWithin).ok()) return status;
+  const bool was_away = keys_.context().store_away && IsTemporary(status);
+  if (was_away) keeper_->Wake(KeyWake::kNow);
+  if (was_away || keeper_->database()->dialect() != SqlDialect::kSqlite) {
+    // A short probe tells whether the server is down, without the usual retries.
+    const absl::Status probe =
+        ReadSchemaVersion(*keeper_->database(), Clock::now() + kProbeWithin).status();
+    if (was_away && !probe.ok()) return status;
+    if (IsServerDown(probe)) return probe;
   }
   return keeper_->Table();
 }
@@ -518,7 +522,8 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   add("the keys were not moved to another store", CheckNotMoved(rows));
   const std::vector<LivingMember> living = keys_.survey().Living(rows);
   // Hosts with a file each are made so.
-  if (table->database().dialect() != SqlDialect::kSqlite) {
+  // After a repair, the members have yet to write their rows again.
+  if (!repaired && table->database().dialect() != SqlDialect::kSqlite) {
     add("every live member shares this store", CheckShared(rows, living));
   }
   add("every live member holds the ACTIVE key", [&]() -> absl::Status {

@@ -17,6 +17,7 @@
 #include "store/keys/key_lineage.h"
 #include "store/keys/key_table.h"
 #include "store/keys/local_server.h"
+#include "store/keys/table_repair.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/systems_table.h"
@@ -187,7 +188,10 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
          {{"generation", absl::StrCat(keys->agent->ring().sealing_generation())}}});
   }
   // A wrong row of Systems does not keep a node from the keys of the table.
-  if (keys->agent->ring().keys.empty()) return look.status;
+  if (keys->agent->ring().keys.empty()) {
+    if (IsServerStore(config)) RecordRefusedStart(*keys->agent, *table);
+    return look.status;
+  }
   keys->table_status = look.status;
   // Before others can see this node alive, so that it is known to share this store.
   const absl::Status acknowledged = table->Acknowledge(keys->agent->Ack(table->Now()));

@@ -11,11 +11,25 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/eviction/stored_eviction.h"
+#include "store/agent/settings.h"
 #include "store/files/file_rules.h"
 #include "store/files/kek_source.h"
+#include "store/open_store.h"
 #include "store/sql/store_url.h"
 
 namespace sotto::cli {
+namespace {
+
+// A host without a certificate yet cannot have been evicted.
+absl::Status CheckHostNotEvicted(const Config& config, const StoreTarget& target) {
+  const auto files = ReadTlsFiles(config, ServiceOwner(config));
+  if (!files.ok()) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
+  return CheckStoredEvictions(config, *files, *database);
+}
+
+}  // namespace
 
 std::string WholeStoreUrl(const std::string& url) {
   const auto path = SqlitePath(url);
@@ -85,6 +99,9 @@ absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFla
   target.shown = parsed.display;
   SetPasswordFile(flags.password_file, &target.options);
   SetFileOwner(target.url, &target.options);
+  if (flags.store.empty() && IsServerStore(config)) {
+    SOTTO_RETURN_IF_ERROR(CheckHostNotEvicted(config, target));
+  }
   return target;
 }
 
