@@ -166,8 +166,9 @@ std::set<KeyId> KeyLedger::Leaked() const {
   const std::lock_guard lock(mutex_);
   const KeyAgent::Snapshot keys = agent_->snapshot();
   std::set<KeyId> ids = KeysFrom(KeyMark::kLeaked, keys);
-  ids.merge(marks_.With(KeyMark::kLeaked));
   std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) != KeyMark::kLeaked; });
+  // Members that have the key's label still accept it, even if this node does not.
+  ids.merge(marks_.With(KeyMark::kLeaked));
   return ids;
 }
 
@@ -372,7 +373,7 @@ std::string KeyLedger::Export(uint64_t their_digest, int64_t now_ms) const {
   for (const KeyId id : lineage.ids()) {
     // The receiver gets an upcoming key by itself, and derives the secret from it.
     const bool is_shared =
-        id != ring.sealing && !IsUpcoming(keys, id) && VerdictIn(ring, id) < KeyMark::kLeaked;
+        id != ring.sealing && !IsUpcoming(keys, id) && VerdictIn(ring, id) < KeyMark::kDestroyed;
     absl::StrAppend(&text, "key ", ToString(id), " ", lineage.RankOf(id).number, " ",
                     is_shared ? EncodeBase64(lineage.SecretOf(id)->secret().view()) : "-", "\n");
   }
@@ -416,7 +417,7 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
   return changed || agent_->lineage_changes() != changes;
 }
 
-// `keys`: the lines "key FINGERPRINT NUMBER SECRET". A secret is kept only if it has not leaked.
+// `keys`: the lines "key FINGERPRINT NUMBER SECRET". A host that is down needs even a leaked secret, until its order closes.
 bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view labels,
                              int64_t now_ms) {
   const KeyAgent::Snapshot own = agent_->snapshot();
@@ -437,8 +438,7 @@ bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view la
     const KeyId id = *ParseKeyId(words[1]);
     uint64_t number = 0;
     if (!sent.contains(id) || !absl::SimpleAtoi(words[2], &number)) continue;
-    if (std::max(VerdictIn(own.ring, id), marks_.Of(own.ring.sealing)) >= KeyMark::kLeaked)
-      continue;
+    if (VerdictIn(own.ring, id) == KeyMark::kDestroyed) continue;
     agent_->InheritSecret(id, number, sent[id]->secret().Clone());
   }
   return changed;

@@ -95,12 +95,18 @@ KeyLook KeyReconciler::Look(KeyTable& table) {
     return look;
   }
   if (orders.is_table_behind()) {
+    // A member that lacked the eviction may have updated these rows, so they prove no access.
+    for (const KeyMember& row : rows->members) {
+      if (row.name != context_.options.node && context_.roster.IsEvicted(row.name))
+        table.ForgetMember(row.name).IgnoreError();
+    }
     // A node that sees a majority knows every CA of the cluster.
     const IfForeign if_foreign =
         context_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
     write_status_.Update(orders.Attach(table, if_foreign).RunHook());
+  } else {
+    context_.evicted_rows.Observe(*rows, context_.host.UnixMs());
   }
-  context_.evicted_rows.Observe(*rows, context_.host.UnixMs());
   refresh_due_ = context_.ledger.ApplyToAgent() || refresh_due_;
   look.status = repair_.Check(*rows);
   if (!look.status.ok()) {

@@ -42,6 +42,13 @@ bool AllEncryptWith(const KeyRow& key, const std::vector<LivingMember>& living,
   });
 }
 
+// A key from a manual UPDATE has no number. Other stores need one to order it.
+absl::Status NumberManualKey(KeyContext& context, const KeyRow& key) {
+  if (!context.is_apart || key.actor != "external") return absl::OkStatus();
+  context.agent->NoteNumber(key.id, context.agent->HighestKnownNumber() + 1);
+  return context.ledger.Save();
+}
+
 }  // namespace
 
 size_t RankAmong(const std::vector<LivingMember>& living, const std::string& self) {
@@ -76,10 +83,8 @@ std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable&
     KeyQuery query = survey_.QueryFor(rows);
     const int64_t lasted_ms = prepared_.ElapsedMs(rows.next()->id, context_.host.SteadyMs());
     if (lasted_ms > KeyHost::kAskTimeoutMs) query.waits_for = plan.waits_for;
-    // A key from a manual UPDATE has no number. Two such keys would wait for each other.
-    if (lasted_ms > kUnnumberedWaitMs && context_.is_apart && rows.next()->automatic) {
-      context_.agent->NoteNumber(rows.next()->id, context_.agent->HighestKnownNumber() + 1);
-    }
+    // Two manual keys would wait for each other. The step reports a failed write.
+    if (lasted_ms > kUnnumberedWaitMs) NumberManualKey(context_, *rows.next()).IgnoreError();
     AskPaced(context_, survey_, query, lasted_ms);
   }
   return plan;
@@ -99,6 +104,7 @@ void RotationDriver::Follow(const KeyRows& rows, const std::vector<LivingMember>
            (key.id == own || IsDueToFollow(key, rows, living));
   });
   if (next == rows.keys.rend()) return;
+  NumberManualKey(context_, *next).IgnoreError();  // the step reports a failed write
   const absl::Status status =
       table.Activate(context_.agent->policy(),
                      {next->generation,
@@ -342,12 +348,7 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& row
     for (const LivingMember& member : living) {
       if (member.held.value_or(0) < generation) params.must_hold.push_back(member.name);
     }
-    // Hosts that are down can order a key from a manual UPDATE only if it has a number.
-    if (context_.is_apart && rows.Find(generation)->actor != kActorMember) {
-      context_.agent->NoteNumber(rows.Find(generation)->id,
-                                 context_.agent->HighestKnownNumber() + 1);
-      SOTTO_RETURN_IF_ERROR(context_.ledger.Save());
-    }
+    SOTTO_RETURN_IF_ERROR(NumberManualKey(context_, *rows.Find(generation)));
     SOTTO_RETURN_IF_ERROR(table.Activate(context_.agent->policy(), params));
     survey_.NoteActivated(rows.Find(generation)->id);
     context_.WarnIfRowShared(rows);

@@ -142,6 +142,19 @@ TEST(LateKeys, TheLastLiveHostConfirmsOnlyAfterItStoppedDecrypting) {
   });
 }
 
+TEST(LateKeys, AHostThatJoinsDuringALeakServesTheHostThatIsDown) {
+  Play({kOwn}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    d.node = nullptr;
+    RotateNowOn(world, a, {});
+    Wait(world, 20);
+    Join(world);
+    Wait(world, 5);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    StartHost(world, d);
+    ExpectSameKey(world, d, world.hosts.back());
+  });
+}
+
 TEST(LateKeys, ARowWrittenBeforeTheLeakIsDestroyedAndOneWrittenAfterItStays) {
   Play({kShared, kSharedWithKek, kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
     const KeyId leaked = UpdateRowOn(world, a);

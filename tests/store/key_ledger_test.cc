@@ -237,6 +237,16 @@ TEST(KeyLineage, AKeyReplacesAFalseSecret) {
   EXPECT_EQ(lineage.SecretOf(Id(2))->id(), (*HandOverSecret(*MakeKey(2)))->id());
 }
 
+TEST(KeyLedger, ALeakMarkCountsForAKeyThatThisNodeAlreadyRejects) {
+  Host host(1, 1);
+  SOTTO_ASSERT_OK(host.ledger->AddLeak({}, kNow));
+  host.Rotate();
+  host.ledger->Destroy({Id(1)});
+  host.CloseLeaks();
+  host.ledger->Merge(absl::StrCat("mark ", ToString(Id(7)), " 1 2\n"), kNow);
+  EXPECT_THAT(host.ledger->Leaked(), ElementsAre(Id(7)));
+}
+
 TEST(KeyLedger, InheritsTheSecretOfAKeyThatOnlyDecrypts) {
   const Host host(5, 5), member(2, 5);
   SOTTO_ASSERT_OK(PassOlderKey(host, 2, ""));

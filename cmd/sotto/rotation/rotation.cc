@@ -132,6 +132,10 @@ bool Rotation::Open() {
   record_.retire_after_s = order_.retire_after_s.value_or(status_.retire_after_s);
   if (!status_.remark.message.empty())
     record_.remark = status_.remark.code + ": " + status_.remark.message;
+  for (const auto& unmet : status_.security.value_or(KeySecurity()).unmet) {
+    if (unmet.code != "STORE_EXPOSED" || order_.after_eviction) continue;
+    record_.remark += (record_.remark.empty() ? "" : ". ") + unmet.code + ": " + unmet.message;
+  }
   CountDrops();
   // --yes-lock-out may name a host that only other members know. A wrong name locks out nobody.
   const absl::Status named = CheckNames(status_, "--skip", order_.skip);
@@ -319,10 +323,6 @@ bool Rotation::AwaitDestruction() {
                              "some hosts still need an older key"));
     }
     if (status_.store.ok && !security.has_leaked_keys && security.unconfirmed.empty()) {
-      for (const auto& unmet : security.unmet) {
-        if (unmet.code != "STORE_EXPOSED") continue;
-        record_.remark += (record_.remark.empty() ? "" : ". ") + unmet.code + ": " + unmet.message;
-      }
       record_.removed = security.cannot_confirm.empty();
       return record_.removed || Stop(RotationEnd::kStalled);
     }
