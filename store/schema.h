@@ -7,9 +7,9 @@
 //   ClusterMoves       that a cluster's keys were copied to another store, and are changed there
 //   ClusterDiscovery   where to dial; as Mattermost has it, and used as it is where it is present
 //
-// Times are milliseconds since 1970. An existing Systems is not changed. Nodes that do this at the same
-// moment wait for each other; one that is killed half way is completed by the next. Threads: as
-// Database. Blocking on the database.
+// Times are milliseconds since 1970. An existing Systems is not changed. Nodes that do this at the
+// same moment wait for each other; one that is killed half way is completed by the next. Threads:
+// as Database. Blocking on the database.
 #ifndef SOTTO_STORE_SCHEMA_H_
 #define SOTTO_STORE_SCHEMA_H_
 

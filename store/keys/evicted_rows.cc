@@ -27,7 +27,8 @@ void EvictedRows::Observe(const KeyRows& rows, int64_t now_ms) {
     if (found == hosts_.end()) continue;
     Host& host = found->second;
     if (!host.since_ms) host.since_ms = std::max(row.last_seen_ms, now_ms);
-    // An older time comes from a restored table, or from a slow clock. Only the latter keeps rising.
+    // An older time comes from a restored table, or from a slow clock. Only the latter keeps
+    // rising.
     if (row.last_seen_ms != host.row_ms)
       host.advances = row.last_seen_ms > host.row_ms ? host.advances + 1 : 0;
     host.row_ms = row.last_seen_ms;

@@ -190,8 +190,8 @@ class KeyAgent {
   void ForgetSecretOf(KeyId id);
   // A key that was PREPARED is given up: what was taken behind it may come again as the next one.
   void DropWaiting();
-  // A member is still spreading this key. If it only decrypts here because it came without a number,
-  // it leaves the ring, so that it can come again with one. Returns whether it left.
+  // A member is still spreading this key. If it only decrypts here because it came without a
+  // number, it leaves the ring, so that it can come again with one. Returns whether it left.
   bool DropUnnumbered(KeyId id);
 
   // A member seals with this key of the ring, so this node does: false if it is not newer, or

@@ -417,7 +417,8 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
   return changed || agent_->lineage_changes() != changes;
 }
 
-// `keys`: the lines "key FINGERPRINT NUMBER SECRET". A host that is down needs even a leaked secret, until its order closes.
+// `keys`: the lines "key FINGERPRINT NUMBER SECRET". A host that is down needs even a leaked
+// secret, until its order closes.
 bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view labels,
                              int64_t now_ms) {
   const KeyAgent::Snapshot own = agent_->snapshot();
@@ -445,6 +446,14 @@ bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view la
 }
 
 // ---- on disk ------------------------------------------------------------------------------------
+
+KeyLabels ReadStoredLabels(const std::string& state_dir) {
+  const std::string body = ReadCheckedFile(state_dir + kFileName, kHeader).value_or("");
+  for (const std::string& line : Split(body, '\n')) {
+    if (std::string bytes; ParseLabelsLine(Split(line, ' '), &bytes)) return DecodeLabels(bytes);
+  }
+  return {};
+}
 
 void KeyLedger::Load() {
   const std::string& folder = state_->folder();

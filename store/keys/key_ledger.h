@@ -26,6 +26,9 @@
 
 namespace sotto {
 
+// The labels in this state directory; none if the file is missing or damaged.
+KeyLabels ReadStoredLabels(const std::string& state_dir);
+
 class KeyLedger {
  public:
   // Reads the state directory and checks its files. `state` null: nothing is stored.

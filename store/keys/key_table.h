@@ -61,7 +61,8 @@ class KeyTable {
   Database& database() { return *database_; }
   int64_t Now() const { return clock_(); }
 
-  // Runs inside the transaction: after each read, and both before and after each change to the keys.
+  // Runs inside the transaction: after each read, and both before and after each change to the
+  // keys.
   // It may write if `is_locked`. An error ends the transaction.
   using Hook = std::function<absl::Status(SqlTransaction&, const KeyRows&, bool is_locked)>;
   // The same table with this hook.

@@ -71,6 +71,34 @@ bool LacksLabels(KeyLabels stored, const KeyLabels& own, const TableKeys& keys, 
 
 }  // namespace
 
+absl::Status CheckKeyAtStart(const KeyAgent& agent, const std::string& state_dir,
+                             const KeyTable& table) {
+  const KeyId active = agent.ring().sealing;
+  const KeyLabels own = ReadStoredLabels(state_dir);
+  // A node may continue with the key that it was about to replace.
+  if (own.Judge(active) != KeyMark::kDestroyed || KeyLineage::Load(state_dir).Knows(active))
+    return absl::OkStatus();
+  bool is_destroyed = false;
+  KeyTable merging =
+      table.With([&](SqlTransaction& transaction, const KeyRows& rows, bool is_locked) {
+        const TableKeys keys = KeysOfTable(rows, agent, {});
+        KeyLabels labels = WithAddedKeys(VerifyLabels(rows.labels, keys.secrets), keys);
+        const bool has_changed = labels.Merge(own.For(keys.ids), table.Now());
+        is_destroyed = labels.Judge(active) == KeyMark::kDestroyed;
+        if (!is_locked || !has_changed) return absl::OkStatus();
+        labels.generation = rows.newest();
+        return WriteLabelsRow(transaction, agent.cluster(),
+                              EncodeLabels(labels.For(keys.ids), keys.secrets));
+      });
+  SOTTO_RETURN_IF_ERROR(merging.Read().status());
+  if (!is_destroyed) return absl::OkStatus();
+  merging.RunHook().IgnoreError();  // the next start tries again
+  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+                    absl::StrCat("the active key in the database, ", ToString(active),
+                                 ", may be older than the last `sotto keys rotate --now`. The "
+                                 "database was probably restored from an old backup"));
+}
+
 KeyTable TableOrders::Attach(const KeyTable& table, IfForeign if_foreign) {
   return table.With(
       [this, if_foreign](SqlTransaction& transaction, const KeyRows& rows, bool is_locked) {

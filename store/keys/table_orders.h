@@ -21,6 +21,11 @@
 
 namespace sotto {
 
+// For a start on a shared table, after `agent` has read it. KEY_ROLLBACK: the active key misses a
+// closed leak order. The table then gets this node's orders, so that running nodes replace the key.
+absl::Status CheckKeyAtStart(const KeyAgent& agent, const std::string& state_dir,
+                             const KeyTable& table);
+
 class TableOrders {
  public:
   // What a write does if the table has evictions that no trusted CA signed.

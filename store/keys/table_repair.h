@@ -1,4 +1,5 @@
-// Repairs a key table that is behind or lost, as after a restore or a failover to a lagging replica.
+// Repairs a key table that is behind or lost, as after a restore or a failover to a lagging
+// replica.
 //
 // A table that is merely behind gets this node's keys back. If it has changed in another way
 // meanwhile, it gets a new key with a generation above all, which every node can follow. A repair

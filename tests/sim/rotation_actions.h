@@ -1,6 +1,7 @@
 // The faults and the operator's commands of the rotation simulator.
 //
-// A function without a host parameter picks its hosts at random, and does nothing if no host fits. Threads: none.
+// A function without a host parameter picks its hosts at random, and does nothing if no host fits.
+// Threads: none.
 #ifndef SOTTO_TESTS_SIM_ROTATION_ACTIONS_H_
 #define SOTTO_TESTS_SIM_ROTATION_ACTIONS_H_
 

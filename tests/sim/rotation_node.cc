@@ -52,8 +52,8 @@ absl::Status SimNode::Open() {
   SOTTO_RETURN_IF_ERROR(state->Bump().status());
   database_ = AccessDatabase(host_.database, &host_.storage, !world_.shared_database);
   table_ = std::make_shared<KeyTable>(database_, kCluster, [this] { return UnixMs(); });
-  if (std::exchange(host_.accepts_rollback, false))
-    SOTTO_RETURN_IF_ERROR(state->AcceptRollbackTo(1));
+  const bool accepts_rollback = std::exchange(host_.accepts_rollback, false);
+  if (accepts_rollback) SOTTO_RETURN_IF_ERROR(state->AcceptRollbackTo(1));
   KeyPolicy policy = world_.policy;
   policy.generation_seen = state->key_generation();
   const auto agent = std::make_shared<KeyAgent>(
@@ -65,6 +65,9 @@ absl::Status SimNode::Open() {
   if (agent->ring().keys.empty()) {
     if (world_.shared_database) RecordRefusedStart(*agent, *table_);
     return status;
+  }
+  if (world_.shared_database && !accepts_rollback) {
+    SOTTO_RETURN_IF_ERROR(CheckKeyAtStart(*agent, host_.directory, *table_));
   }
   SOTTO_RETURN_IF_ERROR(table_->Acknowledge(agent->Ack(UnixMs())));
   SOTTO_ASSIGN_OR_RETURN(const ProcessIdentityRef identity,

@@ -1,5 +1,6 @@
-// Scripted runs of the rotation simulator. Each script runs with several seeds, which vary the keys,
-// the leader and the delays. All invariants apply, and the cluster must agree after the script.
+// Scripted runs of the rotation simulator. Each script runs with several seeds, which vary the
+// keys, the leader and the delays. All invariants apply, and the cluster must agree after the
+// script.
 #include <filesystem>
 
 #include "gossip/base/coded_error.h"
@@ -55,7 +56,7 @@ void ExpectSameKey(World& world, const Host& a, const Host& b) {
   EXPECT_EQ(KeyOf(a), KeyOf(b));
 }
 
-// ---- leaks ----------------------------------------------------------------------------------------
+// ---- leaks --------------------------------------------------------------------------------------
 
 TEST(LateKeys, ALockedOutSideReturnsWithAHigherNumber) {
   Play({kOwnWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
@@ -183,7 +184,7 @@ TEST(LateKeys, AFullRingOrAMistypedRowDoesNotBlockTheReplacement) {
   });
 }
 
-// ---- evictions ------------------------------------------------------------------------------------
+// ---- evictions ----------------------------------------------------------------------------------
 
 TEST(LateKeys, AMemberThatMissedTheEvictionRotatesAndVanishes) {
   Play({kSharedWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
@@ -263,7 +264,7 @@ TEST(LateKeys, AJoinOrARestartAfterTheOrdersCausesNoRotation) {
   });
 }
 
-// ---- the shared table -----------------------------------------------------------------------------
+// ---- the shared table ---------------------------------------------------------------------------
 
 TEST(SharedTable, ALaggingOrLostTableGetsTheKeyBack) {
   for (const bool is_lost : {false, true}) {
@@ -324,6 +325,26 @@ TEST(SharedTable, ADestroyedKeyInTheSystemsRowIsOverwritten) {
   });
 }
 
+TEST(SharedTable, NoNodeStartsOnAnUnseenOldKeyWithTheRightGeneration) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string first = BackUpTable(world);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    const KeyId unseen = RotateAndWait(world, d);
+    const std::string second = BackUpTable(world);
+    d.node = nullptr;
+    RestoreTable(world, first);
+    StartHost(world, a);
+    FinishRotateNow(world, a);
+    a.node = nullptr;
+    RestoreTable(world, second);
+    StartHost(world, d);
+    StartHost(world, a);
+    Wait(world, 28);
+    EXPECT_NE(a.node, nullptr);
+    EXPECT_FALSE(a.had.contains(unseen));
+  });
+}
+
 TEST(SharedTable, ARestoredTableThatHasRotatedSinceGetsANewKey) {
   Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
     const std::string backup = BackUpTable(world);
@@ -339,7 +360,7 @@ TEST(SharedTable, ARestoredTableThatHasRotatedSinceGetsANewKey) {
   });
 }
 
-// ---- progress -------------------------------------------------------------------------------------
+// ---- progress -----------------------------------------------------------------------------------
 
 // The next key waits for a member with a full disk, so `returning` gets it beside the one in use.
 void ReturnDuringARotation(World& world, Host& driver, Host& slow, Host& returning) {

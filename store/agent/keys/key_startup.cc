@@ -17,6 +17,7 @@
 #include "store/keys/key_lineage.h"
 #include "store/keys/key_table.h"
 #include "store/keys/local_server.h"
+#include "store/keys/table_orders.h"
 #include "store/keys/table_repair.h"
 #include "store/open_store.h"
 #include "store/schema.h"
@@ -148,7 +149,10 @@ absl::Status PeekAtTable(const KeyStartup& start, FirstKeys* keys) {
   KeyTable table(keys->database, start.config.node.cluster);
   keys->agent = MakeAgent(start, keys->policy, NodeKeys());
   const KeyLook look = keys->agent->Look(table);
-  if (!keys->agent->ring().keys.empty()) return absl::OkStatus();
+  if (!keys->agent->ring().keys.empty()) {
+    return IsServerStore(start.config) ? CheckKeyAtStart(*keys->agent, start.state->folder(), table)
+                                       : absl::OkStatus();
+  }
   const std::string code = ErrorCode(look.status);
   if (code != "KEY_TABLE_EMPTY" && code != "DB_TABLE_MISSING") return look.status;
   SOTTO_ASSIGN_OR_RETURN(StoredKey stored, KeyOfSystems(start, *keys));
@@ -191,6 +195,9 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   if (keys->agent->ring().keys.empty()) {
     if (IsServerStore(config)) RecordRefusedStart(*keys->agent, *table);
     return look.status;
+  }
+  if (IsServerStore(config) && !start.accept_rollback) {
+    SOTTO_RETURN_IF_ERROR(CheckKeyAtStart(*keys->agent, start.state->folder(), *table));
   }
   keys->table_status = look.status;
   // Before others can see this node alive, so that it is known to share this store.

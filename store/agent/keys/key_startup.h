@@ -26,7 +26,7 @@ struct KeyStartup {
   std::vector<KnownPeer> peers;  // remembered from earlier runs
   LogSink log = [](const LogRecord&) {};
   bool accept_rollback = false;  // trust a database that is older than this node, once
-  // Write nothing to the database before the node runs, and let the keeper use the node's log.
+  // Write no key to the database before the node runs, and let the keeper use the node's log.
   bool is_read_only = false;
 };
 
