@@ -53,6 +53,9 @@ class HttpCall {
   // A place among the streams, kept until Stream() has ended or Answer() is called; false if there
   // is none.
   virtual bool ReserveStream() = 0;
+  // For a slow call: its connection stops counting against the listener's limit until the call
+  // ends. False if `waits_max` calls already wait. Stream() may follow.
+  virtual bool ReserveWait(size_t waits_max) = 0;
   virtual void Stream(std::shared_ptr<HttpStream> stream) = 0;
   // The connection's socket, to ask the kernel who is at the other end.
   virtual int socket() = 0;

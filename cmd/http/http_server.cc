@@ -82,6 +82,7 @@ struct Door {
   TlsContextSource tls;         // null: plain
   std::set<Session*> sessions;  // those that are served
   std::set<Session*> streams;   // of them
+  std::set<Session*> waits;     // sessions that do not count against connections_max
   size_t turned_away = 0;       // those that only hear that there is no room
 };
 
@@ -132,6 +133,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
     if (!has_room_) --door_->turned_away;
     door_->sessions.erase(this);
     door_->streams.erase(this);
+    door_->waits.erase(this);
   }
 
   void Begin();
@@ -152,6 +154,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   // HttpCall
   void Answer(const HttpResponse& reply) override;
   bool ReserveStream() override;
+  bool ReserveWait(size_t waits_max) override;
   void Stream(std::shared_ptr<HttpStream> stream) override;
   int socket() override { return stream_.plain().socket().native_handle(); }
 
@@ -305,6 +308,7 @@ std::string HeadOf(const HttpResponse& reply, bool keep_alive) {
 
 void Session::Answer(const HttpResponse& reply) {
   door_->streams.erase(this);
+  door_->waits.erase(this);
   bool keep_alive = keep_alive_ && !reply.close;
   {
     std::lock_guard lock(shared_->mutex);
@@ -326,6 +330,7 @@ void Session::Close() {
   error_code ignored;
   stream_.plain().socket().shutdown(asio::socket_base::shutdown_send, ignored);
   door_->streams.erase(this);
+  door_->waits.erase(this);
   parser_.reset();
   waits_since_ = std::chrono::steady_clock::now();
   if (is_watched_) return;
@@ -340,6 +345,12 @@ void Session::Cut() {
 
 // ---- event streams ------------------------------------------------------------------------------
 
+bool Session::ReserveWait(size_t waits_max) {
+  if (door_->waits.size() >= waits_max) return false;
+  door_->waits.insert(this);
+  return true;
+}
+
 bool Session::ReserveStream() {
   if (door_->streams.size() >= door_->limits.streams_max) return false;
   door_->streams.insert(this);
@@ -347,6 +358,7 @@ bool Session::ReserveStream() {
 }
 
 void Session::Stream(std::shared_ptr<HttpStream> stream) {
+  door_->streams.insert(this);
   busy_.reset();
   events_ = std::move(stream);
   stream_.plain().expires_never();
@@ -429,7 +441,9 @@ class Listener {
       }
       if (error == asio::error::would_block) return Accept();  // it has gone again
       if (!error) {
-        const bool has_room = door_->sessions.size() < door_->limits.connections_max || MakeRoom();
+        const bool has_room =
+            door_->sessions.size() < door_->limits.connections_max + door_->waits.size() ||
+            MakeRoom();
         std::make_shared<Session>(shared_, door_, std::move(socket), has_room)->Begin();
         if (door_->turned_away < kTurnedAwayMax) return Accept();
       }

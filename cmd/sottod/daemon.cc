@@ -239,6 +239,7 @@ AgentOptions Daemon::OptionsOfAgent() {
   AgentOptions options;
   static_cast<AgentConfig&>(options) = loaded_.config;
   options.log = [this](const LogRecord& record) {
+    output_.OnRecord(record);
     state_syncs_.OnRecord(record, StateSyncWatch::Clock::now());
     log_->Write(record);
   };

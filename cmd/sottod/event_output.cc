@@ -38,6 +38,19 @@ void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view
   if (agent.MayActOn(event)) handlers_.OnEvent(record.event, event, member);
 }
 
+void EventOutput::OnRecord(const LogRecord& record) {
+  const bool has_ended = record.event == "lock_released" || record.event == "lock_expired";
+  if (!has_ended && record.event != "lock_acquired") return;
+  RingEvent shown{.unix_ms = UnixMillis(), .event = record.event};
+  for (const auto& [key, value] : record.fields) {
+    if (key == "member") shown.member = value;
+    if (key == "lock") shown.detail += "lock " + value;
+    if (key == "fence") shown.detail += ", token " + value;
+    if (key == "held_s" && has_ended) shown.detail += ", held for " + value + " s";
+  }
+  events_.Append(std::move(shown));
+}
+
 void EventOutput::OnUserEvent(const UserEvent& event) {
   const bool is_handled = handled_->Contains(event);
   RingEvent shown = ToRingEvent(event, UnixMillis());

@@ -27,6 +27,8 @@ class EventOutput {
   void Flush() { handled_->Flush(); }
 
   void OnEvent(Agent& agent, const Event& event, const NodeView& view);
+  // Adds changes of a lock's holder to the history, and ignores other records.
+  void OnRecord(const LogRecord& record);
   void OnUserEvent(const UserEvent& event);
   void OnQuery(Agent& agent, const ReceivedQuery& query);
 

@@ -88,6 +88,7 @@ DaemonSnapshot NodeBackend::Look() const {
   out.up_s = static_cast<double>((now_ns - started_ns_) / 1'000'000) / 1000;
   out.unix_ms = UnixMillis();
   out.now = Instant::FromNanos(now_ns);
+  out.locks = parts_.leases->Statistics();
   out.lasting_notes = start_notes_;
   out.is_first_node = parts_.is_first_node;
   const KeyReport report = parts_.keys->keeper()->Report();

@@ -187,11 +187,12 @@ Duration LeaseDriver::TimeUntil(Instant deadline) const {
 
 // ---- single operations --------------------------------------------------------------------------
 
-void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, Done done) {
-  Begin({name, std::move(done)}, [this, name, ttl, wait](uint64_t number) {
+void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority,
+                          Done done) {
+  Begin({name, std::move(done)}, [this, name, ttl, wait, priority](uint64_t number) {
     const Duration whole_ttl = Duration::Millis(ttl.millis());  // as the voters will get it
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, whole_ttl));
-    machine_->holder().Acquire(number, name, whole_ttl, wait);
+    machine_->holder().Acquire(number, name, whole_ttl, wait, priority);
     return absl::OkStatus();
   });
 }
@@ -282,12 +283,14 @@ Instant LeaseDriver::Step() {
   lock.unlock();
   // The clock is read after the inputs were taken, so no voter starts a TTL before its request.
   machine_->At(host_.now());
+  machine_->set_evicted(host_.is_evicted && host_.is_evicted());
   for (const auto& input : inputs) input();
   lease::Machine::Output output = machine_->Run();
   for (const lease::Outgoing& send : output.sends) {
     host_.send(send.to, lease::EncodeMessage(send.message));
   }
   if (output.store) host_.store(*output.store);
+  if (host_.on_change) std::ranges::for_each(output.changes, host_.on_change);
   for (lease::Result& result : output.results) {
     result.is_cut_off = !machine_->list().exists() && !HasReachedCluster(*host_.view());
     const auto found = operations_.find(result.operation);

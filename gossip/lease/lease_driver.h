@@ -41,6 +41,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     std::function<void(const std::string& member, std::string payload)> send;
     std::function<void(const lease::StoredState&)> store;  // answer with OnStored
     std::function<void(std::function<void()>)> post;       // runs an application's callback later
+    std::function<bool()> is_evicted;                      // may be null
+    std::function<void(const lease::HolderChange&)> on_change;  // may be null
   };
   // The voters, as this node last heard from them.
   struct Health {
@@ -65,7 +67,7 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   void SetVoters(VoterChange change, std::function<void(absl::Status)> done) override;
 
   // Single steps, for a holder in another process.
-  void Acquire(const std::string& name, Duration ttl, Duration wait, Done done);
+  void Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority, Done done);
   void Renew(const lease::Grant& grant, Done done);
   void Release(const lease::Grant& grant, Done done);
   void ChangeVoters(VoterChange change, Done done);

@@ -31,7 +31,7 @@ VoterWords WordsOf(Verdict verdict) {
     case Verdict::kResetting:
       return {"resetting", "is in an unfinished reset"};
     case Verdict::kDiskFailed:
-      return {"disk_failed", "cannot write to its disk"};
+      return {"disk_failed", "cannot write to its disk in time"};
     case Verdict::kWaiting:
       return {"waiting"};
     default:
@@ -72,6 +72,10 @@ VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::V
 absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name) {
   using Kind = absl::StatusCode;
   const std::string problems = DescribeVoterProblems(result.voters);
+  if (result.is_evicted && result.outcome == Outcome::kNoMajority) {
+    return CodedError(Kind::kUnavailable, "LOCK_NO_MAJORITY",
+                      "no majority of the lock voters is available, because this node was evicted");
+  }
   if (result.is_cut_off &&
       (result.outcome == Outcome::kNoVoters || result.outcome == Outcome::kNeedsReset)) {
     return CodedError(

@@ -17,6 +17,18 @@ uint32_t ToMillis(Duration time) {
   return static_cast<uint32_t>((time + Duration::Nanos(999'999)).millis());
 }
 
+template <typename Proto>
+void PutWaitNames(const WaitNames& names, Proto* out) {
+  if (names) out->mutable_wait_names()->mutable_hashes()->Add(names->begin(), names->end());
+}
+
+template <typename Proto>
+WaitNames GetWaitNames(const Proto& in) {
+  const auto& hashes = in.wait_names().hashes();
+  if (!in.has_wait_names() || static_cast<size_t>(hashes.size()) > kWaitNamesMax) return {};
+  return std::set<uint32_t>(hashes.begin(), hashes.end());
+}
+
 void PutList(const VoterList& list, wire::LeaseVoters* out) {
   out->set_generation(list.rank.generation);
   out->set_epoch(list.rank.epoch);
@@ -28,13 +40,15 @@ void PutList(const VoterList& list, wire::LeaseVoters* out) {
   out->set_floor(list.floor);
   out->set_wait_ms(ToMillis(list.wait));
   for (const uint64_t lineage : list.lineages) out->add_lineages(lineage);
+  PutWaitNames(list.wait_names, out);
 }
 
 bool GetList(const wire::LeaseVoters& in, VoterList* list) {
   *list = {.rank = {in.generation(), in.epoch()},
            .floor = in.floor(),
            .wait = Duration::Millis(in.wait_ms()),
-           .lineages = {in.lineages().begin(), in.lineages().end()}};
+           .lineages = {in.lineages().begin(), in.lineages().end()},
+           .wait_names = GetWaitNames(in)};
   for (const wire::LeaseVoter& voter : in.voters()) {
     const bool is_sorted = list->voters.empty() || list->voters.back().name < voter.name();
     if (!is_sorted || !IsValidMemberName(voter.name()) || voter.id() == 0) return false;
@@ -51,7 +65,8 @@ bool GetGrants(const wire::LeaseMessage& in, std::vector<GrantInfo>* grants) {
   for (const wire::LeaseGrant& grant : in.grants()) {
     if (!IsValidLeaseName(grant.name()) || !IsValidMemberName(grant.member())) return false;
     grants->push_back({grant.name(), grant.member(), grant.token(),
-                       Duration::Millis(grant.ttl_ms()), Duration::Millis(grant.remaining_ms())});
+                       Duration::Millis(grant.ttl_ms()), Duration::Millis(grant.remaining_ms()),
+                       Duration::Seconds(grant.age_s())});
   }
   return grants->size() <= kGrantsPerPage;
 }
@@ -94,6 +109,9 @@ std::string EncodeMessage(const Message& message) {
   out.set_verdict(static_cast<uint32_t>(message.verdict));
   out.set_voter_id(message.voter_id);
   out.set_had_voters(message.had_voters);
+  PutWaitNames(message.wait_names, &out);
+  out.set_write_limit_ms(ToMillis(message.write_limit));
+  out.set_priority(message.priority);
   for (const GrantInfo& grant : message.grants) {
     wire::LeaseGrant* entry = out.add_grants();
     entry->set_name(grant.name);
@@ -101,6 +119,7 @@ std::string EncodeMessage(const Message& message) {
     entry->set_token(grant.token);
     entry->set_ttl_ms(ToMillis(grant.ttl));
     entry->set_remaining_ms(ToMillis(grant.remaining));
+    entry->set_age_s(static_cast<uint32_t>(grant.age.seconds()));
   }
   if (message.list) PutList(*message.list, out.mutable_list());
   if (message.proposal) PutList(*message.proposal, out.mutable_proposal());
@@ -125,9 +144,13 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
                   .ballot = in.ballot(),
                   .verdict = static_cast<Verdict>(in.verdict()),
                   .voter_id = in.voter_id(),
-                  .had_voters = in.had_voters()};
+                  .had_voters = in.had_voters(),
+                  .wait_names = GetWaitNames(in),
+                  .write_limit = Duration::Millis(in.write_limit_ms()),
+                  .priority = in.priority()};
   const bool is_valid = (in.name().empty() || IsValidLeaseName(in.name())) &&
-                        message.time <= kTtlMax && (in.token() | in.ballot()) < kCounterMax &&
+                        message.time <= kTtlMax && message.priority <= kPriorityMax &&
+                        (in.token() | in.ballot()) < kCounterMax &&
                         GetGrants(in, &message.grants) &&
                         (!in.has_list() || GetList(in.list(), &message.list.emplace())) &&
                         (!in.has_proposal() || GetList(in.proposal(), &message.proposal.emplace()));
@@ -139,6 +162,7 @@ std::string EncodeState(const StoredState& state) {
   wire::LeaseState out;
   out.set_id(state.id);
   PutList(state.list, out.mutable_list());
+  if (state.previous_list.exists()) PutList(state.previous_list, out.mutable_previous_list());
   out.set_has_waited(state.has_waited);
   out.set_floor(state.floor);
   out.set_min_generation(state.min_generation);
@@ -172,6 +196,7 @@ std::optional<StoredState> DecodeState(std::string_view bytes) {
                     .accepted_ballot = in.accepted_ballot(),
                     .handle_key = in.handle_key()};
   if (!GetList(in.list(), &state.list)) return std::nullopt;
+  if (!GetList(in.previous_list(), &state.previous_list)) return std::nullopt;
   if (in.has_accepted() && !GetList(in.accepted(), &state.accepted.emplace())) return std::nullopt;
   for (const wire::LeaseGrant& grant : in.grants()) {
     state.grants[grant.name()] = {grant.highest(), grant.holder(), grant.member(), grant.token(),

@@ -167,6 +167,7 @@ TEST(ApiJson, TheEventWordsOfTheSchemaAreThoseOfTheLibrary) {
     kinds.emplace_back(ToString(static_cast<EventKind>(kind)));
   }
   kinds.insert(kinds.end(), {"user_event", "query"});  // what members say to each other
+  kinds.insert(kinds.end(), {"lock_acquired", "lock_released", "lock_expired"});
   EXPECT_THAT(words, testing::UnorderedElementsAreArray(kinds));
 }
 

@@ -76,6 +76,16 @@ TEST(Metrics, EverySeriesIsThereFromTheStart) {
   }
 }
 
+TEST(Metrics, OnlyAHeldLockHasAHolder) {
+  DaemonSnapshot s = MakeSnapshot();
+  s.locks = {{"job", {"", 1'000, 3, 2}}, {"vip", {"gw-2", 5'000, 1, 0}}};
+  const std::string text = MetricsText(s);
+  EXPECT_THAT(text, HasSubstr("\nsotto_lock_held{lock=\"job\"} 0\n"));
+  EXPECT_THAT(text, HasSubstr("\nsotto_lock_expiries_total{lock=\"job\"} 2\n"));
+  EXPECT_THAT(Names(text, "\nsotto_lock_acquired_timestamp_seconds(.*)"),
+              testing::ElementsAre("{lock=\"vip\",member=\"gw-2\"} 5"));
+}
+
 TEST(Metrics, TimesAreSecondsInBuckets) {
   DaemonSnapshot s = MakeSnapshot();
   s.stats.protocol.probe_rtt.Add(Duration::Micros(100));

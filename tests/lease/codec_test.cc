@@ -34,10 +34,25 @@ TEST(LeaseCodecTest, TheLargestMessagesFitIntoADatagram) {
   messages[2].grants.assign(kGrantsPerPage,
                             {std::string(kNameBytesMax, 'n'), std::string(kMemberNameBytesMax, 'm'),
                              kLarge, kTtlMax, kTtlMax});
+  for (GrantInfo& grant : messages[2].grants) grant.age = Duration::Seconds(1'000'000'000);
+  messages[2].write_limit = kTtlMax;
+  Message promise = messages[1];
+  promise.name.clear();
+  std::set<uint32_t> names;
+  for (uint32_t hash = 0; hash < kWaitNamesMax; ++hash) names.insert(hash);
+  promise.wait_names = promise.proposal.emplace(LargestList()).wait_names = names;
+  messages.push_back(promise);
   for (const Message& message : messages) {
     const std::string bytes = EncodeMessage(message);
     ASSERT_LE(bytes.size(), kLeaseDatagramBytesMax);
     EXPECT_EQ(EncodeMessage(DecodeMessage(bytes).value()), bytes);
+  }
+}
+
+TEST(LeaseCodecTest, AWaitForNoNameDiffersFromAWaitForAll) {
+  for (const WaitNames& names :
+       {WaitNames(), WaitNames(std::set<uint32_t>()), WaitNames(std::set{7U})}) {
+    EXPECT_EQ(DecodeMessage(EncodeMessage({.wait_names = names})).value().wait_names, names);
   }
 }
 
@@ -72,12 +87,14 @@ TEST(LeaseCodecTest, TheStateKeepsEveryField) {
   StoredState state{
       1, LargestList(), true, 2, 3, 4, 5, LargestList(), {{"job", {9, 6, "gw-1", 7, kTtlMin}}}};
   state.handle_key = "key";
+  state.previous_list = LargestList();
   const StoredState back = DecodeState(EncodeState(state)).value();
   EXPECT_EQ(back.handle_key, "key");
   EXPECT_EQ(
       (std::vector{back.id, back.floor, back.min_generation, back.promised, back.accepted_ballot}),
       (std::vector<uint64_t>{1, 2, 3, 4, 5}));
   EXPECT_TRUE(back.has_waited);
+  EXPECT_EQ(back.previous_list.voters, state.previous_list.voters);
   EXPECT_EQ(back.list.lineages, state.list.lineages);
   EXPECT_EQ(back.list.rank, state.list.rank);
   EXPECT_EQ(back.list.floor, kLarge);

@@ -2,6 +2,7 @@
 //
 // In each run, clients compete for one lease while faults and voter changes happen. Then all faults
 // end, and the lease must become available again.
+// A second run for each seed has no network faults, and checks progress through voter changes.
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -135,6 +136,9 @@ void InjectFault(World& world, bool changes_voters) {
   } else if (choice < 82) {
     world.host(host).is_disk_full = true;
     world.After(Millis(rng, 4'000), [&world, host] { world.host(host).is_disk_full = false; });
+  } else if (choice < 84) {
+    world.host(host).disk_delay = Millis(rng, 1'500);
+    world.After(Millis(rng, 2'000), [&world, host] { world.host(host).disk_delay = {}; });
   } else if (changes_voters) {
     const bool is_reset = rng.Chance(1, 20);
     world.Do(host, NameVoters(world, is_reset));
@@ -183,6 +187,89 @@ void RunOnce(World& world) {
   ExpectRecovery(world);
 }
 
+// Renews through single calls, as `sotto lock` does. It must never come near its deadline.
+class SteadyHolder {
+ public:
+  SteadyHolder(World& world, const std::string& name, Duration ttl)
+      : world_(world), host_(world.rng().Below(kHosts)), renewed_(world.now()) {
+    OnResult(world.Await(host_,
+                         [&](Machine& m, uint64_t op) { m.holder().Acquire(op, name, ttl, {}); }));
+  }
+
+  void Release() {
+    is_released_ = true;
+    world_.StopWork(grant_);
+    world_.Await(host_, [this](Machine& m, uint64_t op) { m.holder().Release(op, grant_); });
+  }
+
+ private:
+  void OnResult(const Result& result) {
+    if (is_released_) return;
+    const bool ok = result.outcome == Outcome::kOk;
+    if (ok) grant_ = result.grant;
+    if (world_.now() - renewed_ >= grant_.ttl * 7 / 10) {  // about when a command gets SIGTERM
+      return world_.Fail("a connected holder loses its lease");
+    }
+    if (ok) renewed_ = world_.now();
+    world_.After(ok ? grant_.ttl / kRenewalsPerTtl : Duration::Millis(50), [this] {
+      world_.Do(
+          host_, [this](Machine& m, uint64_t op) { m.holder().Renew(op, grant_); },
+          [this](const Result& next) { OnResult(next); });
+    });
+  }
+
+  World& world_;
+  const size_t host_;
+  Instant renewed_;
+  Grant grant_;
+  bool is_released_ = false;
+};
+
+// As `sotto lock voters set` does before it returns.
+void AwaitMovedHolders(World& world) {
+  for (const Instant limit = world.now() + kTtlMax; world.now() < limit;) {
+    const Result result =
+        world.Await(0, [](Machine& m, uint64_t op) { m.monitor().ListLeases(op); });
+    if (std::ranges::count(result.voters, Verdict::kWaiting, &VoterStatus::verdict) == 0) return;
+    world.RunFor(Duration::Millis(200));
+  }
+  world.Fail("the voters keep waiting");
+}
+
+void RunProgress(World& world) {
+  Rng& rng = world.rng();
+  world.Await(0, NameVoters(world, false));
+  SteadyHolder quick(world, kLease, kTtlMin);
+  SteadyHolder slow(world, "slow", Duration::Seconds(20));
+  for (int change = 0; change < 2; ++change) {
+    world.RunFor(Duration::Millis(400) + Millis(rng, 500));
+    for (size_t host = 0; host < kHosts; ++host) {
+      world.host(host).is_disk_full = rng.Chance(1, 6);
+      world.host(host).disk_delay = Millis(rng, rng.Chance(1, 4) ? 2'000 : 60);
+    }
+    world.Await(rng.Below(kHosts), NameVoters(world, false));  // it may fail
+    AwaitMovedHolders(world);
+  }
+  for (size_t host = 0; host < kHosts; ++host) {
+    world.host(host).is_disk_full = false;
+    world.host(host).disk_delay = {};
+  }
+  world.RunFor(Duration::Seconds(4));
+  for (int change = 0; change < 2; ++change) {  // without a pause
+    if (world.Await(rng.Below(kHosts), NameVoters(world, false)).outcome != Outcome::kOk) {
+      world.Fail("a change fails without any fault");
+    }
+  }
+  AwaitMovedHolders(world);
+  quick.Release();
+  for (const char* name : {kLease, "unused"}) {
+    const Result result = world.Await(rng.Below(kHosts), [&](Machine& m, uint64_t op) {
+      m.holder().Acquire(op, name, kTtlMin, {});
+    });
+    if (result.outcome != Outcome::kOk) world.Fail("a finished change delays a takeover");
+  }
+}
+
 }  // namespace
 }  // namespace sotto::lease
 
@@ -192,12 +279,14 @@ int main(int argc, char** argv) {
   const uint64_t count = std::strtoull(argv[2], nullptr, 10);
   uint64_t holdings = 0;
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    sotto::lease::World world(sotto::lease::kHosts, seed);
-    sotto::lease::RunOnce(world);
-    holdings += world.holdings();
-    if (world.violation().empty()) continue;
-    std::printf("seed %" PRIu64 ": %s\n", seed, world.violation().c_str());
-    return 1;
+    for (const auto run : {sotto::lease::RunOnce, sotto::lease::RunProgress}) {
+      sotto::lease::World world(sotto::lease::kHosts, seed);
+      run(world);
+      if (run == sotto::lease::RunOnce) holdings += world.holdings();
+      if (world.violation().empty()) continue;
+      std::printf("seed %" PRIu64 ": %s\n", seed, world.violation().c_str());
+      return 1;
+    }
   }
   std::printf("%" PRIu64 " seeds, %" PRIu64 " holdings, no violation\n", count, holdings);
   return 0;

@@ -301,6 +301,85 @@ TEST_F(LeaseMachineTest, FullDisksStopNewGrantsButNotRenewals) {
   EXPECT_EQ(Acquire(4, "third", kSecond).outcome, Outcome::kOk);
 }
 
+TEST_F(LeaseMachineTest, ASplitVoteStillHasOneWinner) {
+  NameThree();
+  world_.Crash(2);
+  for (size_t host = 0; host < 4; ++host) world_.network().lags[host] = Duration::Millis(10);
+  for (uint64_t round = 1; round <= 200; ++round) {
+    for (const size_t host : {0U, 1U, 3U}) {
+      world_.Do(host,
+                [](Machine& m, uint64_t op) { m.holder().Acquire(op, "job", kSecond * 5, {}); });
+    }
+    world_.RunFor(kSecond * 10);
+    ASSERT_EQ(world_.holdings(), round);
+  }
+}
+
+TEST_F(LeaseMachineTest, AnEvictedSoleVoterStopsHoldingAndGranting) {
+  ASSERT_EQ(Name(0, {"a"}).outcome, Outcome::kOk);
+  const auto holder = AcquireAndRenew(0);
+  world_.host(0).machine->set_evicted(true);
+  world_.RunFor(kTtlMin);
+  EXPECT_EQ(holder->losses, 1);
+  EXPECT_EQ(Acquire(0, "other").outcome, Outcome::kNoMajority);
+  EXPECT_EQ(Acquire(1, "other").outcome, Outcome::kNoMajority);
+}
+
+TEST_F(LeaseMachineTest, IdleVotersReportFullAndSlowDisks) {
+  NameThree();
+  world_.RunFor(kSecond * 2);
+  for (const bool is_bad : {true, false}) {
+    world_.host(0).is_disk_full = is_bad;
+    world_.host(1).disk_delay = is_bad ? kSecond * 10 : Duration();
+    world_.RunFor(kSecond * 25);
+    for (const VoterStatus& voter : ListLeases(2).voters) {
+      EXPECT_EQ(voter.verdict, is_bad && voter.name != "c" ? Verdict::kDiskFailed : Verdict::kYes);
+    }
+  }
+}
+
+TEST_F(LeaseMachineTest, AChangeDelaysOnlyHeldNamesAndTheirHoldersMayRestart) {
+  NameThree();
+  const Grant grant = Acquire(3, "job", {}, kTtlMax).grant;
+  ASSERT_EQ(Name(3, {"f"}).outcome, Outcome::kOk);
+  EXPECT_EQ(Acquire(4, "other").outcome, Outcome::kOk);
+  EXPECT_EQ(Acquire(4).outcome, Outcome::kWaiting);
+  world_.RunFor(kSecond);
+  world_.Crash(3);
+  world_.Start(3);
+  EXPECT_EQ(world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Renew(op, grant); }).outcome,
+            Outcome::kOk);
+  EXPECT_EQ(ListLeases(4).voters.at(0).verdict, Verdict::kYes);
+}
+
+TEST_F(LeaseMachineTest, AChangeWithManyHeldNamesProtectsThemAll) {
+  NameThree();
+  for (size_t i = 0; i <= kWaitNamesMax; ++i) Acquire(3, std::to_string(i), {}, kTtlMax);
+  ASSERT_EQ(Name(3, {"f"}).outcome, Outcome::kOk);
+  for (size_t i = 0; i <= kWaitNamesMax; ++i) {
+    EXPECT_EQ(Acquire(4, std::to_string(i)).outcome, Outcome::kWaiting);
+  }
+}
+
+TEST_F(LeaseMachineTest, WaitersWinInOrderOfPriorityAndVotersReportIt) {
+  NameThree();
+  const auto holder = AcquireAndRenew(0);
+  for (uint32_t host = 1; host < 6; ++host) {
+    world_.Do(host, [&](Machine& m, uint64_t op) {
+      m.holder().Acquire(op, "job", kSecond * 3, kTtlMax, host);
+    });
+  }
+  world_.RunFor(kSecond * 3);
+  EXPECT_GT(ListLeases(0).leases.at(0).age, kSecond * 3);
+  Drop(0, *holder);
+  world_.RunFor(kSecond * 20);
+  std::string seen;
+  for (const HolderChange& change : world_.host(1).changes) {
+    seen += change.grant.member + "+-!"[static_cast<size_t>(change.type)];
+  }
+  EXPECT_EQ(seen, "a+a-f+f!e+e!d+d!c+c!b+b!");
+}
+
 TEST_F(LeaseMachineTest, AFullTableRefusesAndLaterKeepsTokensRising) {
   NameThree();
   for (size_t i = 0; i < kNamesMax; ++i) {

@@ -83,6 +83,7 @@ void World::RunHost(size_t index) {
   Machine::Output output = own.machine->At(LocalNow(own)).Run();
   for (Outgoing& send : output.sends) Send(index, std::move(send));
   if (output.store) Store(index, *std::move(output.store));
+  own.changes.insert(own.changes.end(), output.changes.begin(), output.changes.end());
   for (Result& result : output.results) {
     if (result.grant.token != 0) Check(own, result.grant);
     After(Duration(), [&own, result = std::move(result)] {
@@ -109,7 +110,8 @@ void World::Store(size_t index, StoredState state) {
   state.had_voters = state.had_voters || state.list.exists();
   Host& own = hosts_[index];
   const Duration longest = Duration::Millis(rng_.Chance(network_.slow_percent, 100) ? 300 : 3);
-  After(rng_.Between({}, longest), [=, this, &own, boots = own.boots, state = std::move(state)] {
+  const Duration delay = own.disk_delay + rng_.Between({}, longest);
+  After(delay, [=, this, &own, boots = own.boots, state = std::move(state)] {
     if (own.boots != boots) return;
     const bool ok = !own.is_disk_full;
     if (ok) own.disk = state;

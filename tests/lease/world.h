@@ -33,6 +33,8 @@ class World {
     int64_t clock_per_mille = 1'000;
     StoredState disk;
     bool is_disk_full = false;
+    Duration disk_delay;  // added to each write
+    std::vector<HolderChange> changes;
     Instant wake = Instant::Never();
     std::map<uint64_t, Callback> callbacks;
   };

@@ -435,6 +435,11 @@ class LiveUpdatesTest(unittest.TestCase):
         page.expect("#cluster.ok", "Healthy")
         self.assertNotIn("Locks", page.text("nav"))
 
+    def test_a_lock_shows_the_age_of_its_holder(self):
+        node, page = self.start(with_a_lock), self.open("locks")
+        node.responses["/v1/leases"]["leases"][0]["age_s"] = 3 * 3600
+        page.expect("#locks tr", "vip gw-2 held 3 h")
+
     def test_old_lock_holders_are_not_shown(self):
         node, page = self.start(with_a_lock), self.open("locks")
         page.expect("#locks tr", "vip gw-2 held")

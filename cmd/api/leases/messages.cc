@@ -8,12 +8,14 @@ SOTTO_MESSAGE(AcquireLeaseRequest, "", SOTTO_FIELD(name),
               SOTTO_FIELD(ttl_s, kOmitIfEmpty,
                           {.minimum = 2, .maximum = 60, .complaint = "must be from 2 to 60"}),
               SOTTO_FIELD(wait_s, kOmitIfEmpty,
-                          {.minimum = 0, .maximum = 60, .complaint = "must be from 0 to 60"}));
+                          {.minimum = 0, .maximum = 60, .complaint = "must be from 0 to 60"}),
+              SOTTO_FIELD(priority, kOmitIfEmpty,
+                          {.minimum = 0, .maximum = 255, .complaint = "must be from 0 to 255"}));
 
 SOTTO_MESSAGE(LeaseHandleRequest, "", SOTTO_FIELD(handle));
 
 SOTTO_MESSAGE(GrantedLease, "granted_lease", SOTTO_FIELD(name), SOTTO_FIELD(token),
-              SOTTO_FIELD(handle), SOTTO_FIELD(valid_s));
+              SOTTO_FIELD(handle), SOTTO_FIELD(valid_s), SOTTO_FIELD(waiting_priority, kOptional));
 
 SOTTO_MESSAGE(ReleasedLease, "", SOTTO_FIELD(name));
 
@@ -31,7 +33,8 @@ SOTTO_MESSAGE(LeaseVoter, "lease_voter", SOTTO_FIELD(name),
               SOTTO_FIELD(wait_s));
 
 SOTTO_MESSAGE(HeldLease, "held_lease", SOTTO_FIELD(name), SOTTO_FIELD(member), SOTTO_FIELD(token),
-              SOTTO_FIELD(ttl_s), SOTTO_FIELD(remaining_s), SOTTO_FIELD(confirmed));
+              SOTTO_FIELD(ttl_s), SOTTO_FIELD(remaining_s), SOTTO_FIELD(confirmed),
+              SOTTO_FIELD(age_s, kOptional));
 
 SOTTO_MESSAGE(LeaseOverview, "",
               SOTTO_FIELD(state, 0, {.values = "ok no_voters no_majority needs_reset"}),

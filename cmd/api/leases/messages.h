@@ -24,6 +24,7 @@ struct AcquireLeaseRequest {
   std::string name;
   std::optional<double> ttl_s;
   std::optional<double> wait_s;
+  std::optional<uint64_t> priority;
   static const Type& Describe();
 };
 
@@ -35,8 +36,9 @@ struct LeaseHandleRequest {
 struct GrantedLease {
   std::string name;
   uint64_t token = 0;
-  std::string handle;  // for the next renewal or the release; valid only at this node
-  double valid_s = 0;  // counted from when the client sent its request
+  std::string handle;             // for the next renewal or the release; valid only at this node
+  double valid_s = 0;             // counted from when the client sent its request
+  uint64_t waiting_priority = 0;  // after a renewal: the highest of another member's waiters
   static const Type& Describe();
 };
 
@@ -72,6 +74,7 @@ struct HeldLease {
   double ttl_s = 0;
   double remaining_s = 0;
   bool confirmed = false;  // a majority of the voters reported it
+  uint64_t age_s = 0;      // a lower bound: a voter that restarts counts from 0
   static const Type& Describe();
 };
 

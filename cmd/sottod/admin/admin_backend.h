@@ -33,6 +33,7 @@
 #include "store/agent/eviction/evict_order.h"
 #include "store/agent/health_note.h"
 #include "store/agent/keys/key_admin.h"
+#include "store/agent/lease/lock_statistics.h"
 #include "store/enroll/invitations.h"
 
 namespace sotto {
@@ -67,6 +68,7 @@ struct DaemonSnapshot {
   ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
   absl::Status state_access;  // why cluster_state must not be served
   NodeStats stats;
+  LockStatisticsByName locks;
   std::vector<Refusal> refusals;
   StoreSummary store;
   std::vector<KeySummary> keys;  // in the order of installation

@@ -24,6 +24,8 @@ namespace sotto {
 namespace {
 
 constexpr size_t kCommandThreads = 4;
+constexpr size_t kLockWaitersMax = 192;
+constexpr size_t kSlowCallsMax = kLockWaitersMax + 32;  // with queries and lock listings
 constexpr size_t kEventsAtOnce = 256;
 // Who only reads has no use for more.
 constexpr HttpLimits kMonitorLimits{.streams_max = 0, .body_bytes_max = 1024};
@@ -34,6 +36,10 @@ constexpr size_t kQueryBacklogBytesMax = size_t{4} << 20;
 
 HttpResponse NoThread() {
   return Problem(503, "API_BUSY", "sottod cannot start another thread: a system limit was reached");
+}
+
+HttpResponse TooManySlowCalls() {
+  return Problem(503, "API_BUSY", "too many lock requests and queries are waiting");
 }
 
 HttpResponse TooManyStreams() {
@@ -268,7 +274,7 @@ void AdminServer::Impl::Serve(HttpRequest http, Call call, bool only_looks) {
       backend_->Audit(api::kPostQuery.path, peer->uid, peer->pid, query.status());
       return call->Answer(Problem(query.status()));
     }
-    if (!call->ReserveStream()) return call->Answer(TooManyStreams());
+    if (!call->ReserveWait(kSlowCallsMax)) return call->Answer(TooManySlowCalls());
     return RunQuery(*std::move(query), request, std::move(call));
   }
   Dispatch(std::move(request), std::move(call), only_looks);
@@ -330,9 +336,12 @@ WorkerPool* AdminServer::Impl::OwnPoolOf(const api::Route* route) {
 
 void AdminServer::Impl::ServeLeases(LeaseDriver& leases, const ApiRequest& request, Call call) {
   const api::Route* const route = request.target.route;
-  // Calls that can wait long count as streams, so that they leave connections for renewals.
-  const bool may_wait = route == &api::kPostLeaseAcquire || route == &api::kGetLeases;
-  if (may_wait && !call->ReserveStream()) return call->Answer(TooManyStreams());
+  // Calls that can wait long must leave the connections to renewals and other commands.
+  const bool is_waiter = route == &api::kPostLeaseAcquire;
+  if ((is_waiter || route == &api::kGetLeases) &&
+      !call->ReserveWait(is_waiter ? kLockWaitersMax : kSlowCallsMax)) {
+    return call->Answer(TooManySlowCalls());
+  }
   const uint64_t number = ++last_lease_call_;
   lease_calls_[number] = std::move(call);
   const auto finish = [this, number, route, uid = request.peer_uid,

@@ -319,6 +319,20 @@ void AddHost(const DaemonSnapshot& s, Families& out) {
       .Add({}, dropped);
 }
 
+void AddLocks(const LockStatisticsByName& locks, Families& out) {
+  out.Gauge("sotto_lock_held", "1 if this voter knows a holder of the lock");
+  for (const auto& [name, lock] : locks) out.Add({{"lock", name}}, !lock.holder.empty());
+  out.Gauge("sotto_lock_acquired_timestamp_seconds", "When this voter first saw the holder");
+  for (const auto& [name, lock] : locks) {
+    if (lock.holder.empty()) continue;
+    out.Add({{"lock", name}, {"member", lock.holder}}, lock.changed_unix_ms / 1000);
+  }
+  out.Counter("sotto_lock_acquisitions_total", "New holders that this voter has seen");
+  for (const auto& [name, lock] : locks) out.Add({{"lock", name}}, lock.acquisitions);
+  out.Counter("sotto_lock_expiries_total", "Leases that ended without a release");
+  for (const auto& [name, lock] : locks) out.Add({{"lock", name}}, lock.expiries);
+}
+
 void AddStateAndServices(const DaemonSnapshot& s, Families& out) {
   constexpr size_t kServiceSeriesMax = 200;
   const ClusterState& state = *s.cluster_state;
@@ -357,6 +371,7 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
   AddSyncs(snapshot.stats, out);
   AddCertificateMetrics(snapshot.certificates, out);
   AddHost(snapshot, out);
+  AddLocks(snapshot.locks, out);
   AddStateAndServices(snapshot, out);
   out.Gauge("sotto_watch_clients", "Clients connected to this node's event stream")
       .Add({}, watch_clients);

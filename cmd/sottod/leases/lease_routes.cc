@@ -107,7 +107,7 @@ LeaseDriver::Done ReplyWithLease(const LeaseCall& call) {
                                              received = BootNow()](const lease::Result& result) {
     const lease::Grant& grant = result.grant;
     return api::GrantedLease{grant.name, grant.token, HandleOf(grant, key),
-                             Seconds(grant.deadline - received)};
+                             Seconds(grant.deadline - received), result.waiting_priority};
   });
 }
 
@@ -124,7 +124,8 @@ api::LeaseOverview OverviewOf(const lease::Result& result) {
   }
   for (const lease::HeldLease& held : result.leases) {
     overview.leases.push_back({held.name, held.member, held.token, Seconds(held.ttl),
-                               Seconds(held.remaining), held.votes >= result.list.majority()});
+                               Seconds(held.remaining), held.votes >= result.list.majority(),
+                               static_cast<uint64_t>(held.age.seconds())});
   }
   return overview;
 }
@@ -139,7 +140,7 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
     const Duration ttl =
         request.ttl_s ? api::LeaseDuration(*request.ttl_s) : Duration(kDefaultLeaseTtl);
     call.leases.Acquire(request.name, ttl, api::LeaseDuration(request.wait_s.value_or(0)),
-                        ReplyWithLease(call));
+                        static_cast<uint32_t>(request.priority.value_or(0)), ReplyWithLease(call));
   } else if (route == &api::kPostLeaseVoters) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
     call.leases.ChangeVoters(

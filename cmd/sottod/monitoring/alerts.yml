@@ -114,3 +114,23 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach its database"
           description: "The cluster keeps working with its current keys, but key rotation is paused."
+
+      # A scheduled job's lock is normally free. Add other locks that must always have a holder.
+      - alert: SottoLockHasNoHolder
+        expr: >-
+          max by (cluster, exported_cluster, lock) (sotto_lock_held{lock=~"vip(-.*)?"}
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No host holds lock {{ $labels.lock }}"
+          description: "Run `sotto lock voters` and `systemctl status sotto-vip@*` on the hosts that compete for it."
+
+      - alert: SottoLockKeepsExpiring
+        expr: >-
+          min by (cluster, exported_cluster, lock) (increase(sotto_lock_expiries_total[15m])
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "Lock {{ $labels.lock }} keeps losing its holder"
+          description: "Its holders crash or cannot reach the voters. Run `sotto events` on a voter to see which ones."

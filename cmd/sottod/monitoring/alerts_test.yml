@@ -206,3 +206,28 @@ tests:
             exp_annotations:
               summary: "Cluster core has 1 dead member(s)"
               description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
+
+  - name: an address loses its holder, and a job's lock starts to expire
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge"}', values: "1x30"}
+      - {series: 'sotto_lock_held{job="sotto", instance="a", lock="vip-web"}', values: "1x10 0x19"}
+      - {series: 'sotto_lock_held{job="sotto", instance="a", lock="backup"}', values: "0x30"}
+      - {series: 'sotto_lock_expiries_total{job="sotto", instance="a", lock="backup"}', values: "0x10 1+1x19"}
+    alert_rule_test:
+      - {eval_time: 11m, alertname: SottoLockHasNoHolder, exp_alerts: []}
+      - {eval_time: 11m, alertname: SottoLockKeepsExpiring, exp_alerts: []}
+      - eval_time: 20m
+        alertname: SottoLockHasNoHolder
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: edge, lock: vip-web}
+            exp_annotations:
+              summary: "No host holds lock vip-web"
+              description: "Run `sotto lock voters` and `systemctl status sotto-vip@*` on the hosts that compete for it."
+      - eval_time: 20m
+        alertname: SottoLockKeepsExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: edge, lock: backup}
+            exp_annotations:
+              summary: "Lock backup keeps losing its holder"
+              description: "Its holders crash or cannot reach the voters. Run `sotto events` on a voter to see which ones."

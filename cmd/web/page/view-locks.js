@@ -18,6 +18,8 @@ function leaseTable({leases: rows, age_s: age}) {
     {title: "Holder", sort: (row) => row.member, cell: (row) => memberLink(row.member)},
     {title: "State",
       cell: (row) => (isHeld(row) ? badge("ok", "held") : badge("warning", "may be held"))},
+    {title: "Held for", class: "number wide", sort: (row) => row.age_s ?? 0,
+      cell: (row) => (row.age_s ? duration(row.age_s + age) : "")},
     {title: "Fencing token", class: "number wide", cell: (row) => row.token},
     {title: "Remaining", class: "number wide", sort: (row) => row.remaining_s,
       cell: (row) => [duration(row.remaining_s - age), muted(` of ${row.ttl_s} s`)]}]});

@@ -13,6 +13,8 @@ constexpr Duration kReleaseLength = Duration::Millis(300);
 constexpr Duration kCollisionTimeout = Duration::Millis(200);
 constexpr Duration kPollInterval = Duration::Seconds(1);
 constexpr Duration kJitter = Duration::Millis(40);  // keeps waiters from splitting the votes
+constexpr Duration kSplitVoteRetries = Duration::Millis(1'500);  // beyond the caller's wait
+constexpr Duration kHeadStart = Duration::Millis(200);  // for a waiter with a higher priority
 
 // A clock that is 1 % slow counts this before a clock that is 1 % fast has counted the TTL.
 Duration ValidFor(Duration ttl) { return ttl * 98 / 100; }
@@ -43,10 +45,12 @@ Holder::Session* Holder::Add(uint64_t operation, const Grant& grant) {
   return nullptr;
 }
 
-void Holder::Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait) {
+void Holder::Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait,
+                     uint32_t priority) {
   Session* session = Add(operation, {.name = name, .ttl = ttl});
   if (session == nullptr) return;
   session->give_up = ctx_.now + wait;
+  session->priority = priority;
   Attempt(*session);
 }
 
@@ -90,6 +94,7 @@ void Holder::Attempt(Session& session) {
   const ListRank granted = session.grant.rank;
   if (!session.is_held && !list.voters.empty()) {
     session.grant.token = 0;
+    if (session.withdrawal) SendToVoters(*session.withdrawal, Kind::kRelease);  // it may be lost
     return Ask(session, Kind::kQuery, list);
   }
   if (session.is_held && granted == list.rank) return Ask(session, Kind::kRenew, list);
@@ -104,13 +109,18 @@ void Holder::Attempt(Session& session) {
 void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
   const Grant& grant = session.grant;
   session.is_backing_off = false;
+  session.reported.clear();
+  session.rival_priority = 0;
+  // A waiter that receives no replies cannot take over, so no holder should yield to it.
+  const uint32_t priority = session.is_queued ? session.priority : 0;
   session.round.Begin(ctx_,
                       {.kind = kind,
                        .rank = list.rank,
                        .name = grant.name,
                        .holder = grant.holder,
                        .token = grant.token,
-                       .time = grant.ttl},
+                       .time = grant.ttl,
+                       .priority = priority},
                       list.Names(),
                       kind == Kind::kAcquire ? grant.ttl / 2 : kRoundLength);  // it needs the disk
 }
@@ -127,17 +137,24 @@ void Holder::OnReply(const std::string& from, const Message& reply) {
       const NamedVoter* voter = voter_.previous_list().Find(from);
       if (voter == nullptr || voter->id != reply.voter_id) continue;
     }
-    if (ctx_.now < session.round.end() && session.round.Take(from, reply)) OnVote(session, reply);
+    if (ctx_.now < session.round.end() && session.round.Take(from, reply)) {
+      OnVote(session, from, reply);
+    }
   }
 }
 
-void Holder::OnVote(Session& session, const Message& reply) {
+void Holder::OnVote(Session& session, const std::string& from, const Message& reply) {
   Round& round = session.round;
   const Kind kind = round.request().kind;
   if (kind == Kind::kQuery) {
     session.grant.token = std::max(session.grant.token, reply.token);
-    if (!reply.grants.empty()) session.held_by = reply.grants[0].member;
+    session.reported.erase(from);
+    if (!reply.grants.empty()) {
+      session.held_by = reply.grants[0].member;
+      session.reported[from] = {session.held_by, reply.grants[0].token};
+    }
   }
+  session.rival_priority = std::max(session.rival_priority, reply.priority);
   const size_t majority = round.size() / 2 + 1;
   if (round.Count(Verdict::kYes) >= majority) return OnMajority(session);
   if (kind != Kind::kQuery && kind != Kind::kAcquire) return;
@@ -154,6 +171,9 @@ void Holder::OnMajority(Session& session) {
   Grant& grant = session.grant;
   switch (session.round.request().kind) {
     case Kind::kQuery:
+      if (session.rival_priority > session.priority && !std::exchange(session.has_deferred, true)) {
+        return Backoff(session, kHeadStart);
+      }
       // A new holder ID, so that the release of an earlier attempt cannot free this one.
       grant.holder = ctx_.NewId();
       ++grant.token;
@@ -162,6 +182,9 @@ void Holder::OnMajority(Session& session) {
       return Ask(session, Kind::kRenew, voter_.list());
     case Kind::kRelease:
       return Report(session, {}, true);
+    case Kind::kAcquire:
+      SendToVoters(session.round.request(), Kind::kRenew);  // tells them who has won
+      break;
     default:
       break;
   }
@@ -170,7 +193,9 @@ void Holder::OnMajority(Session& session) {
   grant.rank = session.round.request().rank;
   session.is_held = true;
   session.collisions = 0;
-  Report(session, {.grant = grant}, !session.auto_renews);
+  session.has_deferred = false;
+  Report(session, {.grant = grant, .waiting_priority = session.rival_priority},
+         !session.auto_renews);
   Backoff(session, session.round.started() + grant.ttl / kRenewalsPerTtl - ctx_.now);
 }
 
@@ -189,10 +214,15 @@ void Holder::OnFailedRound(Session& session) {
   if (result.outcome != Outcome::kHeld && result.outcome != Outcome::kWaiting) {
     pause = session.is_held || result.outcome == Outcome::kNoMajority ? Duration() : kPollInterval;
   }
+  session.is_queued = result.outcome == Outcome::kHeld && !session.is_held;
+  session.has_deferred = false;
+  // If all rivals gave up after a split vote, nobody would get a free lease.
+  const bool is_split = session.is_queued && !HasFoundHolder(session);
   Withdraw(session);
-  const bool is_last = ctx_.now >= session.give_up;
+  const bool is_last =
+      ctx_.now >= session.give_up && (!is_split || ctx_.now - session.give_up >= kSplitVoteRetries);
   if (is_last || session.auto_renews) Report(session, std::move(result), is_last);
-  Backoff(session, std::min(pause, session.give_up - ctx_.now) +
+  Backoff(session, std::max(Duration(), std::min(pause, session.give_up - ctx_.now)) +
                        ctx_.rng.Between(Duration(), kJitter * (session.collisions + 1)));
 }
 
@@ -200,10 +230,25 @@ void Holder::OnFailedRound(Session& session) {
 void Holder::Withdraw(Session& session) {
   if (session.round.request().kind != Kind::kAcquire) return;
   session.collisions = std::min(session.collisions + 1, 10);
-  Message release = session.round.request();
-  release.kind = Kind::kRelease;
-  release.round = 0;
-  for (const NamedVoter& voter : voter_.list().voters) ctx_.Send(voter.name, release);
+  session.withdrawal = session.round.request();
+  SendToVoters(session.round.request(), Kind::kRelease);
+}
+
+// The replies are ignored.
+void Holder::SendToVoters(Message message, Kind kind) {
+  message.kind = kind;
+  message.round = 0;
+  for (const NamedVoter& voter : voter_.list().voters) ctx_.Send(voter.name, message);
+}
+
+// Whether a majority reports the same grant, other than one that this session has withdrawn.
+bool Holder::HasFoundHolder(const Session& session) const {
+  std::map<std::pair<std::string, uint64_t>, size_t> votes;
+  for (const auto& [voter, grant] : session.reported) {
+    if (session.withdrawal && grant == std::pair(ctx_.self, session.withdrawal->token)) continue;
+    if (++votes[grant] >= voter_.list().majority()) return true;
+  }
+  return false;
 }
 
 bool Holder::LoseIfLate(Session& session) {
@@ -227,6 +272,7 @@ void Holder::Report(Session& session, Result result, bool is_last) {
 void Holder::OnFreed(const std::string& name) {
   for (auto& [operation, session] : sessions_) {
     if (session.is_held || !session.is_backing_off || session.grant.name != name) continue;
+    if (session.has_deferred) continue;
     session.round.set_end(
         std::min(session.round.end(), ctx_.now + ctx_.rng.Between(Duration(), kJitter)));
   }

@@ -7,7 +7,9 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "gossip/base/time.h"
 #include "gossip/protocol/lease/round.h"
@@ -21,7 +23,8 @@ class Holder {
   Holder(Context& ctx, const Voter& voter) : ctx_(ctx), voter_(voter) {}
 
   // These three have one result each. `wait` is how long Acquire retries after its first attempt.
-  void Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait);
+  void Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait,
+               uint32_t priority = 0);
   void Renew(uint64_t operation, const Grant& grant);
   void Release(uint64_t operation, const Grant& grant);
   // Acquires the lease, renews it, and acquires it again after a loss. Each grant, renewal, loss
@@ -48,16 +51,24 @@ class Holder {
     Round round;
     bool is_backing_off = false;
     std::string held_by;
-    int collisions = 0;  // failed kAcquire rounds in a row
+    int collisions = 0;                 // failed kAcquire rounds in a row
+    std::optional<Message> withdrawal;  // of the last such round
+    std::map<std::string, std::pair<std::string, uint64_t>> reported;  // member and token, by voter
+    uint32_t priority = 0;
+    uint32_t rival_priority = 0;  // the highest in this round's replies
+    bool is_queued = false;       // the last attempt found the lease held
+    bool has_deferred = false;    // to a waiter with a higher priority
   };
 
   Session* Add(uint64_t operation, const Grant& grant);
   void Attempt(Session& session);
   void Ask(Session& session, Kind kind, const VoterList& list);
   void Backoff(Session& session, Duration length);
-  void OnVote(Session& session, const Message& reply);
+  void OnVote(Session& session, const std::string& from, const Message& reply);
   void OnMajority(Session& session);
   void OnFailedRound(Session& session);
+  bool HasFoundHolder(const Session& session) const;
+  void SendToVoters(Message message, Kind kind);
   void Withdraw(Session& session);
   bool LoseIfLate(Session& session);
   void Report(Session& session, Result result, bool is_last);

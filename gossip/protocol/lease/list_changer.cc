@@ -13,6 +13,7 @@ constexpr int kRetriesMax = 10;
 }  // namespace
 
 void ListChanger::Begin(uint64_t operation, ListChange change) {
+  if (phase_ == Phase::kSettle) Finish(Outcome::kBusy);  // it has not changed anything yet
   if (phase_ != Phase::kIdle && operation_ != 0) {
     return ctx_.results.push_back({operation, Outcome::kBusy});
   }
@@ -87,14 +88,35 @@ void ListChanger::OnIdentified() {
   }
   if (is_resetting || list.voters.empty()) return Finish(Outcome::kNeedsReset);
   if (WantedVoters() == list.voters) return Install();
-  Prepare();
+  // A promise suspends renewals, so first check that the change can finish quickly.
+  write_limit_ = kPhaseTimeout;
+  Ask(Phase::kSettle, {.kind = Kind::kStatus}, list.Names());
+}
+
+bool ListChanger::NeedsOldMajority() const {
+  return phase_ == Phase::kSettle || phase_ == Phase::kTestOldDisks || phase_ == Phase::kPrepare ||
+         phase_ == Phase::kAccept;
+}
+
+Verdict ListChanger::EffectiveVerdict(const std::string& from, const Message& reply) const {
+  if (phase_ == Phase::kSettle) {
+    // No holder moves to a list that comes from a reset.
+    const bool follows_reset = reply.verdict == Verdict::kWaiting && voter_.list().rank.epoch == 0;
+    if (follows_reset || reply.verdict == Verdict::kChanging) return Verdict::kYes;
+  }
+  if (phase_ == Phase::kTestOldDisks) {
+    const NamedVoter* voter = voter_.list().Find(from);
+    if (voter == nullptr || voter->id != reply.voter_id) return Verdict::kNotVoter;
+  }
+  return reply.verdict;
 }
 
 void ListChanger::Prepare() {
   const VoterList& list = voter_.list();
   next_ = {.rank = {list.rank.generation, list.rank.epoch + 1},
            .voters = WantedVoters(),
-           .lineages = list.lineages};
+           .lineages = list.lineages,
+           .wait_names = std::set<uint32_t>()};
   accepted_ballot_ = 0;
   accepted_.reset();
   highest_ballot_ = std::max(highest_ballot_, voter_.state().promised);
@@ -102,12 +124,16 @@ void ListChanger::Prepare() {
 }
 
 void ListChanger::OnReply(const std::string& from, const Message& reply) {
-  if (phase_ == Phase::kIdle || !round_.Take(from, reply)) return;
+  if (phase_ == Phase::kIdle) return;
+  const Verdict verdict = EffectiveVerdict(from, reply);
+  if (!round_.Take(from, {.round = reply.round, .time = reply.time, .verdict = verdict})) return;
+  // A holder can move only to the direct successor of its list, so it gets the time to do that.
+  if (verdict == Verdict::kWaiting) round_.set_end(ctx_.now + kPhaseTimeout);
   if (reply.verdict == Verdict::kStaleBallot) {
     highest_ballot_ = std::max(highest_ballot_, reply.ballot);
     return Retry();
   }
-  if (reply.verdict != Verdict::kYes) return;
+  if (verdict != Verdict::kYes) return;
   // A member that has lost its disk since its first reply has also lost its min_generation.
   const bool sets_minimum = phase_ == Phase::kSetMinGeneration || phase_ == Phase::kConfirm;
   if (sets_minimum && ids_.try_emplace(from, reply.voter_id).first->second != reply.voter_id) {
@@ -115,8 +141,7 @@ void ListChanger::OnReply(const std::string& from, const Message& reply) {
   }
   OnYes(from, reply);
   round_.set_end(ctx_.now + kPhaseTimeout);
-  const bool is_paxos = phase_ == Phase::kPrepare || phase_ == Phase::kAccept;
-  if (round_.Count(Verdict::kYes) >= (is_paxos ? round_.size() / 2 + 1 : round_.size())) {
+  if (round_.Count(Verdict::kYes) >= (NeedsOldMajority() ? round_.size() / 2 + 1 : round_.size())) {
     OnEnoughReplies();
   }
 }
@@ -128,6 +153,8 @@ void ListChanger::OnYes(const std::string& from, const Message& reply) {
     highest_min_generation_ = std::max(highest_min_generation_, reply.ballot);
     return;
   }
+  if (reply.write_limit > Duration()) write_limit_ = std::min(write_limit_, reply.write_limit);
+  if (phase_ == Phase::kPrepare) AddWaitNames(reply.wait_names, next_.wait_names);
   next_.floor = std::max(next_.floor, reply.token);
   next_.wait = std::max(next_.wait, reply.time);
   if (phase_ == Phase::kPrepare && reply.ballot > accepted_ballot_) {
@@ -140,6 +167,13 @@ void ListChanger::OnEnoughReplies() {
   switch (phase_) {
     case Phase::kIdentify:
       return OnIdentified();
+    case Phase::kSettle:
+      return Ask(Phase::kTestOldDisks, {.kind = Kind::kIdentify, .write_limit = write_limit_},
+                 voter_.list().Names());
+    case Phase::kTestOldDisks:
+      return Ask(Phase::kTestNewDisks, round_.request(), change_.voters);
+    case Phase::kTestNewDisks:
+      return Prepare();
     case Phase::kPrepare:
       if (accepted_) next_ = *accepted_;
       return Ask(Phase::kAccept,
@@ -220,7 +254,7 @@ void ListChanger::OnTime() {
   if (ctx_.now < round_.end()) return round_.ResendIfDue(ctx_);
   if (phase_ == Phase::kBackoff) return Identify();
   if (phase_ == Phase::kInstall) return Finish(Outcome::kUnfinished);
-  if (phase_ != Phase::kPrepare && phase_ != Phase::kAccept) return Finish(Outcome::kNoAnswer);
+  if (!NeedsOldMajority()) return Finish(Outcome::kNoAnswer);
   Finish(round_.Count(Verdict::kResetting) > 0 ? Outcome::kNeedsReset : Outcome::kNoMajority);
 }
 

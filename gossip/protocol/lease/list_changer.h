@@ -1,6 +1,7 @@
 // Names the voters. It runs one change at a time.
 //
-// A change:  identify the new voters, prepare and accept at a majority of the old ones, install.
+// A change:  identify the new voters, let the previous change settle, test the disks, prepare and
+// accept at a majority of the old voters, install.
 // A first list or a reset:  identify all members, set their min_generation, confirm it, install.
 //
 // Ownership: the Machine owns it. Threads: none. Errors: outcomes in Context::results.
@@ -46,6 +47,9 @@ class ListChanger {
     kIdle,
     kBackoff,
     kIdentify,
+    kSettle,
+    kTestOldDisks,
+    kTestNewDisks,
     kPrepare,
     kAccept,
     kSetMinGeneration,
@@ -62,6 +66,8 @@ class ListChanger {
   void Identify();
   void OnIdentified();
   void Prepare();
+  bool NeedsOldMajority() const;
+  Verdict EffectiveVerdict(const std::string& from, const Message& reply) const;
   void OnYes(const std::string& from, const Message& reply);
   void OnEnoughReplies();
   void OnChosen();
@@ -83,6 +89,7 @@ class ListChanger {
   uint64_t highest_min_generation_ = 0;
   bool had_voters_ = false;
   uint64_t highest_ballot_ = 0;  // seen or used
+  Duration write_limit_;
   VoterList next_;
   uint64_t accepted_ballot_ = 0;
   std::optional<VoterList> accepted_;

@@ -41,6 +41,7 @@ Machine& Machine::At(Instant now) {
 }
 
 void Machine::OnMessage(const std::string& from, const Message& message) {
+  if (is_evicted_) return;
   if (message.list) Learn(*message.list);
   switch (message.kind) {
     case Kind::kReply:
@@ -86,6 +87,7 @@ Machine::Output Machine::Run() {
     changer_.OnTime();
     monitor_.OnTime();
     has_input = false;
+    if (is_evicted_) ctx_.sends.clear();
     for (Outgoing& send : std::exchange(ctx_.sends, {})) {
       if (send.to == ctx_.self) {
         OnMessage(send.to, send.message);
@@ -97,6 +99,8 @@ Machine::Output Machine::Run() {
   }
   if (const StoredState* state = voter_.TakeStore()) output.store = *state;
   output.results = std::exchange(ctx_.results, {});
+  for (Result& result : output.results) result.is_evicted = is_evicted_;
+  output.changes = std::exchange(ctx_.changes, {});
   output.wake =
       std::min({voter_.NextWake(), holder_.NextWake(), changer_.NextWake(), monitor_.NextWake()});
   return output;

@@ -31,6 +31,7 @@ class Machine {
     std::vector<Outgoing> sends;       // best effort
     std::optional<StoredState> store;  // store it durably, then call OnStored
     std::vector<Result> results;
+    std::vector<HolderChange> changes;
     Instant wake;
   };
 
@@ -44,6 +45,8 @@ class Machine {
   Machine& At(Instant now);
   void OnMessage(const std::string& from, const Message& message);
   void OnStored(bool ok) { voter_.OnStored(ok); }
+  // An evicted host exchanges no messages, not even with itself. It neither votes nor renews.
+  void set_evicted(bool is_evicted) { is_evicted_ = is_evicted; }
   // Fires the timers, delivers this host's messages to itself, and returns the rest.
   Output Run();
 
@@ -61,6 +64,7 @@ class Machine {
   Holder holder_;
   ListChanger changer_;
   Monitor monitor_;
+  bool is_evicted_ = false;
 };
 
 }  // namespace sotto::lease

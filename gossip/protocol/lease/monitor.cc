@@ -102,7 +102,9 @@ void Monitor::OnReply(const std::string& from, const Message& reply) {
     for (const GrantInfo& grant : reply.grants) {
       HeldLease& lease =
           leases_.try_emplace({grant.name, grant.token}, HeldLease{grant}).first->second;
-      if (lease.member == grant.member) ++lease.votes;
+      if (lease.member != grant.member) continue;
+      ++lease.votes;
+      lease.age = std::max(lease.age, grant.age);
     }
     if (reply.grants.size() == kGrantsPerPage && leases_.size() <= kNamesMax * kVotersMax) {
       AskPage(reading, reply.grants.back().name);

@@ -35,6 +35,7 @@ struct Context {
   std::vector<Outgoing> sends;
   std::vector<Result> results;
   size_t next_peer = 0;
+  std::vector<HolderChange> changes;
 };
 
 // Repeats one request to each target until the target says yes or the round ends.

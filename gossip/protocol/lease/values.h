@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,16 @@ inline constexpr size_t kNamesMax = 256;  // held at one time
 inline constexpr size_t kVotersMax = 5;
 inline constexpr size_t kLineagesMax = 8;
 inline constexpr size_t kGrantsPerPage = 4;  // this many fit into one datagram
+inline constexpr size_t kWaitNamesMax = 12;  // two sets and a list fit into one datagram
+inline constexpr uint32_t kPriorityMax = 255;
+
+// Hashes of the lease names that a wait applies to. Unset: it applies to all names.
+using WaitNames = std::optional<std::set<uint32_t>>;
+
+inline void AddWaitNames(const WaitNames& more, WaitNames& names) {
+  if (names && more) names->insert(more->begin(), more->end());
+  if (!more || (names && names->size() > kWaitNamesMax)) names.reset();
+}
 
 // Orders all voter lists. A reset starts a higher generation, and a change raises the epoch.
 struct ListRank {
@@ -46,6 +57,7 @@ struct VoterList {
   Duration wait;  // a voter grants no new lease for this long after it learns of the list
   // Random IDs of the first lists that this one descends from. Two lists must share one.
   std::vector<uint64_t> lineages;
+  WaitNames wait_names;
 
   bool exists() const { return rank.generation != 0; }
   size_t majority() const { return voters.size() / 2 + 1; }
@@ -91,7 +103,7 @@ enum class Verdict : uint8_t {
   kNotVoter = 5,     // the list does not have this host's name and ID
   kChanging = 6,     // a change of the list is in progress
   kResetting = 7,    // a reset is in progress, or was interrupted
-  kDiskFailed = 8,   // the voter cannot store its state
+  kDiskFailed = 8,   // the voter cannot store its state in time
   kStaleBallot = 9,  // the voter has promised a higher ballot
 };
 
@@ -101,6 +113,7 @@ struct GrantInfo {
   uint64_t token = 0;
   Duration ttl;
   Duration remaining;
+  Duration age;  // since the voter first saw the grant, or last started
 };
 
 // Each kind uses a few of the fields.
@@ -119,6 +132,11 @@ struct Message {
   std::optional<VoterList> list;      // a list that is in force
   std::optional<VoterList> proposal;  // a list that may never be chosen
   bool had_voters = false;
+  WaitNames wait_names;  // in a reply to kPrepare
+  // In a reply to kStatus: the slowest disk write that the held leases survive during a change.
+  // In kIdentify, unless zero: say yes only after a write that was this fast.
+  Duration write_limit;
+  uint32_t priority = 0;  // of a waiter; in a reply: the highest of another member's waiters
 };
 
 struct StoredGrant {
@@ -146,6 +164,7 @@ struct StoredState {
   bool had_voters = false;
   // Authenticates the lease handles of the admin API. The protocol only stores it.
   std::string handle_key;
+  VoterList previous_list;  // for the handover of this host's leases
 };
 
 // One holding of a lease, from its acquisition to its release or deadline.
@@ -175,6 +194,13 @@ struct HeldLease : GrantInfo {
   size_t votes = 0;
 };
 
+// A change of holder, as one voter saw it.
+struct HolderChange {
+  enum class Type : uint8_t { kAcquired, kReleased, kExpired };
+  Type type = Type::kAcquired;
+  GrantInfo grant;
+};
+
 enum class Outcome : uint8_t {
   kOk,
   kHeld,        // by `held_by`, if that is known
@@ -201,6 +227,8 @@ struct Result {
   VoterList list;
   bool had_voters = false;  // in a listing: see StoredState
   bool is_cut_off = false;  // set by the driver: no list, and the node has not reached its cluster
+  bool is_evicted = false;
+  uint32_t waiting_priority = 0;  // after a renewal: the highest of another member's waiters
 };
 
 }  // namespace sotto::lease

@@ -10,6 +10,16 @@ constexpr size_t kWaitersMax = 16;  // other waiters find a released lease by po
 constexpr size_t kHeldBackMax = 4'096;
 constexpr Duration kSweepInterval = Duration::Seconds(1);
 constexpr Duration kStoreRetry = Duration::Millis(500);
+constexpr Duration kPriorityLasts = Duration::Millis(2'500);  // a waiter asks every second
+// A change suspends renewals for about five writes, and a holder tolerates a quarter of its TTL.
+constexpr int kWritesPerTtl = 20;
+
+// FNV-1a. It is sent on the wire. A collision only makes a name wait without need.
+uint32_t HashOfName(const std::string& name) {
+  uint32_t hash = 2'166'136'261U;
+  for (const char c : name) hash = (hash ^ static_cast<uint8_t>(c)) * 16'777'619U;
+  return hash;
+}
 
 bool IsPromise(Kind kind) {
   return kind != Kind::kQuery && kind != Kind::kRelease && kind != Kind::kStatus &&
@@ -24,7 +34,10 @@ Voter::Voter(Context& ctx, StoredState state)
       state_(std::move(state)),
       wait_ends_(ctx.now + (state_.has_waited ? Duration() : state_.list.wait)),
       changing_since_(ctx.now) {
-  for (auto& [name, grant] : state_.grants) running_[name].expires = ctx.now + grant.ttl;
+  for (auto& [name, grant] : state_.grants) {
+    running_[name].expires = ctx.now + grant.ttl;
+    running_[name].since = ctx.now;
+  }
   if (state_.list.exists()) ArmSweep();
 }
 
@@ -33,7 +46,8 @@ Instant Voter::changing_since() const {
 }
 
 void Voter::Adopt(const VoterList& list) {
-  previous_list_ = std::exchange(state_.list, list);
+  state_.previous_list = std::exchange(state_.list, list);
+  moved_.clear();
   state_.floor = std::max(state_.floor, list.floor);
   state_.has_waited = false;
   state_.promised = state_.accepted_ballot = 0;
@@ -56,6 +70,11 @@ void Voter::OnRequest(const std::string& from, const Message& request) {
     needed = std::max(promise_version_, grant == running_.end() ? 0 : grant->second.version);
   }
   if (needed <= stored_version_) return ctx_.Send(from, std::move(reply));
+  if (disk_.IsStalled(ctx_.now)) {  // the real reply can still follow
+    Message notice = reply;
+    notice.verdict = Verdict::kDiskFailed;
+    ctx_.Send(from, std::move(notice));
+  }
   if (held_back_.size() < kHeldBackMax) held_back_.push_back({needed, {from, std::move(reply)}});
 }
 
@@ -68,7 +87,7 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
     case Kind::kAcquire:
       return is_same_list ? OnAcquire(from, request) : Verdict::kSilent;
     case Kind::kRenew:
-      return is_same_list ? OnRenew(from, request) : Verdict::kSilent;
+      return is_same_list ? OnRenew(from, request, reply) : Verdict::kSilent;
     case Kind::kRelease:
       return OnRelease(request);
     case Kind::kHandOver:
@@ -78,11 +97,7 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
     case Kind::kGrants:
       return is_same_list ? OnStatus(request, reply) : Verdict::kSilent;
     case Kind::kIdentify:
-      MakeId();
-      reply->ballot = state_.min_generation;
-      reply->had_voters = state_.had_voters;
-      reply->list = list();
-      return Verdict::kYes;
+      return OnIdentify(request, reply);
     case Kind::kPrepare:
     case Kind::kAccept:
       return is_same_list ? OnBallot(request, reply) : Verdict::kSilent;
@@ -99,7 +114,8 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
   if (VotingState() != Verdict::kYes) return VotingState();
   const bool has_room = MakeRoom(request.name);  // it may raise the floor
   reply->token = HighestToken(request.name);
-  reply->time = WaitLeft();
+  reply->time = WaitLeftFor(request.name);
+  reply->priority = RivalPriority(from, request.name);
   if (const StoredGrant* grant = FindLive(request.name)) {
     reply->grants = {Describe(request.name, *grant)};
     reply->time = std::max(reply->time, reply->grants[0].remaining);
@@ -107,15 +123,18 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
     if (waiters.size() < kWaitersMax && std::count(waiters.begin(), waiters.end(), from) == 0) {
       waiters.push_back(from);
     }
+    if (request.priority > reply->priority) {
+      running_[request.name].preferred = {from, request.priority, ctx_.now + kPriorityLasts};
+    }
     return Verdict::kHeld;
   }
-  if (WaitLeft() > Duration()) return Verdict::kWaiting;
+  if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
   return has_room ? Verdict::kYes : Verdict::kFull;
 }
 
 Verdict Voter::OnAcquire(const std::string& from, const Message& request) {
   if (VotingState() != Verdict::kYes) return VotingState();
-  if (WaitLeft() > Duration()) return Verdict::kWaiting;
+  if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
   if (const StoredGrant* grant = FindLive(request.name)) {
     return grant->holder == request.holder ? RecordGrant(from, request) : Verdict::kHeld;
   }
@@ -125,9 +144,20 @@ Verdict Voter::OnAcquire(const std::string& from, const Message& request) {
 
 // The sender held the lease when it sent this, so a rival with a token up to its own cannot win.
 // A voter that missed the grant, or is new, can therefore accept the renewal.
-Verdict Voter::OnRenew(const std::string& from, const Message& request) {
+Verdict Voter::OnRenew(const std::string& from, const Message& request, Message* reply) {
   if (VotingState() != Verdict::kYes) return VotingState();
-  return HasLaterRival(request) ? Verdict::kHeld : RecordGrant(from, request);
+  const Verdict verdict = HasLaterRival(request) ? Verdict::kHeld : RecordGrant(from, request);
+  if (verdict != Verdict::kYes) return verdict;
+  // The handover has excluded all rivals under earlier lists, and the grant protects the sender.
+  if (WaitLeft() > Duration() && moved_.size() < kNamesMax) moved_.insert(request.name);
+  Running& running = running_[request.name];
+  if (running.preferred.member == from) running.preferred = {};
+  reply->priority = RivalPriority(from, request.name);
+  if (!std::exchange(running.has_won, true)) {
+    ctx_.changes.push_back(
+        {HolderChange::Type::kAcquired, Describe(request.name, state_.grants[request.name])});
+  }
+  return Verdict::kYes;
 }
 
 Verdict Voter::RecordGrant(const std::string& member, const Message& request) {
@@ -136,6 +166,10 @@ Verdict Voter::RecordGrant(const std::string& member, const Message& request) {
   Running& running = running_[request.name];
   if (running.released == request.holder) return Verdict::kHeld;
   if (grant.holder != request.holder) {
+    // A grant that is replaced before its expiry was released, but this voter missed the release.
+    ReportEnd(request.name, FindLive(request.name) ? HolderChange::Type::kReleased
+                                                   : HolderChange::Type::kExpired);
+    running.since = ctx_.now;
     grant = {std::max(grant.highest, request.token), request.holder, member, request.token,
              request.time};
     running.version = ++version_;
@@ -149,6 +183,7 @@ Verdict Voter::OnRelease(const Message& request) {
   const auto found = state_.grants.find(request.name);
   if (found == state_.grants.end()) return Verdict::kYes;
   if (found->second.holder != request.holder) return Verdict::kYes;
+  ReportEnd(request.name, HolderChange::Type::kReleased);
   found->second = {.highest = found->second.highest};
   ++version_;
   Running& running = running_[request.name];
@@ -168,8 +203,28 @@ Verdict Voter::OnStatus(const Message& request, Message* reply) {
   }
   reply->time = WaitLeft();
   if (VotingState() != Verdict::kYes) return VotingState();
-  if (retry_store_at_) return Verdict::kDiskFailed;
-  return WaitLeft() > Duration() ? Verdict::kWaiting : Verdict::kYes;
+  Duration shortest = kTtlMax;
+  for (const auto& [name, grant] : state_.grants) {
+    if (FindLive(name)) shortest = std::min(shortest, grant.ttl);
+  }
+  reply->write_limit = shortest / kWritesPerTtl;
+  if (disk_.NeedsTestWrite(ctx_.now)) RequestTestWrite();  // a voter polls itself every second
+  if (!disk_.IsHealthy(ctx_.now)) return Verdict::kDiskFailed;
+  const WaitNames unmoved = UnmovedNames();
+  return unmoved && unmoved->empty() ? Verdict::kYes : Verdict::kWaiting;
+}
+
+Verdict Voter::OnIdentify(const Message& request, Message* reply) {
+  MakeId();
+  reply->ballot = state_.min_generation;
+  reply->had_voters = state_.had_voters;
+  reply->list = list();
+  if (request.write_limit == Duration() ||
+      disk_.HasJustWrittenWithin(ctx_.now, request.write_limit)) {
+    return Verdict::kYes;
+  }
+  RequestTestWrite();  // the sender repeats its request
+  return Verdict::kDiskFailed;
 }
 
 // The first promise freezes the voter, so the token and the wait in its reply are final.
@@ -190,8 +245,11 @@ Verdict Voter::OnBallot(const Message& request, Message* reply) {
   reply->proposal = state_.accepted;
   reply->token = HighestOfAll();
   reply->time = WaitLeft();
+  reply->wait_names = WaitLeft() > Duration() ? list().wait_names : std::set<uint32_t>();
   for (const auto& [name, running] : running_) {
-    if (FindLive(name)) reply->time = std::max(reply->time, running.expires - ctx_.now);
+    if (!FindLive(name)) continue;
+    reply->time = std::max(reply->time, running.expires - ctx_.now);
+    AddWaitNames(std::set{HashOfName(name)}, reply->wait_names);
   }
   return Verdict::kYes;
 }
@@ -239,8 +297,47 @@ uint64_t Voter::HighestOfAll() const {
 
 Duration Voter::WaitLeft() const { return std::max(Duration(), wait_ends_ - ctx_.now); }
 
+Duration Voter::WaitLeftFor(const std::string& name) const {
+  const WaitNames& names = list().wait_names;
+  const bool was_free = names && !names->contains(HashOfName(name));
+  return was_free || moved_.contains(name) ? Duration() : WaitLeft();
+}
+
+WaitNames Voter::UnmovedNames() const {
+  if (WaitLeft() == Duration()) return std::set<uint32_t>();
+  WaitNames names = list().wait_names;
+  if (!names) return names;
+  for (const std::string& name : moved_) {
+    const auto running = running_.find(name);
+    const bool has_replied = running == running_.end() ||
+                             std::max(promise_version_, running->second.version) <= stored_version_;
+    if (has_replied) names->erase(HashOfName(name));
+  }
+  return names;
+}
+
+uint32_t Voter::RivalPriority(const std::string& member, const std::string& name) const {
+  const auto found = running_.find(name);
+  if (found == running_.end()) return 0;
+  const PreferredWaiter& waiter = found->second.preferred;
+  return waiter.member != member && ctx_.now < waiter.until ? waiter.priority : 0;
+}
+
+void Voter::ReportEnd(const std::string& name, HolderChange::Type type) {
+  if (!std::exchange(running_[name].has_won, false)) return;
+  // A former voter gets no renewals, so an expiry there says nothing about the holder.
+  if (VotingState() == Verdict::kNotVoter) return;
+  ctx_.changes.push_back({type, Describe(name, state_.grants[name])});
+}
+
 GrantInfo Voter::Describe(const std::string& name, const StoredGrant& grant) const {
-  return {name, grant.member, grant.token, grant.ttl, running_.at(name).expires - ctx_.now};
+  const Running& running = running_.at(name);
+  return {name,
+          grant.member,
+          grant.token,
+          grant.ttl,
+          running.expires - ctx_.now,
+          ctx_.now - running.since};
 }
 
 // A full table drops its free names. The floor keeps their tokens from being used again.
@@ -252,6 +349,7 @@ bool Voter::MakeRoom(const std::string& name) {
       continue;
     }
     state_.floor = std::max(state_.floor, it->second.highest);
+    ReportEnd(it->first, HolderChange::Type::kExpired);
     running_.erase(it->first);
     it = state_.grants.erase(it);
   }
@@ -276,6 +374,7 @@ void Voter::OnTime() {
     if (FindLive(name)) {
       ArmSweep();
     } else if (grant.holder != 0) {
+      ReportEnd(name, HolderChange::Type::kExpired);
       grant = {.highest = grant.highest};
       running_[name].waiters.clear();
       ++version_;
@@ -289,15 +388,21 @@ Instant Voter::NextWake() const {
   return retry_store_at_ && !storing_version_ ? std::min(sweep_at_, *retry_store_at_) : sweep_at_;
 }
 
+void Voter::RequestTestWrite() {
+  if (version_ == stored_version_) ++version_;
+}
+
 const StoredState* Voter::TakeStore() {
   if (storing_version_ || version_ == stored_version_) return nullptr;
   if (retry_store_at_ && ctx_.now < *retry_store_at_) return nullptr;
   storing_version_ = version_;
+  disk_.OnWriteStarted(ctx_.now);
   return &state_;
 }
 
 void Voter::OnStored(bool ok) {
   if (ok) stored_version_ = storing_version_.value_or(stored_version_);
+  if (storing_version_) disk_.OnWriteEnded(ctx_.now, ok);
   storing_version_.reset();
   retry_store_at_ = ok ? std::nullopt : std::optional(ctx_.now + kStoreRetry);
   for (HeldBack& held : std::exchange(held_back_, {})) {

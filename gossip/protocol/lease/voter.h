@@ -8,10 +8,12 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "gossip/base/time.h"
+#include "gossip/protocol/lease/disk_health.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/values.h"
 
@@ -23,8 +25,8 @@ class Voter {
 
   const StoredState& state() const { return state_; }
   const VoterList& list() const { return state_.list; }
-  // The list before the current one. It is not stored.
-  const VoterList& previous_list() const { return previous_list_; }
+  // The list before the current one.
+  const VoterList& previous_list() const { return state_.previous_list; }
   // When this voter last took part in a change that has not finished. Otherwise Never.
   Instant changing_since() const;
   // Until this host may grant new leases under its list.
@@ -42,12 +44,20 @@ class Voter {
   void OnStored(bool ok);
 
  private:
+  struct PreferredWaiter {
+    std::string member;
+    uint32_t priority = 0;
+    Instant until;
+  };
   // The part of a grant that a restart loses.
   struct Running {
     Instant expires;
     uint64_t version = 0;   // at which the grant last changed
     uint64_t released = 0;  // this holder's delayed requests are refused
     std::vector<std::string> waiters;
+    PreferredWaiter preferred;
+    Instant since;
+    bool has_won = false;  // a renewal has shown that the grant had a majority
   };
   struct HeldBack {
     uint64_t version = 0;
@@ -57,15 +67,22 @@ class Voter {
   Verdict Decide(const std::string& from, const Message& request, Message* reply);
   Verdict OnQuery(const std::string& from, const Message& request, Message* reply);
   Verdict OnAcquire(const std::string& from, const Message& request);
-  Verdict OnRenew(const std::string& from, const Message& request);
+  Verdict OnRenew(const std::string& from, const Message& request, Message* reply);
   Verdict OnRelease(const Message& request);
   Verdict OnStatus(const Message& request, Message* reply);
+  Verdict OnIdentify(const Message& request, Message* reply);
   Verdict OnBallot(const Message& request, Message* reply);
   Verdict OnSetMinGeneration(const Message& request, Message* reply);
   Verdict RecordGrant(const std::string& member, const Message& request);
 
   // kYes if this host may vote under its list.
   Verdict VotingState() const;
+  Duration WaitLeftFor(const std::string& name) const;
+  // The names whose holders under an earlier list may not have moved to this one.
+  WaitNames UnmovedNames() const;
+  uint32_t RivalPriority(const std::string& member, const std::string& name) const;
+  void ReportEnd(const std::string& name, HolderChange::Type type);
+  void RequestTestWrite();
   const StoredGrant* FindLive(const std::string& name) const;
   bool HasLaterRival(const Message& request) const;
   uint64_t HighestToken(const std::string& name) const;
@@ -78,9 +95,9 @@ class Voter {
 
   Context& ctx_;
   StoredState state_;
-  VoterList previous_list_;
   std::map<std::string, Running> running_;  // has the keys of state_.grants
   Instant wait_ends_;
+  std::set<std::string> moved_;  // renewed under the current list during its wait
   Instant changing_since_;
   Instant sweep_at_ = Instant::Never();
 
@@ -90,6 +107,7 @@ class Voter {
   std::optional<uint64_t> storing_version_;
   std::optional<Instant> retry_store_at_;  // set while the disk fails
   std::vector<HeldBack> held_back_;
+  DiskHealth disk_{ctx_.now};
 };
 
 }  // namespace sotto::lease

@@ -1,11 +1,13 @@
 #include "store/agent/lease/lease_service.h"
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_join.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_text.h"
@@ -48,7 +50,9 @@ LeaseService::LeaseService(Options options)
       .send = [this](const std::string& member,
                      std::string payload) { node_->SendLeaseDatagram(member, std::move(payload)); },
       .store = [this](const lease::StoredState& state) { Store(state); },
-      .post = options_.post_callback};
+      .post = options_.post_callback,
+      .is_evicted = options_.is_evicted,
+      .on_change = std::bind_front(&LeaseService::OnHolderChange, this)};
   lease::StoredState state = Load();
   runs_at_start_ = state.had_voters || state.list.exists();
   logged_rank_ = state.list.rank;
@@ -95,6 +99,10 @@ absl::Status LeaseService::Write(const lease::StoredState& state) {
 void LeaseService::Store(const lease::StoredState& state) {
   if (const lease::ListRank before = std::exchange(logged_rank_, state.list.rank);
       before != logged_rank_) {
+    if (state.list.Find(options_.name) == nullptr) {
+      const std::lock_guard lock(statistics_mutex_);
+      statistics_.clear();
+    }
     // A node that has lost its list has no generation to compare. A reset starts at epoch 0.
     const bool is_reset = before.generation == 0 ? state.had_voters && logged_rank_.epoch == 0
                                                  : before.generation != logged_rank_.generation;
@@ -152,6 +160,37 @@ void LeaseService::Stop() {
 }
 
 // ---- health -------------------------------------------------------------------------------------
+
+void LeaseService::OnHolderChange(const lease::HolderChange& change) {
+  using Type = lease::HolderChange::Type;
+  constexpr const char* kEvents[] = {"lock_acquired", "lock_released", "lock_expired"};
+  const lease::GrantInfo& grant = change.grant;
+  options_.log({change.type == Type::kExpired ? LogLevel::kWarn : LogLevel::kInfo,
+                kEvents[static_cast<size_t>(change.type)],
+                {{"lock", grant.name},
+                 {"member", grant.member},
+                 {"fence", std::to_string(grant.token)},
+                 {"held_s", std::to_string(grant.age.seconds())}}});
+  const std::lock_guard lock(statistics_mutex_);
+  LockStatistics& entry = statistics_[grant.name];
+  entry.holder = change.type == Type::kAcquired ? grant.member : "";
+  entry.changed_unix_ms = UnixMillis();
+  if (change.type == Type::kAcquired) ++entry.acquisitions;
+  if (change.type == Type::kExpired) ++entry.expiries;
+  if (statistics_.size() <= lease::kNamesMax) return;
+  statistics_.erase(std::ranges::min_element(statistics_, {}, [](const auto& other) {
+    return std::pair(!other.second.holder.empty(), other.second.changed_unix_ms);
+  }));
+}
+
+LockStatisticsByName LeaseService::Statistics() const {
+  const std::lock_guard lock(statistics_mutex_);
+  LockStatisticsByName recent = statistics_;
+  std::erase_if(recent, [oldest = UnixMillis() - Duration::Hours(24).millis()](const auto& entry) {
+    return entry.second.holder.empty() && entry.second.changed_unix_ms < oldest;
+  });
+  return recent;
+}
 
 std::vector<HealthNote> LeaseService::Notes() const {
   const LeaseDriver::Health health = driver_->health();

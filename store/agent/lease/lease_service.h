@@ -20,6 +20,7 @@
 #include "gossip/base/worker_pool.h"
 #include "gossip/lease/lease_driver.h"
 #include "store/agent/health_note.h"
+#include "store/agent/lease/lock_statistics.h"
 
 namespace sotto {
 
@@ -37,6 +38,7 @@ class LeaseService {
     std::function<void(std::function<void()>)> post_callback;
     LogSink log;
     std::array<uint8_t, 32> new_handle_key{};  // random; used if the file has no key
+    std::function<bool()> is_evicted;
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.
@@ -52,11 +54,14 @@ class LeaseService {
 
   LeaseDriver& driver() { return *driver_; }
   std::vector<HealthNote> Notes() const;
+  // Empty unless this host is a voter. A lock that has been free for a day is left out.
+  LockStatisticsByName Statistics() const;
 
  private:
   lease::StoredState Load();
   void Store(const lease::StoredState& state);
   absl::Status Write(const lease::StoredState& state);
+  void OnHolderChange(const lease::HolderChange& change);
   void Wake();
   void Run();
 
@@ -70,6 +75,9 @@ class LeaseService {
   bool has_marker_ = false;
   bool is_disk_failing_ = false;
   std::shared_ptr<LeaseDriver> driver_;
+
+  mutable std::mutex statistics_mutex_;
+  LockStatisticsByName statistics_;
 
   std::mutex mutex_;  // guards the three flags
   std::condition_variable changed_;

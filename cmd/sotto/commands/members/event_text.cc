@@ -37,6 +37,9 @@ constexpr EventWord kWords[] = {
     {"key_trouble",
      "This node cannot decrypt messages from known members. It suspects no member until that "
      "ends."},
+    {"lock_acquired", "A member acquired a lock. Only lock voters report this."},
+    {"lock_released", "A member released a lock."},
+    {"lock_expired", "A member stopped renewing a lock, and its lease ran out."},
     {"user_event", "A member sent an event to all members. The line shows its name and payload."},
     {"query", "A member sent a query to the handlers of this node."},
 };
