@@ -150,10 +150,17 @@ void InjectFault(World& world, bool changes_voters) {
 // An operator follows the advice of the errors.
 void ExpectRecovery(World& world) {
   world.RunFor(Duration::Seconds(2));  // faults that are scheduled
-  world.network() = {};
-  world.RunFor(Duration::Seconds(4));
-  if (world.Await(0, NameVoters(world, false)).outcome != Outcome::kOk &&
-      world.Await(1, NameVoters(world, true)).outcome != Outcome::kOk) {
+  // A delayed datagram can bring back a list that every host has lost. After a reset, that needs a
+  // second reset (docs/locks.md), so the faults end only when the last one has arrived.
+  const Duration in_flight = std::exchange(world.network(), {}).slow_delay;
+  world.RunFor(std::max(in_flight, Duration::Seconds(4)));
+  const auto name_voters = [&world](size_t host, bool is_reset) {
+    const Outcome outcome = world.Await(host, NameVoters(world, is_reset)).outcome;
+    if (outcome != Outcome::kBusy) return outcome;
+    world.RunFor(Duration::Seconds(4));  // an earlier change has waited for holders until now
+    return world.Await(host, NameVoters(world, is_reset)).outcome;
+  };
+  if (name_voters(0, false) != Outcome::kOk && name_voters(1, true) != Outcome::kOk) {
     return world.Fail("a reset fails without any fault");
   }
   const Result result = world.Await(2, [](Machine& m, uint64_t op) {
@@ -226,10 +233,10 @@ class SteadyHolder {
 };
 
 // As `sotto lock voters set` does before it returns.
-void AwaitMovedHolders(World& world) {
+void AwaitMovedHolders(World& world, size_t proposer) {
   for (const Instant limit = world.now() + kTtlMax; world.now() < limit;) {
     const Result result =
-        world.Await(0, [](Machine& m, uint64_t op) { m.monitor().ListLeases(op); });
+        world.Await(proposer, [](Machine& m, uint64_t op) { m.monitor().ListLeases(op); });
     if (std::ranges::count(result.voters, Verdict::kWaiting, &VoterStatus::verdict) == 0) return;
     world.RunFor(Duration::Millis(200));
   }
@@ -239,6 +246,7 @@ void AwaitMovedHolders(World& world) {
 void RunProgress(World& world) {
   Rng& rng = world.rng();
   world.Await(0, NameVoters(world, false));
+  size_t proposer = 0;
   SteadyHolder quick(world, kLease, kTtlMin);
   SteadyHolder slow(world, "slow", Duration::Seconds(20));
   for (int change = 0; change < 2; ++change) {
@@ -247,8 +255,9 @@ void RunProgress(World& world) {
       world.host(host).is_disk_full = rng.Chance(1, 6);
       world.host(host).disk_delay = Millis(rng, rng.Chance(1, 4) ? 2'000 : 60);
     }
-    world.Await(rng.Below(kHosts), NameVoters(world, false));  // it may fail
-    AwaitMovedHolders(world);
+    proposer = rng.Below(kHosts);
+    world.Await(proposer, NameVoters(world, false));  // it may fail
+    AwaitMovedHolders(world, proposer);
   }
   for (size_t host = 0; host < kHosts; ++host) {
     world.host(host).is_disk_full = false;
@@ -256,11 +265,12 @@ void RunProgress(World& world) {
   }
   world.RunFor(Duration::Seconds(4));
   for (int change = 0; change < 2; ++change) {  // without a pause
-    if (world.Await(rng.Below(kHosts), NameVoters(world, false)).outcome != Outcome::kOk) {
+    proposer = rng.Below(kHosts);
+    if (world.Await(proposer, NameVoters(world, false)).outcome != Outcome::kOk) {
       world.Fail("a change fails without any fault");
     }
   }
-  AwaitMovedHolders(world);
+  AwaitMovedHolders(world, proposer);
   quick.Release();
   for (const char* name : {kLease, "unused"}) {
     const Result result = world.Await(rng.Below(kHosts), [&](Machine& m, uint64_t op) {

@@ -304,9 +304,11 @@ TEST_F(LeaseMachineTest, FullDisksStopNewGrantsButNotRenewals) {
 TEST_F(LeaseMachineTest, ASplitVoteStillHasOneWinner) {
   NameThree();
   world_.Crash(2);
-  for (size_t host = 0; host < 4; ++host) world_.network().lags[host] = Duration::Millis(10);
-  for (uint64_t round = 1; round <= 200; ++round) {
+  for (uint64_t round = 1; round <= 600; ++round) {
+    const Duration lag = world_.rng().Between({}, Duration::Millis(50));
+    for (size_t host = 0; host < 4; ++host) world_.network().lags[host] = lag;
     for (const size_t host : {0U, 1U, 3U}) {
+      if (host == 3 && round % 2 == 0) continue;
       world_.Do(host,
                 [](Machine& m, uint64_t op) { m.holder().Acquire(op, "job", kSecond * 5, {}); });
     }

@@ -15,16 +15,14 @@ class DiskHealth {
   void OnWriteStarted(Instant now) { started_ = now; }
   void OnWriteEnded(Instant now, bool ok) {
     last_write_ = ok ? now - started_ : Duration::Max();
-    has_written_ = true;
     started_ = Instant::Never();
     ended_ = now;
   }
 
   bool IsStalled(Instant now) const { return is_writing() && now - started_ > kSlowWrite; }
   bool IsHealthy(Instant now) const { return !IsStalled(now) && last_write_ <= kSlowWrite; }
-  bool HasJustWrittenWithin(Instant now, Duration limit) const {
-    return has_written_ && now - ended_ <= kRecent && last_write_ <= limit;
-  }
+  // Duration::Max() if it failed.
+  Duration last_write() const { return last_write_; }
   // An idle disk can fill up or stall, and only a write reveals that.
   bool NeedsTestWrite(Instant now) const {
     return now - ended_ >= (IsHealthy(now) ? kTestInterval : kSlowWrite);
@@ -32,7 +30,6 @@ class DiskHealth {
 
  private:
   static constexpr Duration kSlowWrite = Duration::Seconds(1);  // half of the shortest TTL
-  static constexpr Duration kRecent = Duration::Millis(300);
   static constexpr Duration kTestInterval = Duration::Seconds(20);
 
   bool is_writing() const { return started_ != Instant::Never(); }
@@ -40,7 +37,6 @@ class DiskHealth {
   Instant started_ = Instant::Never();
   Instant ended_;
   Duration last_write_;
-  bool has_written_ = false;
 };
 
 }  // namespace sotto::lease

@@ -57,7 +57,7 @@ class Holder {
     uint32_t priority = 0;
     uint32_t rival_priority = 0;  // the highest in this round's replies
     bool is_queued = false;       // the last attempt found the lease held
-    bool has_deferred = false;    // to a waiter with a higher priority
+    bool has_deferred = false;    // to a rival that should go first
   };
 
   Session* Add(uint64_t operation, const Grant& grant);

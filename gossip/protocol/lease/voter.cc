@@ -48,6 +48,7 @@ Instant Voter::changing_since() const {
 void Voter::Adopt(const VoterList& list) {
   state_.previous_list = std::exchange(state_.list, list);
   moved_.clear();
+  disk_tests_.clear();
   state_.floor = std::max(state_.floor, list.floor);
   state_.has_waited = false;
   state_.promised = state_.accepted_ballot = 0;
@@ -85,7 +86,7 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
     case Kind::kQuery:
       return is_same_list ? OnQuery(from, request, reply) : Verdict::kSilent;
     case Kind::kAcquire:
-      return is_same_list ? OnAcquire(from, request) : Verdict::kSilent;
+      return is_same_list ? OnAcquire(from, request, reply) : Verdict::kSilent;
     case Kind::kRenew:
       return is_same_list ? OnRenew(from, request, reply) : Verdict::kSilent;
     case Kind::kRelease:
@@ -97,7 +98,7 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
     case Kind::kGrants:
       return is_same_list ? OnStatus(request, reply) : Verdict::kSilent;
     case Kind::kIdentify:
-      return OnIdentify(request, reply);
+      return OnIdentify(from, request, reply);
     case Kind::kPrepare:
     case Kind::kAccept:
       return is_same_list ? OnBallot(request, reply) : Verdict::kSilent;
@@ -132,11 +133,13 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
   return has_room ? Verdict::kYes : Verdict::kFull;
 }
 
-Verdict Voter::OnAcquire(const std::string& from, const Message& request) {
+Verdict Voter::OnAcquire(const std::string& from, const Message& request, Message* reply) {
   if (VotingState() != Verdict::kYes) return VotingState();
   if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
   if (const StoredGrant* grant = FindLive(request.name)) {
-    return grant->holder == request.holder ? RecordGrant(from, request) : Verdict::kHeld;
+    if (grant->holder == request.holder) return RecordGrant(from, request);
+    reply->grants = {Describe(request.name, *grant)};
+    return Verdict::kHeld;
   }
   if (request.token <= HighestToken(request.name)) return Verdict::kHeld;
   return RecordGrant(from, request);
@@ -214,13 +217,15 @@ Verdict Voter::OnStatus(const Message& request, Message* reply) {
   return unmoved && unmoved->empty() ? Verdict::kYes : Verdict::kWaiting;
 }
 
-Verdict Voter::OnIdentify(const Message& request, Message* reply) {
+Verdict Voter::OnIdentify(const std::string& from, const Message& request, Message* reply) {
   MakeId();
   reply->ballot = state_.min_generation;
   reply->had_voters = state_.had_voters;
   reply->list = list();
-  if (request.write_limit == Duration() ||
-      disk_.HasJustWrittenWithin(ctx_.now, request.write_limit)) {
+  if (request.write_limit == Duration()) return Verdict::kYes;
+  DiskTest& test = disk_tests_[from];
+  if (test.round != request.round) test = {request.round, ++version_};
+  if (test.version <= stored_version_ && disk_.last_write() <= request.write_limit) {
     return Verdict::kYes;
   }
   RequestTestWrite();  // the sender repeats its request

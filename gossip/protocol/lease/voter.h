@@ -59,6 +59,10 @@ class Voter {
     Instant since;
     bool has_won = false;  // a renewal has shown that the grant had a majority
   };
+  struct DiskTest {
+    uint64_t round = 0;
+    uint64_t version = 0;
+  };
   struct HeldBack {
     uint64_t version = 0;
     Outgoing reply;
@@ -66,11 +70,11 @@ class Voter {
 
   Verdict Decide(const std::string& from, const Message& request, Message* reply);
   Verdict OnQuery(const std::string& from, const Message& request, Message* reply);
-  Verdict OnAcquire(const std::string& from, const Message& request);
+  Verdict OnAcquire(const std::string& from, const Message& request, Message* reply);
   Verdict OnRenew(const std::string& from, const Message& request, Message* reply);
   Verdict OnRelease(const Message& request);
   Verdict OnStatus(const Message& request, Message* reply);
-  Verdict OnIdentify(const Message& request, Message* reply);
+  Verdict OnIdentify(const std::string& from, const Message& request, Message* reply);
   Verdict OnBallot(const Message& request, Message* reply);
   Verdict OnSetMinGeneration(const Message& request, Message* reply);
   Verdict RecordGrant(const std::string& member, const Message& request);
@@ -107,6 +111,7 @@ class Voter {
   std::optional<uint64_t> storing_version_;
   std::optional<Instant> retry_store_at_;  // set while the disk fails
   std::vector<HeldBack> held_back_;
+  std::map<std::string, DiskTest> disk_tests_;  // by proposer, under the current list
   DiskHealth disk_{ctx_.now};
 };
 
