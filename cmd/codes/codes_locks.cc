@@ -9,8 +9,9 @@ constexpr CodeInfo kLockPages[] = {
      "Several commands tried to name the voters at the same time.",
      "Check the result with `sotto lock voters`, and run the command again if it is not the one "
      "that you want."},
-    {"LOCK_CHANGE_UNFINISHED", "The new voter list is in force, but a voter has not stored it.",
-     "That voter became unreachable during the change, or its disk is full.",
+    {"LOCK_CHANGE_UNFINISHED", "The new voter list is in force, but a voter or a holder lacks it.",
+     "That voter became unreachable during the change, or its disk is full. A holder moves at its "
+     "next renewal.",
      "Repair the voter. It then learns the list by itself. Check with `sotto lock voters`."},
     {"LOCK_COMMAND_FAILED", "`sotto lock` could not start the command.",
      "The program does not exist or is not executable, a system limit was reached, or /proc does "
@@ -43,8 +44,13 @@ constexpr CodeInfo kLockPages[] = {
      "Start or repair the member. If it was evicted, name another voter. If it is stopped for "
      "good, remove it with `sotto forget NAME`, or add `--gone NAME` to a reset. Then run the "
      "command again."},
+    {"LOCK_NOT_ELIGIBLE", "This node may not hold the lock at the moment.",
+     "The service of --while-service does not pass here, or a node with a higher priority is "
+     "waiting. For `sotto vip`, a device has no carrier or an address already exists.",
+     "Check `sotto services` and `ip address`. Nothing is wrong if you drained the service."},
     {"LOCK_NO_MAJORITY", "No majority of the lock voters is available.",
-     "Most voters are down, cut off from this node, or cannot write to their disks. Locks need UDP "
+     "Most voters are down, cut off from this node, or cannot write to their disks in time. Locks "
+     "need UDP "
      "between this node and the voters.",
      "Run `sotto lock voters` and repair the voters. If most of them are lost for good, see `sotto "
      "lock voters reset --help`."},
@@ -62,6 +68,11 @@ constexpr CodeInfo kLockPages[] = {
      "host that was restored, reset or rejoined has lost its voter state.",
      "Run `sotto lock voters`. Repair the host, or replace it or name it again with `sotto lock "
      "voters set NAME...`."},
+    {"VIP_FAILED", "`sotto vip` cannot manage its addresses.",
+     "It lacks CAP_NET_ADMIN, CAP_NET_RAW or the library libmnl, or the kernel refused an address, "
+     "for example because IPv6 is disabled on the device.",
+     "Run it as root or through sotto-vip@.service, and install libmnl. Check the device with `ip "
+     "address`."},
 };
 
 }  // namespace

@@ -17,6 +17,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/render/command.h"
 #include "cmd/sotto/verb.h"
+#include "cmd/sotto/vip/command.h"
 
 namespace sotto::cli {
 namespace {
@@ -68,6 +69,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddQuery(root);
   AddTags(root);
   AddLock(root);
+  AddVip(root);
   AddState(root);
   AddServices(root);
   AddOwner(root);

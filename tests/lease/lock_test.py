@@ -72,12 +72,12 @@ class LockTest(WaitingTest):
                               capture_output=True, text=True, timeout=LIMIT_S, check=False,
                               stdin=subprocess.DEVNULL)
 
-    def hold(self, node, name, script="", ttl="20s"):
+    def hold(self, node, name, script="", ttl="20s", options=()):
         """Returns the wrapper, and the ID of a process that its command has started."""
         script += "timeout 600 sh -c 'echo $$; exec sleep 600'; true"  # in another process group
         wrapper = subprocess.Popen(
-            self.argv(node, "lock", name, "--ttl", ttl, "--grace", "0.5s", "--", "sh", "-c",
-                      script),
+            self.argv(node, "lock", name, "--ttl", ttl, "--grace", "0.5s", *options, "--", "sh",
+                      "-c", script),
             env=self.cluster.clean, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.addCleanup(wrapper.communicate)
         self.addCleanup(wrapper.kill)
@@ -112,6 +112,8 @@ class LockTest(WaitingTest):
         for words, code in ((["job"], 2), (["job", "true"], 2), (["job", "--"], 2),
                             (["job", "--ttl", "1s", "--", "true"], 2),
                             (["job", "--grace", "6s", "--", "true"], 2),
+                            (["job", "--if-held", "0", "--", "true"], 2),
+                            (["job", "--preempt-after", "1s", "--", "true"], 2),
                             (["a b", "--", "true"], 1), (["voters", "set", "a", "b"], 1),
                             (["voters", "reset", "a"], 2), (["missing", "--", "/missing"], 127)):
             with self.subTest(words):
@@ -129,6 +131,70 @@ class LockTest(WaitingTest):
         self.assertFalse(is_running(child))
         after = self.sotto("c", "lock", "held", "--wait", "20s", "--", "true")
         self.assertEqual(after.returncode, 0)
+
+    def test_children_may_finish_and_stopped_ones_are_named(self):
+        for options in (("--ttl", "60s"), ("--grace", "0.1s", "--wait-for-children")):
+            done = self.sotto("a", "lock", "child", "--quiet", *options, "--", "sh", "-c",
+                              "(sleep 0.5; echo whole) & exit 3")
+            self.assertEqual((done.returncode, done.stdout, done.stderr), (3, "whole\n", ""))
+        done = self.sotto("a", "lock", "child", "--quiet", "--", "sh", "-c", "sleep 600 & echo $!")
+        self.assertEqual(done.returncode, 0)
+        self.assertIn(f"outlived the command: sleep ({int(done.stdout)})", done.stderr)
+
+    def test_a_suspended_command_is_resumed(self):
+        done = self.sotto("a", "lock", "editor", "--", "sh", "-c", "kill -STOP 0; exit 9")
+        self.assertEqual(done.returncode, 9)
+
+    def test_a_finished_job_keeps_its_lock_and_the_loser_is_silent(self):
+        wrapper, shell = self.hold("a", "cron", "echo $$; exit 6; ", "60s",
+                                   ("--hold-at-least", "1h"))
+        self.expect(lambda: not is_running(shell))
+        done = self.sotto("b", "lock", "cron", "--no-wait", "--if-held", "9", "--", "echo", "ran")
+        self.assertEqual((done.returncode, done.stdout, done.stderr), (9, "", ""))
+        wrapper.terminate()
+        self.assertEqual(wrapper.wait(LIMIT_S), 6)
+        self.assertIn("cron", self.holders())
+
+    def test_a_drain_stops_the_command_and_shows_in_events(self):
+        self.sotto("b", "services", "add", "db", "5432")
+        options = ("--while-service", "db", "--if-lost", "70", "--notify",
+                   'echo "<$SOTTO_LOCK_STATE>" >&2')
+        wrapper, child = self.hold("b", "drained", options=options)
+        self.sotto("b", "services", "drain", "db")
+        self.assertEqual(wrapper.wait(LIMIT_S), 70)
+        self.assertFalse(is_running(child))
+        self.assertRegex(wrapper.stderr.read(), "(?s)<holder>.*<stopped>")
+        self.expect(lambda: re.search("(?s)lock_acquired +b +- +lock drained.*"
+                                      "lock_released +b +- +lock drained",
+                                      self.sotto("c", "events").stdout))
+        done = self.sotto("b", "lock", "drained", "--no-wait", *options, "--", "true")
+        self.assertEqual(done.returncode, 75)
+        self.assertIn("service db is draining", done.stderr)
+
+    def test_a_holder_yields_to_a_higher_priority(self):
+        wrapper, child = self.hold("a", "ranked", "", "5s",
+                                   ("--priority", "1", "--preempt-after", "0.1s"))
+        self.hold("b", "ranked", options=("--priority", "2"))
+        self.assertFalse(is_running(child))
+        self.assertEqual(wrapper.wait(LIMIT_S), 75)
+        self.assertIn("priority 2 is waiting", wrapper.stderr.read())
+
+    def test_waiters_and_streams_leave_room_for_other_commands(self):
+        cluster = self.new_cluster("crowded")
+        cluster.add("x")
+        target = ("--target", f"unix:{cluster.path('x')}")
+        cluster.run(*target, "lock", "voters", "set", "x")
+        body = json.dumps({"name": "job", "ttl_s": 60, "wait_s": 60})
+        waiter = (f"POST /v1/leases/acquire HTTP/1.1\r\nHost: s\r\nContent-Length: {len(body)}\r\n"
+                  f"Content-Type: application/json\r\n\r\n{body}")
+        for request in ["GET /v1/stream HTTP/1.1\r\nHost: s\r\n\r\n"] * 40 + [waiter] * 250:
+            connection = self.enterContext(socket.socket(socket.AF_UNIX))
+            connection.connect(cluster.path("x"))
+            connection.sendall(request.encode())
+            self.assertEqual(len(Client(cluster.path("x"), LIMIT_S).members()), 1)
+        self.assertIn(b"API_BUSY", connection.recv(9000))
+        self.assertRegex(cluster.run(*target, "lock", "ls"), "job +x")
+        cluster.run(*target, "query", "load")
 
     def test_a_killed_command_is_not_released(self):
         done = self.sotto("a", "lock", "crashed", "--ttl", "60s", "--", "sh", "-c", "kill -9 $$")
@@ -308,6 +374,8 @@ class LockTest(WaitingTest):
                       alone.run(*lock, "voters", "reset", "x", "--token-floor", "500", "--yes"))
         with self.assertRaisesRegex(AssertionError, "LOCK_HELD"):
             alone.run(*lock, "job", "--no-wait", "--", "true")
+        with self.assertRaisesRegex(AssertionError, "(?s): 75.*former voters"):
+            alone.run(*lock, "job", "--no-wait", "--if-held", "0", "--", "true")
 
     def test_python_renews_and_notices_a_loss(self):
         with self.client("c").lock("python", ttl=4) as lease:
@@ -354,9 +422,10 @@ class LockTest(WaitingTest):
         with self.assertRaisesRegex(SottoError, "API_BAD_REQUEST"):
             self.client("a").call("POST", "/v1/leases/renew",
                                   {"handle": f"{name}:{holder}:{int(token) + 1}:{rest}"})
-        # The handle's tag is HKDF-SHA256. Its key is the last field of the stored state.
+        # The handle's tag is HKDF-SHA256. Its key is field 10 of the stored state.
         stored = (self.folder / "a/state/leases").read_text().split("\n")[1]
-        key = hmac.digest(bytes(32), base64.b64decode(stored)[-32:], "sha256")
+        secret = re.findall(rb"(?s)\x52\x20(.{32})(?:\x5a|\Z)", base64.b64decode(stored))[-1]
+        key = hmac.digest(bytes(32), secret, "sha256")
         earlier_boot = granted["handle"].rsplit(":", 2)[0] + ":1"
         earlier_boot += ":" + hmac.digest(key, earlier_boot.encode() + b"\1", "sha256")[:16].hex()
         with self.assertRaisesRegex(SottoError, "LOCK_LOST"):
@@ -446,6 +515,17 @@ class VoterRemovalTest(WaitingTest):
         self.expect(lambda: self.voters() == ["voting", "voting", "lost_state"])
         self.on("a", "lock", "voters", "set", *NAMES)
         self.expect(lambda: "lost_state" not in self.voters())
+
+    def test_the_former_voters_can_stop_once_a_change_has_returned(self):
+        wrapper, _ = self.hold("a")
+        for voter in ("b", "a"):
+            self.on("c", "lock", "voters", "set", voter)
+        for name in NAMES[1:]:
+            self.cluster.kill(name)
+        client = Client(self.cluster.path("a"), LIMIT_S)
+        age = client.leases()["leases"][0]["age_s"]
+        self.expect(lambda: client.leases()["leases"][0]["age_s"] > age + 5)
+        self.assertIsNone(wrapper.poll())
 
     def test_a_lost_majority_shows_in_health_and_a_reset_needs_the_former_voters(self):
         self.assertIn("b is a lock voter", self.on("b", "leave"))

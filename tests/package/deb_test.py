@@ -112,6 +112,7 @@ class Packages(unittest.TestCase):
     def test_the_render_unit_comes_with_the_files_that_it_names(self) -> None:
         place = f"{self.folder.name}/tool"
         self.assertTrue(os.path.isfile(f"{place}/{UNITS}/sotto-render@.service"))
+        self.assertTrue(os.path.isfile(f"{place}/{UNITS}/sotto-vip@.service"))
         for instance in ("haproxy", "nginx"):
             with open(f"{place}/usr/share/sotto/render/{instance}.env", encoding="utf-8") as file:
                 paths = re.findall(r"/usr/share/[\w./-]+", file.read())

@@ -252,7 +252,7 @@ def check_removal(cluster: Cluster, systemctl: Systemctl, package: str) -> None:
     cluster.host.run("systemctl enable sottod")
     systemctl.expect("an upgrade and the way back", *["try-restart"] * 2)
     cluster.host.apt("remove sotto")
-    systemctl.expect("removing", "stop sotto-render@*.service", "stop")
+    systemctl.expect("removing", "stop sotto-render@*.service", "stop sotto-vip@*.service", "stop")
     for node in NODES:
         cluster.unit.stop(node)
     install(cluster.host, package)

@@ -98,7 +98,7 @@ class CMake(unittest.TestCase):
             file.write(PROJECT)
         done = configure(f"{WORK.name}/project", "enclosed")
         self.assertEqual(done.returncode, 0, done.stderr)
-        programs_only = "SOTTO_(CLI11|TOML|LDNS|MUSTACHE|CRYPT|PYTHON)|boost_json"
+        programs_only = "SOTTO_(CLI11|TOML|LDNS|MNL|MUSTACHE|CRYPT|PYTHON)|boost_json"
         self.assertRegex(read(f"{top_level()}/CMakeCache.txt"), programs_only)
         self.assertNotRegex(read(f"{WORK.name}/enclosed/CMakeCache.txt"), programs_only)
 

@@ -18,7 +18,7 @@ sotto_compile(sotto_commands ${sotto_command_sources})
 target_compile_definitions(sotto_commands PUBLIC TOML_HEADER_ONLY=0)
 target_include_directories(sotto_commands SYSTEM PUBLIC
   "${SOTTO_CLI11_INCLUDE_DIR}" "${SOTTO_LDNS_INCLUDE_DIR}" "${SOTTO_MUSTACHE_INCLUDE_DIR}"
-  "${SOTTO_TOML_INCLUDE_DIR}")
+  "${SOTTO_MNL_INCLUDE_DIR}" "${SOTTO_TOML_INCLUDE_DIR}")
 target_link_libraries(sotto_commands PUBLIC
   sotto_library Boost::json OpenSSL::SSL protobuf::libprotobuf "${SOTTO_CRYPT_LIBRARY}" resolv)
 

@@ -131,6 +131,8 @@ def _write_debian(folder: str, number: str, maintainer: str, libraries: list[str
                 f"{folder}/sotto.sottod.service")
     shutil.copy(os.path.join(build.ROOT, "cmd/sotto/render/sotto-render@.service"),
                 f"{folder}/sotto@.sotto-render.service")
+    shutil.copy(os.path.join(build.ROOT, "cmd/sotto/vip/sotto-vip@.service"),
+                f"{folder}/sotto@.sotto-vip.service")
     shutil.copy(os.path.join(build.ROOT, "cmd/web/sotto-web.service"), folder)
     control = build.read(f"{folder}/control").decode()
     control = control.replace("@MAINTAINER@", maintainer)

@@ -1,5 +1,8 @@
 #include "cmd/sotto/lock/command.h"
 
+#include <poll.h>
+
+#include <algorithm>
 #include <boost/json/value.hpp>
 #include <cmath>
 #include <memory>
@@ -14,16 +17,17 @@
 #include "cmd/sotto/output/render.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
+#include "store/agent/lease/boot_clock.h"
 
 namespace sotto::cli {
 namespace {
 
-constexpr double kVoterChangeTimeoutS = 60;
+constexpr double kVoterChangeTimeoutS = 150;  // two waits for the longest TTL
 
 struct LockFlags {
-  std::string name;
+  LockedRun run{.candidate = {.ttl_s = kDefaultLeaseTtl.count()}};
   std::vector<std::string> stray_words;  // the command itself is in Context::command()
-  double ttl_s = kDefaultLeaseTtl.count();
+  double hold_s = 0;
   double grace_s = 0;
   double wait_s = 0;
   bool no_wait = false;
@@ -37,19 +41,24 @@ int LockUsage(Context& context, const std::string& message, const std::string& e
 }
 
 int RunLock(Context& context, const LockFlags& flags) {
-  LockedRun run{flags.name, context.command(), api::LeaseDuration(flags.ttl_s)};
-  run.grace = flags.grace_s > 0 ? api::LeaseDuration(flags.grace_s) : run.ttl / 5;
+  LockedRun run = flags.run;
+  const Duration ttl = run.candidate.ttl();
+  run.command = context.command();
+  run.hold_at_least = api::LeaseDuration(flags.hold_s);
+  run.grace = flags.grace_s > 0 ? api::LeaseDuration(flags.grace_s) : ttl / 5;
   if (!flags.no_wait)
     run.wait = flags.wait_s > 0 ? api::LeaseDuration(flags.wait_s) : Duration::Max();
-  const char* problem = nullptr;
-  if (run.name.empty() || run.command.empty() || !flags.stray_words.empty()) {
+  const char* problem = run.candidate.Problem();
+  if (run.candidate.name.empty() || run.command.empty() || !flags.stray_words.empty()) {
     problem = "\"sotto lock\" needs the name of a lock, then --, then a command";
-  } else if (run.ttl < lease::kTtlMin || run.ttl > lease::kTtlMax) {
+  } else if (ttl < lease::kTtlMin || ttl > lease::kTtlMax) {
     problem = "--ttl must be from 2s to 60s";
-  } else if (run.grace > run.ttl / 2) {
+  } else if (run.grace > ttl / 2) {
     problem = "--grace must be at most half of --ttl";
   } else if (flags.no_wait && flags.wait_s > 0) {
     problem = "give only one of --wait and --no-wait";
+  } else if (run.exit_if_held >= 0 && run.wait == Duration::Max()) {
+    problem = "--if-held needs --no-wait or --wait";
   }
   if (problem != nullptr) return LockUsage(context, problem, "sotto lock --help");
   return RunLocked(context, run);
@@ -72,9 +81,12 @@ ListView HeldLocksView(const api::LeaseOverview& overview) {
                  {"TOKEN", Cells(rows, &Row::token)},
                  {"TTL", Cells(rows, [](const Row& row) { return absl::StrCat(row.ttl_s, "s"); }),
                   Cells(rows, &Row::ttl_s)},
-                 {"STATE", Cells(rows, [](const Row& row) {
-                    return std::string(row.confirmed ? "held" : "unconfirmed");
-                  })}};
+                 {"STATE", Cells(rows,
+                                 [](const Row& row) {
+                                   return std::string(row.confirmed ? "held" : "unconfirmed");
+                                 })},
+                 {"AGE", Cells(rows, [](const Row& row) { return absl::StrCat(row.age_s, "s"); }),
+                  Cells(rows, &Row::age_s)}};
   view.empty = overview.state == "ok" ? "No lock is held." : "No lock is known to be held.";
   return view;
 }
@@ -111,15 +123,45 @@ int ListLocks(Context& context, const char* part, ListView (*view_of)(const api:
   return exit == kExitOk && state != "ok" && state != "no_voters" ? kExitPartial : exit;
 }
 
+// Until then, the holders still need the former voters. False if `give_up` comes first.
+bool AwaitMovedHolders(const ApiClient& client, Instant wait_ends, Instant give_up) {
+  while (BootNow() < wait_ends) {
+    if (BootNow() >= give_up) return false;
+    const auto overview = client.Call(api::kGetLeases);
+    if (overview.ok() && overview->data.state == "ok" &&
+        std::ranges::count(overview->data.voters, "waiting", &api::LeaseVoter::state) == 0) {
+      break;
+    }
+    poll(nullptr, 0, 200);
+  }
+  return true;
+}
+
 int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(kVoterChangeTimeoutS));
-  const auto response = client->Call(api::kPostLeaseVoters, request);
+  const Instant give_up = BootNow() + api::LeaseDuration(client->timeout_s());
+  auto response = client->Call(api::kPostLeaseVoters, request);
   if (!response.ok()) {
     Complaint complaint = ComplaintOf(response.status());
     if (complaint.code == "LOCK_CHANGE_UNFINISHED") complaint.exit = kExitPartial;
     return context.Fail(complaint);
+  }
+  if (response->data.wait_s > 0 && !request.reset_token_floor) {
+    context.Note(absl::StrCat("Waiting up to ", std::ceil(response->data.wait_s),
+                              " s for the holders to move to the new voters."));
+    client->set_timeout_s(2);
+    if (!AwaitMovedHolders(*client, BootNow() + api::LeaseDuration(response->data.wait_s),
+                           give_up)) {
+      return context.Fail(Complaint{
+          kExitPartial,
+          "LOCK_CHANGE_UNFINISHED",
+          "the new voter list is in force, but not every holder has moved to it",
+          {}}.Add("do", "Keep the former voters running, and run the command again."));
+    }
+    response->data.wait_s = 0;
+    response->json.as_object()["data"] = api::ToJson(response->data);
   }
   std::string text = "The lock voters are " + absl::StrJoin(response->data.voters, ", ") + ".";
   if (response->data.wait_s > 0) {
@@ -186,14 +228,24 @@ void AddLock(Verb& root) {
           "exit code is 75. A majority of the voters must be reachable.")
       .Example("sotto lock voters set gw-1 gw-2 gw-3", "Name the voters, once for the cluster")
       .Example("sotto lock scheduler -- /usr/local/bin/scheduler", "Run one scheduler at a time")
-      .Word("NAME", &flags->name, false, "The name of the lock")
+      .Word("NAME", &flags->run.candidate.name, false, "The name of the lock")
       .Words("COMMAND", &flags->stray_words, 0, 0, "The command and its arguments, after --")
-      .Seconds("--ttl", &flags->ttl_s, "Takeover time after a failure, 2s to 60s (default: 10s)")
+      .Seconds("--ttl", &flags->run.candidate.ttl_s,
+               "Takeover time after a failure, 2s to 60s (default: 10s)")
       .Seconds("--grace", &flags->grace_s,
                "Time from SIGTERM to SIGKILL if the lock is lost (default: a fifth of the TTL)")
       .Seconds("--wait", &flags->wait_s, "Give up after this time (default: wait without a limit)")
       .Switch("--no-wait", &flags->no_wait, "Give up at once if the lock is held")
+      .Seconds("--hold-at-least", &flags->hold_s,
+               "Keep the lock this long, even if the command ends earlier")
+      .Number("--if-held", &flags->run.exit_if_held, 0, 255, "CODE",
+              "Exit silently with this code if another process holds the lock")
+      .Number("--if-lost", &flags->run.exit_if_lost, 0, 255, "CODE",
+              "Exit with this code if the command had to be stopped (default: 75)")
+      .Switch("--wait-for-children", &flags->run.waits_for_children,
+              "Keep the lock until all of the command's processes have ended")
       .Run([&context, flags] { return RunLock(context, *flags); });
+  flags->run.candidate.AddTo(lock);
   lock.Sub("ls", "List the locks and their holders")
       .Example("sotto lock ls", "Show which node holds each lock")
       .Run([&context] { return ListLocks(context, "leases", HeldLocksView); });

@@ -1,8 +1,6 @@
 #include "cmd/sotto/lock/locked_run.h"
 
 #include <fcntl.h>
-#include <poll.h>
-#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -10,7 +8,6 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
-#include <initializer_list>
 #include <optional>
 #include <ostream>
 #include <utility>
@@ -28,16 +25,9 @@ namespace sotto::cli {
 namespace {
 
 constexpr Duration kKillMargin = Duration::Millis(100);  // for the signal to take effect
-// The daemon does not notice that a waiting client has gone, so each wait is short.
-constexpr Duration kWaitPerCall = Duration::Seconds(1);
-constexpr Duration kCallTimeout = Duration::Seconds(2);
-constexpr Duration kLateReleaseTimeout = Duration::Millis(500);
-constexpr Duration kRetryPause = Duration::Millis(50);
 constexpr int kExitSignalBase = 128;
 constexpr int kExitCannotRun = 126;
 constexpr int kExitNotFound = 127;
-
-double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 1000; }
 
 std::string SurvivorName(pid_t pid) {
   return pid > 0 ? absl::StrCat("process ", pid) : "a process";
@@ -52,154 +42,81 @@ void DetachBackgroundInput() {
   if (nothing.ok()) dup2(nothing.get(), STDIN_FILENO);
 }
 
-// Receives signals through a descriptor. One that was ignored stays ignored.
-class CaughtSignals {
- public:
-  CaughtSignals() {
-    sigemptyset(&set_);
-    sigprocmask(SIG_BLOCK, nullptr, &before_);
-    fd_ = Descriptor(signalfd(-1, &set_, SFD_CLOEXEC | SFD_NONBLOCK));
-    Add({SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGPIPE});
-  }
-  ~CaughtSignals() {
-    while (Take() != 0) continue;
-    sigprocmask(SIG_SETMASK, &before_, nullptr);
-  }
-  CaughtSignals(const CaughtSignals&) = delete;
-  CaughtSignals& operator=(const CaughtSignals&) = delete;
-
-  void Add(std::initializer_list<int> signals) {
-    if (!fd_.ok()) return;
-    for (const int signal : signals) {
-      struct sigaction action {};
-      sigaction(signal, nullptr, &action);
-      if (action.sa_handler != SIG_IGN) sigaddset(&set_, signal);
-    }
-    signalfd(fd(), &set_, 0);
-    sigprocmask(SIG_BLOCK, &set_, nullptr);
-  }
-
-  bool has_interrupted() const { return has_interrupted_; }
-  int fd() const { return fd_.get(); }
-  // Returns 0 if none arrives in time. It drops SIGPIPE: a closed stderr must not end the holder.
-  int Take(Duration wait = {}) {
-    pollfd entry{fd(), POLLIN, 0};
-    poll(&entry, 1, static_cast<int>(wait.millis()));
-    for (signalfd_siginfo info{}; read(fd(), &info, sizeof info) > 0;) {
-      if (info.ssi_signo == SIGINT) has_interrupted_ = true;
-      if (info.ssi_signo != SIGPIPE) return static_cast<int>(info.ssi_signo);
-    }
-    return 0;
-  }
-
- private:
-  Descriptor fd_;
-  bool has_interrupted_ = false;
-  sigset_t set_{};
-  sigset_t before_{};
-};
-
 class LockHolder {
  public:
   LockHolder(Context& context, const LockedRun& run, ApiClient client)
-      : context_(context), run_(run), client_(std::move(client)) {}
+      : context_(context), run_(run), candidate_(context, run.candidate, std::move(client)) {}
 
   int Run() {
     if (const std::optional<int> exit = Acquire()) return *exit;
-    context_.Note(absl::StrCat("Acquired lock ", run_.name, " with token ", lease_.token, "."));
+    const Instant hold_until = BootNow() + run_.hold_at_least;
+    context_.Note(absl::StrCat("Acquired lock ", run_.candidate.name, " with token ",
+                               candidate_.token(), "."));
     context_.out().flush();
+    candidate_.notifier().Enter("holder");
     const Watchdog::ExitStatus exit_status = Supervise();
+    const int exit = Report(exit_status);
+    // If the command never started, another host may run it.
+    if (exit_status.start_error == 0 && !HoldUntil(hold_until)) return exit;
     if (exit_status.is_orderly) {
-      Release();
-    } else if (exit_status.is_expired && exit_status.survivor == 0) {
-      ReleaseAtDeadline();
+      candidate_.Release();
+    } else if (exit_status.is_expired && exit_status.survivor == 0 && BootNow() >= KillTime()) {
+      candidate_.ReleaseAtDeadline();
     }
-    return Report(exit_status);
+    return exit;
   }
 
   bool was_interrupted() const { return signals_.has_interrupted(); }
 
  private:
-  Instant KillTime() const { return deadline_ - kKillMargin; }
-  Duration RenewalInterval() const { return run_.ttl / lease::kRenewalsPerTtl; }
-
-  template <typename R>
-  absl::Status Ask(const R& route, const typename R::Request& request, Duration timeout) {
-    client_.set_timeout_s(std::max(InSeconds(timeout), 0.001));
-    const Instant sent = BootNow();
-    const auto response = client_.Call(route, request);
-    if (!response.ok()) return response.status();
-    lease_ = response->data;
-    deadline_ = sent + Duration::Millis(static_cast<int64_t>(lease_.valid_s * 1000));
-    renew_at_ = sent + RenewalInterval();
-    return absl::OkStatus();
-  }
-
-  absl::Status Renew() {
-    return Ask(api::kPostLeaseRenew, {lease_.handle},
-               std::min(kCallTimeout, KillTime() - BootNow()));
-  }
-
-  void Release() {
-    client_.set_timeout_s(InSeconds(kCallTimeout));
-    const absl::Status status = client_.Call(api::kPostLeaseRelease, {lease_.handle}).status();
-    if (status.ok()) return;
-    context_.Note(absl::StrCat("The lock was not released, and expires within its TTL: ",
-                               std::string(status.message())));
-  }
-
-  // If only the voters' replies were lost, each failed renewal has extended the voters' grants.
-  // From the deadline on, a release is as safe as an expiry.
-  void ReleaseAtDeadline() {
-    if (deadline_ - BootNow() > kKillMargin) return;
-    while (BootNow() < deadline_) poll(nullptr, 0, 10);
-    client_.set_timeout_s(InSeconds(kLateReleaseTimeout));
-    client_.Call(api::kPostLeaseRelease, {lease_.handle}).IgnoreError();
-  }
+  Instant KillTime() const { return candidate_.deadline() - kKillMargin; }
 
   // Returns the exit code if the lease was not acquired.
   std::optional<int> Acquire() {
-    const Instant give_up = BootNow() + run_.wait;
-    const bool has_wait_limit = run_.wait > Duration() && run_.wait != Duration::Max();
-    std::string last_code;
-    for (bool is_first = true;; is_first = false) {
-      const Duration left = give_up - BootNow();
-      const Duration wait = std::clamp(left, Duration(), kWaitPerCall);
-      absl::Status status =
-          Ask(api::kPostLeaseAcquire, {run_.name, InSeconds(run_.ttl), InSeconds(wait)},
-              wait + std::clamp(left, kWaitPerCall, run_.ttl / 2) + kCallTimeout);
-      if (status.ok() && BootNow() >= KillTime() - run_.grace - RenewalInterval()) status = Renew();
-      const std::string code = ErrorCode(status);
-      const bool is_busy = code == "LOCK_HELD" || code == "LOCK_NO_MAJORITY" ||
-                           code == "LOCK_LOST" || code == "API_BUSY" || code == "DAEMON_TIMEOUT" ||
-                           code == "DAEMON_GONE" ||
-                           (code == "DAEMON_UNREACHABLE" && has_wait_limit);
-      const bool pauses = !status.ok() && code != "LOCK_HELD";
-      if (const int signal = signals_.Take(pauses ? kRetryPause * 4 : Duration())) {
-        if (status.ok()) Release();
-        return kExitSignalBase + signal;
+    const LockCandidate::Acquisition result = candidate_.Acquire(
+        {.wait = run_.wait,
+         .needed = kKillMargin + run_.grace + run_.candidate.ttl() / lease::kRenewalsPerTtl,
+         .confirms_holder = run_.exit_if_held >= 0});
+    if (result.signal != 0) return kExitSignalBase + result.signal;
+    if (result.status.ok()) return std::nullopt;
+    if (result.is_held_elsewhere) return static_cast<int>(run_.exit_if_held);
+    return result.has_timed_out ? FailWithTryAgain(result.status) : context_.Fail(result.status);
+  }
+
+  // False if the time was cut short. The lease must then run out, to cover as much of it as it can.
+  bool HoldUntil(Instant end) {
+    while (BootNow() < end) {
+      if (was_told_to_end_) return false;
+      if (BootNow() >= KillTime()) {
+        context_.err() << "warning: another node may run the command again, because "
+                       << candidate_.DescribeLoss() << ".\n";
+        return false;
       }
-      if (status.ok()) return std::nullopt;
-      // Once it waits, the command also waits through restarts of the daemon and through repairs.
-      if (is_first && !is_busy) return context_.Fail(status);
-      if (BootNow() >= give_up) return FailWithTryAgain(status);
-      if (std::exchange(last_code, code) != code) {
-        context_.Note("Waiting: " + std::string(status.message()) + ".");
-      }
+      TakeSignal(std::min(end, candidate_.NextStep()) - BootNow() + Duration::Millis(1));
+      candidate_.RenewIfDue(KillTime());
     }
+    return true;
+  }
+
+  int TakeSignal(Duration wait = {}) {
+    const int signal = signals_.Take(wait);
+    if (signal == SIGTERM || signal == SIGINT || signal == SIGQUIT) was_told_to_end_ = true;
+    return signal;
   }
 
   Watchdog::ExitStatus Supervise() {
     DetachBackgroundInput();
     signals_.Add({SIGUSR1, SIGUSR2, SIGTSTP});
-    Watchdog watchdog(
-        run_.command,
-        {"SOTTO_LOCK_NAME=" + run_.name, absl::StrCat("SOTTO_LOCK_TOKEN=", lease_.token),
-         absl::StrCat("SOTTO_LOCK_GRACE_MS=", run_.grace.millis())},
-        run_.grace, KillTime());
+    Watchdog watchdog(run_.command,
+                      {"SOTTO_LOCK_NAME=" + run_.candidate.name,
+                       absl::StrCat("SOTTO_LOCK_TOKEN=", candidate_.token()),
+                       absl::StrCat("SOTTO_LOCK_GRACE_MS=", run_.grace.millis())},
+                      run_.grace, KillTime(), run_.waits_for_children);
     for (;;) {
-      if (const auto exit_status = watchdog.Wait(renew_at_, signals_.fd())) return *exit_status;
-      if (const int signal = signals_.Take(); signal == SIGTSTP) {
+      if (const auto exit_status = watchdog.Wait(candidate_.NextStep(), signals_.fd())) {
+        return *exit_status;
+      }
+      if (const int signal = TakeSignal(); signal == SIGTSTP) {
         context_.Note("Not suspended, because the lock would expire. Ctrl-C stops the command.");
       } else if (signal != 0) {
         watchdog.Forward(signal);
@@ -209,19 +126,22 @@ class LockHolder {
                        << ". The lock is held until it exits.\n"
                        << std::flush;
       }
-      if (BootNow() < renew_at_) continue;
-      // The last call is cut short at the kill time. Its timeout must not hide the real cause.
-      const absl::Status status = Renew();
-      if (renewal_.ok() || ErrorCode(status) != "DAEMON_TIMEOUT") renewal_ = status;
-      if (renewal_.ok()) {
-        watchdog.SetKillTime(KillTime());
-      } else {
-        renew_at_ = BootNow() + kRetryPause;
-      }
+      candidate_.RenewIfDue(KillTime());
+      watchdog.SetKillTime(KillTime());
+      if (!yield_reason_.empty()) continue;
+      yield_reason_ = candidate_.ReasonToYield(KillTime());
+      if (!yield_reason_.empty()) watchdog.Stop();
     }
   }
 
   int Report(const Watchdog::ExitStatus& exit_status) {
+    if (exit_status.unfinished[0] != '\0') {
+      context_.err() << "warning: stopped processes that outlived the command: "
+                     << Escape(exit_status.unfinished.data())
+                     << (run_.waits_for_children
+                             ? ".\n"
+                             : ". Use --wait-for-children to let them finish.\n");
+    }
     if (exit_status.start_error != 0) {
       context_.Fail(CodedError(absl::StatusCode::kInvalidArgument, "LOCK_COMMAND_FAILED",
                                "cannot run " + ShellQuote(run_.command[0]) + ": " +
@@ -235,10 +155,11 @@ class LockHolder {
                                   ", which may still run when another node gets the lock")));
     }
     if (exit_status.is_expired) {
-      return FailWithTryAgain(CodedError(
-          absl::StatusCode::kUnavailable, "LOCK_LOST",
-          absl::StrCat("the command was stopped, because lock ", run_.name,
-                       " was not renewed in time", renewal_.ok() ? "" : ": ", renewal_.message())));
+      const std::string reason = yield_reason_.empty() ? candidate_.DescribeLoss() : yield_reason_;
+      FailWithTryAgain(CodedError(absl::StatusCode::kUnavailable,
+                                  yield_reason_.empty() ? "LOCK_LOST" : "LOCK_NOT_ELIGIBLE",
+                                  "the command was stopped, because " + reason));
+      return static_cast<int>(run_.exit_if_lost);
     }
     const int status = exit_status.wait_status;
     return WIFEXITED(status) ? WEXITSTATUS(status) : kExitSignalBase + WTERMSIG(status);
@@ -252,12 +173,10 @@ class LockHolder {
 
   Context& context_;
   const LockedRun& run_;
-  ApiClient client_;
-  CaughtSignals signals_;
-  api::GrantedLease lease_;
-  Instant deadline_;
-  Instant renew_at_;
-  absl::Status renewal_;  // the last one
+  LockCandidate candidate_;
+  CaughtSignals& signals_ = candidate_.signals();
+  std::string yield_reason_;
+  bool was_told_to_end_ = false;
 };
 
 }  // namespace

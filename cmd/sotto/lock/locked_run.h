@@ -4,20 +4,25 @@
 #ifndef SOTTO_CMD_SOTTO_LOCK_LOCKED_RUN_H_
 #define SOTTO_CMD_SOTTO_LOCK_LOCKED_RUN_H_
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
 #include "cmd/sotto/context.h"
+#include "cmd/sotto/lock/candidate.h"
 #include "gossip/base/time.h"
 
 namespace sotto::cli {
 
 struct LockedRun {
-  std::string name;
+  CandidateFlags candidate;
   std::vector<std::string> command;
-  Duration ttl;
   Duration grace;  // at most half the TTL
   Duration wait;   // for the lease; Duration::Max(): without a limit
+  Duration hold_at_least;
+  bool waits_for_children = false;
+  int64_t exit_if_held = -1;  // -1: report it as an error
+  int64_t exit_if_lost = kExitTryAgain;
 };
 
 int RunLocked(Context& context, const LockedRun& run);

@@ -34,6 +34,7 @@ constexpr Duration kKillTimeout = Duration::Seconds(1);
 struct WatchdogRequest {
   Instant kill_at;
   int64_t signal = 0;
+  bool stops = false;
 };
 
 // From the watchdog: the process group, then possibly a survivor, then how the command ended.
@@ -60,17 +61,35 @@ std::vector<pid_t> ChildrenOf(pid_t parent) {
   return children;
 }
 
+std::vector<pid_t> Descendants(const std::vector<pid_t>& spared = {}) {
+  std::vector<pid_t> tree = ChildrenOf(getpid());
+  for (const pid_t pid : spared) std::erase(tree, pid);
+  for (size_t i = 0; i < tree.size(); ++i) {
+    for (const pid_t child : ChildrenOf(tree[i])) tree.push_back(child);
+  }
+  return tree;
+}
+
+std::string DescribeDescendants() {
+  constexpr size_t kNamed = 30;
+  const std::vector<pid_t> tree = Descendants();
+  std::string text;
+  for (size_t i = 0; i < std::min(tree.size(), kNamed); ++i) {
+    std::string name;
+    std::getline(std::ifstream("/proc/" + std::to_string(tree[i]) + "/comm"), name);
+    text += (i == 0 ? "" : ", ") + name + " (" + std::to_string(tree[i]) + ")";
+  }
+  if (tree.size() > kNamed) text += " and " + std::to_string(tree.size() - kNamed) + " more";
+  return text;
+}
+
 // Signals the group, and the descendants of this process that have left it, such as those under
 // `timeout`. It skips the children in `spared`. Returns another child, or 0 if there is none.
 pid_t SignalCommand(pid_t group, int signal, const std::vector<pid_t>& spared = {}) {
   // The search is slow if there are many threads, so SIGKILL does not wait for it. It is repeated,
   // and finds the orphans later. Other signals are sent once, so the search must come first.
   if (group > 0 && signal == SIGKILL) kill(-group, signal);
-  std::vector<pid_t> tree = ChildrenOf(getpid());
-  for (const pid_t pid : spared) std::erase(tree, pid);
-  for (size_t i = 0; i < tree.size(); ++i) {
-    for (const pid_t child : ChildrenOf(tree[i])) tree.push_back(child);
-  }
+  const std::vector<pid_t> tree = Descendants(spared);
   if (group > 0 && signal != SIGKILL) kill(-group, signal);
   for (const pid_t pid : tree) {
     if (signal == SIGKILL || getpgid(pid) != group) kill(pid, signal);
@@ -94,8 +113,12 @@ void RenameWatchdog() {
 // The watchdog process.
 class WatchdogProcess {
  public:
-  WatchdogProcess(int socket, Duration grace, Instant kill_at)
-      : socket_(socket), grace_(grace), kill_at_(kill_at), lease_kill_at_(kill_at) {}
+  WatchdogProcess(int socket, Duration grace, Instant kill_at, bool waits_for_children)
+      : socket_(socket),
+        grace_(grace),
+        waits_for_children_(waits_for_children),
+        kill_at_(kill_at),
+        lease_kill_at_(kill_at) {}
 
   Watchdog::ExitStatus Run(const std::vector<std::string>& argv) {
     if (!Prepare()) return {.start_error = errno, .is_orderly = true};
@@ -149,12 +172,22 @@ class WatchdogProcess {
     while (read(children_.get(), &ignored, sizeof ignored) > 0) continue;
     int status = 0;
     pid_t pid = 0;
-    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+    while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+      if (WIFSTOPPED(status)) {  // no shell can resume it, so it would hold the lock for ever
+        Signal(SIGCONT);
+        continue;
+      }
       if (pid != group_) continue;
       exit_status_.wait_status = status;
       has_leader_ended_ = true;
+      LimitChildren();
     }
     return pid < 0 && errno == ECHILD;
+  }
+
+  void LimitChildren() {
+    if (!has_leader_ended_ || (waits_for_children_ && !was_told_to_end_)) return;
+    stop_at_ = std::min(stop_at_, BootNow() + grace_);
   }
 
   // While the lease is renewed, no other node can start beside a process that survives SIGKILL.
@@ -162,8 +195,11 @@ class WatchdogProcess {
     return (is_caller_gone_ ? kill_at_ : lease_kill_at_) + kKillTimeout;
   }
 
-  // A survivor can run for days, and the kernel may reuse the ID of the empty group in that time.
-  void Signal(int signal) const { SignalCommand(has_survivor_ ? -1 : group_, signal); }
+  // Children can run for days, and the kernel may reuse the ID of the empty group in that time.
+  void Signal(int signal) const {
+    const bool may_be_reused = has_survivor_ || (has_leader_ended_ && waits_for_children_);
+    SignalCommand(may_be_reused ? -1 : group_, signal);
+  }
 
   static pid_t Survivor() {
     const std::vector<pid_t> children = ChildrenOf(getpid());
@@ -173,11 +209,16 @@ class WatchdogProcess {
   void Enforce() {
     const Instant now = BootNow();
     const bool is_late = now >= kill_at_ - grace_;
-    if (!is_stopping_ && (is_late || has_leader_ended_ || is_caller_gone_)) {
+    if (!is_stopping_ && (is_late || now >= stop_at_ || is_caller_gone_)) {
       is_stopping_ = true;
-      exit_status_.is_expired = !has_leader_ended_;
+      exit_status_.is_expired = !has_leader_ended_ || (waits_for_children_ && !was_told_to_end_);
+      if (has_leader_ended_) {
+        DescribeDescendants().copy(exit_status_.unfinished.data(),
+                                   exit_status_.unfinished.size() - 1);
+      }
       kill_at_ = std::min(kill_at_, now + grace_);
       Signal(SIGTERM);
+      Signal(SIGCONT);
     }
     if (now >= kill_at_) Kill();
     if (now >= kill_at_ + kKillTimeout && !std::exchange(has_survivor_, true)) {
@@ -193,7 +234,7 @@ class WatchdogProcess {
 
   // After the kill time, SIGKILL is repeated: a process may have forked in the meantime.
   void Sleep() {
-    Instant wake = kill_at_ - grace_;
+    Instant wake = std::min(stop_at_, kill_at_ - grace_);
     if (is_stopping_)
       wake = BootNow() + (has_survivor_ ? kSurvivorPollInterval : kGroupPollInterval);
     const itimerspec at{.it_value = {wake.nanos() / 1'000'000'000, wake.nanos() % 1'000'000'000}};
@@ -212,15 +253,21 @@ class WatchdogProcess {
       if (is_caller_gone_) return;
       lease_kill_at_ = request.kill_at;
       kill_at_ = is_stopping_ ? std::min(kill_at_, request.kill_at) : request.kill_at;
+      if (request.stops) stop_at_ = BootNow();
       if (request.signal == 0) continue;
       const int signal = static_cast<int>(request.signal);
       if (signal != SIGUSR1 && signal != SIGUSR2) sigaddset(&requested_, signal);
       Signal(signal);
+      Signal(SIGCONT);  // a suspended process does not handle signals
+      if (signal == SIGTERM || signal == SIGINT || signal == SIGQUIT) was_told_to_end_ = true;
+      LimitChildren();
     }
   }
 
   const int socket_;
   const Duration grace_;
+  const bool waits_for_children_;
+  Instant stop_at_ = Instant::Never();
   Instant kill_at_;
   Instant lease_kill_at_;  // unlike kill_at_, it is also extended while the command is stopped
   Descriptor children_;
@@ -229,6 +276,7 @@ class WatchdogProcess {
   pid_t group_ = -1;
   bool has_leader_ended_ = false;
   bool is_caller_gone_ = false;
+  bool was_told_to_end_ = false;
   bool is_stopping_ = false;
   bool has_killed_ = false;
   bool has_survivor_ = false;
@@ -243,7 +291,7 @@ bool Watchdog::CanFindDescendants() {
 }
 
 Watchdog::Watchdog(const std::vector<std::string>& argv, const std::vector<std::string>& variables,
-                   Duration grace, Instant kill_at)
+                   Duration grace, Instant kill_at, bool waits_for_children)
     : kill_at_(kill_at) {
   std::array<int, 2> ends{};
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) {
@@ -260,7 +308,8 @@ Watchdog::Watchdog(const std::vector<std::string>& argv, const std::vector<std::
   socket_.Reset();
   std::vector<std::string> copies = variables;
   for (std::string& variable : copies) putenv(variable.data());
-  const ExitStatus exit_status = WatchdogProcess(other_end.get(), grace, kill_at).Run(argv);
+  const ExitStatus exit_status =
+      WatchdogProcess(other_end.get(), grace, kill_at, waits_for_children).Run(argv);
   SendRecord(other_end.get(), WatchdogReport{.has_ended = true, .exit_status = exit_status});
   _exit(0);
 }
@@ -277,6 +326,8 @@ void Watchdog::SetKillTime(Instant kill_at) {
 }
 
 void Watchdog::Forward(int signal) { SendRecord(socket_.get(), WatchdogRequest{kill_at_, signal}); }
+
+void Watchdog::Stop() { SendRecord(socket_.get(), WatchdogRequest{kill_at_, 0, true}); }
 
 std::optional<Watchdog::ExitStatus> Watchdog::Wait(Instant until, int other_fd) {
   if (start_error_ != 0) return ExitStatus{.start_error = start_error_, .is_orderly = true};

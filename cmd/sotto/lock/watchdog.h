@@ -4,6 +4,7 @@
 // and all its descendants SIGTERM one grace period before the kill time, and SIGKILL at that time.
 // It does so even if the caller has died or is frozen. If the watchdog dies or is frozen, the
 // caller sends SIGKILL.
+// Children that outlive the command get one grace period to finish, or unlimited time on request.
 //
 // Threads: one. Start forks, so the caller must block the signals that the watchdog has to survive.
 // Ownership: the destructor reaps the watchdog. Errors: errno values in ExitStatus.
@@ -12,6 +13,7 @@
 
 #include <sys/types.h>
 
+#include <array>
 #include <optional>
 #include <string>
 #include <utility>
@@ -32,6 +34,8 @@ class Watchdog {
     // The command exited, or died of a signal that asked it to stop, and left no process that had
     // to be killed. Otherwise its effects may last, so the lease must run out.
     bool is_orderly = false;
+    // The processes that outlived the command and were stopped, such as "gzip (4711)".
+    std::array<char, 1024> unfinished{};
   };
 
   // Whether /proc lists the children of a process. Without that, descendants cannot be stopped.
@@ -39,13 +43,15 @@ class Watchdog {
 
   // `variables` are added to the command's environment, as NAME=value. Times are of BootNow().
   Watchdog(const std::vector<std::string>& argv, const std::vector<std::string>& variables,
-           Duration grace, Instant kill_at);
+           Duration grace, Instant kill_at, bool waits_for_children);
   ~Watchdog();
   Watchdog(const Watchdog&) = delete;
   Watchdog& operator=(const Watchdog&) = delete;
 
   void SetKillTime(Instant kill_at);
   void Forward(int signal);
+  // Sends SIGTERM now, and SIGKILL after the grace period.
+  void Stop();
   // Waits until all processes have ended, `other_fd` is readable, or `until` has come.
   std::optional<ExitStatus> Wait(Instant until, int other_fd);
   // Returns, once, a process that SIGKILL has not stopped. Otherwise 0. The watchdog waits for that

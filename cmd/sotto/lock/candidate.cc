@@ -1,0 +1,212 @@
+#include "cmd/sotto/lock/candidate.h"
+
+#include <poll.h>
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/protocol/lease/values.h"
+#include "store/agent/lease/boot_clock.h"
+
+namespace sotto::cli {
+namespace {
+
+// The daemon does not notice that a waiting client has gone, so each wait is short.
+constexpr Duration kWaitPerCall = Duration::Seconds(1);
+constexpr Duration kCallTimeout = Duration::Seconds(2);
+constexpr Duration kLateReleaseTimeout = Duration::Millis(500);
+constexpr Duration kServiceTimeout = Duration::Millis(200);  // it must not delay a renewal much
+constexpr Duration kRetryPause = Duration::Millis(50);
+constexpr Duration kConfirmationTime = Duration::Seconds(5);
+
+double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 1000; }
+
+bool IsWorthWaiting(const std::string& code, const LockCandidate::Terms& terms) {
+  if (code == "DAEMON_UNREACHABLE") {
+    return terms.outlasts_errors || (terms.wait > Duration() && terms.wait != Duration::Max());
+  }
+  if (code == "LOCK_NO_VOTERS" || code == "LOCK_RESET_NEEDED") return terms.outlasts_errors;
+  return code == "LOCK_HELD" || code == "LOCK_NO_MAJORITY" || code == "LOCK_LOST" ||
+         code == "LOCK_NOT_ELIGIBLE" || code == "API_BUSY" || code == "DAEMON_TIMEOUT" ||
+         code == "DAEMON_GONE";
+}
+
+}  // namespace
+
+absl::Status NotEligibleError(const std::string& reason) {
+  return CodedError(absl::StatusCode::kUnavailable, "LOCK_NOT_ELIGIBLE", reason);
+}
+
+void CandidateFlags::AddTo(Verb& verb) {
+  verb.Text("--while-service", &service, "NAME",
+            "Compete and hold only while this service passes on this node")
+      .Number("--priority", &priority, 1, lease::kPriorityMax, "N",
+              "The waiter with the highest priority goes first, 1 to 255")
+      .Seconds("--preempt-after", &preempt_after_s,
+               "Yield once a higher priority has waited this long (default: never)")
+      .Number("--unhealthy-priority", &unhealthy_priority, 1, lease::kPriorityMax, "N",
+              "While the service fails, keep competing with this priority")
+      .Text("--notify", &notify, "COMMAND", "A shell command to run when SOTTO_LOCK_STATE changes");
+}
+
+const char* CandidateFlags::Problem() const {
+  if (preempt_after_s > 0 && priority == 0) return "--preempt-after needs --priority";
+  if (unhealthy_priority > 0 &&
+      (service.empty() || preempt_after_s == 0 || unhealthy_priority >= priority)) {
+    return "--unhealthy-priority needs --while-service, --preempt-after and a higher --priority";
+  }
+  return nullptr;
+}
+
+void LockCandidate::SetTimeout(Duration timeout) {
+  client_.set_timeout_s(std::max(InSeconds(timeout), 0.001));
+}
+
+template <typename R>
+absl::Status LockCandidate::Ask(const R& route, const typename R::Request& request,
+                                Duration timeout) {
+  SetTimeout(timeout);
+  const Instant sent = BootNow();
+  const auto response = client_.Call(route, request);
+  if (!response.ok()) return response.status();
+  lease_ = response->data;
+  deadline_ = sent + Duration::Millis(static_cast<int64_t>(lease_.valid_s * 1000));
+  renew_at_ = sent + flags_.ttl() / lease::kRenewalsPerTtl;
+  return absl::OkStatus();
+}
+
+LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
+  const Instant give_up = BootNow() + terms.wait;
+  outranked_since_ = Instant::Never();
+  is_preempted_ = false;
+  renewal_ = absl::OkStatus();
+  std::string last_code;
+  for (bool is_first = true;; is_first = false) {
+    const absl::Status status = Attempt(terms, give_up - BootNow());
+    const std::string code = ErrorCode(status);
+    const bool is_held = code == "LOCK_HELD";
+    if (const int signal = signals_.Take(status.ok() || is_held ? Duration() : kRetryPause * 4)) {
+      if (status.ok()) Release();
+      return {.signal = signal};
+    }
+    // Once it waits, the command also waits through restarts of the daemon and through repairs.
+    if (status.ok() || (is_first && !IsWorthWaiting(code, terms))) return {status};
+    // The default path of the socket depends on directories that sottod creates when it starts.
+    if (code == "DAEMON_UNREACHABLE") client_ = context_.Client().value_or(client_);
+    notifier_.Enter(is_held ? "standby" : "fault");
+    if (BootNow() >= give_up) {
+      // LOCK_HELD can also mean a split vote, or voters that wait after a change.
+      const bool confirms = is_held && terms.confirms_holder;
+      if (confirms && IsHeldElsewhere()) return {.status = status, .is_held_elsewhere = true};
+      if (!confirms || BootNow() >= give_up + kConfirmationTime) {
+        return {.status = status, .has_timed_out = true};
+      }
+      if (const int signal = signals_.Take(kRetryPause)) return {.signal = signal};
+    } else if (std::exchange(last_code, code) != code) {
+      context_.Note("Waiting: " + std::string(status.message()) + ".");
+    }
+  }
+}
+
+absl::Status LockCandidate::Attempt(const Terms& terms, Duration left) {
+  SOTTO_RETURN_IF_ERROR(CheckEligible(terms));
+  const Duration wait = std::clamp(left, Duration(), kWaitPerCall);
+  api::AcquireLeaseRequest request{flags_.name, InSeconds(flags_.ttl()), InSeconds(wait)};
+  if (priority_ > 0) request.priority = static_cast<uint64_t>(priority_);
+  SOTTO_RETURN_IF_ERROR(
+      Ask(api::kPostLeaseAcquire, request,
+          wait + std::clamp(left, kWaitPerCall, flags_.ttl() / 2) + kCallTimeout));
+  absl::Status status = CheckEligible(terms);  // it may have changed during the wait
+  if (status.ok() && BootNow() >= deadline_ - terms.needed) {
+    status =
+        Ask(api::kPostLeaseRenew, {lease_.handle}, std::min(kCallTimeout, deadline_ - BootNow()));
+  }
+  if (!status.ok()) Release();
+  return status;
+}
+
+absl::Status LockCandidate::CheckEligible(const Terms& terms) {
+  if (terms.check) SOTTO_RETURN_IF_ERROR(terms.check());
+  return CheckService(kCallTimeout);
+}
+
+// It also sets the priority.
+absl::Status LockCandidate::CheckService(Duration timeout) {
+  if (flags_.service.empty()) return absl::OkStatus();
+  SetTimeout(timeout);
+  SOTTO_ASSIGN_OR_RETURN(const auto response, client_.Call(api::kGetLocalServices));
+  const auto has = [&](const char* status) {
+    return std::ranges::any_of(response.data, [&](const api::LocalInstance& instance) {
+      return instance.service == flags_.service && instance.status == status;
+    });
+  };
+  if (has("passing") || (has("failing") && flags_.unhealthy_priority > 0)) {
+    priority_ = has("passing") ? flags_.priority : flags_.unhealthy_priority;
+    return absl::OkStatus();
+  }
+  const char* state = has("failing") ? "failing" : has("draining") ? "draining" : "not registered";
+  return NotEligibleError(absl::StrCat("service ", flags_.service, " is ", state, " on this node"));
+}
+
+bool LockCandidate::IsHeldElsewhere() {
+  SetTimeout(kCallTimeout);
+  const auto response = client_.Call(api::kGetLeases);
+  return response.ok() && std::ranges::any_of(response->data.leases, [this](const auto& lease) {
+           return lease.name == flags_.name && lease.confirmed;
+         });
+}
+
+void LockCandidate::RenewIfDue(Instant limit) {
+  notifier_.Poll();
+  if (BootNow() < renew_at_) return;
+  const absl::Status status =
+      Ask(api::kPostLeaseRenew, {lease_.handle}, std::min(kCallTimeout, limit - BootNow()));
+  // The last call is cut short at the limit. Its timeout must not hide the real cause.
+  if (renewal_.ok() || ErrorCode(status) != "DAEMON_TIMEOUT") renewal_ = status;
+  if (!status.ok()) renew_at_ = BootNow() + kRetryPause;
+}
+
+std::string LockCandidate::ReasonToYield(Instant limit) {
+  // Other errors mean that sottod does not answer. The lease's deadline covers that.
+  const absl::Status service = CheckService(std::min(kServiceTimeout, limit - BootNow()));
+  if (ErrorCode(service) == "LOCK_NOT_ELIGIBLE") return std::string(service.message());
+  if (flags_.preempt_after_s == 0 || std::cmp_less_equal(lease_.waiting_priority, priority_)) {
+    outranked_since_ = Instant::Never();
+    return "";
+  }
+  outranked_since_ = std::min(outranked_since_, BootNow());
+  if (BootNow() - outranked_since_ < api::LeaseDuration(flags_.preempt_after_s)) return "";
+  is_preempted_ = true;
+  return absl::StrCat("a node with priority ", lease_.waiting_priority, " is waiting");
+}
+
+Instant LockCandidate::NextStep() const {
+  const bool polls =
+      !flags_.service.empty() || !flags_.notify.empty() || flags_.preempt_after_s > 0;
+  return polls ? std::min(renew_at_, BootNow() + kCheckInterval) : renew_at_;
+}
+
+void LockCandidate::Release() {
+  SetTimeout(kCallTimeout);
+  const absl::Status status = client_.Call(api::kPostLeaseRelease, {lease_.handle}).status();
+  if (status.ok()) return;
+  context_.Note(absl::StrCat("The lock was not released, and expires within its TTL: ",
+                             std::string(status.message())));
+}
+
+// If only the voters' replies were lost, each failed renewal has extended the voters' grants.
+// From the deadline on, a release is as safe as an expiry.
+void LockCandidate::ReleaseAtDeadline() {
+  while (BootNow() < deadline_) poll(nullptr, 0, 10);
+  SetTimeout(kLateReleaseTimeout);
+  client_.Call(api::kPostLeaseRelease, {lease_.handle}).IgnoreError();
+}
+
+std::string LockCandidate::DescribeLoss() const {
+  return absl::StrCat("lock ", flags_.name, " was not renewed in time", renewal_.ok() ? "" : ": ",
+                      renewal_.message());
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,27 @@
+// A virtual IP address on a device, as given on the command line.
+//
+// Plain data.
+#ifndef SOTTO_CMD_SOTTO_VIP_ADDRESS_H_
+#define SOTTO_CMD_SOTTO_VIP_ADDRESS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace sotto::cli {
+
+struct VirtualAddress {
+  // ADDRESS[/PREFIX]@DEVICE. Returns nothing unless it is a unicast address.
+  static std::optional<VirtualAddress> Parse(const std::string& text);
+  bool is_v6() const { return bytes.size() == 16; }
+
+  std::string ip;
+  std::vector<uint8_t> bytes;  // 4 or 16
+  uint8_t prefix = 0;
+  std::string device;
+};
+
+}  // namespace sotto::cli
+
+#endif  // SOTTO_CMD_SOTTO_VIP_ADDRESS_H_

@@ -1,0 +1,167 @@
+#include "cmd/sotto/vip/address_holder.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <ostream>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/sotto/vip/announcer.h"
+#include "cmd/sotto/vip/interfaces.h"
+#include "cmd/sotto/vip/netlink.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/agent/lease/boot_clock.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr Duration kRefreshInterval = Duration::Millis(250);
+constexpr Duration kLeaseNeeded = Duration::Millis(2'500);
+constexpr Duration kExpiryLead =
+    Duration::Millis(30);  // the kernel can expire an address 20 ms early
+constexpr Duration kPauseAfterLoss = Duration::Millis(500);  // lets another host go first
+constexpr Duration kFirstRepeat = Duration::Millis(250);
+constexpr Duration kLongestRepeat = Duration::Seconds(10);
+
+// The longest lifetime in seconds after which an address is gone by `deadline`. The kernel looks
+// for expired addresses up to a second late, and its timers can take an eighth longer.
+int64_t SafeLifetime(Instant deadline) {
+  return ((deadline - BootNow()) * 8 / 9 - Duration::Millis(1'050)).seconds();
+}
+
+class AddressHolder {
+ public:
+  AddressHolder(Context& context, const CandidateFlags& flags,
+                const std::vector<VirtualAddress>& addresses, ApiClient client)
+      : context_(context), addresses_(addresses), candidate_(context, flags, std::move(client)) {}
+
+  // Returns OK after a signal.
+  absl::Status Run() {
+    SOTTO_RETURN_IF_ERROR(CheckNetlinkAccess());
+    SOTTO_RETURN_IF_ERROR(announcer_.Open());
+    while (true) {
+      const LockCandidate::Acquisition result =
+          candidate_.Acquire({.needed = kLeaseNeeded, .outlasts_errors = true, .check = [this] {
+                                return CheckAddressesAreFree();
+                              }});
+      if (result.signal != 0 || !result.status.ok()) return result.status;
+      absl::Status end = Hold();
+      SOTTO_RETURN_IF_ERROR(RemoveAll());  // on failure, the lease must outlast the addresses
+      const bool is_refused = ErrorCode(end) == "VIP_FAILED" && CheckCarriers().ok();
+      if (!end.ok()) candidate_.notifier().Enter(candidate_.is_preempted() ? "standby" : "fault");
+      candidate_.Release();
+      if (end.ok() || is_refused) return end;
+      context_.err() << "warning: removed the addresses, because " << end.message() << ".\n"
+                     << std::flush;
+      if (candidate_.signals().Take(kPauseAfterLoss) != 0) return absl::OkStatus();
+    }
+  }
+
+ private:
+  absl::Status CheckCarriers() {
+    SOTTO_ASSIGN_OR_RETURN(host_, HostInterfaces::Read());
+    for (const VirtualAddress& address : addresses_) {
+      const auto found = host_.devices.find(address.device);
+      if (found == host_.devices.end()) return NotEligibleError(address.device + " does not exist");
+      if (!found->second.has_carrier) return NotEligibleError(address.device + " has no carrier");
+    }
+    return absl::OkStatus();
+  }
+
+  // An address that exists may be the host's own. Taking it over would later remove it.
+  absl::Status CheckAddressesAreFree() {
+    SOTTO_RETURN_IF_ERROR(CheckCarriers());
+    for (const VirtualAddress& address : addresses_) {
+      if (!host_.addresses.contains(address.bytes)) continue;
+      return NotEligibleError(address.ip + " is already configured on this host");
+    }
+    return absl::OkStatus();
+  }
+
+  // Returns why the addresses must go. OK: a signal.
+  absl::Status Hold() {
+    expires_ = refresh_at_ = announce_at_ = BootNow();
+    repeat_ = kFirstRepeat;
+    SOTTO_RETURN_IF_ERROR(Refresh());
+    context_.Note(absl::StrCat("Holding the addresses with token ", candidate_.token(), "."));
+    while (true) {
+      AnnounceIfDue();
+      candidate_.notifier().Enter("holder");
+      const Instant wake =
+          std::min({candidate_.NextStep(), expires_, BootNow() + LockCandidate::kCheckInterval});
+      if (candidate_.signals().Take(wake - BootNow() + Duration::Millis(1)) != 0) return {};
+      SOTTO_RETURN_IF_ERROR(CheckCarriers());
+      const std::string reason = candidate_.ReasonToYield(expires_);
+      if (!reason.empty()) return NotEligibleError(reason);
+      candidate_.RenewIfDue(expires_);
+      SOTTO_RETURN_IF_ERROR(Refresh());
+    }
+  }
+
+  // Extends the lifetimes as far as the lease allows. It also restores a deleted address.
+  absl::Status Refresh() {
+    const Instant now = BootNow();
+    if (now < refresh_at_) return absl::OkStatus();
+    int64_t lifetime_s = 0;
+    for (const VirtualAddress& address : addresses_) {
+      lifetime_s = SafeLifetime(candidate_.deadline());  // each call can block, so read the clock
+      if (lifetime_s < 1) break;
+      SOTTO_RETURN_IF_ERROR(SetKernelAddress(address, static_cast<uint32_t>(lifetime_s)));
+    }
+    if (lifetime_s >= 1) {
+      expires_ = now + Duration::Seconds(lifetime_s) - kExpiryLead;
+      refresh_at_ = now + kRefreshInterval;
+    }
+    if (BootNow() < expires_) return absl::OkStatus();
+    return CodedError(absl::StatusCode::kUnavailable, "LOCK_LOST", candidate_.DescribeLoss());
+  }
+
+  void AnnounceIfDue() {
+    if (BootNow() < announce_at_) return;
+    absl::Status status;
+    for (const VirtualAddress& address : addresses_) {
+      status.Update(announcer_.Announce(address, host_.devices[address.device]));
+    }
+    // A new IPv6 address can be unusable for a moment, so the first failure is only retried.
+    const bool retries = !status.ok() && repeat_ == kFirstRepeat;
+    if (!status.ok() && !retries)
+      context_.err() << "warning: " << status.message() << ".\n" << std::flush;
+    announce_at_ = BootNow() + (retries ? Duration() : repeat_);
+    repeat_ = std::min(repeat_ * 2, kLongestRepeat);
+  }
+
+  absl::Status RemoveAll() {
+    absl::Status status;
+    for (const VirtualAddress& address : addresses_) status.Update(RemoveKernelAddress(address));
+    SOTTO_RETURN_IF_ERROR(status);
+    SOTTO_ASSIGN_OR_RETURN(host_, HostInterfaces::Read());
+    for (const VirtualAddress& address : addresses_) {  // a device may have been renamed
+      if (host_.addresses.contains(address.bytes)) return VipStatus(EBUSY, "remove " + address.ip);
+    }
+    return absl::OkStatus();
+  }
+
+  Context& context_;
+  const std::vector<VirtualAddress>& addresses_;
+  LockCandidate candidate_;
+  AddressAnnouncer announcer_;
+  HostInterfaces host_;
+  Instant expires_;  // the kernel keeps the addresses at least until then
+  Instant refresh_at_;
+  Instant announce_at_;
+  Duration repeat_;
+};
+
+}  // namespace
+
+int HoldAddresses(Context& context, const CandidateFlags& flags,
+                  const std::vector<VirtualAddress>& addresses) {
+  absl::StatusOr<ApiClient> client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  const absl::Status status = AddressHolder(context, flags, addresses, *std::move(client)).Run();
+  return status.ok() ? kExitOk : context.Fail(status);
+}
+
+}  // namespace sotto::cli
