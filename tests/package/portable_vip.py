@@ -1,4 +1,4 @@
-"""The virtual IP example of docs/locks.md, on three Debian 13 hosts with systemd as PID 1."""
+"""Both virtual IP units of docs/vip.md, on three Debian 13 hosts with systemd as PID 1."""
 
 import re
 
@@ -7,6 +7,7 @@ from fresh_debian import expect
 from portable_hosts import debian13_hosts, shared_path
 from portable_release import Release
 from systemd_hosts import Host, wait_for
+from vip_unit import check_vip_unit
 
 _ADDRESS = "10.77.0.100"
 _PATH = "PATH=/usr/local/bin:$PATH"
@@ -75,3 +76,6 @@ def check_vip(release: Release) -> None:
         for host in hosts:
             host.run(_INSTALL)
         _check_moves(hosts)
+    with debian13_hosts(release, 3, "nginx curl") as hosts:
+        _create_cluster(hosts, shared_path(release, "sotto-*-linux-amd64.tar.gz"))
+        check_vip_unit(hosts)

@@ -71,7 +71,7 @@ class Cluster:
 
     def _read(self, node, process):
         with open(os.path.join(self.folder, f"{self.names[node]}.log"), "a",
-                  encoding="utf-8") as log:
+                  encoding="utf-8") as log, process.stdout:
             for line in process.stdout:
                 log.write(line)
                 log.flush()

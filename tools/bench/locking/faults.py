@@ -13,7 +13,7 @@ import signal
 import time
 from collections.abc import Callable, Iterator
 
-from locking.systems import HOSTS, AddressSystem, SottoLock, Span, System, children_of
+from locking.systems import CLIENT, HOSTS, AddressSystem, SottoLock, Span, System, children_of
 
 OVERLAP_WATCH_S = 5.0
 
@@ -31,7 +31,7 @@ def clean_exit(system: System, holder: Span) -> Iterator[None]:
 
 @contextlib.contextmanager
 def partition(system: System, holder: Span) -> Iterator[None]:
-    system.network.partition({holder.host}, set(HOSTS) - {holder.host})
+    system.network.partition({holder.host}, {*HOSTS, CLIENT} - {holder.host})
     system.network.apply()
     yield
     system.network.heal()
@@ -121,8 +121,7 @@ def settle(system: System) -> Span:
 
 def measure(system: System, fault: Fault) -> Run:
     holder = settle(system)
-    bystander = (holder.host + 1) % len(HOSTS)
-    if isinstance(system, AddressSystem) and not system.is_reachable_from(bystander):
+    if isinstance(system, AddressSystem) and not system.is_reachable_from(CLIENT):
         raise AssertionError("a neighbour cannot reach the address")
 
     def spans() -> tuple[Span, list[Span]]:
@@ -130,18 +129,23 @@ def measure(system: System, fault: Fault) -> Run:
         return (next(span for span in so_far if span.start == holder.start),
                 [span for span in so_far if span.start >= injected])
 
+    def takeovers() -> list[float]:
+        if isinstance(system, AddressSystem):
+            return system.client_moves(injected)
+        return [span.start for span in spans()[1]]
+
     system.paused.add(holder.host)
     injected = time.time()
     with fault(system, holder):
-        system.wait(lambda: spans()[1], 15)
+        system.wait(lambda: spans()[1] and takeovers(), 15)
         system.wait(lambda: not spans()[0].is_open, OVERLAP_WATCH_S)
         old, later = spans()
     if old.is_open and not system.wait(lambda: len(system.active()) == 1, 3):
         system.clear(old)
     system.paused.clear()
-    if not later:
+    if not later or not takeovers():
         return Run(None, 0, False)
-    return Run(later[0].start - injected, max(0, old.end - later[0].start), old.is_open)
+    return Run(takeovers()[0] - injected, max(0, old.end - later[0].start), old.is_open)
 
 
 def survives_rolling_restart(system: SottoLock, stop_signal: int) -> bool:

@@ -25,6 +25,7 @@ sys.path.insert(0, str(ROOT / "cmd/python"))
 from sotto_client import Client, SottoError  # noqa: E402
 
 HOSTS = range(3)
+CLIENT = len(HOSTS)  # a further host, which is not a member
 ADDRESS = "10.77.0.100"
 # Logs its running time. It ignores SIGTERM, which is the worst case, and exits on SIGUSR1.
 JOB = """
@@ -56,7 +57,7 @@ class System:
 
     def __init__(self, folder: pathlib.Path) -> None:
         self.folder = folder
-        self.network = HostNetwork(len(HOSTS))
+        self.network = HostNetwork(len(HOSTS) + 1)
         self.contenders: dict[int, subprocess.Popen[bytes]] = {}
         self.paused: set[int] = set()  # their contenders are not restarted
         self._started: dict[int, float] = {}
@@ -233,16 +234,24 @@ class AddressSystem(System):
     """The spans are the times during which a host's kernel had ADDRESS."""
 
     def start(self) -> None:
+        probe = [sys.executable, str(ROOT / "tools/bench/locking/probe.py")]
         for host in HOSTS:
             self.spawn(host, ["ip", "-ts", "-o", "monitor", "address"], "addresses")
+            self.spawn(host, [*probe, "serve", str(host)], "probe")
+        self.spawn(CLIENT, [*probe, "ask", ADDRESS], "probe")
         super().start()
 
-    def spans(self) -> list[Span]:
+    def client_moves(self, since: float) -> list[float]:
+        """The times at which another host began to answer the client."""
+        lines = (self.folder / f"probe-{CLIENT}.log").read_text().split("\n")[:-1]
+        return [at for line in lines if (at := float(line.split()[0])) >= since]
+
+    def spans(self, address: str = ADDRESS) -> list[Span]:
         spans: list[Span] = []
         for host in HOSTS:
             current = None
             text = (self.folder / f"addresses-{host}.log").read_text()
-            for stamp, deleted in re.findall(rf"^\[(\S+)\] (Deleted)?.* inet {ADDRESS}/", text,
+            for stamp, deleted in re.findall(rf"^\[(\S+)\] (Deleted)?.* inet6? {address}/", text,
                                              re.MULTILINE):
                 if current is None and not deleted:
                     at = datetime.datetime.fromisoformat(stamp).timestamp()
@@ -275,6 +284,13 @@ class SottoAddress(AddressSystem, SottoLock):
         values = {"/usr/local/sbin/hold-address": str(example / "hold-address"),
                   "${ADDRESS}": f"{ADDRESS}/24", "${DEVICE}": "eth0"}
         return self.sotto(host, *(values.get(word, word) for word in shlex.split(line)))
+
+
+class SottoVip(AddressSystem, SottoLock):
+    """`sotto vip` with its default TTL."""
+
+    def contender(self, host: int) -> list[str]:
+        return self.sotto(host, "vip", "vip", f"{ADDRESS}/24@eth0", "--ttl", "3s")
 
 
 class Keepalived(AddressSystem):

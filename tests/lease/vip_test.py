@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""Tests `sotto vip` on two hosts and a witness. The kernels' address logs reveal any overlap."""
+
+import signal
+import unittest
+
+from namespace_test import NamespaceTest, systems
+
+PAIR = (systems.ADDRESS, "fd77::100")
+GROUP = (f"{PAIR[0]}/24@eth0", f"{PAIR[1]}/64@eth0")
+
+
+class VipTest(NamespaceTest):
+    def setUp(self):
+        self.start_system(systems.SottoVip)
+
+    def tearDown(self):
+        for spans in map(self.system.spans, PAIR):
+            for earlier, later in zip(spans, spans[1:]):
+                self.assertLessEqual(earlier.end, later.start)
+
+    def sotto(self, host, *words, code=0):
+        return self.on(host, *self.system.sotto(host, *words), code=code)
+
+    def compete(self, host, *words):
+        argv = self.system.sotto(host, "vip", "vip", *GROUP, *words, "--notify",
+                                 'echo "<$SOTTO_LOCK_STATE>"')
+        return self.system.spawn(host, argv, "contender")
+
+    def expect_holders(self, *hosts):
+        self.expect(lambda: all(tuple(span.host for span in spans if span.is_open) == hosts
+                                for spans in map(self.system.spans, PAIR)))
+
+    def expect_log(self, host, text):
+        self.expect(lambda: text in (self.folder / f"contender-{host}.log").read_text())
+
+    def test_the_group_follows_health_priority_and_drains(self):
+        for host in (0, 1):
+            self.sotto(host, "services", "add", "web", "80", "--ttl", "1h")
+            self.compete(host, "--while-service", "web", "--priority", str(101 - host),
+                         "--unhealthy-priority", str(99 - host), "--preempt-after", "0.5s")
+        self.expect_holders(0)  # although all checks fail
+        for host, verb, holders in ((1, "pass", [1]), (0, "pass", [0]), (0, "drain", [1]),
+                                    (1, "drain", []), (0, "undrain", [0])):
+            self.sotto(host, "services", verb, "web")
+            self.expect_holders(*holders)
+        for state in ("<holder>", "<standby>", "<fault>"):
+            self.expect_log(1, state)
+
+    def test_the_group_leaves_a_failed_host(self):
+        first = self.compete(0)
+        self.expect_holders(0)
+        second = self.compete(1)
+        first.send_signal(signal.SIGSTOP)
+        self.expect_holders(1)
+        first.send_signal(signal.SIGCONT)
+        self.system.network.partition({1}, {0, 2, systems.CLIENT})
+        self.system.network.apply()
+        self.expect_holders(0)
+        self.system.network.heal()
+        first.kill()
+        self.expect_holders(1)
+        second.terminate()
+        self.assertEqual(second.wait(60), 0)
+        self.assertNotIn("100/", self.on(1, "ip", "address"))
+        self.expect_log(1, "<stopped>")
+
+    def test_one_lost_carrier_removes_the_whole_group(self):
+        self.on(0, "ip", "link", "add", "eth1", "up", "type", "veth", "peer", "name", "cable")
+        self.compete(0, "10.78.0.100@eth1")
+        self.expect_log(0, "eth1 has no carrier")
+        for state, holders in (("up", [0]), ("down", []), ("up", [0])):
+            self.on(0, "ip", "link", "set", "cable", state)
+            self.expect_holders(*holders)
+
+    def test_announcements_repeat_and_a_deleted_address_returns(self):
+        self.compete(0)
+        self.expect_holders(0)
+        witness, wrong = 2, "02:00:00:00:00:01"  # it sends nothing to the addresses
+        for _ in range(2):
+            for address in PAIR:
+                self.on(witness, "ip", "neighbour", "replace", address, "lladdr", wrong, "dev",
+                        "eth0", "nud", "stale")
+            self.expect(lambda: wrong not in self.on(witness, "ip", "neighbour"))
+        self.on(0, "ip", "address", "delete", f"{PAIR[0]}/24", "dev", "eth0")
+        self.expect(lambda: PAIR[0] in self.on(0, "ip", "address"))
+
+    def test_bad_setups_leave_the_addresses_alone(self):
+        for words in (["10.77.0.9"], ["10.77.0.9/33@eth0"], ["ff02::1@eth0"], ["@"], GROUP * 2,
+                      [*GROUP, "--ttl", "2s"], [*GROUP, "--unhealthy-priority", "1"]):
+            self.sotto(0, "vip", "vip", *words, code=2)
+        for capability in ("-net_admin", "-net_raw"):
+            self.assertIn("VIP_FAILED", self.on(
+                0, "setpriv", f"--bounding-set={capability}", f"--inh-caps={capability}",
+                *self.system.sotto(0, "vip", "vip", *GROUP), code=7))
+        self.compete(0, f"{self.system.network.ip(0)}/24@eth0")
+        self.expect_log(0, "is already configured")
+        self.on(1, "sh", "-c", "echo 1 >/proc/sys/net/ipv6/conf/eth0/disable_ipv6")
+        self.assertIn(f"cannot add {PAIR[1]}", self.sotto(1, "vip", "vip", *GROUP, code=1))
+        self.assertNotIn(PAIR[0], self.on(1, "ip", "address"))
+
+
+if __name__ == "__main__":
+    unittest.main()
