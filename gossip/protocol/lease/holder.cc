@@ -14,7 +14,9 @@ constexpr Duration kCollisionTimeout = Duration::Millis(200);
 constexpr Duration kPollInterval = Duration::Seconds(1);
 constexpr Duration kJitter = Duration::Millis(40);  // keeps waiters from splitting the votes
 constexpr Duration kSplitVoteRetries = Duration::Millis(1'500);  // beyond the caller's wait
-constexpr Duration kHeadStart = Duration::Millis(200);           // for a rival that should go first
+constexpr Duration kHeadStart = Duration::Millis(200);  // for a waiter with a higher priority
+// Long enough for a rival to end its round, and then to query and acquire again.
+constexpr Duration kTieBreakPause = kCollisionTimeout * 3;
 
 // A clock that is 1 % slow counts this before a clock that is 1 % fast has counted the TTL.
 Duration ValidFor(Duration ttl) { return ttl * 98 / 100; }
@@ -215,18 +217,18 @@ void Holder::OnFailedRound(Session& session) {
     pause = session.is_held || result.outcome == Outcome::kNoMajority ? Duration() : kPollInterval;
   }
   session.is_queued = result.outcome == Outcome::kHeld && !session.is_held;
+  // If all rivals gave up after a split vote, nobody would get a free lease.
+  const bool is_split = session.is_queued && !HasFoundHolder(session);
   // After a collision, the rival with the lowest name goes first.
-  session.has_deferred = session.round.request().kind == Kind::kAcquire &&
+  session.has_deferred = is_split && session.round.request().kind == Kind::kAcquire &&
                          std::ranges::any_of(session.reported, [this](const auto& vote) {
                            return vote.second.first < ctx_.self;
                          });
-  // If all rivals gave up after a split vote, nobody would get a free lease.
-  const bool is_split = session.is_queued && !HasFoundHolder(session);
   Withdraw(session);
   const bool is_last =
       ctx_.now >= session.give_up && (!is_split || ctx_.now - session.give_up >= kSplitVoteRetries);
   if (is_last || session.auto_renews) Report(session, std::move(result), is_last);
-  const Duration shortest = session.has_deferred ? kHeadStart : Duration();
+  const Duration shortest = session.has_deferred ? kTieBreakPause : Duration();
   Backoff(session, std::max(shortest, std::min(pause, session.give_up - ctx_.now)) +
                        ctx_.rng.Between(Duration(), kJitter * (session.collisions + 1)));
 }
