@@ -303,3 +303,9 @@ class Keepalived(AddressSystem):
                           f"virtual_ipaddress {{\n{ADDRESS}/24\n}}\n}}\n")
         return ["keepalived", "--dont-fork", "--log-console", "--no-syslog", "--vrrp",
                 f"--use-file={config}", f"--pid={config}.pid", f"--vrrp_pid={config}.vrrp.pid"]
+
+    def is_reachable_from(self, host: int) -> bool:
+        """After a partition with two holders, the client can keep the loser's MAC address."""
+        subprocess.run(self.network.command(host, ["ip", "neighbour", "flush", "all"]), check=True)
+        self.wait(lambda: False, 0.2)  # the probe notices the change before the next fault
+        return super().is_reachable_from(host)
