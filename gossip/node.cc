@@ -309,10 +309,25 @@ void Node::SeekKeys(std::string_view member) {
 absl::Status Node::Send(std::string_view member, std::string_view payload,
                         std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
-  return impl_->Wait(timeout, absl::OkStatus(),
-                     [member = std::string(member), payload, timeout](NodeParts& parts, auto done) {
-                       parts.messaging.Send(member, std::string(payload), timeout, std::move(done));
-                     });
+  absl::Status queued;
+  const absl::Status outcome =
+      impl_->Wait(timeout, absl::OkStatus(), [&](NodeParts& parts, auto done) {
+        queued = parts.messaging.Send(member, std::string(payload), timeout, done);
+        if (!queued.ok()) done(queued);
+      });
+  return queued.ok() ? outcome : queued;
+}
+
+absl::Status Node::SendAsync(std::string_view member, std::string payload,
+                             std::chrono::milliseconds timeout,
+                             std::function<void(absl::Status)> done) {
+  return impl_->Run([&](NodeParts& parts) {
+    if (parts.context.stopped()) return absl::CancelledError("the node has stopped");
+    auto report = [runner = parts.context.runner(), done = std::move(done)](absl::Status status) {
+      if (done) runner->PostCall([done, status = std::move(status)] { done(status); });
+    };
+    return parts.messaging.Send(member, std::move(payload), Bounded(timeout), std::move(report));
+  });
 }
 
 void Node::SendLeaseDatagram(std::string_view member, std::string payload) {

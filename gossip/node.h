@@ -357,8 +357,8 @@ class Node {
   void SeekKeys(std::string_view member);
   // Says something to one member, over TLS, and waits until its application has taken it. Payload
   // up to 1 MiB; those to one member arrive in order. At most once: nothing is sent again by
-  // itself. Begun only: OK, and nothing is learned of the outcome. Takes 30 s at most, whatever
-  // `timeout`.
+  // itself. Begun only: OK if the message was queued; use SendAsync() to learn the outcome. Takes
+  // 30 s at most, whatever `timeout`.
   //   surely not delivered: MEMBER_UNKNOWN, MEMBER_IS_SELF, MESSAGE_TOO_LARGE, MEMBER_UNREACHABLE,
   //     MEMBER_BUSY, MESSAGE_REFUSED (it has no on_message), MESSAGES_EXHAUSTED (too many wait
   //     here)
@@ -366,6 +366,11 @@ class Node {
   //     callback threw)
   absl::Status Send(std::string_view member, std::string_view payload,
                     std::chrono::milliseconds timeout);
+  // Send() without waiting. An error means that the message was not queued, and `done` is not
+  // called. After OK, `done` runs once as a callback with the result of the delivery, unless the
+  // node is destroyed first. `done` may be null.
+  absl::Status SendAsync(std::string_view member, std::string payload,
+                         std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
   // Says something to one member by one datagram, encrypted like all else: it arrives once or not
   // at all, and nobody tells which. For what a later word replaces. Payload up to 1024 bytes, or
   // what one packet holds (`protocol.packet_bytes_max`). Never waits. A member without on_datagram,

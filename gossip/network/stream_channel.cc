@@ -1,6 +1,7 @@
 #include "gossip/network/stream_channel.h"
 
 #include <openssl/ssl.h>
+#include <poll.h>
 
 #include <algorithm>
 #include <array>
@@ -253,12 +254,17 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
   }
 }
 
-awaitable<void> StreamChannel::AwaitInput(std::chrono::seconds timeout) {
+awaitable<void> StreamChannel::AwaitInput(std::chrono::milliseconds timeout) {
   const auto self = shared_from_this();
   Arm(timeout);
   error_code ignored;
   co_await stream_.lowest_layer().async_wait(tcp::socket::wait_read,
                                              redirect_error(use_awaitable, ignored));
+}
+
+bool StreamChannel::HasInput() {
+  pollfd socket{stream_.lowest_layer().native_handle(), POLLIN, 0};
+  return ::poll(&socket, 1, 0) != 0;
 }
 
 void StreamChannel::CancelWait() {

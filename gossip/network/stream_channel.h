@@ -54,8 +54,10 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   std::chrono::steady_clock::time_point whole_end() const { return whole_end_; }
 
   // Waits until the peer sends or closes, or until CancelWait(). The timeout closes the stream.
-  boost::asio::awaitable<void> AwaitInput(std::chrono::seconds timeout);
+  boost::asio::awaitable<void> AwaitInput(std::chrono::milliseconds timeout);
   void CancelWait();
+  // Whether the socket has unread bytes or was closed by the peer. Does not wait.
+  bool HasInput();
 
   // Says goodbye by TLS within a second, then closes.
   boost::asio::awaitable<void> Shutdown();

@@ -80,17 +80,22 @@ AppMessaging::AppMessaging(const SessionParts& sessions, Dialer& dialer, const N
 
 AppMessaging::~AppMessaging() = default;
 
-void AppMessaging::Send(std::string_view member, std::string payload,
-                        std::chrono::milliseconds timeout, std::function<void(absl::Status)> done) {
-  if (member == context_.name()) return done(MemberIsSelfError("send a message to"));
+absl::Status AppMessaging::Send(std::string_view member, std::string payload,
+                                std::chrono::milliseconds timeout,
+                                std::function<void(absl::Status)> done) {
+  if (member == context_.name()) return MemberIsSelfError("send a message to");
   const std::optional<MemberInfo> info = context_.protocol().Find(member);
-  if (!info) return done(MemberUnknownError(member));
+  if (!info) return MemberUnknownError(member);
   if (payload.size() > kMessageBytesMax) {
-    return done(CodedError(absl::StatusCode::kInvalidArgument, "MESSAGE_TOO_LARGE",
-                           absl::StrCat("the message is ", payload.size(),
-                                        " bytes long; the limit is ", kMessageBytesMax)));
+    return CodedError(absl::StatusCode::kInvalidArgument, "MESSAGE_TOO_LARGE",
+                      absl::StrCat("the message is ", payload.size(), " bytes long; the limit is ",
+                                   kMessageBytesMax));
   }
-  outboxes_->Send(std::string(member), std::move(payload), timeout, std::move(done));
+  if (!IsLiving(info->state)) {
+    return CodedError(absl::StatusCode::kUnavailable, "MEMBER_UNREACHABLE",
+                      "the message was not delivered: the member is not alive");
+  }
+  return outboxes_->Send(std::string(member), std::move(payload), timeout, std::move(done));
 }
 
 absl::Status AppMessaging::SendDatagram(std::string_view member, std::string_view payload) {

@@ -32,8 +32,9 @@ class AppMessaging {
   AppMessaging(const SessionParts& sessions, Dialer& dialer, const NodeOptions& options);
   ~AppMessaging();
 
-  void Send(std::string_view member, std::string payload, std::chrono::milliseconds timeout,
-            std::function<void(absl::Status)> done);
+  // An error means that the message was not queued. `done` is then not called.
+  absl::Status Send(std::string_view member, std::string payload, std::chrono::milliseconds timeout,
+                    std::function<void(absl::Status)> done);
   absl::Status SendDatagram(std::string_view member, std::string_view payload);
   void SendLeaseDatagram(std::string_view member, std::string payload);
   void Ping(std::string_view member, std::chrono::milliseconds timeout, PingCallback done);

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -103,6 +104,91 @@ TEST_F(NodeMessageTest, ABusyStreamIsRenewedInTime) {
   for (int i = 0; i < count; ++i) {
     ASSERT_EQ(std::to_string(i), messages[static_cast<size_t>(i)].payload);
   }
+}
+
+TEST_F(NodeMessageTest, ConsecutiveMessagesShareAStream) {
+  StartPair();
+  const uint64_t dialed = a_->Stats().tls_dialed;
+  for (int i = 0; i < 200; ++i) ASSERT_TRUE(a_->Send("b", "x", seconds(20)).ok());
+  EXPECT_LT(a_->Stats().tls_dialed - dialed, 50u);
+}
+
+TEST_F(NodeMessageTest, AStreamThatThePeerClosedIsNotReused) {
+  StartPair();
+  ASSERT_TRUE(a_->Send("b", "x", seconds(20)).ok());
+  b_.reset();
+  EXPECT_EQ("MEMBER_UNREACHABLE", ErrorCode(a_->Send("b", "x", seconds(20))));
+}
+
+TEST_F(NodeMessageTest, AStreamWithARetiredKeyIsNotReused) {
+  StartPair();
+  const ClusterKeyRef first = Options("any").keys.front();
+  const ClusterKeyRef second = ClusterKey::Create(KeyBytes(2, 32), kCluster, 2).value();
+  ASSERT_TRUE(a_->Send("b", "before", seconds(20)).ok());
+  ASSERT_TRUE(a_->SetKeys({first, second}, second->id()).ok());
+  ASSERT_TRUE(b_->SetKeys({second}, second->id()).ok());
+  const absl::Status sent = a_->Send("b", "after", seconds(20));
+  EXPECT_TRUE(sent.ok()) << Describe(sent);
+  EXPECT_EQ(2u, application_.Messages().size());
+}
+
+TEST_F(NodeMessageTest, AFullQueueForOneMemberDoesNotAffectAnother) {
+  StartPair();
+  NodeOptions options = Options("c");
+  options.join = {Address(*a_)};
+  options.on_message = [](const ReceivedMessage&) {};
+  const auto c = Start(std::move(options));
+  ASSERT_TRUE(Eventually([&] { return Alive(*a_) == 3; }));
+  const auto completed = std::make_shared<std::atomic<int>>(0);
+  const auto send = [&](int i) {
+    return a_->SendAsync("b", std::to_string(i), seconds(30), [=](const absl::Status& status) {
+      EXPECT_TRUE(status.ok()) << Describe(status);
+      EXPECT_EQ(i, (*completed)++);
+    });
+  };
+  application_.Hold(true);
+  for (int i = 0; i < 256; ++i) EXPECT_TRUE(send(i).ok());
+  EXPECT_EQ("MESSAGES_EXHAUSTED", ErrorCode(send(256)));
+  EXPECT_TRUE(a_->Send("c", "x", seconds(20)).ok());
+  EXPECT_EQ(0, *completed);
+  application_.Hold(false);
+  ASSERT_TRUE(Eventually([&] { return *completed == 256; }));
+  EXPECT_EQ(256u, application_.Messages().size());
+}
+
+TEST_F(NodeMessageTest, SendAsyncReportsTheReceiversRefusal) {
+  StartPair();
+  const auto refused = std::make_shared<std::atomic<bool>>(false);
+  const auto done = [refused](const absl::Status& status) {
+    *refused = ErrorCode(status) == "MESSAGE_REFUSED";
+  };
+  ASSERT_TRUE(b_->SendAsync("a", "x", seconds(20), nullptr).ok());
+  ASSERT_TRUE(b_->SendAsync("a", "x", seconds(20), done).ok());
+  EXPECT_TRUE(Eventually([&] { return refused->load(); }));
+}
+
+TEST_F(NodeMessageTest, ANodeCanBeDestroyedWithAPendingSendAsync) {
+  StartPair();
+  application_.Hold(true);
+  const auto done = [](const absl::Status& status) { EXPECT_FALSE(status.ok()); };
+  EXPECT_TRUE(a_->SendAsync("b", "x", seconds(20), done).ok());
+  EXPECT_TRUE(Eventually([&] { return application_.Messages().size() == 1; }));
+  a_.reset();
+  application_.Hold(false);
+}
+
+TEST_F(NodeMessageTest, SendReturnsARefusalOnTheEmbeddersLoop) {
+  asio::io_context io(1);
+  NodeOptions options = Options("a");
+  options.io = &io;
+  auto node = Start(std::move(options));
+  absl::Status sent;
+  asio::post(io, [&] {
+    sent = node->Send("nobody", "x", seconds(20));
+    node.reset();
+  });
+  io.run();
+  EXPECT_EQ("MEMBER_UNKNOWN", ErrorCode(sent));
 }
 
 TEST_F(NodeMessageTest, ATimeoutMayBeForEver) {

@@ -141,6 +141,11 @@ ClusterKeyRef Conversation::StreamKey(const Preamble& theirs) const {
   return named && named->generation() > own->generation() ? named : own;
 }
 
+bool Conversation::UsesActiveKey() const {
+  const ClusterKeyRef active = parts_->cipher.keyring().sealing();
+  return active && absl::c_all_of(key_ids_, [&](KeyId id) { return id == active->id(); });
+}
+
 bool Conversation::LacksKeyOf(const Preamble& theirs) const {
   // Who seals with one that we lack may hold ours, and names it once it has read our preamble.
   if (theirs.sealing_key && !parts_->cipher.keyring().Find(*theirs.sealing_key)) return true;

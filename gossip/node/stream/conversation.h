@@ -93,6 +93,8 @@ class Conversation {
   void CountTraffic();
   // Whether this node still holds the stream's keys, and the peer's certificate is still valid.
   bool IsStillTrusted(int64_t now_unix_s) const;
+  // Whether both directions use the key that this node encrypts with now.
+  bool UsesActiveKey() const;
 
   const Source& peer() const { return peer_; }
   // Messages written to the other end so far.

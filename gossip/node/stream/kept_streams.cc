@@ -10,9 +10,6 @@
 namespace sotto {
 namespace {
 
-constexpr std::chrono::seconds kKeepIdle{3};
-constexpr size_t kKeptStreamsMax = 4;
-
 // A stream near its time limit would fail in the middle of the next sync.
 bool IsReusable(Conversation& talk) {
   const auto time_left = talk.channel().whole_end() - std::chrono::steady_clock::now();
@@ -25,7 +22,7 @@ bool IsReusable(Conversation& talk) {
 void KeptStreams::Keep(const std::shared_ptr<Conversation>& talk) {
   // The peer allows only a few streams per name, and probes and messages need them too.
   if (const auto previous = Remove(talk->peer().boot_id)) previous->channel().Close();
-  if (kept_.size() == kKeptStreamsMax) {
+  if (kept_.size() == capacity_) {
     if (const auto oldest = kept_.begin()->second.lock()) oldest->channel().Close();
     kept_.erase(kept_.begin());
   }
@@ -60,7 +57,7 @@ std::shared_ptr<Conversation> KeptStreams::Remove(const BootId& peer) {
 boost::asio::awaitable<void> KeptStreams::CloseWhenIdle(std::shared_ptr<Conversation> talk,
                                                         uint64_t id) {
   if (!kept_.contains(id)) co_return;
-  co_await talk->channel().AwaitInput(kKeepIdle);
+  co_await talk->channel().AwaitInput(idle_timeout_);
   if (kept_.erase(id) > 0) co_await Finish(talk);
 }
 

@@ -1,13 +1,15 @@
 // Keeps a joining node's streams open for a moment, so that its next sync with the same member
-// needs no TLS handshake (decision 0015).
+// needs no TLS handshake (decision 0015). Outboxes keeps message streams the same way (0045).
 //
-// The peer decides whether the stream stays open. A busy peer and an older release close it.
+// The peer decides whether a sync stream stays open. A busy peer and an older release close it.
 // Ownership: a coroutine owns each stream and keeps the node's parts alive. This object belongs to
 // those parts. Threads: the node's strand. Errors: none; the caller dials if it gets no stream.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_KEPT_STREAMS_H_
 #define SOTTO_GOSSIP_NODE_STREAM_KEPT_STREAMS_H_
 
 #include <boost/asio/awaitable.hpp>
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -19,6 +21,10 @@ namespace sotto {
 
 class KeptStreams {
  public:
+  KeptStreams() = default;
+  KeptStreams(size_t capacity, std::chrono::milliseconds idle_timeout)
+      : capacity_(capacity), idle_timeout_(idle_timeout) {}
+
   // `talk` is between two syncs. It replaces a kept stream to the same process. If too many streams
   // are kept, the oldest is closed.
   void Keep(const std::shared_ptr<Conversation>& talk);
@@ -30,6 +36,8 @@ class KeptStreams {
   boost::asio::awaitable<void> CloseWhenIdle(std::shared_ptr<Conversation> talk, uint64_t id);
 
   std::map<uint64_t, std::weak_ptr<Conversation>> kept_;  // each Keep() uses a new id
+  size_t capacity_ = 4;
+  std::chrono::milliseconds idle_timeout_ = std::chrono::seconds(3);
   uint64_t next_id_ = 0;
 };
 

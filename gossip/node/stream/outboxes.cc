@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "gossip/node/stream/message_session.h"
 
 namespace sotto {
@@ -18,8 +19,13 @@ namespace {
 
 // Streams for messages at one time, and what may wait for them.
 constexpr size_t kRunningMax = 16;
-constexpr size_t kMessagesMax = 256;
-constexpr size_t kBytesMax = 16 * kMessageBytesMax;
+constexpr size_t kMemberMessagesMax = 256;
+constexpr size_t kMemberBytesMax = 16 * kMessageBytesMax;
+constexpr size_t kTotalMessagesMax = 16 * kMemberMessagesMax;
+constexpr size_t kTotalBytesMax = 4 * kMemberBytesMax;
+constexpr size_t kIdleStreamsMax = 64;
+// Short, because an idle stream takes one of the receiver's StreamAdmission::kKnownMax slots.
+constexpr std::chrono::milliseconds kMessageStreamIdle{100};
 // A stream lives for 30 s; after this long another one is opened for the next message.
 constexpr std::chrono::seconds kStreamLeftMin{20};
 // And after so many parts of messages: the other end reads four times as many from one stream.
@@ -37,33 +43,59 @@ bool IsAnswer(const absl::Status& status) {
          code == "MESSAGE_FAILED";
 }
 
+bool NeedsRenewal(Conversation& talk) {
+  return talk.sent() >= kStreamSendsMax ||
+         talk.channel().whole_end() - steady_clock::now() < kStreamLeftMin;
+}
+
 }  // namespace
 
 Outboxes::Outboxes(const SessionParts& sessions, Locate locate)
-    : sessions_(sessions), locate_(std::move(locate)) {}
+    : sessions_(sessions),
+      locate_(std::move(locate)),
+      idle_streams_(kIdleStreamsMax, kMessageStreamIdle) {}
 
 // ---- what goes in, and how it ends --------------------------------------------------------------
 
-void Outboxes::Send(const std::string& member, std::string payload,
-                    std::chrono::milliseconds timeout, std::function<void(absl::Status)> done) {
-  if (messages_ >= kMessagesMax || bytes_ + payload.size() > kBytesMax) {
-    return done(
-        CodedError(absl::StatusCode::kResourceExhausted, "MESSAGES_EXHAUSTED",
-                   absl::StrCat(messages_, " messages (", bytes_,
-                                " bytes) are already waiting to be sent; the send queue is full")));
+absl::Status Outboxes::CheckRoom(const std::string& member, size_t bytes) const {
+  const auto full = [](const Backlog& backlog, const std::string& receiver) {
+    return CodedError(
+        absl::StatusCode::kResourceExhausted, "MESSAGES_EXHAUSTED",
+        absl::StrCat("the send queue is full: ", backlog.messages, " messages (", backlog.bytes,
+                     " bytes) are waiting for ", receiver, "; retry after some have completed"));
+  };
+  if (const auto it = boxes_.find(member); it != boxes_.end()) {
+    const Backlog& backlog = it->second.backlog;
+    if (backlog.messages >= kMemberMessagesMax || backlog.bytes + bytes > kMemberBytesMax) {
+      return full(backlog, member);
+    }
   }
+  if (total_.messages >= kTotalMessagesMax || total_.bytes + bytes > kTotalBytesMax) {
+    return full(total_, "all members together");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Outboxes::Send(const std::string& member, std::string payload,
+                            std::chrono::milliseconds timeout,
+                            std::function<void(absl::Status)> done) {
+  SOTTO_RETURN_IF_ERROR(CheckRoom(member, payload.size()));
+  Outbox& box = boxes_[member];
   const auto deadline = steady_clock::now() + timeout;
-  auto message = std::make_shared<Message>(
-      Message{std::move(payload), deadline,
-              asio::steady_timer(sessions_.context.executor(), deadline), std::move(done)});
-  ++messages_;
-  bytes_ += message->payload.size();
+  auto message = std::make_shared<Message>(Message{
+      std::move(payload), deadline, asio::steady_timer(sessions_.context.executor(), deadline),
+      std::move(done), &box.backlog});
+  for (Backlog* backlog : {&total_, message->backlog}) {
+    ++backlog->messages;
+    backlog->bytes += message->payload.size();
+  }
   message->timer.async_wait(
       sessions_.context.IfAlive([this, member, message](const error_code& ec) {
         if (!ec) OnTimeout(member, message);
       }));
-  boxes_[member].waiting.push_back(std::move(message));
+  box.waiting.push_back(std::move(message));
   Start();
+  return absl::OkStatus();
 }
 
 void Outboxes::Stop(const absl::Status& status) {
@@ -74,8 +106,10 @@ void Outboxes::Stop(const absl::Status& status) {
 void Outboxes::Finish(const std::shared_ptr<Message>& message, absl::Status status) {
   auto done = std::exchange(message->done, nullptr);
   if (!done) return;
-  --messages_;
-  bytes_ -= message->payload.size();
+  for (Backlog* backlog : {&total_, message->backlog}) {
+    --backlog->messages;
+    backlog->bytes -= message->payload.size();
+  }
   message->payload.clear();
   message->timer.cancel();
   sessions_.context.stats().messages_delivered += status.ok();
@@ -135,25 +169,29 @@ void Outboxes::Start() {
 awaitable<void> Outboxes::Drive(SessionPartsRef parts, std::string member) {
   std::shared_ptr<Conversation> talk;
   Outbox& box = boxes_.at(member);  // not erased while this runs
+  bool is_peer_busy = false;        // a busy peer may be about to close the stream
   while (!stopped_ && !box.waiting.empty()) {
     box.sending = box.waiting.front();
     box.waiting.pop_front();
     absl::Status status = co_await SendNext(parts, member, &box, &talk);
     if (stopped_) co_return;
+    is_peer_busy = ErrorCode(status) == "MEMBER_BUSY";
     const std::shared_ptr<Message> message = std::exchange(box.sending, nullptr);
     if (!message) continue;
     Finish(message, std::move(status));
   }
-  if (talk) co_await sotto::Finish(talk);
+  if (!talk) co_return;
+  if (stopped_ || is_peer_busy) {
+    co_await sotto::Finish(talk);
+  } else {
+    idle_streams_.Keep(talk);
+  }
 }
 
 awaitable<absl::Status> Outboxes::SendNext(SessionPartsRef parts, std::string member, Outbox* box,
                                            std::shared_ptr<Conversation>* talk) {
   const std::shared_ptr<Message> message = box->sending;
-  const bool aged =
-      *talk && ((*talk)->sent() >= kStreamSendsMax ||
-                (*talk)->channel().whole_end() - steady_clock::now() < kStreamLeftMin);
-  if (aged) {
+  if (*talk && NeedsRenewal(**talk)) {
     co_await sotto::Finish(*talk);
     talk->reset();
   }
@@ -180,6 +218,15 @@ awaitable<absl::Status> Outboxes::Open(SessionPartsRef parts, std::string member
                                        std::shared_ptr<Conversation>* talk) {
   const absl::StatusOr<StreamTarget> target = locate_(member);
   if (!target.ok()) co_return NotDelivered(Describe(target.status()));
+  if (const std::shared_ptr<Conversation> idle = idle_streams_.Take(target->process)) {
+    // A message is never sent twice, so it must not go onto a stream that the peer has closed, or
+    // whose key the peer may remove soon.
+    if (!NeedsRenewal(*idle) && idle->UsesActiveKey() && !idle->channel().HasInput()) {
+      *talk = idle;
+      co_return absl::OkStatus();
+    }
+    idle->channel().Close();
+  }
   absl::Status status;
   *talk = co_await Dial(parts, *target, &status);
   if (*talk && (*talk)->is_self()) {

@@ -1,8 +1,8 @@
 // Messages of this node's application on their way: for each member a queue, and one stream at a
-// time that empties it.
+// time that empties it. The stream then stays open briefly for the next message (decision 0045).
 //
 // Threads: the node's strand. Ownership: it belongs to the owner of the session parts, which every
-// coroutine here holds. `done` is called once for each message, whatever becomes of it.
+// coroutine here holds. `done` is called once for each accepted message, whatever becomes of it.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_
 #define SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_
 
@@ -20,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/node/stream/conversation.h"
+#include "gossip/node/stream/kept_streams.h"
 
 namespace sotto {
 
@@ -30,25 +31,34 @@ class Outboxes {
 
   Outboxes(const SessionParts& sessions, Locate locate);
 
-  void Send(const std::string& member, std::string payload, std::chrono::milliseconds timeout,
-            std::function<void(absl::Status)> done);
+  // An error means that the queue is full. `done` is then not called.
+  absl::Status Send(const std::string& member, std::string payload,
+                    std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
   // Ends all with `status`; nothing may be sent afterwards.
   void Stop(const absl::Status& status);
 
  private:
+  // Accepted messages that have not completed.
+  struct Backlog {
+    size_t messages = 0;
+    size_t bytes = 0;
+  };
   struct Message {
     std::string payload;
     std::chrono::steady_clock::time_point deadline;
     boost::asio::steady_timer timer;
     std::function<void(absl::Status)> done;  // taken when it is over
+    Backlog* backlog;                        // of its member; valid while `done` is set
   };
   struct Outbox {
     std::deque<std::shared_ptr<Message>> waiting;
     std::shared_ptr<Message> sending;
     std::weak_ptr<StreamChannel> channel;  // of the one that is being sent
+    Backlog backlog;
     bool running = false;
   };
 
+  absl::Status CheckRoom(const std::string& member, size_t bytes) const;
   void Start();
   boost::asio::awaitable<void> Drive(SessionPartsRef parts, std::string member);
   boost::asio::awaitable<absl::Status> SendNext(SessionPartsRef parts, std::string member,
@@ -63,7 +73,8 @@ class Outboxes {
   const Locate locate_;
   std::map<std::string, Outbox> boxes_;
   size_t running_ = 0;
-  size_t messages_ = 0, bytes_ = 0;
+  Backlog total_;
+  KeptStreams idle_streams_;
   bool stopped_ = false;
 };
 
