@@ -185,6 +185,16 @@ TEST(RenderSchedule, WaitsForAQuietMomentButAtMostTwoSeconds) {
   EXPECT_TRUE(schedule.IsDue(At(9200)));
 }
 
+TEST(RenderSchedule, KeepsItsOwnWaitsAfterASuccess) {
+  RenderSchedule schedule(milliseconds(3000), milliseconds(4000));
+  schedule.OnSuccess();
+  schedule.OnChange(At(0));
+  EXPECT_FALSE(schedule.IsDue(At(2999)));
+  schedule.OnChange(At(2999));
+  EXPECT_FALSE(schedule.IsDue(At(3999)));
+  EXPECT_TRUE(schedule.IsDue(At(4000)));
+}
+
 TEST(RenderSchedule, RetriesWithBackoffAndAtOnceAfterAChange) {
   RenderSchedule schedule;
   for (const int wait : {1000, 2000, 4000, 8000, 16'000, 30'000, 30'000}) {

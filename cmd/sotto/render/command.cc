@@ -18,11 +18,13 @@
 #include "cmd/sotto/commands/services/state_call.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/interrupt.h"
+#include "cmd/sotto/render/minimum.h"
 #include "cmd/sotto/render/output_file.h"
 #include "cmd/sotto/render/schedule.h"
 #include "cmd/sotto/render/template.h"
 #include "cmd/sotto/render/timed_command.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -35,12 +37,32 @@ constexpr double kRenderTickSeconds = 0.1;
 struct RenderFlags {
   std::string template_path;
   std::string to;
-  int64_t min = 1;
+  std::string min_text = "1";
+  InstanceMinimum min;
+  std::string wait_text;
+  RenderSchedule schedule;
   std::string check;
   double command_timeout_s = 60;
   bool once = false;
   std::vector<std::string> reload;
 };
+
+// Sets `min` and `schedule` from their texts. Returns what is wrong, or "".
+std::string ParseRenderLimits(RenderFlags& flags) {
+  const std::optional<InstanceMinimum> min = InstanceMinimum::Parse(flags.min_text);
+  if (!min) return "--min takes a number from 0 to 1000000, or a percentage such as 50%";
+  flags.min = *min;
+  if (flags.wait_text.empty()) return "";
+  const size_t colon = flags.wait_text.find(':');
+  const auto quiet = ParseDuration(flags.wait_text.substr(0, colon));
+  const auto longest = ParseDuration(flags.wait_text.substr(colon + 1));  // npos + 1 is 0
+  if (!quiet.ok() || !longest.ok() || *quiet > *longest || longest->millis() > 3'600'000) {
+    return "--wait takes MIN:MAX, such as 2s:10s; MAX must be between MIN and 1h";
+  }
+  flags.schedule = RenderSchedule(std::chrono::milliseconds(quiet->millis()),
+                                  std::chrono::milliseconds(longest->millis()));
+  return "";
+}
 
 OutputFile::Commands CommandsOf(const RenderFlags& flags) {
   OutputFile::Commands commands;
@@ -72,15 +94,18 @@ absl::StatusOr<ServiceTemplate> LoadTemplate(const std::string& path) {
 }
 
 // With one service, changes of other services do not wake this process.
-api::ServicesRequest RequestFor(const ServiceTemplate& source) {
-  return {.name = source.services().size() == 1 ? *source.services().begin() : ""};
+api::ServicesRequest RequestFor(const ServiceTemplate& source, InstanceMinimum min = {}) {
+  return {.name = source.services().size() == 1 ? *source.services().begin() : "",
+          .all = min.is_percent};
 }
 
 absl::StatusOr<std::string> RenderNow(Context& context, const ServiceTemplate& source,
                                       const RenderFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const auto answer,
-                         CallStateRoute(context, api::kGetServices, RequestFor(source)));
-  return source.Render(answer.data, static_cast<size_t>(flags.min));
+                         CallStateRoute(context, api::kGetServices, RequestFor(source, flags.min)));
+  SOTTO_ASSIGN_OR_RETURN(const auto selection,
+                         LastGoodLists().Select(source.services(), answer.data, flags.min));
+  return source.Render(selection.instances, flags.min.is_percent ? 0 : flags.min.value);
 }
 
 // Brings the file and the program that reads it up to date. Without a text, a pending reload still
@@ -136,7 +161,7 @@ class RenderLoop {
     handler.tick_s = kRenderTickSeconds;
     while (!interrupt_.raised()) {
       const absl::Status status =
-          client.Watch(api::kGetServicesStream, RequestFor(source_), handler);
+          client.Watch(api::kGetServicesStream, RequestFor(source_, flags_.min), handler);
       if (!status.ok()) {
         // A wrong socket or a missing permission shows as a failed start.
         if (!was_ready_ && !MayPass(status)) return context_.Fail(ExplainOldDaemon(status));
@@ -181,7 +206,7 @@ class RenderLoop {
     if (interrupt_.raised()) return false;
     if (hangup_.Take() && !ReloadTemplate()) return false;
     if (!instances_ || !schedule_.IsDue(Clock::now())) return true;
-    const auto text = source_.Render(*instances_, static_cast<size_t>(flags_.min));
+    const auto text = RenderSelection(*instances_);
     const absl::Status status = UpdateOutput(context_, flags_, file_, text);
     if (status.ok()) {
       schedule_.OnSuccess();
@@ -191,6 +216,17 @@ class RenderLoop {
       Warn(status, "sotto keeps trying.", &file_warning_);
     }
     return true;
+  }
+
+  absl::StatusOr<std::string> RenderSelection(const std::vector<api::Instance>& instances) {
+    SOTTO_ASSIGN_OR_RETURN(const auto selection,
+                           lists_.Select(source_.services(), instances, flags_.min));
+    if (!selection.held.ok()) {
+      Warn(selection.held, "sotto keeps that service's last list.", &held_warning_);
+    } else if (!held_warning_.empty()) {
+      file_warning_ = std::exchange(held_warning_, "");  // Step reports the recovery
+    }
+    return source_.Render(selection.instances, flags_.min.is_percent ? 0 : flags_.min.value);
   }
 
   // Prints a problem once, even with --quiet.
@@ -206,14 +242,20 @@ class RenderLoop {
   OutputFile& file_;
   Interrupt interrupt_;
   HangupFlag hangup_;
-  RenderSchedule schedule_;
+  RenderSchedule schedule_ = flags_.schedule;
+  LastGoodLists lists_;
   std::optional<std::vector<api::Instance>> instances_;  // unset until they are known for source_
   bool was_ready_ = false;
   std::string stream_warning_;
   std::string file_warning_;
+  std::string held_warning_;
 };
 
-int RunRender(Context& context, const RenderFlags& flags) {
+int RunRender(Context& context, RenderFlags flags) {
+  if (const std::string error = ParseRenderLimits(flags); !error.empty()) {
+    Complaint complaint{kExitUsage, "USAGE", error};
+    return context.Fail(complaint.Add("do", "sotto render --help"));
+  }
   const bool prints = flags.to.empty();
   if (flags.template_path.empty() || (prints && !(flags.check.empty() && flags.reload.empty()))) {
     Complaint complaint{kExitUsage, "USAGE",
@@ -251,8 +293,11 @@ void AddRender(Verb& root) {
           "sottod is stopped or not ready.")
       .Text("--template", &flags->template_path, "FILE", "The template")
       .Text("--to", &flags->to, "FILE", "The file to maintain (default: print the text once)")
-      .Number("--min", &flags->min, 0, 1'000'000, "N",
-              "Keep the old file while a service has fewer than N passing instances (default: 1)")
+      .Text(
+          "--min", &flags->min_text, "N",
+          "Keep a service's last list while fewer than N or N% of its instances pass (default: 1)")
+      .Text("--wait", &flags->wait_text, "MIN:MAX",
+            "Update after MIN without a change, but within MAX (default: 200ms:2s)")
       .Text("--check", &flags->check, "COMMAND",
             "Shell command that validates the new file; its path is added as the last argument")
       .Seconds("--command-timeout", &flags->command_timeout_s,

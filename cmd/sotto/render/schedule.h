@@ -18,14 +18,18 @@ class RenderSchedule {
   static constexpr std::chrono::milliseconds kFirstRetry{1000};
   static constexpr std::chrono::milliseconds kRetryMax{30'000};
 
+  RenderSchedule() = default;
+  RenderSchedule(std::chrono::milliseconds quiet, std::chrono::milliseconds delay_max)
+      : quiet_(quiet), delay_max_(delay_max) {}
+
   void OnChange(Time now) {
     if (!first_change_) first_change_ = now;
-    due_ = std::min(now + kQuiet, *first_change_ + kDelayMax);
+    due_ = std::min(now + quiet_, *first_change_ + delay_max_);
   }
 
   bool IsDue(Time now) const { return due_ && now >= *due_; }
 
-  void OnSuccess() { *this = RenderSchedule(); }
+  void OnSuccess() { *this = RenderSchedule(quiet_, delay_max_); }
 
   void OnFailure(Time now) {
     first_change_.reset();
@@ -34,6 +38,8 @@ class RenderSchedule {
   }
 
  private:
+  std::chrono::milliseconds quiet_ = kQuiet;
+  std::chrono::milliseconds delay_max_ = kDelayMax;
   std::optional<Time> first_change_;
   std::optional<Time> due_;
   std::chrono::milliseconds retry_ = kFirstRetry;
