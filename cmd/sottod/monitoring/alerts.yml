@@ -134,3 +134,11 @@ groups:
         annotations:
           summary: "Lock {{ $labels.lock }} keeps losing its holder"
           description: "Its holders crash or cannot reach the voters. Run `sotto events` on a voter to see which ones."
+
+      - alert: SottoServiceDown
+        expr: sotto_served_instances == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} sees no served instance of {{ or $labels.exported_service $labels.service }}"
+          description: "Run `sotto services` on that host to see why each instance is out of service."

@@ -231,3 +231,18 @@ tests:
             exp_annotations:
               summary: "Lock backup keeps losing its holder"
               description: "Its holders crash or cannot reach the voters. Run `sotto events` on a voter to see which ones."
+
+  - name: a service loses its last instance
+    interval: 1m
+    input_series:
+      - {series: 'sotto_served_instances{job="sotto", instance="a", service="web"}', values: "1 0x10"}
+      - {series: 'sotto_served_instances{job="sotto", instance="a", service="db"}', values: "1x11"}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SottoServiceDown, exp_alerts: []}
+      - eval_time: 5m
+        alertname: SottoServiceDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: sotto, instance: a, service: web}
+            exp_annotations:
+              summary: "a sees no served instance of web"
+              description: "Run `sotto services` on that host to see why each instance is out of service."
