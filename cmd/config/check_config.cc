@@ -102,7 +102,12 @@ class Checker {
     ReadState();
     AddAll(CheckPlaces(config_, options_.open_store ? ServiceOwner(config_) : std::nullopt));
     CheckHandlers();
-    AddAll(CheckServicesOnHost(config_.services, ServiceOwner(config_)));
+    std::vector<ConfigFinding> services =
+        CheckServicesOnHost(config_.services, ServiceOwner(config_));
+    if (options_.is_start) {
+      for (ConfigFinding& finding : services) finding.level = FindingLevel::kWarning;
+    }
+    AddAll(std::move(services));
     CheckKek();
   }
 

@@ -28,6 +28,8 @@ struct CheckOptions {
   std::optional<std::vector<std::string>> held;
   // Whether a name in gossip.join leads to an address; null: the system is asked.
   std::function<bool(const std::string& host)> has_address;
+  // A problem of one service is then a warning, because it fails only that instance.
+  bool is_start = false;
 };
 
 // The findings of `loaded` (LoadNodeConfig), then those of a look at every file, address and the

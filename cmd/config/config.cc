@@ -167,6 +167,7 @@ class Loader {
     CheckSocket();
     CheckHttp();
     CheckDns();
+    CheckCatalog();
     CheckHandlers();
     for (ConfigFinding& finding : CheckServiceList(config().services)) {
       result_.findings.push_back(std::move(finding));
@@ -450,6 +451,15 @@ class Loader {
     for (const std::string& name : http.hosts) {
       const absl::Status status = CheckHttpHost(name);
       if (!status.ok()) Error("http.hosts", ErrorCode(status), std::string(status.message()));
+    }
+  }
+
+  void CheckCatalog() {
+    for (const std::string& name : config().catalog.never_stale) {
+      if (name == "*" || ValidateServiceName(name).ok()) continue;
+      Error("catalog.never_stale", "CONFIG_OUT_OF_RANGE",
+            absl::StrCat(QuoteToml(name), " is neither a service name nor \"*\""),
+            "never_stale = [\"db\"]");
     }
   }
 

@@ -50,6 +50,11 @@ struct Config : AgentConfig {
   struct Dns {
     std::string bind;    // "127.0.0.1:7953"; empty: off
     std::string domain;  // lower case, without a final dot
+    Duration ttl;
+    int64_t addresses_max = 0;  // 0: no limit
+  };
+  struct Catalog {
+    std::vector<std::string> never_stale;  // service names, or "*"
   };
   struct Log {
     LogLevel level = LogLevel::kInfo;
@@ -60,6 +65,7 @@ struct Config : AgentConfig {
   Admin admin;
   Http http;
   Dns dns;
+  Catalog catalog;
   Log log;
   std::vector<HandlerConfig> handlers;  // [[handler]], in the order of the files
   std::vector<ServiceConfig> services;  // [[service]], in the order of the files

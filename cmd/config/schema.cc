@@ -387,6 +387,18 @@ constexpr KeySpec kSchema[] = {
         "loopback; default: disabled"),
     Key<&Config::dns, &Dns::domain>("dns.domain", kText, "sotto.internal",
                                     "DNS domain of the services, as in web.sotto.internal"),
+    Ranged(Key<&Config::dns, &Dns::ttl>(
+               "dns.ttl", kDuration, "0s",
+               "how long resolvers may cache a record, rounded down to seconds"),
+           0, kDay),
+    Ranged(Key<&Config::dns, &Dns::addresses_max>(
+               "dns.addresses_max", kInteger, "0",
+               "maximum number of addresses in an A or AAAA reply; 0 disables the limit"),
+           0, 8),
+
+    Key<&Config::catalog, &Config::Catalog::never_stale>(
+        "catalog.never_stale", kTextList, "",
+        "services whose last known instances this node drops while it is cut off; * means all"),
 
     {"log.level", kText, "info", "minimum severity of logged messages", "debug|info|warn|error", 0,
      0, true, false, &SetLevel, &GetLevel},

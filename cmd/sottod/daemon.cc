@@ -34,6 +34,7 @@
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/check_address.h"
 #include "cmd/sottod/services/service_registry.h"
+#include "cmd/sottod/services/stale_prober.h"
 #include "cmd/sottod/services/state_access.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "cmd/sottod/start_guard.h"
@@ -87,11 +88,12 @@ absl::StatusOr<AdminServer::Options> ServingOptions(const Config& config) {
   return options;
 }
 
-// Returns null if dns.bind is not set.
+// Returns null if dns.bind is not set, or if this host does not have the address yet.
 absl::StatusOr<std::unique_ptr<dns::Server>> OpenDns(const Config::Dns& config) {
   if (config.bind.empty()) return std::unique_ptr<dns::Server>();
   SOTTO_ASSIGN_OR_RETURN(const Endpoint endpoint, ParseHttpBind(config.bind));
   absl::StatusOr<std::unique_ptr<dns::Server>> server = dns::Server::Open(endpoint);
+  if (ErrorCode(server.status()) == "ADDRESS_NOT_LOCAL") return std::unique_ptr<dns::Server>();
   if (!server.ok()) return WithContext(server.status(), "dns.bind");
   return server;
 }
@@ -124,6 +126,8 @@ class Daemon {
   void FollowAddress();
   AgentOptions OptionsOfAgent();
   void BeginServices();
+  void StartDns();
+  void RetryDns();
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenViewSocket(const Config::Admin& admin);
   void LogReady();
@@ -151,7 +155,9 @@ class Daemon {
   StateSyncWatch state_syncs_;
   std::unique_ptr<Agent> agent_;
   std::unique_ptr<ServiceRegistry> services_;
-  std::unique_ptr<dns::Server> dns_;  // null if dns.bind is not set
+  std::unique_ptr<StaleProber> stale_;
+  std::unique_ptr<dns::Server> dns_;  // null if dns.bind is not set, or not bound yet
+  std::string dns_error_;             // as last logged
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<AdminServer> server_;
   std::thread leaver_;
@@ -179,14 +185,9 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
                            Agent::Start(OptionsOfAgent(), AgentHost{&io_, accept_rollback}));
   }
   BeginServices();
-  if (dns_ != nullptr) {
-    // A state that is not ready makes DNS answer SERVFAIL.
-    const auto state = [node = &agent_->node(), access = StateAccessOf(agent_->parts())] {
-      return access().ok() ? node->State() : std::make_shared<const ClusterState>();
-    };
-    dns_->Start(dns::Responder(config.dns.domain, dns::FollowState(state, config.node.name)));
-  }
+  StartDns();
   NodeBackend::Hooks hooks;
+  hooks.stale = [this] { return stale_->Current(); };
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.before_reload = [this] { RestoreSocketGroups(); };
   backend_ = std::make_unique<NodeBackend>(
@@ -252,6 +253,9 @@ AgentOptions Daemon::OptionsOfAgent() {
   };
   options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
     output_.OnEvent(agent, event, view);
+    asio::post(io_, [this] {
+      if (stale_ != nullptr) stale_->Update();
+    });
     if (IsUrgent(event)) asio::post(io_, [this] { Tick(); });
   };
   options.on_user_event = [this](Agent&, const UserEvent& event) { output_.OnUserEvent(event); };
@@ -264,6 +268,44 @@ void Daemon::BeginServices() {
   const std::shared_ptr<const NodeView> view = node->View();
   services_->Begin([node](const StateUpdate& update) { return node->UpdateState(update).status(); },
                    DefaultCheckAddress(view->advertised, view->bound));
+  stale_ = std::make_unique<StaleProber>(*node, loaded_.config.catalog.never_stale, [this] {
+    asio::post(io_, [this] {
+      if (server_ != nullptr) server_->WakeStreams();
+    });
+  });
+}
+
+void Daemon::StartDns() {
+  if (dns_ == nullptr) return;
+  const Config& config = loaded_.config;
+  // A state that is not ready makes DNS answer SERVFAIL.
+  const auto state = [node = &agent_->node(), access = StateAccessOf(agent_->parts())] {
+    return access().ok() ? node->State() : std::make_shared<const ClusterState>();
+  };
+  const auto stale = [this] { return stale_->Current(); };
+  dns_->Start(dns::Responder(config.dns.domain, dns::FollowState(state, config.node.name, stale),
+                             {.ttl_s = static_cast<uint32_t>(config.dns.ttl.millis() / 1000),
+                              .addresses_max = static_cast<size_t>(config.dns.addresses_max)}));
+}
+
+// An address such as a container bridge's can appear after the start.
+void Daemon::RetryDns() {
+  const Config::Dns& config = loaded_.config.dns;
+  if (dns_ != nullptr || config.bind.empty()) return;
+  auto server = OpenDns(config);
+  if (server.ok() && *server != nullptr) {
+    dns_ = *std::move(server);
+    StartDns();
+    log_->Write({LogLevel::kInfo, "dns_started", {{"dns", config.bind}}});
+    return;
+  }
+  const std::string error = server.ok()
+                                ? "dns.bind: this host does not have the address " + config.bind
+                                : std::string(server.status().message());
+  if (std::exchange(dns_error_, error) == error) return;
+  log_->Write({LogLevel::kWarn,
+               "dns_not_started",
+               {{"message", error + ". sottod keeps trying; correct dns.bind if it is wrong"}}});
 }
 
 // What is odd about this start; told in the log, too.
@@ -458,6 +500,8 @@ void Daemon::Tick() {
   RestoreSocketGroups();
   output_.Flush();
   services_->Tick();
+  stale_->Update();
+  RetryDns();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   const std::string health(OverallHealth(notes));

@@ -94,6 +94,7 @@ std::vector<ConfigFinding> Check(const ConfigResult& loaded, bool check_only) {
   if (!loaded.ok()) return loaded.findings;
   CheckOptions options;
   options.open_store = check_only;
+  options.is_start = !check_only;
   return CheckConfig(loaded, options);
 }
 

@@ -63,7 +63,8 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
                          ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks)
     : parts_(agent->parts()),
       handlers_(handlers),
-      state_{parts_.node.get(), services, parts_.config.node.name, StateAccessOf(parts_)},
+      state_{parts_.node.get(), services, parts_.config.node.name, StateAccessOf(parts_),
+             hooks.stale},
       syncs_(syncs),
       log_(log),
       start_notes_(std::move(start_notes)),

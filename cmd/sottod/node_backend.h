@@ -28,6 +28,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   struct Hooks {
     std::function<void()> on_left;  // after `sotto leave`; must not block
     std::function<void()> before_reload;
+    StaleSource stale;
   };
 
   // `start_notes` are the problems that were found at the start.

@@ -98,6 +98,18 @@ TEST(ServiceConfig, NormalizesTheDnsSettings) {
   EXPECT_EQ(result.config.dns.domain, "edge.internal");
 }
 
+TEST(ServiceConfig, ValidatesHeadersAndStatuses) {
+  const auto load = [](const std::string& check) {
+    return Load(kWeb + ("check = {" + check + "}"));
+  };
+  EXPECT_TRUE(load("http = '/', headers = { Host = 'a' }, statuses = [429]").ok());
+  for (const char* check :
+       {"tcp = true, statuses = [200]", "http = '/', statuses = [99]", "http = '/', statuses = []",
+        "http = '/', headers = { 'a b' = 'c' }", R"(http = '/', headers = { a = "b\nc" })"}) {
+    EXPECT_FALSE(load(check).ok()) << check;
+  }
+}
+
 TEST(ServiceConfig, ChecksProgramsAndAddressesAgainstTheHost) {
   const auto findings = [](const std::string& more) {
     return CheckServicesOnHost(Load(kWeb + more).config.services);
@@ -109,9 +121,7 @@ TEST(ServiceConfig, ChecksProgramsAndAddressesAgainstTheHost) {
   ASSERT_EQ(loopback.size(), 1u);
   EXPECT_EQ(loopback[0].code, "ADDRESS_LOOPBACK");
   const auto remote = findings("address = '203.0.113.9'\ncheck = { tcp = true }");
-  ASSERT_EQ(remote.size(), 1u);
-  EXPECT_EQ(remote[0].code, "CHECK_NOT_LOCAL");
-  EXPECT_EQ(remote[0].level, FindingLevel::kWarning);
+  EXPECT_TRUE(remote.empty()) << "the configuration file may check any address";
   EXPECT_TRUE(
       findings("address = '203.0.113.9'\ncheck = { tcp = true, address = '127.0.0.1' }").empty());
 }

@@ -202,6 +202,90 @@ class ThreeHosts(Processes):
                          ("alive", "dead", "alive"), ("z0", "z1", "z2")))
         wait_for(f"Prometheus has {wanted}", lambda: discovered() == wanted)
 
+    def restart_first_node(self, *settings):
+        cluster, argv = self.cluster, self.cluster.argv
+        cluster.argv = lambda node: argv(node) + [f"--set={setting}" for setting in settings]
+        cluster.stop_for_restart(0)
+        cluster.start_node(0)
+        cluster.argv = argv
+        cluster.wait_for_addresses("web", ALL)
+
+    def test_a_cut_off_node_serves_the_backends_that_accept_connections(self):
+        cluster, port = self.cluster, str(self.webs[1].port)
+        self.restart_first_node("catalog.never_stale=db", "dns.ttl=7s")
+        self.assertRegex(self.dig("web.sotto.internal"), r"\s7\sIN\sA")
+        cluster.run(1, "services", "add", "db", port)
+        cluster.run(2, "services", "add", "other", port, "--address", cluster.addresses[1])
+        for name in ("db", "other"):
+            cluster.wait_for_addresses(name, [1])
+        template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"
+        template.write_text("{{#services.web}}{{member}}{{/services.web}}")
+        self.spawn("render", cluster.cli(0, "render", "--template", str(template), "--to", output))
+
+        def stale():
+            return [row["member"] for row in cluster.data(0, "services")
+                    if row["reason"] == "stale"]
+
+        cluster.kill(1)
+        cluster.kill(2)
+        wait_for("both are stale", lambda: stale() == ["n2", "n3"])
+        cluster.wait_for_addresses("web", ALL, [0])
+        wait_for("the file is complete", lambda: read(output) == "n1n2n3")
+        for name in ("db", "other"):
+            self.assertIn("SERVFAIL", self.dig(f"{name}.sotto.internal"))
+        self.webs[2].close()
+        wait_for("the file drops n3", lambda: read(output) == "n1n2")
+        cluster.start_node(2)
+        wait_for("gossip decides again", lambda: "NOERROR" in self.dig("db.sotto.internal"))
+        self.assertEqual(stale(), [])
+
+    def test_a_new_instance_does_not_wait_for_a_long_interval(self):
+        self.cluster.run(0, "services", "add", "slow", str(self.webs[0].port), "--http", "/",
+                         "--interval", "1h")
+        self.cluster.wait_for_addresses("slow", [0])
+
+    def test_a_missing_script_fails_one_instance_and_stderr_is_shown(self):
+        folder = pathlib.Path(self.folder, "n1", "conf.d")
+        folder.mkdir(exist_ok=True)
+        commands = {"missing": ["/no/such/script"], "verbose": ["/bin/sh", "-c", "seq 50000"],
+                    "behind": ["/bin/sh", "-c", "echo replica is late >&2; exit 2"]}
+        (folder / "checks.toml").write_text("".join(
+            f'[[service]]\nname = "{name}"\nport = 1\ncheck = {{ run = {json.dumps(run)} }}\n'
+            for name, run in commands.items()))
+        self.restart_first_node()
+        self.cluster.wait_for_addresses("verbose", [0])
+        self.assertEqual(self.cluster.resolve(0, "missing"), set())
+        wait_for("the output is shown",
+                 lambda: "replica is late" in str(self.cluster.data(0, "services", "local")))
+
+    def test_a_check_sends_its_headers_and_accepts_its_statuses(self):
+        folder = pathlib.Path(self.folder, "n1", "conf.d")
+        folder.mkdir(exist_ok=True)
+        for host, served in (("busy.test", [0]), ("other.test", [])):
+            (folder / "site.toml").write_text(
+                f'[[service]]\nname = "site"\nport = {self.webs[0].port}\n'
+                f'check = {{ http = "/", headers = {{ host = "{host}" }}, statuses = [429] }}\n')
+            self.cluster.run(0, "reload")
+            self.cluster.wait_for_addresses("site", served)
+
+    def test_an_empty_service_holds_back_no_other(self):
+        cluster = self.cluster
+        template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"
+        template.write_text("{{#services.web}}{{member}}{{/services.web}}"
+                            "{{#services.db}}:{{port}}{{/services.db}}")
+        render = ("render", "--template", str(template))
+        cluster.run(0, "services", "add", "db", "5432")
+        cluster.run(0, "services", "add", "db", "5433", "--id", "starting", "--ttl", "1h")
+        for option, code in (("--min=50%", 0), ("--min=51%", 5), ("--min=101%", 2),
+                             ("--min=-1", 2), ("--wait=2s:1s", 2), ("--wait=:", 2)):
+            self.assertEqual(cluster.attempt(0, *render, option).returncode, code, option)
+        self.spawn("render", cluster.cli(0, *render, "--to", output, "--wait", "10ms:1s"))
+        wait_for("the first file", lambda: read(output) == "n1n2n3:5432")
+        cluster.run(0, "services", "drain", "db")
+        self.wait_for_log("render", "RENDER_BELOW_MIN")
+        cluster.run(1, "services", "drain", "web")
+        wait_for("web follows", lambda: read(output) == "n1n3:5432")
+
     def test_render_reads_the_template_again_on_sighup(self) -> None:
         template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"
         self.cluster.run(0, "services", "add", "db", "5432")

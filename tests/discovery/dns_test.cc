@@ -189,6 +189,37 @@ TEST_F(DnsAnswers, ACachedReplyKeepsTheLetterCaseOfEachQuery) {
   }
 }
 
+TEST_F(DnsAnswers, HasAnNsRecordAndSrvAtThePlainName) {
+  EXPECT_THAT(Ask("s.test", LDNS_RR_TYPE_NS).answer, ElementsAre("s.test. NS s.test."));
+  EXPECT_EQ(Ask("web.s.test", LDNS_RR_TYPE_SRV).answer.size(), 4u);
+}
+
+TEST_F(DnsAnswers, ACutOffNodeFailsInsteadOfDenyingAService) {
+  zone_ = std::make_shared<const Zone>(
+      std::vector{Instance("web", "10.0.0.1:80"), Instance("db", "10.0.0.2:80", false)}, "", true);
+  for (const char* name : {"db.s.test", "_db._tcp.s.test", "unknown.s.test"}) {
+    EXPECT_EQ(Ask(name, LDNS_RR_TYPE_A).rcode, Rcode::kServerFailure) << name;
+  }
+  EXPECT_EQ(Ask("web.s.test", LDNS_RR_TYPE_AAAA).rcode, Rcode::kNoError);
+  EXPECT_EQ(Ask("_tcp.s.test", LDNS_RR_TYPE_A).rcode, Rcode::kNoError);
+}
+
+TEST_F(DnsAnswers, ALimitedReplyRotatesThroughAllAddresses) {
+  Serve(ManyInstances(300));
+  Responder limited("s.test", [this] { return zone_; }, {.ttl_s = 5, .addresses_max = 2});
+  std::set<std::string> first;
+  for (int i = 0; i < 300; ++i) {
+    const Reply reply(limited.Answer(QueryFor("web.s.test", LDNS_RR_TYPE_A, 512), Transport::kUdp));
+    ASSERT_EQ(reply.answer.size(), 2u);
+    EXPECT_FALSE(reply.truncated);
+    first.insert(reply.answer[0]);
+  }
+  EXPECT_EQ(first.size(), 300u);
+  EXPECT_THAT(*first.begin(), StartsWith("web.s.test. 5 IN A "));
+  const Reply all(limited.Answer(QueryFor("web.all.s.test", LDNS_RR_TYPE_A), Transport::kTcp));
+  EXPECT_EQ(all.answer.size(), 300u);
+}
+
 TEST_F(DnsAnswers, EachAddressComesFirstInTurn) {
   Serve(ManyInstances(5));
   std::set<std::string> first;

@@ -16,12 +16,12 @@ def free_port(address: str) -> int:
 
 
 class WebServer:
-    """Answers every GET with its name."""
+    """Answers every GET with its name. The virtual host busy.test has the status 429."""
 
     def __init__(self, name: str, address: str, port: int = 0) -> None:
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
-                self.send_response(200)
+                self.send_response(429 if self.headers.get_all("Host") == ["busy.test"] else 200)
                 self.send_header("Content-Length", str(len(name)))
                 self.end_headers()
                 self.wfile.write(name.encode())

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/config/schema.h"
@@ -14,6 +15,7 @@ namespace sotto {
 namespace {
 
 constexpr size_t kHttpPathBytesMax = 1024;
+constexpr size_t kHttpHeadersBytesMax = 2048;
 constexpr Duration kCheckTimeMin = Duration::Millis(100);
 constexpr Duration kCheckTimeMax = Duration::Hours(24);
 
@@ -46,6 +48,32 @@ absl::Status CheckHttpPath(const std::string& path) {
                                      " ASCII characters and no spaces; percent-encode the others"));
 }
 
+absl::Status CheckHttpOptions(const ServiceCheck& check) {
+  if (!check.http && !(check.headers.empty() && check.statuses.empty())) {
+    return InvalidService("check.headers and check.statuses apply only to http checks");
+  }
+  for (const int64_t status : check.statuses) {
+    if (status >= 200 && status <= 599) continue;
+    return InvalidService(absl::StrCat("check.statuses has ", status, "; expected 200 to 599"));
+  }
+  const auto fits_name = [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_';
+  };
+  const auto fits_value = [](char c) { return c >= ' ' && c <= '~'; };
+  size_t bytes = 0;
+  for (const auto& [name, value] : check.headers) {
+    if (name.empty() || !std::ranges::all_of(name, fits_name) ||
+        !std::ranges::all_of(value, fits_value)) {
+      return InvalidService(
+          "check.headers needs names of letters, digits, - and _, and values of printable ASCII");
+    }
+    bytes += name.size() + value.size() + 4;
+  }
+  if (bytes <= kHttpHeadersBytesMax) return absl::OkStatus();
+  return InvalidService(
+      absl::StrCat("check.headers must have at most ", kHttpHeadersBytesMax, " bytes"));
+}
+
 absl::Status CheckCommand(const std::vector<std::string>& run) {
   for (const std::string& word : run) {
     if (word.find('\0') != std::string::npos) return InvalidService("check.run has a NUL byte");
@@ -65,9 +93,10 @@ absl::Status CheckHealthCheck(const ServiceCheck& check) {
     return InvalidService("a ttl check has no interval, timeout, rise or fall");
   }
   if (check.http) SOTTO_RETURN_IF_ERROR(CheckHttpPath(*check.http));
+  SOTTO_RETURN_IF_ERROR(CheckHttpOptions(check));
   if (!check.run.empty()) SOTTO_RETURN_IF_ERROR(CheckCommand(check.run));
   if (!check.address.empty() && !ParseIp(check.address)) {
-    return InvalidService("check.address must be an IP address of this host, such as 127.0.0.1");
+    return InvalidService("check.address must be an IP address, such as 127.0.0.1");
   }
   SOTTO_RETURN_IF_ERROR(CheckNumber("check.port", check.port, 65'535));
   SOTTO_RETURN_IF_ERROR(CheckNumber("check.rise", check.rise, 100));
@@ -109,6 +138,12 @@ std::string CheckToml(const ServiceCheck& check) {
   table.Add("timeout", check.timeout);
   table.Add("rise", check.rise);
   table.Add("fall", check.fall);
+  InlineTable headers;
+  for (const auto& [name, value] : check.headers) headers.AddRaw(name, ToToml(Value(value)));
+  if (!check.headers.empty()) table.AddRaw("headers", headers.Text());
+  if (!check.statuses.empty()) {
+    table.AddRaw("statuses", absl::StrCat("[", absl::StrJoin(check.statuses, ", "), "]"));
+  }
   return table.Text();
 }
 

@@ -33,12 +33,15 @@ struct ServiceCheck {
   bool tcp = false;
   std::vector<std::string> run;  // the program's path, then its arguments
   std::optional<Duration> ttl;
-  std::string address;  // an IP address of this host; empty: the service's address
+  std::string address;  // an IP address; empty: the service's address
   std::optional<int64_t> port;
   std::optional<Duration> interval;
   std::optional<Duration> timeout;
   std::optional<int64_t> rise;  // successes in a row that make a failing instance pass
   std::optional<int64_t> fall;  // failures in a row that make a passing instance fail
+  // For HTTP checks of the configuration file.
+  std::map<std::string, std::string> headers{};
+  std::vector<int64_t> statuses{};  // those that pass; empty: 200 to 299
 
   CheckKind Kind() const;
   bool Connects() const { return http.has_value() || tcp; }

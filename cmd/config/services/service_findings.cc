@@ -57,9 +57,6 @@ std::vector<ConfigFinding> CheckServicesOnHost(const std::vector<ServiceConfig>&
     if (service.RunsCommand()) {
       const absl::Status status = CheckProgram(service.check->run.front(), also_owner);
       if (!status.ok()) findings.push_back(FindingAbout(service, FindingLevel::kError, status));
-    } else if (const std::optional<Endpoint> ip = ConfiguredCheckAddress(service)) {
-      const absl::Status status = CheckIsThisHost(*ip);
-      if (!status.ok()) findings.push_back(FindingAbout(service, FindingLevel::kWarning, status));
     }
   }
   return findings;

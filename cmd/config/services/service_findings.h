@@ -19,8 +19,7 @@ namespace sotto {
 // Finds duplicate ids, and more services than a member's document holds.
 std::vector<ConfigFinding> CheckServiceList(const std::vector<ServiceConfig>& services);
 
-// A program that sottod may not run is an error. A check address that this host does not have is a
-// warning, because a floating address can arrive later. `also_owner` is as for CheckProgram.
+// A program that sottod may not run is an error. `also_owner` is as for CheckProgram.
 std::vector<ConfigFinding> CheckServicesOnHost(const std::vector<ServiceConfig>& services,
                                                std::optional<uid_t> also_owner = std::nullopt);
 

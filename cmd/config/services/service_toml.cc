@@ -139,6 +139,12 @@ class SectionReader {
     }
   }
 
+  void Convert(const std::string& key, const toml::node& node, std::vector<int64_t>* out) {
+    const toml::array* list = node.as_array();
+    if (list == nullptr || list->empty()) return WrongType(key, node, "a list such as [200, 429]");
+    for (const toml::node& number : *list) Convert(key, number, &out->emplace_back());
+  }
+
   // A command.
   void Convert(const std::string& key, const toml::node& node, std::vector<std::string>* out) {
     const toml::array* list = node.as_array();
@@ -168,7 +174,9 @@ class SectionReader {
                 {"interval", Into(&out->interval)},
                 {"timeout", Into(&out->timeout)},
                 {"rise", Into(&out->rise)},
-                {"fall", Into(&out->fall)}});
+                {"fall", Into(&out->fall)},
+                {"headers", Into(&out->headers)},
+                {"statuses", Into(&out->statuses)}});
   }
 
   const std::string& file_;

@@ -20,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/services/service_summary.h"
+#include "cmd/sottod/services/stale_set.h"
 #include "cmd/sottod/services/state_access.h"
 #include "crypto/keyring.h"
 #include "gossip/base/time.h"
@@ -109,6 +110,7 @@ struct StateAdmin {
   ServiceRegistry* services = nullptr;
   std::string self;  // this node's name
   StateAccess access;
+  StaleSource stale = NoStaleSet;
 };
 
 class AdminBackend {

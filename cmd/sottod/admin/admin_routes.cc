@@ -324,7 +324,8 @@ Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request
 }
 
 Answer GetServices(const StateAdmin& state, const api::ServicesRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const auto instances, ListInstances(*state.node->State(), request));
+  SOTTO_ASSIGN_OR_RETURN(const auto instances,
+                         ListInstances(*state.node->State(), request, state.stale()));
   return Respond(api::kGetServices, StateObserver(state), ToApi(instances));
 }
 

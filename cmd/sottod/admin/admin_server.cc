@@ -166,6 +166,8 @@ class AdminServer::Impl final : public HttpHandler {
     for (WorkerPool* pool : {&state_reads_, &state_writes_, &heartbeats_}) pool->Join();
   }
 
+  void WakeStreams() { http_.WakeStreams(); }
+
   bool Stop(std::chrono::milliseconds grace) {
     events_->SetListener(nullptr);
     // A restart must not wait for clients that wait for a lease.
@@ -313,7 +315,7 @@ void AdminServer::Impl::StreamState(const StateAdmin& state, const api::Target& 
   }
   ++running_;
   const bool is_taken = state_reads_.Post([this, &state, target, call]() mutable {
-    auto stream = OpenStateStream(target, *state.node, state.self, state.access);
+    auto stream = OpenStateStream(target, *state.node, state.self, state.access, state.stale);
     --running_;
     http_.loop()->Post([call = std::move(call), stream = std::move(stream)] {
       if (stream.ok()) return call->Stream(*stream);
@@ -440,6 +442,8 @@ AdminServer::AdminServer(Options options, std::unique_ptr<AdminSocket> socket,
     : impl_(std::make_unique<Impl>(std::move(options), backend, events, std::move(socket))) {}
 
 AdminServer::~AdminServer() = default;
+
+void AdminServer::WakeStreams() { impl_->WakeStreams(); }
 
 bool AdminServer::Stop(std::chrono::milliseconds grace) { return impl_->Stop(grace); }
 

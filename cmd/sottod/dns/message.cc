@@ -59,6 +59,7 @@ struct Content {
   ldns_rr_type type = LDNS_RR_TYPE_A;
   std::span<const Target> targets;
   bool soa_is_answer = false;
+  bool ns_is_answer = false;
 };
 
 Content Resolve(const Question& question, const Labels& domain, const Zone* zone) {
@@ -71,6 +72,9 @@ Content Resolve(const Question& question, const Labels& domain, const Zone* zone
   if (zone == nullptr) return {Rcode::kServerFailure};
   const Labels relative(name.begin(), name.end() - static_cast<std::ptrdiff_t>(domain.size()));
   const ZoneName* found = zone->Find(relative);
+  if (zone->is_partial() && (found == nullptr || (found->is_service && found->srv.empty()))) {
+    return {Rcode::kServerFailure};
+  }
   if (found == nullptr) return {Rcode::kNameError, true};
   // ANY gets one set of records, as RFC 8482 allows.
   const auto asks = [&](ldns_rr_type type) {
@@ -81,7 +85,9 @@ Content Resolve(const Question& question, const Labels& domain, const Zone* zone
         std::pair(LDNS_RR_TYPE_SRV, &found->srv)}) {
     if (asks(type) && !targets->empty()) return {Rcode::kNoError, true, type, *targets};
   }
-  return {.authoritative = true, .soa_is_answer = relative.empty() && asks(LDNS_RR_TYPE_SOA)};
+  return {.authoritative = true,
+          .soa_is_answer = relative.empty() && asks(LDNS_RR_TYPE_SOA),
+          .ns_is_answer = relative.empty() && question.type == LDNS_RR_TYPE_NS};
 }
 
 ldns_rdf* NameField(const Labels& first, const Labels& rest = {}) {
@@ -95,11 +101,11 @@ ldns_rdf* NameField(const Labels& first, const Labels& rest = {}) {
 ldns_rdf* ShortField(uint16_t value) { return ldns_native2rdf_int16(LDNS_RDF_TYPE_INT16, value); }
 ldns_rdf* LongField(uint32_t value) { return ldns_native2rdf_int32(LDNS_RDF_TYPE_INT32, value); }
 
-// Builds one reply. All records have a TTL of 0.
+// Builds one reply.
 class ReplyBuilder {
  public:
-  ReplyBuilder(const Question& question, const Labels& domain)
-      : question_(question), domain_(domain) {}
+  ReplyBuilder(const Question& question, const Labels& domain, uint32_t ttl_s)
+      : question_(question), domain_(domain), ttl_s_(ttl_s) {}
 
   // With the first `count` targets.
   std::vector<uint8_t> Build(const Content& content, size_t count) {
@@ -121,7 +127,9 @@ class ReplyBuilder {
     for (const Endpoint& host : hosts) {
       AddAddress(LDNS_SECTION_ADDITIONAL, NameField(TargetName(host), domain_), host);
     }
-    if (content.authoritative && content.targets.empty()) {
+    if (content.ns_is_answer) {
+      Add(LDNS_SECTION_ANSWER, NameField(domain_), LDNS_RR_TYPE_NS, {NameField(domain_)});
+    } else if (content.authoritative && content.targets.empty()) {
       AddSoa(content.soa_is_answer ? LDNS_SECTION_ANSWER : LDNS_SECTION_AUTHORITY);
     }
     return Encode();
@@ -186,7 +194,7 @@ class ReplyBuilder {
     }
     ldns_rr_set_owner(record, owner);
     ldns_rr_set_type(record, static_cast<ldns_rr_type>(type));
-    ldns_rr_set_ttl(record, 0);
+    ldns_rr_set_ttl(record, type == LDNS_RR_TYPE_SOA ? 0 : ttl_s_);
     return record;
   }
 
@@ -201,6 +209,7 @@ class ReplyBuilder {
 
   const Question& question_;
   const Labels& domain_;
+  const uint32_t ttl_s_;
   Packet packet_{nullptr, &ldns_pkt_free};
   bool failed_ = false;
 };
@@ -229,10 +238,14 @@ std::optional<Query> DecodeQuery(std::span<const uint8_t> bytes, Transport trans
   return query;
 }
 
-EncodedReply EncodeReply(const Question& question, const Labels& domain, const Zone* zone) {
+EncodedReply EncodeReply(const Question& question, const Labels& domain, const Zone* zone,
+                         const ReplyOptions& options) {
   const Content content = Resolve(question, domain, zone);
-  ReplyBuilder builder(question, domain);
-  const size_t limit = question.reply_bytes_max;
+  ReplyBuilder builder(question, domain, options.ttl_s);
+  // The names below "all" are for finding every peer, so only a plain service name is limited.
+  const bool is_limited = options.addresses_max > 0 && content.type != LDNS_RR_TYPE_SRV &&
+                          question.name.size() == domain.size() + 1;
+  const size_t limit = is_limited ? kTcpBytesMax : question.reply_bytes_max;
   size_t count = std::min(content.targets.size(), limit / kRecordHeadBytes);
   std::vector<uint8_t> bytes = builder.Build(content, count);
   if (bytes.size() > limit) {
@@ -246,7 +259,8 @@ EncodedReply EncodeReply(const Question& question, const Labels& domain, const Z
   }
   if (count == 0 || content.type == LDNS_RR_TYPE_SRV) return {std::move(bytes)};
   return {std::move(bytes), count,
-          kRecordHeadBytes + AddressBytes(content.targets[0].endpoint).size()};
+          kRecordHeadBytes + AddressBytes(content.targets[0].endpoint).size(),
+          is_limited ? options.addresses_max : 0};
 }
 
 }  // namespace sotto::dns

@@ -53,18 +53,25 @@ struct Query {
   Question question;
 };
 
+struct ReplyOptions {
+  uint32_t ttl_s = 0;
+  size_t addresses_max = 0;  // 0: no limit. At most 8, which fit in any UDP reply.
+};
+
 // A reply with the id 0 and a lower-case name.
 struct EncodedReply {
   std::vector<uint8_t> bytes;
   size_t addresses = 0;      // the number of A or AAAA records after the question
   size_t address_bytes = 0;  // the size of each
+  size_t addresses_max = 0;  // if not 0, the sender must remove the addresses beyond it
 };
 
 // Returns nothing for bytes that must get no reply: a response, or less than a header.
 std::optional<Query> DecodeQuery(std::span<const uint8_t> bytes, Transport transport);
 
 // `zone` is null while the node is not ready. Returns no bytes if memory runs out.
-EncodedReply EncodeReply(const Question& question, const Labels& domain, const Zone* zone);
+EncodedReply EncodeReply(const Question& question, const Labels& domain, const Zone* zone,
+                         const ReplyOptions& options = {});
 
 }  // namespace sotto::dns
 

@@ -10,6 +10,7 @@
 namespace sotto::dns {
 namespace {
 
+constexpr size_t kAnswerCountOffset = 6;
 constexpr size_t kTypeAndClassBytes = 4;
 constexpr size_t kCacheEntryOverhead = 256;
 
@@ -17,8 +18,8 @@ Labels SplitDomain(std::string_view domain) { return absl::StrSplit(std::string(
 
 }  // namespace
 
-Responder::Responder(std::string_view domain, ZoneSource source)
-    : domain_(SplitDomain(domain)), source_(std::move(source)) {}
+Responder::Responder(std::string_view domain, ZoneSource source, ReplyOptions options)
+    : domain_(SplitDomain(domain)), source_(std::move(source)), options_(options) {}
 
 std::vector<uint8_t> Responder::Answer(std::span<const uint8_t> query_bytes, Transport transport) {
   const std::optional<Query> query = DecodeQuery(query_bytes, transport);
@@ -36,6 +37,14 @@ std::vector<uint8_t> Responder::Answer(std::span<const uint8_t> query_bytes, Tra
     uint8_t* const first = name_end + kTypeAndClassBytes;
     std::rotate(first, first + cached->uses++ % reply.addresses * reply.address_bytes,
                 first + reply.addresses * reply.address_bytes);
+    if (reply.addresses_max > 0 && reply.addresses > reply.addresses_max) {
+      const auto record = [&](size_t index) {
+        return bytes.begin() + (first + index * reply.address_bytes - bytes.data());
+      };
+      bytes.erase(record(reply.addresses_max), record(reply.addresses));
+      bytes[kAnswerCountOffset] = 0;
+      bytes[kAnswerCountOffset + 1] = static_cast<uint8_t>(reply.addresses_max);
+    }
   }
   return bytes;
 }
@@ -47,7 +56,7 @@ Responder::CachedReply* Responder::Lookup(const Query& query) {
   }
   const Question& question = query.question;
   if (const auto found = cache_.find(question); found != cache_.end()) return &found->second;
-  EncodedReply reply = EncodeReply(question, domain_, zone_.get());
+  EncodedReply reply = EncodeReply(question, domain_, zone_.get(), options_);
   if (reply.bytes.empty()) return nullptr;
   const size_t cost = kCacheEntryOverhead + reply.bytes.size() + query.wire_name.size() +
                       question.name.size() * sizeof(std::string);

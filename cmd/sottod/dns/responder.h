@@ -27,7 +27,7 @@ class Responder {
   static constexpr size_t kCacheBytesMax = size_t{2} << 20;
 
   // `domain` is in lower case and has no final dot.
-  Responder(std::string_view domain, ZoneSource source);
+  Responder(std::string_view domain, ZoneSource source, ReplyOptions options = {});
 
   // An empty result means that the query gets no reply.
   std::vector<uint8_t> Answer(std::span<const uint8_t> query_bytes, Transport transport);
@@ -45,6 +45,7 @@ class Responder {
 
   const Labels domain_;
   const ZoneSource source_;
+  const ReplyOptions options_;
   std::shared_ptr<const Zone> zone_;
   std::map<Question, CachedReply> cache_;
   size_t cache_bytes_ = 0;

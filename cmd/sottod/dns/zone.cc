@@ -36,7 +36,8 @@ Labels TargetName(const Endpoint& endpoint) {
   return {absl::BytesToHexString(std::string(AddressBytes(endpoint))), "addr"};
 }
 
-Zone::Zone(std::span<const ZoneInstance> instances, std::string_view salt) {
+Zone::Zone(std::span<const ZoneInstance> instances, std::string_view salt, bool is_partial)
+    : is_partial_(is_partial) {
   Create({});
   for (const ZoneInstance& instance : instances) Add(instance);
   for (auto& [labels, name] : names_) {
@@ -48,9 +49,11 @@ void Zone::Add(const ZoneInstance& instance) {
   const auto offer = [&](const Labels& host, const Labels& srv, bool included) {
     ZoneName& addresses = Create(host);
     ZoneName& records = Create(srv);
+    addresses.is_service = records.is_service = true;
     if (!included) return;
     AddAddress(addresses, instance.endpoint);
     records.srv.push_back({instance.endpoint, instance.weight});
+    addresses.srv.push_back(records.srv.back());
   };
   const std::string& service = instance.service;
   offer({service}, {"_" + service, "_tcp"}, instance.live && instance.passing);

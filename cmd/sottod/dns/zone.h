@@ -1,6 +1,6 @@
 // The names below the service domain and their records, without the DNS wire format.
 //
-//   web             A, AAAA   the served instances of the service web
+//   web             A, AAAA   the served instances of the service web; also SRV
 //   _web._tcp       SRV       the same, with ports and weights
 //   web.all         A, AAAA   also the failing and draining instances of live members
 //   _web._tcp.all   SRV       the same
@@ -40,13 +40,17 @@ struct Target {
 // A name that exists. Its lists can be empty, and they have no duplicates.
 struct ZoneName {
   std::vector<Target> v4, v6, srv;
+  bool is_service = false;
 };
 
 class Zone {
  public:
   // A truncated answer has the first records of a list. `salt` decides their order, so each node
   // serves its own subset, and that subset is stable while other instances come and go.
-  Zone(std::span<const ZoneInstance> instances, std::string_view salt);
+  Zone(std::span<const ZoneInstance> instances, std::string_view salt, bool is_partial = false);
+
+  // The node is cut off, so a missing record may exist elsewhere.
+  bool is_partial() const { return is_partial_; }
 
   // `name` is relative to the domain. Returns null if the name does not exist.
   const ZoneName* Find(const Labels& name) const;
@@ -57,6 +61,7 @@ class Zone {
   ZoneName& Create(const Labels& name);
 
   std::map<Labels, ZoneName> names_;
+  bool is_partial_;
 };
 
 // The SRV target of an address, relative to the domain.

@@ -8,12 +8,14 @@
 #include <string>
 
 #include "cmd/sottod/dns/responder.h"
+#include "cmd/sottod/services/stale_set.h"
 #include "gossip/state/cluster_state.h"
 
 namespace sotto::dns {
 
 // The zone is rebuilt at the first query after a service has changed. `salt`: see Zone.
-ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string salt);
+ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string salt,
+                       StaleSource stale_source = NoStaleSet);
 
 }  // namespace sotto::dns
 

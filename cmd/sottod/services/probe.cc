@@ -9,10 +9,12 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <system_error>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/config/handlers.h"
@@ -61,6 +63,22 @@ int FinalStatusOf(std::string_view input) {
   return 0;
 }
 
+std::string HeaderLines(const ServiceCheck& check, const Endpoint& target) {
+  std::vector<std::pair<std::string, std::string>> headers = {{"Host", ToString(target)},
+                                                              {"User-Agent", "sottod-check"},
+                                                              {"Accept", "*/*"},
+                                                              {"Connection", "close"}};
+  for (const auto& header : check.headers) {
+    std::erase_if(headers, [&header](const auto& other) {
+      return absl::EqualsIgnoreCase(other.first, header.first);
+    });
+    headers.emplace_back(header);
+  }
+  std::string lines;
+  for (const auto& [name, value] : headers) absl::StrAppend(&lines, name, ": ", value, "\r\n");
+  return lines;
+}
+
 // One connection to a service, with one deadline for all steps.
 class SocketProbe {
  public:
@@ -82,14 +100,13 @@ class SocketProbe {
     return error == 0 ? Result(ServiceReason::kNone, "connected") : Failure(error);
   }
 
-  CheckResult Get(const std::string& path) {
+  CheckResult Get(const std::string& path, const ServiceCheck& check) {
     if (CheckResult connected = Connect(); connected.reason != ServiceReason::kNone) {
       return connected;
     }
     // The request is smaller than any socket buffer, so one call sends all of it.
     const std::string request =
-        absl::StrCat("GET ", path, " HTTP/1.1\r\nHost: ", ToString(target_),
-                     "\r\nUser-Agent: sottod-check\r\nAccept: */*\r\nConnection: close\r\n\r\n");
+        absl::StrCat("GET ", path, " HTTP/1.1\r\n", HeaderLines(check, target_), "\r\n");
     if (send(socket_.get(), request.data(), request.size(), MSG_NOSIGNAL) < 0) {
       return Failure(errno);
     }
@@ -104,8 +121,10 @@ class SocketProbe {
     const auto body_deadline = std::min(deadline_, steady_clock::now() + kBodyTimeout);
     while (Receive(body_deadline)) {
     }
+    const bool passes =
+        check.statuses.empty() ? status / 100 == 2 : std::ranges::count(check.statuses, status) > 0;
     return Result(
-        status / 100 == 2 ? ServiceReason::kNone : ServiceReason::kHttpStatus,
+        passes ? ServiceReason::kNone : ServiceReason::kHttpStatus,
         absl::StrCat("HTTP ", status, status / 100 == 3 ? " (redirects are not followed)" : ""));
   }
 
@@ -175,12 +194,42 @@ CheckResult RunProbe(const ServiceConfig& service, const Endpoint& own_address,
   if (service.RunsCommand()) return RunCommand(service, check, stop);
   Endpoint target = ConfiguredCheckAddress(service).value_or(own_address);
   target.port = static_cast<uint16_t>(check.port.value_or(service.port));
-  // An address can move to another host at any time.
-  if (const absl::Status local = CheckIsThisHost(target); !local.ok()) {
-    return {ServiceReason::kError, std::string(local.message())};
+  // An address can move to another host at any time. Only the file may name a remote one.
+  if (service.origin.empty() || !ConfiguredCheckAddress(service)) {
+    const absl::Status local = CheckIsThisHost(target);
+    if (!local.ok()) return {ServiceReason::kError, std::string(local.message())};
   }
   SocketProbe probe(target, check.Timeout(), stop);
-  return check.http ? probe.Get(*check.http) : probe.Connect();
+  return check.http ? probe.Get(*check.http, check) : probe.Connect();
+}
+
+std::set<Endpoint> AcceptingEndpoints(const std::set<Endpoint>& targets, const StopSignal& stop) {
+  constexpr size_t kBatchSize = 64;
+  constexpr milliseconds kBatchTime{1500};  // allows for one lost SYN
+  std::set<Endpoint> accepting;
+  for (auto next = targets.begin(); next != targets.end();) {
+    const auto deadline = steady_clock::now() + kBatchTime;
+    std::map<Endpoint, Descriptor> batch;
+    for (; next != targets.end() && batch.size() < kBatchSize; ++next) {
+      Descriptor fd(
+          socket(IsV4(*next) ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+      if (fd.ok() && (StartConnecting(fd.get(), *next) == 0 || errno == EINPROGRESS)) {
+        batch.emplace(*next, std::move(fd));
+      }
+    }
+    for (const auto& [target, fd] : batch) {
+      AwaitDescriptor(fd.get(), POLLOUT, deadline, stop);
+      sockaddr_storage peer{};
+      socklen_t size = sizeof peer;
+      if (getpeername(fd.get(), reinterpret_cast<sockaddr*>(&peer), &size) == 0) {
+        accepting.insert(target);
+      }
+    }
+    if (next == targets.end()) break;
+    AwaitDescriptor(-1, 0, deadline, stop);
+    if (steady_clock::now() < deadline) break;  // stopped
+  }
+  return accepting;
 }
 
 bool AwaitDescriptor(int fd, short events, steady_clock::time_point deadline,

@@ -1,4 +1,4 @@
-// Runs one HTTP, TCP or command check. HTTP and TCP checks connect only to this host, and an HTTP
+// Runs one HTTP, TCP or command check. A check from the API connects only to this host. An HTTP
 // check follows no redirect.
 //
 // Threads: a call blocks for the check's timeout at most, or until `stop` is raised.
@@ -7,6 +7,7 @@
 #define SOTTO_CMD_SOTTOD_SERVICES_PROBE_H_
 
 #include <chrono>
+#include <set>
 #include <string>
 
 #include "cmd/config/services/service_config.h"
@@ -25,6 +26,9 @@ struct CheckResult {
 // `own_address` is the target of a check whose service names no address. Its port is ignored.
 CheckResult RunProbe(const ServiceConfig& service, const Endpoint& own_address,
                      const StopSignal& stop);
+
+// Returns the targets that accept a TCP connection. It tries 64 at a time, every 1.5 s.
+std::set<Endpoint> AcceptingEndpoints(const std::set<Endpoint>& targets, const StopSignal& stop);
 
 // Waits for `events` on `fd`, which may be -1. Returns false at the deadline or after a stop.
 bool AwaitDescriptor(int fd, short events, std::chrono::steady_clock::time_point deadline,

@@ -110,10 +110,15 @@ absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterStat
 }
 
 absl::StatusOr<std::vector<ServiceInstance>> ListInstances(const ClusterState& state,
-                                                           const api::ServicesRequest& request) {
+                                                           const api::ServicesRequest& request,
+                                                           const StaleSetRef& stale) {
   if (!request.name.empty()) SOTTO_RETURN_IF_ERROR(ValidateServiceName(request.name));
-  return state.Instances(request.name,
-                         request.all ? InstanceFilter::kAll : InstanceFilter::kServed);
+  const auto filter =
+      request.all || stale != nullptr ? InstanceFilter::kAll : InstanceFilter::kServed;
+  SOTTO_ASSIGN_OR_RETURN(auto instances, state.Instances(request.name, filter));
+  for (ServiceInstance& instance : instances) instance.served |= IsServedStale(instance, stale);
+  if (!request.all) std::erase_if(instances, [](const auto& instance) { return !instance.served; });
+  return instances;
 }
 
 absl::StatusOr<api::KeyOwners> FindOwners(const ClusterState& state,
@@ -138,6 +143,7 @@ std::vector<api::Instance> ToApi(const std::vector<ServiceInstance>& instances) 
   list.reserve(instances.size());
   for (const ServiceInstance& instance : instances) {
     const Service& service = instance.service;
+    const bool is_stale = instance.served && instance.member_state == MemberState::kDead;
     list.push_back({.service = service.name,
                     .id = service.id,
                     .member = instance.member,
@@ -147,7 +153,7 @@ std::vector<api::Instance> ToApi(const std::vector<ServiceInstance>& instances) 
                     .weight = service.weight,
                     .labels = {service.labels.begin(), service.labels.end()},
                     .status = std::string(ToString(service.status)),
-                    .reason = std::string(ToString(service.reason)),
+                    .reason = is_stale ? "stale" : std::string(ToString(service.reason)),
                     .served = instance.served});
   }
   return list;

@@ -11,6 +11,7 @@
 #include "cmd/api/services/messages.h"
 #include "cmd/config/services/service_config.h"
 #include "cmd/sottod/services/local_service.h"
+#include "cmd/sottod/services/stale_set.h"
 #include "gossip/state/cluster_state.h"
 #include "gossip/state/state_update.h"
 #include "gossip/state/state_watch.h"
@@ -31,7 +32,8 @@ absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterStat
                                                                const std::string& self);
 // STATE_NOT_READY, SERVICE_INVALID.
 absl::StatusOr<std::vector<ServiceInstance>> ListInstances(const ClusterState& state,
-                                                           const api::ServicesRequest& request);
+                                                           const api::ServicesRequest& request,
+                                                           const StaleSetRef& stale);
 // The errors of ClusterState::Owners.
 absl::StatusOr<api::KeyOwners> FindOwners(const ClusterState& state,
                                           const api::OwnerRequest& request);

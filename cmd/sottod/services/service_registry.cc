@@ -16,6 +16,8 @@ namespace sotto {
 namespace {
 
 constexpr std::chrono::seconds kDrainSaveTimeout{2};
+// Until its first status, an instance is checked at least this often.
+constexpr std::chrono::nanoseconds kStartingInterval = std::chrono::seconds(1);
 
 // An instance of the configuration replaces one from the API with the same id.
 void DefineConfigured(const std::vector<ServiceConfig>& configured, LocalServices& services) {
@@ -40,7 +42,8 @@ Duration TtlOf(const ServiceConfig& service) {
 }
 
 bool IsSameCheck(const ServiceConfig& a, const ServiceConfig& b) {
-  return a.check == b.check && a.name == b.name && a.address == b.address && a.port == b.port;
+  return a.check == b.check && a.name == b.name && a.address == b.address && a.port == b.port &&
+         a.origin.empty() == b.origin.empty();
 }
 
 LogRecord HealthRecord(const ServiceConfig& service, const CheckResult& result) {
@@ -343,8 +346,12 @@ ServiceRegistry::Clock::time_point ServiceRegistry::Probe(const ServiceConfig& s
   const Clock::time_point start = Clock::now();
   const CheckResult result = RunProbe(service, own_address_, thread.stop_signal());
   const std::lock_guard lock(mutex_);
-  if (!thread.is_stopped()) CountResult(services_[service.id], result);
-  return start + ToChrono(service.check.value_or(ServiceCheck()).Interval());
+  if (thread.is_stopped()) return start;
+  LocalService& local = services_[service.id];
+  CountResult(local, result);
+  const auto interval = ToChrono(service.check.value_or(ServiceCheck()).Interval());
+  const bool is_starting = local.failure == ServiceReason::kStarting;
+  return start + (is_starting ? std::min(interval, kStartingInterval) : interval);
 }
 
 ServiceRegistry::Clock::time_point ServiceRegistry::Expire(const std::string& id, Duration ttl,

@@ -53,13 +53,20 @@ class DocumentStream final : public HttpStream {
 
 class InstanceStream final : public HttpStream {
  public:
-  InstanceStream(const Node& node, std::string self, api::ServicesRequest request)
-      : node_(node), self_(std::move(self)), request_(std::move(request)) {}
+  InstanceStream(const Node& node, std::string self, api::ServicesRequest request,
+                 StaleSource stale)
+      : node_(node),
+        self_(std::move(self)),
+        request_(std::move(request)),
+        stale_source_(std::move(stale)) {}
 
   std::string Take() override {
     const ClusterStateRef now = node_.State();
-    if (std::exchange(revision_, now->services_revision()) == now->services_revision()) return "";
-    auto instances = ListInstances(*now, request_);
+    StaleSetRef stale = stale_source_();
+    if (revision_ == now->services_revision() && stale_ == stale) return "";
+    revision_ = now->services_revision();
+    stale_ = std::move(stale);
+    auto instances = ListInstances(*now, request_, stale_);
     if (!instances.ok() || sent_ == *instances) return "";
     const std::vector<api::Instance> list = ToApi(*instances);
     sent_ = *std::move(instances);
@@ -71,6 +78,8 @@ class InstanceStream final : public HttpStream {
   const Node& node_;
   const std::string self_;
   const api::ServicesRequest request_;
+  const StaleSource stale_source_;
+  StaleSetRef stale_;
   std::optional<uint64_t> revision_;
   std::optional<std::vector<ServiceInstance>> sent_;
 };
@@ -101,7 +110,8 @@ class PreparedStream final : public HttpStream {
 
 absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& target,
                                                             const Node& node, std::string self,
-                                                            const StateAccess& access) {
+                                                            const StateAccess& access,
+                                                            const StaleSource& stale) {
   SOTTO_RETURN_IF_ERROR(access());
   if (target.route == &api::kGetStateStream) {
     api::StateRequest request;
@@ -112,9 +122,9 @@ absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& t
   }
   api::ServicesRequest request;
   SOTTO_RETURN_IF_ERROR(api::ParseRequest(target, "", &request));
-  SOTTO_RETURN_IF_ERROR(ListInstances(*node.State(), request).status());
+  SOTTO_RETURN_IF_ERROR(ListInstances(*node.State(), request, nullptr).status());
   return std::make_shared<PreparedStream>(
-      std::make_unique<InstanceStream>(node, std::move(self), std::move(request)), access);
+      std::make_unique<InstanceStream>(node, std::move(self), std::move(request), stale), access);
 }
 
 }  // namespace sotto
