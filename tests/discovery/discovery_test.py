@@ -244,11 +244,11 @@ class ThreeHosts(Processes):
                          "--interval", "1h")
         self.cluster.wait_for_addresses("slow", [0])
 
-    def test_a_missing_script_fails_one_instance_and_stderr_is_shown(self):
+    def test_a_missing_script_fails_one_instance_and_output_is_shown(self):
         folder = pathlib.Path(self.folder, "n1", "conf.d")
         folder.mkdir(exist_ok=True)
         commands = {"missing": ["/no/such/script"], "verbose": ["/bin/sh", "-c", "seq 50000"],
-                    "behind": ["/bin/sh", "-c", "echo replica is late >&2; exit 2"]}
+                    "behind": ["/bin/sh", "-c", "echo replica is late; exit 2"]}
         (folder / "checks.toml").write_text("".join(
             f'[[service]]\nname = "{name}"\nport = 1\ncheck = {{ run = {json.dumps(run)} }}\n'
             for name, run in commands.items()))

@@ -141,6 +141,11 @@ class Run {
     const ssize_t n = read(out_.get(), buffer.data(), buffer.size());
     if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) return out_.Reset();
     if (n < 0 || run_.output_bytes_max == 0) return;
+    if (run_.truncates_output) {
+      const size_t room = run_.output_bytes_max - result_.output.size();
+      result_.output.append(buffer.data(), std::min(room, static_cast<size_t>(n)));
+      return;
+    }
     if (result_.output.size() + static_cast<size_t>(n) > run_.output_bytes_max) {
       if (why_.ok()) {
         why_ =
@@ -197,7 +202,7 @@ class Run {
           CodedError(absl::StatusCode::kInternal, "HANDLER_FAILED",
                      absl::StrCat(run_.argv.front(), ": exit code ", WEXITSTATUS(status)));
     }
-    if (!result_.status.ok()) result_.output.clear();
+    if (!result_.status.ok() && !run_.truncates_output) result_.output.clear();
   }
 
   const ProgramRun& run_;

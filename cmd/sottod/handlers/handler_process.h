@@ -45,6 +45,7 @@ struct ProgramRun {
   std::chrono::milliseconds timeout{0};
   std::chrono::milliseconds grace{2000};  // between SIGTERM and SIGKILL
   size_t output_bytes_max = 0;            // of standard output; 0: it goes nowhere
+  bool truncates_output = false;          // drop excess output, and keep the rest on failure
 };
 
 struct ProgramResult {

@@ -172,7 +172,9 @@ CheckResult RunCommand(const ServiceConfig& service, const ServiceCheck& check,
                                   {"SOTTO_CHECK_ID", service.id},
                                   {"SOTTO_CHECK_SERVICE_PORT", absl::StrCat(service.port)}},
                   .timeout = milliseconds(check.Timeout().millis()),
-                  .grace = kKillGrace},
+                  .grace = kKillGrace,
+                  .output_bytes_max = kDetailBytesMax,
+                  .truncates_output = true},
                  stop);
   if (result.status.ok()) return {ServiceReason::kNone, "exit code 0"};
   const std::string code = ErrorCode(result.status);
@@ -182,6 +184,8 @@ CheckResult RunCommand(const ServiceConfig& service, const ServiceCheck& check,
   }
   std::string errors(absl::StripAsciiWhitespace(result.error_text));
   if (errors.size() > kDetailBytesMax) errors.erase(0, errors.size() - kDetailBytesMax);
+  const std::string output(absl::StripAsciiWhitespace(result.output));
+  errors = absl::StrCat(output, output.empty() || errors.empty() ? "" : "; ", errors);
   return {code == "HANDLER_FAILED" ? ServiceReason::kExitStatus : ServiceReason::kError,
           std::string(result.status.message()), errors};
 }

@@ -20,7 +20,7 @@ namespace sotto {
 struct CheckResult {
   ServiceReason reason = ServiceReason::kNone;  // kNone: the check has passed
   std::string detail;                           // for the operator; it never leaves this host
-  std::string error_output{};                   // the end of a command's standard error
+  std::string error_output{};                   // an excerpt of a failed command's output
 };
 
 // `own_address` is the target of a check whose service names no address. Its port is ignored.
