@@ -17,11 +17,19 @@ constexpr char kAwaitedHostsHeader[] = "sotto-awaited-hosts 1";
 }  // namespace
 
 AwaitedHosts::AwaitedHosts(std::string path) : path_(std::move(path)) {
-  const std::string body = ReadCheckedFile(path_, kAwaitedHostsHeader).value_or("");
-  const std::vector<std::string> lines = absl::StrSplit(body, '\n', absl::SkipEmpty());
+  const absl::StatusOr<std::string> body = ReadCheckedFile(path_, kAwaitedHostsHeader);
+  was_damaged_ = absl::IsDataLoss(body.status());
+  if (!body.ok()) return;
+  const std::vector<std::string> lines = absl::StrSplit(*body, '\n', absl::SkipEmpty());
   if (lines.empty()) return;
   ca_ = lines.front();
   names_.insert(lines.begin() + 1, lines.end());
+}
+
+absl::Status AwaitedHosts::CheckFile() const {
+  if (!was_damaged_) return absl::OkStatus();
+  const absl::Status status = ReadCheckedFile(path_, kAwaitedHostsHeader).status();
+  return absl::IsDataLoss(status) ? status : absl::OkStatus();
 }
 
 absl::Status AwaitedHosts::Set(std::string ca, std::set<std::string> names) {

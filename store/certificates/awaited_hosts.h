@@ -16,6 +16,8 @@ class AwaitedHosts {
  public:
   // A missing or damaged file is an empty list.
   explicit AwaitedHosts(std::string path);
+  // STATE_CORRUPT if the file was damaged at the start and still is. Any thread can call it.
+  absl::Status CheckFile() const;
 
   // The fingerprint of the new CA that the list belongs to.
   const std::string& ca() const { return ca_; }
@@ -27,6 +29,7 @@ class AwaitedHosts {
 
  private:
   const std::string path_;
+  bool was_damaged_ = false;  // constant after the constructor
   std::string ca_;
   std::set<std::string> names_;
 };

@@ -36,6 +36,18 @@ bool HaveSameSteps(const CaStatus& a, const CaStatus& b) {
                     [](auto& x, auto& y) { return x.name == y.name && x.step == y.step; });
 }
 
+std::vector<HealthNote> DamagedListNotes(const AwaitedHosts& rejoin, const AwaitedHosts& renew) {
+  std::vector<HealthNote> notes;
+  for (const absl::Status& status : {rejoin.CheckFile(), renew.CheckFile()}) {
+    if (status.ok()) continue;
+    notes.push_back({"STATE_FILE_DAMAGED", NoteLevel::kYellow,
+                     std::string(status.message()) +
+                         ". This node no longer knows which hosts still trust the old CA. Check "
+                         "that every host has the new CA, then delete the file"});
+  }
+  return notes;
+}
+
 }  // namespace
 
 CaKeeper::Prepared::~Prepared() { WipeText(&ca.key_pem); }
@@ -50,6 +62,10 @@ CaKeeper::CaKeeper(Parts parts)
       to_renew_(parts_.host.config.node.state_dir + "/ca-renew"),
       summarized_(PemOf(*node_->Trust())),
       seen_(summarized_) {
+  for (const HealthNote& note : DamagedListNotes(to_rejoin_, to_renew_)) {
+    parts_.log(
+        {LogLevel::kWarn, "state_file_damaged", {{"code", note.code}, {"message", note.text}}});
+  }
   is_due_ = reset_.is_unfinished() || !to_rejoin_.names().empty() || rotator_.has_staged_ca() ||
             IsRotatingCa(*node_->Trust());
 }
@@ -211,8 +227,10 @@ CaStatus CaKeeper::Publish(const KnownHosts& hosts) {
 }
 
 std::vector<HealthNote> CaKeeper::Notes() const {
+  std::vector<HealthNote> notes = DamagedListNotes(to_rejoin_, to_renew_);
   const std::lock_guard lock(mutex_);
-  return CaNotes(status_);
+  for (HealthNote& note : CaNotes(status_)) notes.push_back(std::move(note));
+  return notes;
 }
 
 absl::Status CaKeeper::CheckNotExpired() const {
