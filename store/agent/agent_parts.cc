@@ -76,6 +76,8 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   FirstContacts contacts = ChooseFirstContacts(
       config, parts.boot_number, GoneMembers(parts),
       wants_hints ? parts.keys->keeper()->database() : nullptr, peers.get(), parts.log);
+  parts.dead_hosts =
+      std::make_unique<DeadHosts>(&parts.keys->keeper()->reconciler().context(), peers->Peers());
   parts.is_first_node = IsFirstNode(config, *peers);
   parts.peers = std::make_unique<PeerKeeper>(std::move(peers), parts.log);
   return contacts;
@@ -207,11 +209,13 @@ absl::Status AgentParts::Start(const AgentHost& host,
     if (IsUrgent(event)) ticker->TickSoon();
     const bool is_alive = event.kind == EventKind::kJoined || event.kind == EventKind::kReturned;
     if (is_alive && !eviction_guard->is_evicted()) issuers->OnMemberAlive(event.member);
+    dead_hosts->OnEvent(event);
     if (next) next(event, view);
   };
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
   started_ns = SteadyNanos();
   events->Subscribe();
+  dead_hosts->Serve(node.get(), queries.get());
   protocol_loop->Release();
   leases->Begin();
 

@@ -19,6 +19,7 @@
 #include "store/agent/certs/ca_keeper.h"
 #include "store/agent/certs/issuer_service.h"
 #include "store/agent/certs/tls_identity.h"
+#include "store/agent/discovery/dead_hosts.h"
 #include "store/agent/discovery/discovery_keeper.h"
 #include "store/agent/discovery/ephemeral_reaper.h"
 #include "store/agent/discovery/peer_keeper.h"
@@ -67,6 +68,7 @@ struct AgentParts {
   // The node uses these.
   std::shared_ptr<NodeState> state;
   std::unique_ptr<DocumentFile> document;
+  std::unique_ptr<DeadHosts> dead_hosts;
   std::unique_ptr<PeerKeeper> peers;
   std::unique_ptr<KeyService> keys;
   std::unique_ptr<TlsIdentity> tls;

@@ -44,6 +44,7 @@ Roster::Roster(Options options) : options_(std::move(options)) {
 }
 
 // Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT", and " ephemeral" for such a host.
+// A permanent host that was declared dead has " dead" instead, which 0.2.0 ignores.
 void Roster::Parse(const std::string& body) {
   on_disk_ = body;
   for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
@@ -59,6 +60,7 @@ void Roster::Parse(const std::string& body) {
     host.state = static_cast<State>(state);
     host.keys = static_cast<Keys>(keys);
     host.is_ephemeral = words.size() > 6 && words[6] == "ephemeral";
+    host.was_declared_dead = words.size() > 6 && words[6] == "dead";
     hosts_[words[0]] = host;
   }
 }
@@ -130,6 +132,7 @@ void Roster::See(const MemberInfo& member) {
     host.keys = Keys::kTakes;
     host.asked_boot = host.boot;
   }
+  host.was_declared_dead = member.state == MemberState::kDead;
   if (IsLiving(member.state)) {
     host.state = State::kLive;
     has_met_member_ = true;
@@ -203,6 +206,18 @@ std::vector<std::string> Roster::Down() const {
   return names;
 }
 
+std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
+  const std::lock_guard lock(mutex_);
+  std::map<std::string, int64_t> dead;
+  for (const auto& [name, host] : hosts_) {
+    if (host.was_declared_dead && host.boot == 0 && host.state == State::kDead &&
+        !IsEvictedLocked(name)) {
+      dead[name] = host.absent_ms;
+    }
+  }
+  return dead;
+}
+
 std::string Roster::ExportLegacy() const {
   std::string text;
   for (const std::string& name : Get().take_none) {
@@ -232,10 +247,10 @@ absl::Status Roster::Save() {
     const std::lock_guard lock(mutex_);
     for (const auto& [name, host] : hosts_) {
       const State state = host.state == State::kLive ? State::kDead : host.state;
+      const char* mark = host.is_ephemeral ? " ephemeral" : host.was_declared_dead ? " dead" : "";
       absl::StrAppend(&text, name, " ", static_cast<int>(state), " ", static_cast<int>(host.keys),
                       " ", host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
-                      host.readmitted_ms, " ", host.asked_boot,
-                      host.is_ephemeral ? " ephemeral\n" : "\n");
+                      host.readmitted_ms, " ", host.asked_boot, mark, "\n");
     }
   }
   if (text == on_disk_) return absl::OkStatus();

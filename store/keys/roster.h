@@ -87,6 +87,9 @@ class Roster {
   Census Get() const;
   // The hosts in `dead` and `left` of the census, sorted.
   std::vector<std::string> Down() const;
+  // The permanent hosts that this node declared dead before its start, and that the member table
+  // has not shown since. The value is the length of the absence in milliseconds.
+  std::map<std::string, int64_t> DeadBeforeStart() const;
 
   // Lines for the key history that name the hosts which cannot receive keys. The member table may
   // have dropped such a host before a new node joins.
@@ -104,6 +107,8 @@ class Roster {
     State state = State::kDead;
     Keys keys = Keys::kUnknown;
     bool is_ephemeral = false;
+    // The member table last showed it as dead. A host that was live is also stored as kDead.
+    bool was_declared_dead = false;
     int64_t absent_ms = 0;
     int64_t readmitted_ms = 0;  // the eviction of this name that the host is known to be newer than
     uint32_t asked_boot = 0;    // the boot number at which `keys` was determined

@@ -69,9 +69,9 @@ api::Certificate ToApi(const CertificateSummary& c, int64_t now_unix_ms) {
           .sha256 = Hex(c.sha256.bytes)};
 }
 
-api::MemberCounts CountMembers(const NodeView& view) {
+api::MemberCounts CountMembers(const DaemonSnapshot& s) {
   uint64_t counts[5] = {};
-  for (const MemberInfo& member : view.members) ++counts[static_cast<size_t>(member.state)];
+  for (const MemberInfo* member : ListedMembers(s)) ++counts[static_cast<size_t>(member->state)];
   const auto of = [&counts](MemberState state) { return counts[static_cast<size_t>(state)]; };
   return {.alive = of(MemberState::kAlive),
           .suspect = of(MemberState::kSuspect),
@@ -220,7 +220,7 @@ std::string StatusJson(const DaemonSnapshot& s) {
                   .pid = static_cast<uint64_t>(s.pid),
                   .up_s = s.up_s,
                   .health = std::string(OverallHealth(notes)),
-                  .members = CountMembers(view),
+                  .members = CountMembers(s),
                   .views = {.agree = view.views_agree,
                             .known = view.views_known,
                             .set_hash = absl::StrFormat("%016x", view.set_hash.low)},
@@ -247,7 +247,8 @@ std::string StatusJson(const DaemonSnapshot& s) {
 
 std::string MembersJson(const DaemonSnapshot& s, bool all) {
   std::vector<api::Member> members;
-  for (const MemberInfo& member : s.view->members) {
+  for (const MemberInfo* listed : ListedMembers(s)) {
+    const MemberInfo& member = *listed;
     if (all || IsShown(s, member)) members.push_back(ToApi(s, member));
   }
   return Respond(api::kGetMembers, ObserverOf(s), members);
@@ -255,7 +256,8 @@ std::string MembersJson(const DaemonSnapshot& s, bool all) {
 
 absl::StatusOr<std::string> MemberJson(const DaemonSnapshot& s, std::string_view name,
                                        const std::vector<SuspicionCase>& cases) {
-  for (const MemberInfo& member : s.view->members) {
+  for (const MemberInfo* listed : ListedMembers(s)) {
+    const MemberInfo& member = *listed;
     if (member.name != name) continue;
     api::Member out = ToApi(s, member);
     std::vector<api::Suspicion>& suspicions = out.cases.emplace();

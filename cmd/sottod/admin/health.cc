@@ -99,6 +99,17 @@ std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertise
   return notes;
 }
 
+std::vector<const MemberInfo*> ListedMembers(const DaemonSnapshot& snapshot) {
+  const std::vector<MemberInfo>& table = snapshot.view->members;
+  std::vector<const MemberInfo*> listed;
+  for (const MemberInfo& member : table) listed.push_back(&member);
+  for (const MemberInfo& member : snapshot.dead_before_start) {
+    if (std::ranges::binary_search(table, member.name, {}, &MemberInfo::name)) continue;
+    listed.insert(std::ranges::lower_bound(listed, member.name, {}, &MemberInfo::name), &member);
+  }
+  return listed;
+}
+
 bool IsShown(const DaemonSnapshot& s, const MemberInfo& member) {
   switch (member.state) {
     case MemberState::kAlive:

@@ -137,7 +137,8 @@ void AddMembers(const DaemonSnapshot& s, Families& out) {
   const NodeView& view = *s.view;
   std::vector<const MemberInfo*> shown;
   std::array<size_t, kStates.size()> counts{};
-  for (const MemberInfo& member : view.members) {
+  for (const MemberInfo* listed : ListedMembers(s)) {
+    const MemberInfo& member = *listed;
     if (!IsShown(s, member)) continue;
     shown.push_back(&member);
     ++counts[static_cast<size_t>(member.state)];

@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+"""What real daemons report about dead hosts and damaged host lists after a restart.
+
+  tests/discovery/restart_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+"""
+
+import pathlib
+import re
+import sys
+import tempfile
+import unittest
+
+from discovery_test import get
+from examples import PROGRAMS, ROOT
+
+sys.path += [f"{ROOT}/tools/bench"]
+from discovering.cluster import HTTP_PORT, ServiceCluster, wait_for  # noqa: E402
+
+
+class Restart(unittest.TestCase):
+    def setUp(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-restart-"))
+        self.cluster = ServiceCluster(directory, 3, PROGRAMS)
+        self.addCleanup(self.cluster.close)
+        self.cluster.start()
+
+    def file(self, node, name):
+        return pathlib.Path(self.cluster.folder, self.cluster.names[node], "state", name)
+
+    def listed(self, node, state):
+        return [row["name"] for row in self.cluster.data(node, "members") if row["state"] == state]
+
+    def restart(self, *nodes):
+        for node in nodes:
+            self.cluster.stop_for_restart(node)
+            self.cluster.start_node(node)
+            wait_for("the API", lambda: self.cluster.attempt(node, "members").returncode == 0)
+            wait_for("n1 and n2 meet", lambda: all(
+                {"n1", "n2"} <= set(self.listed(one, "alive")) for one in (0, 1)))
+
+    def wait_until_stored(self, is_dead):
+        for node in (0, 1):
+            wait_for("the roster is saved", lambda: is_dead == bool(
+                re.search(r"(?m)^n3 0 .* dead$", self.file(node, "roster").read_text())))
+
+    def kill_n3(self):
+        self.cluster.kill(2)
+        self.wait_until_stored(is_dead=True)
+
+    def assert_dead(self, names):
+        for node in (0, 1):
+            self.assertEqual(self.listed(node, "dead"), names)
+            _, metrics = get(f"http://{self.cluster.addresses[node]}:{HTTP_PORT}/metrics")
+            self.assertIn(f'sotto_members{{state="dead"}} {len(names)}\n', metrics)
+
+    def test_a_dead_host_is_listed_until_it_is_forgotten(self):
+        self.kill_n3()
+        self.restart(0, 1, 0)
+        self.assert_dead(["n3"])
+        self.assertEqual(self.cluster.data(0, "members")[2]["addresses"],
+                         [f"{self.cluster.addresses[2]}:7950"])
+        self.assertEqual(self.cluster.log(0).count("member_died member=n3"), 1)
+        self.assertNotIn("local_only", self.cluster.data(0, "forget", "n3"))
+        self.wait_until_stored(is_dead=False)
+        self.assert_dead([])
+        self.cluster.run(1, "keys", "rotate", "--now", "--yes")
+        self.restart(0, 1)
+        self.assert_dead([])
+        wait_for("n3 leaves the peers", lambda: "peer n3" not in self.file(0, "peers").read_text())
+
+    def test_forget_reaches_a_node_that_has_not_restarted(self):
+        self.kill_n3()
+        self.restart(0)
+        self.cluster.run(0, "forget", "n3")
+        self.wait_until_stored(is_dead=False)
+        self.assert_dead([])
+
+    def test_a_host_that_returns_and_leaves_is_not_dead(self):
+        self.kill_n3()
+        self.restart(0, 1)
+        self.cluster.start_node(2)
+        self.wait_until_stored(is_dead=False)
+        self.assert_dead([])
+        wait_for("the API", lambda: self.cluster.attempt(2, "members").returncode == 0)
+        self.cluster.run(2, "leave", "--yes")
+        self.restart(0, 1)
+        self.assert_dead([])
+
+    def test_a_damaged_ca_host_list_is_reported_until_it_is_deleted(self):
+        for name in ("ca-rejoin", "ca-renew"):
+            self.file(0, name).write_text("sotto-awaited-hosts 1\n")
+            self.restart(0, 0)
+            self.assertIn("STATE_FILE_DAMAGED", self.cluster.attempt(0, "status").stdout)
+            self.assertRegex(self.cluster.log(0), f"state_file_damaged .*{name}")
+            self.file(0, name).unlink()
+            self.assertNotIn("STATE_FILE_DAMAGED", self.cluster.attempt(0, "status").stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()
