@@ -231,6 +231,27 @@ class LockTest(WaitingTest):
         self.assertEqual(done.returncode, 1)
         self.assertIn("lo has no carrier", done.stderr)
 
+    @needs_root
+    def test_the_address_script_holds_and_announces_an_ipv6_address(self):
+        script = """
+            mount -t tmpfs none /run
+            ip netns add router
+            ip link add eth0 address 02:00:00:00:00:02 up type veth peer name eth0 netns router
+            ip -n router link set eth0 up
+            ip address add fd09::1/64 dev eth0 nodad
+            ip -n router neighbour add fd09::100 lladdr 02:00:00:00:00:01 dev eth0 nud stale
+            "$0" fd09::100/64 eth0 &
+            until ip -n router neighbour show fd09::100 | grep -q 00:02 &&
+                  ip address show to fd09::100 -tentative | grep -q inet6; do
+              kill -0 $!
+              sleep 0.1
+            done
+            kill $!
+            wait $!"""
+        done = self.sotto("a", "lock", "ipv6", "--grace", "3s", "--", "unshare", "--net", "--mount",
+                          "sh", "-ec", script, VIP / "hold-address")
+        self.assertEqual(done.returncode, 0, done.stderr)
+
     def test_the_unit_works_with_any_prefix_and_states_its_restart_limit(self):
         unit = (VIP / "sotto-vip.service").read_text()
         ttl, grace = re.findall(r"(?m)^ExecStart=sotto lock vip --ttl (\d+)s --grace (\d+)s",
