@@ -147,13 +147,8 @@ void InjectFault(World& world, bool changes_voters) {
   world.After(Millis(rng, rng.Chance(1, 4) ? 3'000 : 20), [&world, host] { world.Start(host); });
 }
 
-// An operator follows the advice of the errors.
-void ExpectRecovery(World& world) {
-  world.RunFor(Duration::Seconds(2));  // faults that are scheduled
-  // A delayed datagram can bring back a list that every host has lost. After a reset, that needs a
-  // second reset (docs/locks.md), so the faults end only when the last one has arrived.
-  const Duration in_flight = std::exchange(world.network(), {}).slow_delay;
-  world.RunFor(std::max(in_flight, Duration::Seconds(4)));
+// An operator follows the advice of the errors. Returns the violation, or null.
+const char* Recover(World& world) {
   const auto name_voters = [&world](size_t host, bool is_reset) {
     const Outcome outcome = world.Await(host, NameVoters(world, is_reset)).outcome;
     if (outcome != Outcome::kBusy) return outcome;
@@ -161,12 +156,29 @@ void ExpectRecovery(World& world) {
     return world.Await(host, NameVoters(world, is_reset)).outcome;
   };
   if (name_voters(0, false) != Outcome::kOk && name_voters(1, true) != Outcome::kOk) {
-    return world.Fail("a reset fails without any fault");
+    return "a reset fails without any fault";
   }
   const Result result = world.Await(2, [](Machine& m, uint64_t op) {
     m.holder().Acquire(op, kLease, kTtlMin, kTtlMax + Duration::Seconds(30));
   });
-  if (result.outcome != Outcome::kOk) world.Fail("the lease stays unavailable");
+  return result.outcome == Outcome::kOk ? nullptr : "the lease stays unavailable";
+}
+
+void ExpectRecovery(World& world) {
+  world.RunFor(Duration::Seconds(2));  // faults that are scheduled
+  world.network() = {};
+  world.RunFor(Duration::Seconds(4));  // delayed datagrams can still arrive during the recovery
+  bool is_list_lost = true;
+  for (size_t host = 0; host < kHosts; ++host) {
+    if (world.host(host).disk.list.exists()) is_list_lost = false;
+  }
+  const char* violation = Recover(world);
+  // A delayed datagram can bring back a list that every host had lost. That list conflicts with the
+  // new one, so the operator must reset again (docs/locks.md).
+  const VoterList& list = world.host(2).disk.list;
+  const bool has_conflict = list.exists() && list.voters.empty();
+  if (violation != nullptr && is_list_lost && has_conflict) violation = Recover(world);
+  if (violation != nullptr) world.Fail(violation);
 }
 
 void RunOnce(World& world) {
