@@ -141,6 +141,18 @@ class LockTest(WaitingTest):
         self.assertEqual(done.returncode, 0)
         self.assertIn(f"outlived the command: sleep ({int(done.stdout)})", done.stderr)
 
+    def test_a_lease_for_a_client_that_has_gone_is_released(self):
+        body = '{"name":"abandoned","ttl_s":60,"wait_s":30}'
+        wrapper, _ = self.hold("b", "abandoned")
+        with socket.socket(socket.AF_UNIX) as client:
+            client.connect(self.cluster.path("a"))
+            client.sendall(f"POST /v1/leases/acquire HTTP/1.1\r\nHost: sotto\r\n"
+                           f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+        wrapper.terminate()
+        self.expect(lambda: len(re.findall(r"lock.released.*abandoned",
+                                           self.sotto("a", "events").stdout)) >= 2)
+        self.expect(lambda: "abandoned" not in self.holders())
+
     def test_a_suspended_command_is_resumed(self):
         done = self.sotto("a", "lock", "editor", "--", "sh", "-c", "kill -STOP 0; exit 9")
         self.assertEqual(done.returncode, 9)

@@ -85,6 +85,25 @@ class VipTest(NamespaceTest):
         self.on(0, "ip", "address", "delete", f"{PAIR[0]}/24", "dev", "eth0")
         self.expect(lambda: PAIR[0] in self.on(0, "ip", "address"))
 
+    def test_a_failing_holder_yields_without_the_failback_delay(self):
+        for host in (0, 1):
+            self.sotto(host, "services", "add", "web", "80", "--ttl", "1h")
+            self.sotto(host, "services", "pass", "web")
+            self.compete(host, "--while-service", "web", "--priority", "9",
+                         "--unhealthy-priority", "1", "--preempt-after", "1h")
+            self.expect_holders(0)
+        self.sotto(0, "services", "fail", "web")
+        self.expect_holders(1)
+
+    def test_an_address_that_the_host_adds_later_survives(self):
+        self.on(0, "sh", "-c", "echo 0 | tee /proc/sys/net/ipv4/conf/*/promote_secondaries")
+        holder = self.compete(0, "10.78.0.100/24@eth0")
+        self.expect_log(0, "<holder>")
+        self.on(0, "ip", "address", "add", "10.78.0.7/24", "dev", "eth0")
+        holder.terminate()
+        self.assertEqual(holder.wait(60), 0)
+        self.assertIn("10.78.0.7/", self.on(0, "ip", "address"))
+
     def test_bad_setups_leave_the_addresses_alone(self):
         for words in (["10.77.0.9"], ["10.77.0.9/33@eth0"], ["ff02::1@eth0"], ["@"], GROUP * 2,
                       [*GROUP, "--ttl", "2s"], [*GROUP, "--unhealthy-priority", "1"]):
@@ -96,6 +115,8 @@ class VipTest(NamespaceTest):
         self.compete(0, f"{self.system.network.ip(0)}/24@eth0")
         self.expect_log(0, "is already configured")
         self.on(1, "sh", "-c", "echo 1 >/proc/sys/net/ipv6/conf/eth0/disable_ipv6")
+        self.compete(2)
+        self.expect_holders(2)  # the broken host must fail without waiting for the lock
         self.assertIn(f"cannot add {PAIR[1]}", self.sotto(1, "vip", "vip", *GROUP, code=1))
         self.assertNotIn(PAIR[0], self.on(1, "ip", "address"))
 

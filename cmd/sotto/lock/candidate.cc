@@ -13,7 +13,7 @@
 namespace sotto::cli {
 namespace {
 
-// The daemon does not notice that a waiting client has gone, so each wait is short.
+// The daemon notices only at the grant that a client has gone, so each wait is short.
 constexpr Duration kWaitPerCall = Duration::Seconds(1);
 constexpr Duration kCallTimeout = Duration::Seconds(2);
 constexpr Duration kLateReleaseTimeout = Duration::Millis(500);
@@ -82,11 +82,12 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
   outranked_since_ = Instant::Never();
   is_preempted_ = false;
   renewal_ = absl::OkStatus();
-  std::string last_code;
+  std::string last_reason;
   for (bool is_first = true;; is_first = false) {
     const absl::Status status = Attempt(terms, give_up - BootNow());
     const std::string code = ErrorCode(status);
     const bool is_held = code == "LOCK_HELD";
+    const std::string reason = code == "LOCK_NOT_ELIGIBLE" ? std::string(status.message()) : code;
     if (const int signal = signals_.Take(status.ok() || is_held ? Duration() : kRetryPause * 4)) {
       if (status.ok()) Release();
       return {.signal = signal};
@@ -104,7 +105,7 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
         return {.status = status, .has_timed_out = true};
       }
       if (const int signal = signals_.Take(kRetryPause)) return {.signal = signal};
-    } else if (std::exchange(last_code, code) != code) {
+    } else if (std::exchange(last_reason, reason) != reason) {
       context_.Note("Waiting: " + std::string(status.message()) + ".");
     }
   }
@@ -177,7 +178,10 @@ std::string LockCandidate::ReasonToYield(Instant limit) {
     return "";
   }
   outranked_since_ = std::min(outranked_since_, BootNow());
-  if (BootNow() - outranked_since_ < api::LeaseDuration(flags_.preempt_after_s)) return "";
+  // The delay is for failback. A holder whose service fails yields at once.
+  const bool is_healthy = priority_ == flags_.priority;
+  if (is_healthy && BootNow() - outranked_since_ < api::LeaseDuration(flags_.preempt_after_s))
+    return "";
   is_preempted_ = true;
   return absl::StrCat("a node with priority ", lease_.waiting_priority, " is waiting");
 }
@@ -206,7 +210,9 @@ void LockCandidate::ReleaseAtDeadline() {
 
 std::string LockCandidate::DescribeLoss() const {
   return absl::StrCat("lock ", flags_.name, " was not renewed in time", renewal_.ok() ? "" : ": ",
-                      renewal_.message());
+                      ErrorCode(renewal_) == "DAEMON_TIMEOUT"
+                          ? "sottod or the voters did not answer"
+                          : renewal_.message());
 }
 
 }  // namespace sotto::cli

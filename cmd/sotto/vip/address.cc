@@ -11,6 +11,7 @@ namespace sotto::cli {
 std::optional<VirtualAddress> VirtualAddress::Parse(const std::string& text) {
   const std::vector<std::string> parts = absl::StrSplit(text, '@');
   if (parts.size() != 2 || parts[1].empty() || parts[1].size() >= IFNAMSIZ) return std::nullopt;
+  if (parts[1].find_first_of(":/") != std::string::npos) return std::nullopt;  // such as a label
   const std::vector<std::string> cidr = absl::StrSplit(parts[0], absl::MaxSplits('/', 1));
   const bool is_v6 = cidr[0].find(':') != std::string::npos;
   std::vector<uint8_t> bytes(is_v6 ? 16 : 4);

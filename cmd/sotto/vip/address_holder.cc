@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <fstream>
 #include <ostream>
 #include <string>
 #include <utility>
@@ -29,6 +30,20 @@ constexpr Duration kLongestRepeat = Duration::Seconds(10);
 // for expired addresses up to a second late, and its timers can take an eighth longer.
 int64_t SafeLifetime(Instant deadline) {
   return ((deadline - BootNow()) * 8 / 9 - Duration::Millis(1'050)).seconds();
+}
+
+// A host that cannot add the address must not take the lock from one that can.
+absl::Status CheckIpv6Enabled(const VirtualAddress& address) {
+  int is_disabled = 1;  // without IPv6, the file is missing
+  std::ifstream("/proc/sys/net/ipv6/conf/" + address.device + "/disable_ipv6") >> is_disabled;
+  return VipStatus(is_disabled != 0 ? EAFNOSUPPORT : 0,
+                   "add " + address.ip + " to " + address.device);
+}
+
+// By default, removing a subnet's first IPv4 address also removes the host's later ones.
+void KeepSecondaryAddresses(const VirtualAddress& address) {
+  if (address.is_v6() || address.prefix == 32) return;
+  std::ofstream("/proc/sys/net/ipv4/conf/" + address.device + "/promote_secondaries") << "1\n";
 }
 
 class AddressHolder {
@@ -74,8 +89,11 @@ class AddressHolder {
   absl::Status CheckAddressesAreFree() {
     SOTTO_RETURN_IF_ERROR(CheckCarriers());
     for (const VirtualAddress& address : addresses_) {
+      if (address.is_v6()) SOTTO_RETURN_IF_ERROR(CheckIpv6Enabled(address));
       if (!host_.addresses.contains(address.bytes)) continue;
-      return NotEligibleError(address.ip + " is already configured on this host");
+      return NotEligibleError(address.ip +
+                              " is already configured on this host, and the holder adds it too. If "
+                              "it stays, remove it with `ip address delete`");
     }
     return absl::OkStatus();
   }
@@ -84,6 +102,7 @@ class AddressHolder {
   absl::Status Hold() {
     expires_ = refresh_at_ = announce_at_ = BootNow();
     repeat_ = kFirstRepeat;
+    std::ranges::for_each(addresses_, KeepSecondaryAddresses);
     SOTTO_RETURN_IF_ERROR(Refresh());
     context_.Note(absl::StrCat("Holding the addresses with token ", candidate_.token(), "."));
     while (true) {

@@ -346,11 +346,14 @@ void AdminServer::Impl::ServeLeases(LeaseDriver& leases, const ApiRequest& reque
   }
   const uint64_t number = ++last_lease_call_;
   lease_calls_[number] = std::move(call);
-  const auto finish = [this, number, route, uid = request.peer_uid,
+  const auto finish = [this, &leases, number, route, uid = request.peer_uid,
                        pid = request.peer_pid](const absl::StatusOr<std::string>& answer) {
     if (route == &api::kPostLeaseVoters) backend_->Audit(route->path, uid, pid, answer.status());
     const auto waiting = lease_calls_.extract(number);
     if (waiting.empty()) return;
+    if (route == &api::kPostLeaseAcquire && answer.ok()) {
+      ReleaseIfAbandoned(leases, waiting.mapped()->socket(), *answer);
+    }
     waiting.mapped()->Answer(answer.ok() ? HttpResponse{.body = *answer}
                                          : Problem(answer.status(), options_.real_values));
   };

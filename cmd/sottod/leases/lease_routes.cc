@@ -1,6 +1,9 @@
 #include "cmd/sottod/leases/lease_routes.h"
 
+#include <poll.h>
+
 #include <array>
+#include <boost/json/parse.hpp>
 #include <cstdint>
 #include <fstream>
 #include <vector>
@@ -167,6 +170,14 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
 
 bool IsLeaseRoute(const api::Route* route) {
   return route != nullptr && route->path.starts_with(api::kGetLeases.path);
+}
+
+void ReleaseIfAbandoned(LeaseDriver& leases, int socket, const std::string& response) {
+  pollfd client{socket, 0, 0};
+  if (poll(&client, 1, 0) != 1 || (client.revents & POLLHUP) == 0) return;
+  const std::string handle(boost::json::parse(response).at("data").at("handle").as_string());
+  const absl::StatusOr<lease::Grant> grant = GrantOf(handle, leases.handle_key());
+  if (grant.ok()) leases.Release(*grant, [](const absl::Status&, const lease::Result&) {});
 }
 
 void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,

@@ -25,6 +25,10 @@ using LeaseAnswer = std::function<void(const absl::StatusOr<std::string>&)>;
 void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,
                         const LeaseAnswer& answer);
 
+// Releases the lease in this response if the client has closed its Unix socket. Otherwise the other
+// hosts would skip a scheduled job that nobody runs.
+void ReleaseIfAbandoned(LeaseDriver& leases, int socket, const std::string& response);
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_SOTTOD_LEASES_LEASE_ROUTES_H_
