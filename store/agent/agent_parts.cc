@@ -209,8 +209,9 @@ absl::Status AgentParts::Start(const AgentHost& host,
     if (IsUrgent(event)) ticker->TickSoon();
     const bool is_alive = event.kind == EventKind::kJoined || event.kind == EventKind::kReturned;
     if (is_alive && !eviction_guard->is_evicted()) issuers->OnMemberAlive(event.member);
-    dead_hosts->OnEvent(event);
-    if (next) next(event, view);
+    const std::optional<Event> reported = dead_hosts->WithoutRepeats(event, view);
+    dead_hosts->OnEvent(reported.value_or(event));
+    if (next && reported) next(*reported, view);
   };
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
   started_ns = SteadyNanos();

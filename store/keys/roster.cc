@@ -127,6 +127,8 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
 
 void Roster::See(const MemberInfo& member) {
   Host& host = hosts_[member.name];
+  // Gossip about a recent death reaches a restarted node as a suspicion.
+  if (host.was_declared_dead && host.boot == 0 && member.state == MemberState::kSuspect) return;
   host.boot = std::max<uint32_t>(member.incarnation.boot_number(), 1);
   if (!member.claims->software.empty()) {
     host.keys = Keys::kTakes;

@@ -6,6 +6,7 @@
 
 import pathlib
 import re
+import signal
 import sys
 import tempfile
 import unittest
@@ -47,6 +48,13 @@ class Restart(unittest.TestCase):
         self.cluster.kill(2)
         self.wait_until_stored(is_dead=True)
 
+    def wait_until_confirmed(self):
+        """A node that restarts within moments of a death verifies it before it can forget."""
+        for node in (0, 1):
+            wait_for("no suspicion", lambda: all(
+                row.get("state") != "suspect"
+                for row in self.cluster.data(node, "keys", "status")["members"]))
+
     def assert_dead(self, names):
         for node in (0, 1):
             self.assertEqual(self.listed(node, "dead"), names)
@@ -59,6 +67,7 @@ class Restart(unittest.TestCase):
         self.assert_dead(["n3"])
         self.assertEqual(self.cluster.data(0, "members")[2]["addresses"],
                          [f"{self.cluster.addresses[2]}:7950"])
+        self.wait_until_confirmed()
         self.assertEqual(self.cluster.log(0).count("member_died member=n3"), 1)
         self.assertNotIn("local_only", self.cluster.data(0, "forget", "n3"))
         self.wait_until_stored(is_dead=False)
@@ -68,9 +77,27 @@ class Restart(unittest.TestCase):
         self.assert_dead([])
         wait_for("n3 leaves the peers", lambda: "peer n3" not in self.file(0, "peers").read_text())
 
+    def test_gossip_about_the_death_does_not_repeat_it(self):
+        self.cluster.kill(2)
+        wait_for("n2 sees the death", lambda: "member_died member=n3" in self.cluster.log(1))
+        gossiper = self.cluster._processes[1]
+        gossiper.send_signal(signal.SIGSTOP)  # the death stays in its queue
+        wait_for("the roster is saved", lambda: re.search(
+            r"(?m)^n3 .* dead$", self.file(0, "roster").read_text()))
+        self.cluster.stop_for_restart(0)
+        self.cluster.start_node(0)
+        wait_for("the API", lambda: self.cluster.attempt(0, "members").returncode == 0)
+        gossiper.send_signal(signal.SIGCONT)
+        wait_for("n1 and n2 meet", lambda: "n2" in self.listed(0, "alive"))
+        self.assertEqual(self.listed(0, "dead"), ["n3"])
+        self.wait_until_confirmed()
+        for event in ("member_joined", "member_died"):
+            self.assertEqual(self.cluster.log(0).count(f"{event} member=n3"), 1)
+
     def test_forget_reaches_a_node_that_has_not_restarted(self):
         self.kill_n3()
         self.restart(0)
+        self.wait_until_confirmed()
         self.cluster.run(0, "forget", "n3")
         self.wait_until_stored(is_dead=False)
         self.assert_dead([])

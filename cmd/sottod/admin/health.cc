@@ -104,8 +104,12 @@ std::vector<const MemberInfo*> ListedMembers(const DaemonSnapshot& snapshot) {
   std::vector<const MemberInfo*> listed;
   for (const MemberInfo& member : table) listed.push_back(&member);
   for (const MemberInfo& member : snapshot.dead_before_start) {
-    if (std::ranges::binary_search(table, member.name, {}, &MemberInfo::name)) continue;
-    listed.insert(std::ranges::lower_bound(listed, member.name, {}, &MemberInfo::name), &member);
+    const auto place = std::ranges::lower_bound(listed, member.name, {}, &MemberInfo::name);
+    if (place == listed.end() || (*place)->name != member.name) {
+      listed.insert(place, &member);
+    } else if ((*place)->state == MemberState::kSuspect) {
+      *place = &member;
+    }
   }
   return listed;
 }

@@ -50,6 +50,19 @@ void DeadHosts::OnEvent(const Event& event) {
   }
 }
 
+std::optional<Event> DeadHosts::WithoutRepeats(Event event, const NodeView& view) {
+  if (!std::ranges::binary_search(at_start_, event.member, {}, &MemberInfo::name)) return event;
+  const auto member = std::ranges::find(view.members, event.member, &MemberInfo::name);
+  const MemberState state = member == view.members.end() ? MemberState::kForgotten : member->state;
+  if (event.kind == EventKind::kJoined && state == MemberState::kSuspect)
+    repeated_.insert(event.member);
+  if (!repeated_.contains(event.member)) return event;
+  if (state != MemberState::kSuspect) repeated_.erase(event.member);
+  if (state == MemberState::kSuspect || state == MemberState::kDead) return std::nullopt;
+  if (state == MemberState::kAlive) event.kind = EventKind::kReturned;
+  return event;
+}
+
 void DeadHosts::Serve(Node* node, AgentQueries* queries) {
   queries->Register(kForgetTopic, [this, node](const std::string&, const std::string& name) {
     Forget(*node, name);

@@ -6,6 +6,8 @@
 #ifndef SOTTO_STORE_AGENT_DISCOVERY_DEAD_HOSTS_H_
 #define SOTTO_STORE_AGENT_DISCOVERY_DEAD_HOSTS_H_
 
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,6 +28,8 @@ class DeadHosts {
   std::vector<MemberInfo> List() const;
   // Makes the key thread store a death, or its end, without waiting for the next poll.
   void OnEvent(const Event& event);
+  // The event to report; none if it only repeats a death from before the start. One call at a time.
+  std::optional<Event> WithoutRepeats(Event event, const NodeView& view);
   // Answers AnnounceForgotten. Clear `queries` before this object or `node` is destroyed.
   void Serve(Node* node, AgentQueries* queries);
 
@@ -34,6 +38,7 @@ class DeadHosts {
 
   KeyContext& keys_;
   std::vector<MemberInfo> at_start_;
+  std::set<std::string> repeated_;  // dead hosts that the member table suspects again
 };
 
 // Asks all live members to forget a dead host. It waits for their answers. Codes of Node::Query.
