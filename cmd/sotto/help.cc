@@ -122,7 +122,9 @@ std::string HelpOf(const CLI::App& app, const Context& context) {
   }
   std::string out = "Usage: " + usage + "\n\n";
   AppendWrapped("", app.get_description(), &out);
-  if (const std::string details = app.get_footer(); !details.empty()) {
+  // The list of all commands has no room for the details. The man page has them.
+  if (const std::string details = app.get_footer();
+      !details.empty() && app.get_parent() != nullptr) {
     out += "\n";
     AppendWrapped("", details, &out);
   }

@@ -350,6 +350,10 @@ TEST(Explain, KnowsEveryWordOfEvents) {
     const std::string word(ToString(static_cast<EventKind>(count)));
     EXPECT_NE(words.find("\n" + word + " "), std::string::npos) << word;
   }
+  for (const std::string word : {"lock_acquired", "lock_released", "lock_expired"}) {
+    EXPECT_NE(words.find("\n" + word + " "), std::string::npos) << word;
+    ++count;
+  }
   EXPECT_EQ(std::count(words.begin(), words.end(), '\n'),
             count + 4);  // user_event, query, and no word too many
 }

@@ -102,10 +102,7 @@ TEST_P(DatabaseOperations, AHostThatWasDownFindsItsEvictionInTheDatabase) {
   lab_->Kill(1);
   ASSERT_EQ(Evict({"n2"}), 0) << last_;
   EXPECT_EQ(ExitOfStart(1), 78);
-  EXPECT_EQ(Sotto(1, {"keys", "export", "--config", lab_->File(1, "sottod.toml"), "--to",
-                      lab_->File(1, "key")}),
-            5)
-      << last_;
+  EXPECT_EQ(Sotto(1, {"keys", "export", "--to", lab_->File(1, "key")}), 5) << last_;
   EXPECT_THAT(last_, testing::HasSubstr("EVICTED"));
 }
 
