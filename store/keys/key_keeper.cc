@@ -12,6 +12,7 @@
 #include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/said.h"
 #include "store/certificates/ephemeral_members.h"
+#include "store/keys/order_rows.h"
 #include "store/schema.h"
 
 namespace sotto {
@@ -185,16 +186,10 @@ absl::Status KeyKeeper::MergeRecord(std::string_view lines) {
   const std::string& name = reconciler_.context().options.node;
   Evictions evictions;
   evictions.Add(lines, trust->cluster(), trust->authorities());
-  if (const int64_t until_ms = evictions.UntilMs(name); until_ms != 0) {
-    SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(node_->Tls().cert_pem));
-    if (until_ms >= AdmittedMs(*own)) {
-      absl::Status evicted =
-          CodedError(absl::StatusCode::kPermissionDenied, "EVICTED",
-                     "this node has been evicted, so it no longer uses the cluster's keys");
-      database_->Suspend(evicted);  // EvictionGuard resumes it after a new admission
-      return evicted;
-    }
-  }
+  const absl::Status own = CheckNotEvicted(evictions, name, node_->Tls().cert_pem);
+  // EvictionGuard resumes the database after a new admission.
+  if (ErrorCode(own) == "EVICTED") database_->Suspend(own);
+  SOTTO_RETURN_IF_ERROR(own);
   return node_->MergeRecord(lines);
 }
 

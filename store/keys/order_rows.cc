@@ -4,6 +4,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "crypto/pki/certificate.h"
 #include "crypto/pki/eviction.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -74,6 +75,16 @@ absl::Status WriteEvictionRows(SqlTransaction& transaction, std::string_view clu
         WriteOrderRow(transaction, cluster, absl::StrCat(ShortDigest(line)), line));
   }
   return absl::OkStatus();
+}
+
+absl::Status CheckNotEvicted(const Evictions& evictions, const std::string& name,
+                             std::string_view certificate_pem) {
+  const int64_t until_ms = evictions.UntilMs(name);
+  if (until_ms == 0) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(certificate_pem));
+  if (until_ms < AdmittedMs(*own)) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED",
+                    absl::StrCat(name, " has been evicted, so it no longer uses the database"));
 }
 
 }  // namespace sotto

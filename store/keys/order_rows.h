@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "crypto/pki/eviction.h"
 #include "store/sql/database.h"
 
 namespace sotto {
@@ -26,6 +27,10 @@ absl::StatusOr<std::set<std::string>> ReadEvictionRows(SqlTransaction& transacti
 // Afterwards the table has exactly these lines.
 absl::Status WriteEvictionRows(SqlTransaction& transaction, std::string_view cluster,
                                std::set<std::string> lines);
+
+// FAILED_PRECONDITION EVICTED if `evictions` covers this certificate of the host `name`.
+absl::Status CheckNotEvicted(const Evictions& evictions, const std::string& name,
+                             std::string_view certificate_pem);
 
 }  // namespace sotto
 

@@ -2,11 +2,9 @@
 
 #include <string>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/eviction.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/keys/order_rows.h"
 
@@ -24,14 +22,10 @@ absl::Status CheckStoredEvictions(const AgentConfig& config, const TlsFiles& fil
   const std::string& name = config.node.name;
   if (!read.ok() || lines.find(name) == std::string::npos) return absl::OkStatus();
   const auto authorities = Certificate::AllFromPem(files.ca_pem);
-  const auto own = Certificate::FromPem(files.cert_pem);
-  if (!authorities.ok() || !own.ok()) return absl::OkStatus();
+  if (!authorities.ok()) return absl::OkStatus();
   Evictions evictions;
   evictions.Add(lines, config.node.cluster, *authorities);
-  const int64_t until_ms = evictions.UntilMs(name);
-  if (until_ms == 0 || until_ms < AdmittedMs(**own)) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED",
-                    absl::StrCat(name, " has been evicted, so it no longer uses the database"));
+  return CheckNotEvicted(evictions, name, files.cert_pem);
 }
 
 }  // namespace sotto
