@@ -4,6 +4,7 @@
 #include <chrono>
 #include <map>
 #include <set>
+#include <thread>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -29,12 +30,24 @@ constexpr std::chrono::milliseconds kAskAgain{900};
 // How long one request waits for all its queries together. `sotto` gives a request 15 s.
 constexpr std::chrono::seconds kAnswersWithin{12};
 constexpr std::chrono::seconds kProbeWithin{1};
+constexpr std::chrono::seconds kRowsWithin{3};
 // As long a refusal is told of in the status.
 constexpr int64_t kMismatchMs = 600'000;
 
 std::string KekText(const std::string& value) {
   const std::optional<KekId> kek = WrappingKekOf(value);
   return kek ? ToString(*kek) : std::string();
+}
+
+// After a repair, the members that share the server need a moment to write their rows again.
+void AwaitMemberRows(KeyTable& table, KeySurvey& survey) {
+  if (table.database().dialect() == SqlDialect::kSqlite) return;
+  const Clock::time_point end = Clock::now() + kRowsWithin;
+  while (Clock::now() < end) {
+    const absl::StatusOr<KeyRows> rows = table.Read();
+    if (!rows.ok() || NotSharing(*rows, survey.Living(*rows)).empty()) return;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
 }
 
 absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
@@ -490,7 +503,10 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
     const absl::Status status = keys_.repair().Restore(*table, actor);
     repaired = status.ok();
     if (!status.ok() && ErrorCode(status) != "KEY_STATE") return status;
-    if (repaired) Ask(table.get(), /*is_news=*/true, deadline);
+    if (repaired) {
+      Ask(table.get(), /*is_news=*/true, deadline);
+      AwaitMemberRows(*table, keys_.survey());
+    }
   }
   // Whoever has another store says by the key's id what it holds.
   Ask(table.get(), /*is_news=*/false, deadline);
@@ -522,8 +538,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   add("the keys were not moved to another store", CheckNotMoved(rows));
   const std::vector<LivingMember> living = keys_.survey().Living(rows);
   // Hosts with a file each are made so.
-  // After a repair, the members have yet to write their rows again.
-  if (!repaired && table->database().dialect() != SqlDialect::kSqlite) {
+  if (table->database().dialect() != SqlDialect::kSqlite) {
     add("every live member shares this store", CheckShared(rows, living));
   }
   add("every live member holds the ACTIVE key", [&]() -> absl::Status {
