@@ -95,7 +95,8 @@ bool KeyAgent::UseNewer(KeyId id) {
   ring_.sealing = id;
   if (!key->provisional) generation_seen_ = std::max(generation_seen_, key->key->generation());
   // The shared table cannot confirm this key now, but the history must list the key in use.
-  if (!key->wrapped.empty() && lineage_.Add(*key->key, key->number).ok()) ++lineage_changes_;
+  if (key->provisional && !key->wrapped.empty() && lineage_.Add(*key->key, key->number).ok())
+    ++lineage_changes_;
   return true;
 }
 
