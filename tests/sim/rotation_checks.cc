@@ -217,7 +217,12 @@ void CheckKeysOf(SimNode& node) {
     // The node learns of a removal at its next step.
     const int64_t read_ms = node.read_ms();
     node.After(kPollMs, [id = row.id, read_ms, restores = world.table_restores](SimNode& self) {
-      if (self.read_ms() == read_ms || self.world().table_restores != restores) return;
+      if (self.read_ms() == read_ms) return;
+      // A restore can erase the removal before this node has read it.
+      const auto removed = self.reconciler()->context().agent->removed();
+      const bool has_read =
+          std::ranges::any_of(removed, [id](const auto& key) { return key.second == id; });
+      if (self.world().table_restores != restores && !has_read) return;
       self.world().Count("removed_key_tried");
       if (!Decrypts(self, id)) return;
       self.world().Fail(
