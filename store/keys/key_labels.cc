@@ -34,7 +34,7 @@ SecretBytes LabelMac(KeyId id, const Hash256& body, const LabelSecrets& secrets)
   return mac;
 }
 
-// The newer orders stand in for the older ones that are dropped here.
+// Drops the oldest leak orders. It always keeps the newest closed order.
 void TrimLeaks(KeyLabels* labels) {
   const auto is_closed = [](const auto& leak) { return leak.second; };
   while (labels->leaks.size() > KeyLabels::kLeaksMax) {

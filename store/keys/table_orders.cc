@@ -30,7 +30,7 @@ TableKeys KeysOfTable(const KeyRows& rows, const KeyAgent& agent, const KeyMarks
     if (row->state == KeyState::kRemoved || keys.ids.size() >= kTableLabelsMax) continue;
     keys.ids.insert(row->id);
     const absl::StatusOr<ClusterKeyRef> key = KeyOfRow(*row, agent.cluster(), policy);
-    // Whoever has a leaked key and can write the table must not be able to forge labels.
+    // A removed key may have leaked, so it must not authenticate labels.
     if (!key.ok() || (removed.contains(row->id) && row->id != agent.ring().sealing)) continue;
     keys.secrets[row->id] = HandOverSecret(**key).value_or(nullptr);
     // A key that was adopted, restored or received from a member can have any age.

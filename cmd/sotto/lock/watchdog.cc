@@ -173,7 +173,7 @@ class WatchdogProcess {
     int status = 0;
     pid_t pid = 0;
     while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
-      if (WIFSTOPPED(status)) {  // no shell can resume it, so it would hold the lock for ever
+      if (WIFSTOPPED(status)) {  // a suspended command would hold the lock indefinitely
         Signal(SIGCONT);
         continue;
       }

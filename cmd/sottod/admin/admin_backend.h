@@ -66,7 +66,7 @@ struct DaemonSnapshot {
   int64_t unix_ms = 0;
   Instant now;  // on the clock of the view's instants
   std::shared_ptr<const NodeView> view;
-  std::vector<MemberInfo> dead_before_start;  // sorted by name; `view` takes precedence
+  std::vector<MemberInfo> dead_before_start;  // sorted by name; see ListedMembers
   ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
   absl::Status state_access;  // why cluster_state must not be served
   NodeStats stats;
