@@ -1,22 +1,47 @@
 #include "store/agent/agent_env.h"
 
+#include <condition_variable>
+#include <mutex>
+
 #include "gossip/base/clock.h"
-#include "store/agent/agent_queries.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/protocol/said.h"
 #include "store/certificates/ephemeral_members.h"
 
 namespace sotto {
+
+absl::StatusOr<AgentEnv::Answers> AgentEnv::AskAgents(std::string_view topic, std::string_view body,
+                                                      std::vector<std::string> names,
+                                                      std::chrono::milliseconds timeout) {
+  QueryParams ask;
+  ask.name = std::string(kAgentQueryName);
+  ask.payload = std::string(topic) + "\n" + std::string(body);
+  ask.filter.names = std::move(names);
+  ask.timeout = timeout;
+  return Ask(std::move(ask));
+}
 
 Instant NodeEnv::Now() const { return Instant::FromNanos(SteadyNanos()); }
 
 int64_t NodeEnv::UnixMs() const { return UnixMillis(); }
 
 std::map<std::string, int64_t> NodeEnv::EphemeralDelays() const {
-  return sotto::EphemeralDelays(node_);
+  return sotto::EphemeralDelays(*node_);
 }
 
-absl::StatusOr<AgentEnv::Answers> NodeEnv::AskAgents(std::string_view topic,
-                                                     std::string_view body) {
-  return sotto::AskAgents(node_, topic, body, {}, std::chrono::seconds(1), stop_.get_token());
+bool NodeEnv::Sleep(std::chrono::milliseconds pause) {
+  std::mutex unshared;
+  std::unique_lock lock(unshared);
+  std::condition_variable_any().wait_for(lock, stop_.get_token(), pause, [] { return false; });
+  return !stop_.stop_requested();
+}
+
+absl::StatusOr<AgentEnv::Answers> NodeEnv::Ask(QueryParams params) {
+  Answers answers;
+  SOTTO_RETURN_IF_ERROR(AskAndWait(
+      *node_, std::move(params),
+      [&](const QueryReply& reply) { answers[reply.from] = reply.payload; }, stop_.get_token()));
+  return answers;
 }
 
 }  // namespace sotto

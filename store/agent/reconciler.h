@@ -40,7 +40,7 @@ class ReconcilerRunner {
   ~ReconcilerRunner() { Stop(); }
 
  private:
-  static constexpr size_t kStepsAtOnceMax = 8;  // more than there are reconcilers
+  static constexpr size_t kStepsAtOnceMax = 16;  // more than there are reconcilers
 
   struct Slot {
     std::chrono::milliseconds pause{0};

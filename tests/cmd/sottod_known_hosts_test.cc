@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdlib>
 #include <future>
 #include <map>
 #include <memory>
@@ -52,14 +53,30 @@ class FakeNode : public AgentEnv {
     table.at(std::string(member)).state = MemberState::kForgotten;
     return absl::OkStatus();
   }
-  absl::StatusOr<Answers> AskAgents(std::string_view, std::string_view body) override {
+  absl::StatusOr<Answers> Ask(QueryParams params) override {
+    const std::string body = params.payload.substr(params.payload.find('\n') + 1);
     ++queries;
     Answers answers;
     for (FakeNode* peer : peers) {
-      answers[peer->name] =
-          peer->is_earlier_release ? "" : peer->hosts->Answer(name, std::string(body));
+      answers[peer->name] = peer->is_earlier_release ? "" : peer->hosts->Answer(name, body);
     }
     return answers;
+  }
+  // KnownHosts does not call these.
+  bool Sleep(std::chrono::milliseconds) override { std::abort(); }
+  std::vector<Refusal> Refusals() const override { std::abort(); }
+  TlsMaterial Tls() const override { std::abort(); }
+  absl::Status ReloadTls(const TlsMaterial&) override { std::abort(); }
+  absl::Status MergeRecord(std::string_view) override { std::abort(); }
+  void SyncSoon() override { std::abort(); }
+  absl::Status SendEvent(std::string_view, std::string_view) override { std::abort(); }
+  absl::Status Tell(QueryParams) override { std::abort(); }
+  absl::StatusOr<PingResult> Ping(std::string_view, std::chrono::milliseconds) override {
+    std::abort();
+  }
+  absl::StatusOr<RecordSpread> SpreadRecord(std::string_view, std::chrono::milliseconds,
+                                            ExtraTime) override {
+    std::abort();
   }
 
   std::unique_ptr<PeerBook> Book() const {
