@@ -1,5 +1,6 @@
 // The responses of the admin API, defined once for the daemon, its clients and the schema.
-// docs/api.md explains the fields. responses.cc has their order, and says which can be null.
+// docs/reference/api.md explains the fields. responses.cc has their order, and says which can be
+// null.
 //
 // Times are UTC strings. Durations are seconds. An empty string often stands for null.
 // Threads: plain values. Errors: none.

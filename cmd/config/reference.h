@@ -1,5 +1,5 @@
-// Every setting with its default, its values and its meaning: for docs/configuration.md and
-// `sotto config reference`.
+// Every setting with its default, its values and its meaning: for docs/reference/configuration.md
+// and `sotto config reference`.
 #ifndef SOTTO_CMD_CONFIG_REFERENCE_H_
 #define SOTTO_CMD_CONFIG_REFERENCE_H_
 

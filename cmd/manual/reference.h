@@ -10,8 +10,8 @@
 
 namespace sotto {
 
-std::string CommandReference();    // docs/cli.md
-std::string ErrorCodeReference();  // docs/error-codes.md
+std::string CommandReference();    // docs/reference/cli.md
+std::string ErrorCodeReference();  // docs/reference/error-codes.md
 
 // Escapes `text` so that it renders literally in one table cell. Backticks keep their meaning.
 std::string MarkdownCell(std::string_view text);

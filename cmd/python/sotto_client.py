@@ -7,7 +7,7 @@
     for event in sotto.watch():
         print(event["member"], event["event"])          # gw-3 suspected
 
-Responses are the dictionaries described in docs/api.md. The types below list the most used keys.
+Responses are the dictionaries of docs/reference/api.md. The types below list the main keys.
 A Client keeps no connection open between calls and is safe to share between threads.
 """
 
@@ -460,7 +460,7 @@ class Client:
         return cast(dict[str, Any], self.call("GET", "/v1/leases")["data"])
 
     def call(self, method: str, path: str, body: Any = None) -> Any:
-        """Calls any endpoint in docs/api.md and returns the complete JSON response."""
+        """Calls any endpoint in docs/reference/api.md and returns the complete JSON response."""
         with self._open(method, path, body, self._timeout) as answer:
             return json.load(answer)
 

@@ -1,5 +1,6 @@
 // One TLS connection between two nodes: handshake, preamble, then sealed frames that carry
-// messages. docs/protocol.md, Streams, has the bytes; crypto/pki/tls_context.h says who may speak.
+// messages. docs/internals/protocol.md, Streams, has the bytes; crypto/pki/tls_context.h says who
+// may speak.
 //
 // Limits are checked before memory is taken, and memory follows the bytes that came, not the ones
 // that were promised. Each step has a deadline, and the whole has one. Threads: all on the socket's

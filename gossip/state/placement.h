@@ -1,6 +1,6 @@
 // Rendezvous hashing: the instance with the highest score for a key owns it.
 //
-// The score is frozen, because nodes of different releases must agree (docs/protocol.md).
+// The score is frozen, because nodes of different releases must agree (docs/internals/protocol.md).
 // Ownership: values. Threads: pure functions. Errors: none.
 #ifndef SOTTO_GOSSIP_STATE_PLACEMENT_H_
 #define SOTTO_GOSSIP_STATE_PLACEMENT_H_

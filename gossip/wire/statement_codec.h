@@ -1,4 +1,4 @@
-// Statements to signed bytes and back. docs/protocol.md, Statements, has the layout.
+// Statements to signed bytes and back. docs/internals/protocol.md, Statements, has the layout.
 //
 // The body is protobuf, serialised once, by its signer; relays pass the bytes on as they are. Body
 // and signature have one encoding each, so nobody but the signer can give the same statement

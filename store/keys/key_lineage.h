@@ -1,6 +1,6 @@
 // What a node remembers of the cluster's keys, those that were removed too: their order, which all
 // members share whatever their stores count, and of each a secret that opens no frame. Under that a
-// newer key may pass to a member that has been away (docs/rotation.md).
+// newer key may pass to a member that has been away (docs/internals/rotation.md).
 //
 // A key's number is one more than the highest that its maker knew, and never changes. The higher
 // number is the newer key, of two with one number the higher id: so members that meet end with one

@@ -1,4 +1,4 @@
-// The payload of a `_sotto/keys` query: words separated by spaces (docs/rotation.md).
+// The payload of a `_sotto/keys` query: words separated by spaces (docs/internals/rotation.md).
 //
 //   GENERATION [FP] [-FP]... [hold=FP | use=FP] [settled=FP] [leaks=DIGEST] [waits=NAME,...]
 //   [orders=DIGEST] [fresh]

@@ -1,5 +1,5 @@
 // A cluster's keys in its database: every one of them and its state, who holds what, and the steps
-// of a rotation (docs/rotation.md).
+// of a rotation (docs/internals/rotation.md).
 //
 //   PREPARED -> ACTIVE -> RETIRED -> REMOVED
 //   opens       seals     opens      wiped, its id remembered

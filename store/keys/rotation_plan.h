@@ -1,5 +1,6 @@
 // What a leader does next about a cluster's keys, and why not: the schedule, somebody's raw UPDATE,
-// keys whose time is over (docs/rotation.md). Pure: from one moment's table and what gossip knows.
+// keys whose time is over (docs/internals/rotation.md). Pure: from one moment's table and what
+// gossip knows.
 //
 // Two leaders at once are harmless: each step is one of key_table.h's, and runs once.
 // Units: milliseconds; times since 1970. Threads: none.

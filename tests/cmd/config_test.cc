@@ -665,7 +665,7 @@ TEST(ConfigReference, TellsDefaultValuesAndMeaningOfEveryKey) {
 
 // `sotto config reference` writes what belongs there.
 TEST(ConfigReference, StandsInTheDocumentation) {
-  const std::string page = ReadFile("docs/configuration.md");
+  const std::string page = ReadFile("docs/reference/configuration.md");
   EXPECT_NE(page.find(ConfigReference()), std::string::npos) << ConfigReference();
 }
 

@@ -60,7 +60,7 @@ class FakeDaemon {
   std::thread thread_;
 };
 
-// Recorded answers (docs/api.md).
+// Recorded answers (docs/reference/api.md).
 extern const char kStatusJson[];
 extern const char kMembersJson[];  // alive, self, suspect, dead, left; a hostile tag
 extern const char kMemberJson[];

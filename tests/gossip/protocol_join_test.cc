@@ -1,5 +1,5 @@
 // A joiner looks for what it has missed: it compares tables with a few members, and syncs with one
-// that differs (docs/decisions/0015).
+// that differs (docs/internals/decisions/0015).
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-/* A model of the lease protocol in gossip/protocol/lease/ (docs/decisions/0035-leases.md).
+/* A model of the protocol in gossip/protocol/lease/ (docs/internals/decisions/0035-leases.md).
  * model_test.py runs it, and passes the scenario and a mutation in the environment.
  *
  * Checked: no two holders at once, rising tokens, and one successor for each voter list.

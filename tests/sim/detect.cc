@@ -1,6 +1,6 @@
 // Measures failure detection with the production core in virtual time, and prints the tables of
-// docs/benchmarks.md. They show how soon all members detect a fault, and how many healthy members
-// are declared dead while others are faulty.
+// docs/internals/benchmarks.md. They show how soon all members detect a fault, and how many healthy
+// members are declared dead while others are faulty.
 //
 //   detect [faults] [lifeguard] [rapid] [--whole] [--results FILE] [--threads N]
 //          [--seeds N] [--nodes 3,5,10,32] [--settings now,fast] [--only TEXT]

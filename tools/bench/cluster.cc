@@ -5,7 +5,7 @@
 //
 // All nodes but one join the first at the same instant. After 5 s of rest comes the steady period,
 // then ten user events, then the kills, one after another, and all of them start anew at once. What
-// each figure means stands in docs/benchmarks.md.
+// each figure means stands in docs/internals/benchmarks.md.
 // Exit 0: measured; 1: the nodes could not be made; 2: not understood.
 #include <malloc.h>
 #include <sys/resource.h>

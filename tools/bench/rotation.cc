@@ -1,5 +1,5 @@
 // Changes the key of a running cluster again and again while datagrams are lost, and counts what
-// was dropped for a key reason. Zero is the claim (docs/benchmarks.md).
+// was dropped for a key reason. Zero is the claim (docs/internals/benchmarks.md).
 //
 //   rotation --nodes 50 --rotations 20 --loss 0.2 [--aes mix] [--partitions]
 //            [--own-stores | --without-database K | --cut] [--json]

@@ -1,7 +1,7 @@
 """Finds `sotto` and `sottod` commands and options that the programs do not accept, in Markdown,
 in the string literals of the source and in the web UI.
 
-The accepted commands are read from docs/cli.md, which `tools/reference --check` keeps current.
+The commands are read from docs/reference/cli.md, which `tools/reference --check` keeps current.
 A message can also use "sotto" as the subject of a sentence, so outside code markup an unknown
 word is reported only if it does not read as English.
 """
@@ -11,7 +11,7 @@ import html
 import re
 from collections.abc import Iterator
 
-REFERENCE = "docs/cli.md"
+REFERENCE = "docs/reference/cli.md"
 
 _PROGRAM = re.compile(r"(?<![\w./:=@-])(?:/usr(?:/local)?/bin/)?(sottod?) (?=[a-z-])")
 # What precedes "sotto" where it is run, as opposed to named as a user, a package or the product.

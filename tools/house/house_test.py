@@ -44,7 +44,7 @@ class Lines(unittest.TestCase):
             for path, text in (("gossip/a.cc", f"int a;  // {words}\n"),
                                ("gossip/a.cc", f"/* One.\n{words} */\n"),
                                ("tools/a.py", f"# {words}\n"),
-                               ("docs/decisions/0001-a.md", words + "\n")):
+                               ("docs/internals/decisions/0001-a.md", words + "\n")):
                 self.assertEqual(len(messages(path, text)), 1, text)
             self.assertEqual(messages("docs/a.md", words + "\n"), [])
 
@@ -54,11 +54,11 @@ class Lines(unittest.TestCase):
                       "SHA256, SHA-512, K = 3, S256", "Bytes `[1]` and `K1`.", "[1](b.md) /S1/"):
             for path, text in (("gossip/a.cc", f"// {words}\n"),
                                ("tools/a.py", f"# {words}\n"),
-                               ("docs/decisions/0001-a.md", words + "\n")):
+                               ("docs/internals/decisions/0001-a.md", words + "\n")):
                 self.assertEqual(messages(path, text, exists=lambda _: True), [], text)
         for path, text in (("gossip/a.cc", 'int K1 = b[12];\nauto m = "// M4" [1];\n'),
                            ("tools/a.py", 'K1 = b[12]\nc = "# M4", [1]\n'),
-                           ("docs/decisions/0001-a.md", "```\nK1 = [1]\n```\n")):
+                           ("docs/internals/decisions/0001-a.md", "```\nK1 = [1]\n```\n")):
             self.assertEqual(messages(path, text), [], text)
 
 

@@ -299,7 +299,7 @@ def check(path, text, core=frozenset(), exists=os.path.exists, read=_read):
     if path.endswith(".md"):
         if path == "ARCHITECTURE.md":
             findings += _map(text, read)
-        if path.startswith("docs/decisions/"):
+        if path.startswith("docs/internals/decisions/"):
             findings += _plan_tags(text)
     for number, line in enumerate(text.split("\n"), 1):
         if re.search(r"(?<![\w.])/(root|work|home/(?!you/)\w+)/\w", line):

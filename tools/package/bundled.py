@@ -2,7 +2,7 @@
 
 Static linking changes only link flags, so the objects of an ordinary build are reused. The linker
 searches a directory first that holds nothing but archives. On amd64, lld also places the functions
-that a running sottod uses side by side (docs/decisions/0042-function-order.md).
+that a running sottod uses side by side (docs/internals/decisions/0042-function-order.md).
 """
 
 import glob

@@ -1,5 +1,5 @@
-// Asks a running sottod over its admin API (docs/api.md): HTTP on a Unix socket, one request a
-// connection, each with a deadline.
+// Asks a running sottod over its admin API (docs/reference/api.md): HTTP on a Unix socket, one
+// request a connection, each with a deadline.
 //
 // Threads: none; calls block.
 // Errors, each with its own code:

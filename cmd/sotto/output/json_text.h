@@ -16,7 +16,7 @@ namespace sotto::cli {
 using api::JsonLine;
 using api::JsonPretty;
 
-// The envelope of docs/api.md for results that no daemon produced. It has no observer.
+// The envelope of docs/reference/api.md for results that no daemon produced. It has no observer.
 boost::json::object LocalEnvelope(std::string_view schema, boost::json::value data);
 
 // A string as it is, a number or a bool as JSON, and null as an empty string.

@@ -1,5 +1,5 @@
 // What a rotation asks of the daemon, as an interface, so that its steps are tested without one;
-// and the real one over the admin API (docs/api.md).
+// and the real one over the admin API (docs/reference/api.md).
 //
 // Units: seconds. Threads: none; calls block.
 // Errors: those of ApiClient, with the codes that the daemon gives (store/agent/keys/key_admin.h).

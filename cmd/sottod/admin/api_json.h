@@ -1,4 +1,4 @@
-// The daemon's answers as JSON texts, in the shapes of docs/api.md.
+// The daemon's answers as JSON texts, in the shapes of docs/reference/api.md.
 //
 // Pure: a snapshot in, a text out. Every answer stands in the same envelope.
 #ifndef SOTTO_CMD_SOTTOD_ADMIN_API_JSON_H_

@@ -1,4 +1,5 @@
-// Answers of the calls that talk to the cluster, as JSON texts in the shapes of docs/api.md.
+// Answers of the calls that talk to the cluster, as JSON texts in the shapes of
+// docs/reference/api.md.
 #ifndef SOTTO_CMD_SOTTOD_ADMIN_API_TALK_JSON_H_
 #define SOTTO_CMD_SOTTOD_ADMIN_API_TALK_JSON_H_
 

@@ -1,5 +1,5 @@
-// What two nodes say over a stream: state sync, direct probes, certificates. docs/protocol.md,
-// Streams, has the messages in their order.
+// What two nodes say over a stream: state sync, direct probes, certificates.
+// docs/internals/protocol.md, Streams, has the messages in their order.
 //
 // Threads: all on the node's strand. Included by the node's shell only.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_SESSION_H_

@@ -1,4 +1,5 @@
-// What two nodes exchange on a bus stream, and the limits of that exchange (docs/protocol.md).
+// What two nodes exchange on a bus stream, and the limits of that exchange
+// (docs/internals/protocol.md).
 //
 // The node that dials sends Batch, Interest and Message. The other node sends Ack and Receipt.
 // Ownership: values; payloads are shared and immutable. Threads: none. Errors: none.

@@ -1,5 +1,5 @@
-// The failure detector (docs/protocol.md, Failure detection). It decides what another member's
-// accusation does: start or confirm a suspicion, trigger a direct check, or nothing.
+// The failure detector (docs/internals/protocol.md, Failure detection). It decides what another
+// member's accusation does: start or confirm a suspicion, trigger a direct check, or nothing.
 //
 // Ownership: it owns Suspicions, Prober and PingRelay. Threads: none.
 // Errors: an accusation from a discredited or rate-limited signer is counted and starts nothing.

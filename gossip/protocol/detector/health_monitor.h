@@ -1,6 +1,6 @@
 // Tracks whether this node is itself the faulty one: Lifeguard's health score, isolation, refused
-// sends and key errors (docs/protocol.md, Failure detection). The failure detector asks it before
-// accusing a member.
+// sends and key errors (docs/internals/protocol.md, Failure detection). The failure detector asks
+// it before accusing a member.
 //
 // Ownership: it owns that state and the MinorityDetector. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_HEALTH_MONITOR_H_

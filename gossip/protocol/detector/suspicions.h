@@ -1,5 +1,6 @@
 // Runs each suspicion from its start to its deadline, and signs this node's accusations
-// (docs/protocol.md, Failure detection). OnTimer returns the verdict, and the caller applies it.
+// (docs/internals/protocol.md, Failure detection). OnTimer returns the verdict, and the caller
+// applies it.
 //
 // Ownership: it owns the accusers' records, the history of suspicions, and the `suspicion` and
 // `host` fields of each row. Threads: none. Errors: none.

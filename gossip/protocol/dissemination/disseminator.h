@@ -1,5 +1,5 @@
 // Sends every datagram of the protocol. It queues broadcasts, gossips them on a timer and
-// piggybacks them on other messages (docs/protocol.md, Dissemination).
+// piggybacks them on other messages (docs/internals/protocol.md, Dissemination).
 //
 // Ownership: it owns the broadcast queue and the gossip targets. Threads: none.
 // Errors: it sends nothing while the node is not active, and skips a statement that fits no packet.

@@ -1,4 +1,4 @@
-// Finds user events that this node has missed (docs/protocol.md, Event delivery).
+// Finds user events that this node has missed (docs/internals/protocol.md, Event delivery).
 //
 // Each event names the Lamport time of its sender's previous event. If that one has not arrived,
 // it is overdue. It counts as missed once the store would reject it, or after `patience`.

@@ -1,4 +1,4 @@
-// The extension for queries and their answers (docs/protocol.md, Events and queries).
+// The extension for queries and their answers (docs/internals/protocol.md, Events and queries).
 //
 // A query is broadcast. An answer goes to the query's origin by datagram, directly and through the
 // requested number of relays. It is resent until a receipt arrives or the query times out.

@@ -1,6 +1,6 @@
 // The extension for user events. It broadcasts them, delivers each once, and fetches missed ones
-// when the digests on acks differ (docs/protocol.md, Events and queries). It reports those that it
-// cannot fetch.
+// when the digests on acks differ (docs/internals/protocol.md, Events and queries). It reports
+// those that it cannot fetch.
 //
 // Ownership: it owns the recent events. Threads: none.
 // Errors: Prepare returns why an event is refused. A bad incoming event is counted.

@@ -1,5 +1,5 @@
 // The rules that user events and queries share: one Lamport clock, the size limits and the rate
-// limits (docs/protocol.md, Events and queries).
+// limits (docs/internals/protocol.md, Events and queries).
 //
 // Ownership: it owns the clock and the token buckets. Threads: none.
 // Errors: a refused message returns its reason, or is counted.

@@ -1,5 +1,5 @@
 // This node's own membership: when it announces itself and at which incarnation, how it refutes
-// accusations, name conflicts, and leaving (docs/protocol.md, Member lifecycle).
+// accusations, name conflicts, and leaving (docs/internals/protocol.md, Member lifecycle).
 //
 // Ownership: it is the only writer of LocalState. Threads: none.
 // Errors: a name conflict or an exhausted boot number silences the node and emits kNameConflict.

@@ -1,6 +1,6 @@
 // The state machine of every other member: alive, suspect, dead, left, forgotten and removed
-// (docs/protocol.md, The member table). It applies statements and verdicts to Membership, and
-// passes each change to the parts that depend on it.
+// (docs/internals/protocol.md, The member table). It applies statements and verdicts to Membership,
+// and passes each change to the parts that depend on it.
 //
 // Ownership: it owns the wall clock reading, against which certificates expire. Threads: none.
 // Errors: a statement for which the table has no room is counted and ignored.

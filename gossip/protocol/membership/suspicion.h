@@ -1,5 +1,5 @@
 // The timer of one suspicion: Lifeguard's, which starts long and falls with independent
-// confirmations. docs/protocol.md, Failure detection, has the formula.
+// confirmations. docs/internals/protocol.md, Failure detection, has the formula.
 //
 // K distinct accusers after the first are expected. With fewer than K + 2 members, or with the
 // mechanism switched off, K is 0, and the timer runs for the minimum. Integers only, so that every

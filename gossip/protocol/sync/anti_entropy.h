@@ -1,5 +1,5 @@
-// Repairs what gossip missed, by push/pull syncs (docs/protocol.md, State sync). It syncs on a
-// timer, and earlier when acks show that the other members' set hash differs.
+// Repairs what gossip missed, by push/pull syncs (docs/internals/protocol.md, State sync). It syncs
+// on a timer, and earlier when acks show that the other members' set hash differs.
 //
 // Ownership: it owns SyncTracker, JoinRepair, ContactDialer and Reconnector. Threads: none.
 // Errors: a failed sync is retried with backoff.

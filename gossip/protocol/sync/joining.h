@@ -1,4 +1,4 @@
-// How a joiner finds out what it has missed (docs/decisions/0015).
+// How a joiner finds out what it has missed (docs/internals/decisions/0015).
 //
 // Where many join at once, each is told of by gossip before all others know whom to tell: some miss
 // some. So a joiner whose table has been still for a moment asks a few members for the hash of

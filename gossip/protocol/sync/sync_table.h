@@ -1,4 +1,4 @@
-// What the two ends of a push/pull sync send each other (docs/protocol.md, State sync).
+// What the two ends of a push/pull sync send each other (docs/internals/protocol.md, State sync).
 //
 // Pure functions of the member list. Threads: none. Errors: none; the results are bounded.
 #ifndef SOTTO_GOSSIP_PROTOCOL_SYNC_SYNC_TABLE_H_

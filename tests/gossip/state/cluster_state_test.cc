@@ -191,7 +191,8 @@ TEST(StateWatchTest, APrefixWatcherGetsOnlyItsKeys) {
   EXPECT_EQ(SelectStateKeys(*start->StateOf("m0")->entries, "_sotto/").size(), 1u);
 }
 
-// A separate implementation of docs/protocol.md produced these values. They must never change.
+// A separate implementation of docs/internals/protocol.md produced these values. They must never
+// change.
 TEST(PlacementTest, FrozenVectors) {
   const ClusterStateRef state = WebOn(5);
   EXPECT_EQ(PlacementScore("web", "gw-1", "web", "user:42"), 0x14ab602ece569012u);

@@ -1,4 +1,4 @@
-"""Formats the figures of several runs as cells and tables of docs/benchmarks.md."""
+"""Formats the figures of several runs as cells and tables of docs/internals/benchmarks.md."""
 
 from collections.abc import Iterable, Sequence
 

@@ -1,4 +1,4 @@
-"""Writes the summary and the comparisons in docs/benchmarks.md from the saved results."""
+"""Writes the summary and the comparisons in docs/internals/benchmarks.md from the saved results."""
 
 from collections.abc import Iterator
 from typing import NamedTuple

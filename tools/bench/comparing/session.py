@@ -17,7 +17,7 @@ from comparing.results import Results, Run, Series
 
 BUSY_SHARE = 0.2  # of all cores
 IDLE_WAIT_S = 60
-_PAGE = programs.ROOT / "docs/benchmarks.md"
+_PAGE = programs.ROOT / "docs/internals/benchmarks.md"
 _EPILOG = """\
 Each run is saved in performance/results.json beside the page. The same command resumes, and
 measures a program again once it has changed. The exit status is 1 if a run of the chosen parts is
@@ -102,7 +102,7 @@ def parse(description: str, parts: Sequence[str], arguments: Sequence[str]) -> a
     parser.add_argument("--quick", action="store_true",
                         help="a short smoke test, which writes a page in the cache directory")
     parser.add_argument("--page", metavar="FILE", type=pathlib.Path,
-                        help="the page to write (default: docs/benchmarks.md)")
+                        help="the page to write (default: docs/internals/benchmarks.md)")
     flags = parser.parse_args(arguments)
     for name in flags.only:
         if not any(f"{part}/".startswith(f"{name}/") for part in parts):

@@ -1,4 +1,4 @@
-// How the simulated members handle the real node's key queries (docs/rotation.md).
+// How the simulated members handle the real node's key queries (docs/internals/rotation.md).
 //
 // They act as members with a database each. They take their timing and their choice of a source
 // from the production code, and keep their keys in memory.

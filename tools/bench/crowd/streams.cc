@@ -105,7 +105,7 @@ std::vector<StreamMessage> TableMessages(const std::vector<StatementRef>& statem
   return {std::make_move_iterator(parts.begin()), std::make_move_iterator(parts.end())};
 }
 
-// The server's side of docs/protocol.md, for a table without accusations or tombstones.
+// The server's side of docs/internals/protocol.md, for a table without accusations or tombstones.
 std::vector<StreamMessage> RepliesTo(const StreamMessage& message, Members& members) {
   if (const auto* request = std::get_if<SyncRequest>(&message)) {
     if (request->set_hash == members.hash()) return {SyncEqual()};

@@ -1,4 +1,4 @@
-"""The section of docs/benchmarks.md about faults."""
+"""The section of docs/internals/benchmarks.md about faults."""
 
 from comparing import cells
 from comparing.plan import NETWORK_HOSTS, Plan

@@ -61,8 +61,9 @@ def _parse(arguments: list[str]) -> argparse.Namespace:
                         help="the length of the idle period (default: 30)")
     parser.add_argument("--programs", metavar="DIR",
                         help="take sottod, sotto and crowd from DIR (default: build them)")
-    parser.add_argument("--out", metavar="FILE", default=str(programs.ROOT / "docs/benchmarks.md"),
-                        help="the page to update (default: docs/benchmarks.md)")
+    parser.add_argument("--out", metavar="FILE",
+                        default=str(programs.ROOT / "docs/internals/benchmarks.md"),
+                        help="the page to update (default: docs/internals/benchmarks.md)")
     return parser.parse_args(arguments)
 
 

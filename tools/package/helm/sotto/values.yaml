@@ -16,7 +16,8 @@ bootstrap: true
 # The Unix time after which that Job does nothing. Default: one hour after the chart is rendered.
 bootstrapNotAfter: 0
 
-# Settings of sottod for all pods, as in docs/configuration.md. Example: rotation.interval: 7d
+# Settings of sottod for all pods, as in docs/reference/configuration.md. Example:
+# rotation.interval: 7d
 settings: {}
 
 # Issuers hold the CA key on their volumes.
