@@ -48,7 +48,8 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/agent/agent.h"
-#include "store/agent/agent_parts.h"
+#include "store/agent/agent_admin.h"
+#include "store/agent/events/event_feed.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -317,20 +318,19 @@ void Daemon::BeginServices() {
                    DefaultCheckAddress(view->advertised, view->bound),
                    loaded_.config.catalog.check_networks);
   service_events_ = node->WatchState(RecordServiceEvents(output_.history()));
-  stale_ =
-      std::make_unique<StaleProber>(agent_->parts(), loaded_.config.catalog.never_stale, [this] {
-        asio::post(io_, [this] {
-          if (server_ != nullptr) server_->WakeStreams();
-          if (consul_ != nullptr) consul_->Wake();
-        });
-      });
+  stale_ = std::make_unique<StaleProber>(*agent_, loaded_.config.catalog.never_stale, [this] {
+    asio::post(io_, [this] {
+      if (server_ != nullptr) server_->WakeStreams();
+      if (consul_ != nullptr) consul_->Wake();
+    });
+  });
 }
 
 void Daemon::StartDns() {
   if (dns_ == nullptr) return;
   const Config& config = loaded_.config;
   // A state that is not ready makes DNS answer SERVFAIL.
-  const auto state = [node = &agent_->node(), access = StateAccessOf(agent_->parts())] {
+  const auto state = [node = &agent_->node(), access = StateAccessOf(*agent_)] {
     return access().ok() ? node->State() : std::make_shared<const ClusterState>();
   };
   const auto stale = [this] { return stale_->Current(); };
@@ -364,7 +364,7 @@ void Daemon::StartConsul(int listener) {
       consul::ServerOptions{.identity = {config.node.name, config.consul.datacenter},
                             .hosts = AcceptedHostNames(config),
                             .first_index = static_cast<uint64_t>(UnixMillis()) * 1000},
-      [this, node, access = StateAccessOf(agent_->parts())] {
+      [this, node, access = StateAccessOf(*agent_)] {
         return consul::Snapshot{access(), node->State(), node->View(), stale_->Current()};
       });
   consul_watch_ = node->WatchState([this](const ClusterStateRef&) { consul_->Wake(); });
@@ -419,7 +419,7 @@ void Daemon::LogReady() {
                     {"advertised", JoinEndpoints(view->advertised)},
                     {"cipher", std::string(ToString(view->algorithm))},
                     {"key", ToString(view->sealing_key)},
-                    {"boot", absl::StrCat(agent_->parts().boot_number)},
+                    {"boot", absl::StrCat(agent_->admin().boot_number())},
                     {"admin", config.admin.socket}}};
   if (!config.http.bind.empty()) record.fields.emplace_back("http", config.http.bind);
   if (dns_ != nullptr) record.fields.emplace_back("dns", config.dns.bind);
@@ -454,7 +454,7 @@ DaemonExit Daemon::Run(SelfRestart* restart, std::unique_ptr<PemCache> pem_cache
   if (reloader_.joinable()) reloader_.join();
   services_->Stop(/*for_restart=*/restarting_);
   // Who has said goodbye is not to be looked for here.
-  if (const auto& discovery = agent_->parts().discovery) discovery->Stop(/*remove=*/!restarting_);
+  agent_->admin().StopDiscovery(/*remove=*/!restarting_);
   // Before the node goes, whose queries they answer.
   output_.handlers().Replace({});
   output_.Flush();
@@ -507,7 +507,7 @@ void Daemon::BeginReload() {
 
 void Daemon::EndForRestart() {
   leaving_ = restarting_ = true;
-  agent_->parts().hosts->BeginLeave();
+  agent_->admin().PrepareRestart();
   log_->Write({LogLevel::kInfo, "ending_for_restart", {{"node", loaded_.config.node.name}}});
   io_.stop();
 }

@@ -14,39 +14,15 @@
 #include "cmd/sottod/services/service_registry.h"
 #include "cmd/sottod/topics/topic_routes.h"
 #include "cmd/version.h"
-#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/agent/diagnostics/reverse_ping.h"
 #include "store/agent/eviction/evictor.h"
-#include "store/agent/operations.h"
-#include "store/certificates/issuer.h"
 #include "store/enroll/join_server.h"
-#include "store/files/file_info.h"
 
 namespace sotto {
 namespace {
 
 constexpr std::chrono::milliseconds kNodePatience = std::chrono::seconds(2);
-
-StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
-  StoreSummary out;
-  out.url = url;
-  out.ok = report.status.ok();
-  if (!out.ok) {
-    out.code = ErrorCode(report.status);
-    if (out.code.empty()) out.code = "DB_UNAVAILABLE";
-    out.message = std::string(report.status.message());
-  }
-  if (report.last_read_ms != 0) {
-    out.last_read_s_ago =
-        std::max(0.0, static_cast<double>(UnixMillis() - report.last_read_ms) / 1e3);
-  }
-  if (report.read_time.count() > 0) {
-    out.read_ms = std::chrono::duration<double, std::milli>(report.read_time).count();
-  }
-  return out;
-}
 
 void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   constexpr double kReadyTimeoutS = 60;
@@ -65,48 +41,27 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
 NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
                          const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
                          ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks)
-    : parts_(agent->parts()),
+    : admin_(agent->admin()),
+      node_(agent->node()),
       handlers_(handlers),
-      state_{parts_.node.get(), services, parts_.config.node.name, StateAccessOf(parts_),
-             hooks.stale},
+      state_{&node_, services, admin_.config().node.name, StateAccessOf(*agent), hooks.stale},
       syncs_(syncs),
       log_(log),
       start_notes_(std::move(start_notes)),
       hooks_(std::move(hooks)),
-      started_ns_(SteadyNanos()),
       // Each reload takes the certificates in use from the agent.
-      reloader_(std::move(sources), std::move(started), TlsFiles(),
-                parts_.keys->keeper()->agent().policy().keks, this),
-      tags_(parts_.config.node.tags) {}
+      reloader_(std::move(sources), std::move(started), TlsFiles(), admin_.keks(), this),
+      tags_(admin_.config().node.tags) {}
 
 NodeBackend::~NodeBackend() = default;
 
 DaemonSnapshot NodeBackend::Look() const {
   DaemonSnapshot out;
-  out.cluster = parts_.config.node.cluster;
-  out.node = parts_.config.node.name;
+  static_cast<AgentStatus&>(out) = admin_.Status();
   out.version = std::string(kVersion);
   out.pid = static_cast<int>(getpid());
-  out.view = parts_.node->View();
-  out.dead_before_start = parts_.hosts->Dead();
-  out.cluster_state = parts_.node->State();
-  const int64_t now_ns = SteadyNanos();
-  out.up_s = static_cast<double>((now_ns - started_ns_) / 1'000'000) / 1000;
-  out.unix_ms = UnixMillis();
-  out.now = Instant::FromNanos(now_ns);
-  out.locks = parts_.leases->Statistics();
-  out.lasting_notes = start_notes_;
-  out.is_first_node = parts_.is_first_node;
-  const KeyReport report = parts_.keys->keeper()->Report();
-  out.store = SummarizeStore(parts_.keys->keeper()->database()->display_url(), report);
-  const NodeKeys ring = parts_.keys->keeper()->agent().ring();
-  for (const NodeKey& key : ring.keys) {
-    out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),
-                        key.key->id() == ring.sealing ? report.kek : ""});
-  }
-  for (HealthNote& note : ServiceNotes(parts_, out.store.ok)) {
-    out.lasting_notes.push_back(std::move(note));
-  }
+  out.cluster_state = node_.State();
+  out.lasting_notes.insert(out.lasting_notes.begin(), start_notes_.begin(), start_notes_.end());
   for (HealthNote& note :
        FindLostAddresses(out.view->advertised, interfaces_, LookAtThisHost().addresses)) {
     out.lasting_notes.push_back(std::move(note));
@@ -120,16 +75,10 @@ DaemonSnapshot NodeBackend::Look() const {
   }
   AddServiceFacts(state_, &out);
   syncs_->AddNotes(StateSyncWatch::Clock::now(), &out.lasting_notes);
-  out.flapping = parts_.events->Flapping();
+  out.flapping = admin_.Flapping();
   out.handlers = handlers_->Stats();
-  out.show_dead = parts_.config.gossip.protocol.show_dead;
-  out.show_left = parts_.config.gossip.protocol.show_left;
-  const int64_t trouble_ns = parts_.events->key_failure_ns();
-  if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
-  out.certificates = parts_.tls->Summaries();
-  for (HealthNote& note : parts_.keys->Notes(report, *out.view, &out.unmet)) {
-    out.lasting_notes.push_back(std::move(note));
-  }
+  out.show_dead = admin_.config().gossip.protocol.show_dead;
+  out.show_left = admin_.config().gossip.protocol.show_left;
   std::lock_guard lock(mutex_);
   if (!reload_refusal_.empty()) {
     out.lasting_notes.push_back(
@@ -148,7 +97,7 @@ DaemonSnapshot NodeBackend::Look() const {
 
 DaemonSnapshot NodeBackend::Snapshot() const {
   DaemonSnapshot out = Look();
-  if (!parts_.node->IsResponsive(kNodePatience)) {
+  if (!node_.IsResponsive(kNodePatience)) {
     out.lasting_notes.push_back(
         {"NODE_UNRESPONSIVE", NoteLevel::kRed, "the protocol loop has not responded for 2 s"});
     std::lock_guard lock(mutex_);
@@ -157,17 +106,9 @@ DaemonSnapshot NodeBackend::Snapshot() const {
     out.refusals = last_refusals_;
     return out;
   }
-  parts_.issuers->AddNotes(&out.lasting_notes);
-  out.stats = parts_.node->Stats();
-  out.topics = parts_.node->topics().Stats();
-  out.refusals = parts_.node->Refusals();
-  const KeyContext& keys = parts_.keys->keeper()->reconciler().context();
-  std::set<KeyId> former_keys = keys.ledger.marks().With(KeyMark::kDestroyed);
-  for (const auto& [generation, id] : keys.agent->removed()) former_keys.insert(id);
-  if (std::optional<HealthNote> lockout = FindLockout(out, former_keys);
-      lockout && !FileExists(AuthorityFolderIn(parts_.config.node.state_dir) + "/ca.key")) {
-    out.lasting_notes.push_back(*std::move(lockout));
-  }
+  out.stats = node_.Stats();
+  out.topics = node_.topics().Stats();
+  admin_.AddNodeFindings(&out);
   std::lock_guard lock(mutex_);
   last_stats_ = out.stats;
   last_topics_ = out.topics;
@@ -182,22 +123,14 @@ std::vector<Tag> NodeBackend::Tags() const {
 
 absl::StatusOr<int> NodeBackend::Join(const std::vector<std::string>& contacts,
                                       std::chrono::milliseconds timeout) {
-  return parts_.node->Join(contacts, timeout);
+  return node_.Join(contacts, timeout);
 }
 
 absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
-  FlushTopics(*parts_.node);
-  SOTTO_ASSIGN_OR_RETURN(const bool is_confirmed, LeaveForGood(parts_, timeout));
+  FlushTopics(node_);
+  SOTTO_ASSIGN_OR_RETURN(const bool is_confirmed, admin_.LeaveForGood(timeout));
   hooks_.on_left();
   return is_confirmed;
-}
-
-absl::StatusOr<bool> NodeBackend::Forget(std::string_view name) {
-  return ForgetEverywhere(parts_, std::string(name));
-}
-
-absl::StatusOr<EvictOutcome> NodeBackend::Evict(const EvictOrder& order) {
-  return EvictMember(parts_, order);
 }
 
 absl::StatusOr<std::vector<Tag>> NodeBackend::ChangeTags(const std::vector<Tag>& set,
@@ -221,11 +154,12 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
   hooks_.before_reload();
   std::lock_guard change(change_mutex_);
   NotifyReloading();
-  std::unique_lock no_renewals = parts_.tls->Lock();
-  reloader_.SetFilesInUse(parts_.tls->files());
-  const absl::StatusOr<ReloadSummary> result = reloader_.Run();
-  parts_.tls->SetPaths(reloader_.config().tls);
-  no_renewals.unlock();
+  absl::StatusOr<ReloadSummary> result;
+  admin_.ReloadTls([&](const TlsFiles& in_use) {
+    reloader_.SetFilesInUse(in_use);
+    result = reloader_.Run();
+    return reloader_.config().tls;
+  });
   NotifyReady();
   // A log file that was moved aside is opened anew, whatever became of the rest.
   if (const absl::Status status = log_->Reopen(); !status.ok()) {
@@ -240,24 +174,6 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
       result.ok() ? ""
                   : absl::StrReplaceAll(std::string(result.status().message()), {{"\n", "; "}});
   return result;
-}
-
-absl::StatusOr<std::string> NodeBackend::Invite(const InviteParams& params) {
-  SOTTO_RETURN_IF_ERROR(parts_.ca->CheckNotExpired());
-  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.join_server->Invite(params));
-  return ToString(token);
-}
-
-absl::StatusOr<size_t> NodeBackend::EndInvitations() {
-  return parts_.join_server->EndInvitations();
-}
-
-absl::StatusOr<std::vector<TokenInfo>> NodeBackend::ListTokens() {
-  return parts_.join_server->ListTokens();
-}
-
-absl::StatusOr<UnconfirmedIssuers> NodeBackend::RevokeToken(const std::string& id) {
-  return parts_.join_server->RevokeToken(id);
 }
 
 void NodeBackend::LogReload(const absl::StatusOr<ReloadSummary>& result) {
@@ -281,42 +197,25 @@ void NodeBackend::LogReload(const absl::StatusOr<ReloadSummary>& result) {
 absl::Status NodeBackend::SendEvent(const EventParams& params) {
   // Without coalescing, members would take an event of these names for sottod's own.
   const bool has_own_name = params.name == kAdmittedEvent || params.name == kEvictedEvent;
-  return parts_.node->SendEvent(params.name, params.payload, params.coalesce || has_own_name);
+  return node_.SendEvent(params.name, params.payload, params.coalesce || has_own_name);
 }
 
 absl::Status NodeBackend::Query(const QueryParams& params, QueryReplyCallback on_reply,
                                 QueryEndCallback on_end) {
-  return parts_.node->Query(params, std::move(on_reply), std::move(on_end)).status();
+  return node_.Query(params, std::move(on_reply), std::move(on_end)).status();
 }
 
 absl::StatusOr<PingResult> NodeBackend::Ping(std::string_view member,
                                              std::chrono::milliseconds timeout) {
-  return parts_.node->Ping(member, timeout);
-}
-
-absl::StatusOr<PingResult> NodeBackend::ReversePing(std::string_view member,
-                                                    std::chrono::milliseconds timeout) {
-  return AskForReversePing(*parts_.node, member, timeout);
+  return node_.Ping(member, timeout);
 }
 
 absl::StatusOr<Duration> NodeBackend::Rtt(std::string_view a, std::string_view b) {
-  return parts_.node->Rtt(a, b);
-}
-
-absl::StatusOr<ReachReport> NodeBackend::Reach(std::chrono::milliseconds timeout) {
-  return AskReach(*parts_.node, timeout);
+  return node_.Rtt(a, b);
 }
 
 std::vector<SuspicionCase> NodeBackend::Cases(std::string_view member) {
-  return parts_.node->CasesOf(member);
-}
-
-std::vector<MemberCertificate> NodeBackend::MemberCertificates() {
-  return ListMemberCertificates(parts_);
-}
-
-absl::StatusOr<IssuerOutcome> NodeBackend::AddIssuer(const std::string& name) {
-  return parts_.issuers->Add(name);
+  return node_.CasesOf(member);
 }
 
 void NodeBackend::Audit(std::string_view call, int64_t uid, int64_t pid,
@@ -334,10 +233,10 @@ void NodeBackend::Audit(std::string_view call, int64_t uid, int64_t pid,
   log_->Write(record);
 }
 
-absl::Status NodeBackend::ApplyTls(const TlsFiles& files) { return parts_.tls->Apply(files); }
+absl::Status NodeBackend::ApplyTls(const TlsFiles& files) { return admin_.ApplyTls(files); }
 
 absl::Status NodeBackend::ApplyTags(const std::vector<Tag>& tags) {
-  SOTTO_RETURN_IF_ERROR(parts_.node->SetTags(tags));
+  SOTTO_RETURN_IF_ERROR(node_.SetTags(tags));
   handlers_->SetTags(tags);
   std::lock_guard lock(mutex_);
   tags_ = tags;
@@ -347,11 +246,11 @@ absl::Status NodeBackend::ApplyTags(const std::vector<Tag>& tags) {
 void NodeBackend::ApplyLogLevel(LogLevel level) { log_->set_level(level); }
 
 absl::StatusOr<KekRingRef> NodeBackend::ReadKeks(const Config& config) {
-  return parts_.keys->ReadKeks(config);
+  return admin_.ReadKeks(config);
 }
 
 void NodeBackend::ApplyKeks(const Config& config, const KekRingRef& keks) {
-  parts_.keys->ApplyKeks(config, keks);
+  admin_.ApplyKeks(config, keks);
 }
 
 absl::Status NodeBackend::ApplyServices(const std::vector<ServiceConfig>& services) {

@@ -19,7 +19,7 @@
 #include "cmd/sottod/reload.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "store/agent/agent.h"
-#include "store/agent/agent_parts.h"
+#include "store/agent/agent_admin.h"
 
 namespace sotto {
 
@@ -44,8 +44,6 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   absl::StatusOr<int> Join(const std::vector<std::string>& contacts,
                            std::chrono::milliseconds timeout) override;
   absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) override;
-  absl::StatusOr<bool> Forget(std::string_view name) override;
-  absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order) override;
   absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
                                               const std::vector<std::string>& unset) override;
   absl::StatusOr<ReloadSummary> Reload() override;
@@ -54,20 +52,9 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
                      QueryEndCallback on_end) override;
   absl::StatusOr<PingResult> Ping(std::string_view member,
                                   std::chrono::milliseconds timeout) override;
-  absl::StatusOr<PingResult> ReversePing(std::string_view member,
-                                         std::chrono::milliseconds timeout) override;
   absl::StatusOr<Duration> Rtt(std::string_view a, std::string_view b) override;
-  absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) override;
   std::vector<SuspicionCase> Cases(std::string_view member) override;
-  std::vector<MemberCertificate> MemberCertificates() override;
-  absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override;
-  absl::StatusOr<std::string> Invite(const InviteParams& params) override;
-  absl::StatusOr<size_t> EndInvitations() override;
-  absl::StatusOr<std::vector<TokenInfo>> ListTokens() override;
-  absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) override;
-  KeyAdmin& keys() override { return *parts_.key_operations; }
-  LeaseDriver* leases() override { return &parts_.leases->driver(); }
-  CaAdmin* ca() override { return parts_.ca.get(); }
+  ClusterAdmin& cluster() override { return admin_; }
   const StateAdmin* state() override { return &state_; }
   void Audit(std::string_view call, int64_t uid, int64_t pid, const absl::Status& outcome) override;
 
@@ -81,14 +68,14 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   void ApplyKeks(const Config& config, const KekRingRef& keks) override;
   void LogReload(const absl::StatusOr<ReloadSummary>& result);
 
-  AgentParts& parts_;
+  AgentAdmin& admin_;
+  Node& node_;
   HandlerRunner* const handlers_;
   const StateAdmin state_;
   const StateSyncWatch* const syncs_;
   DaemonLog* const log_;
   const std::vector<HealthNote> start_notes_;
   const Hooks hooks_;
-  const int64_t started_ns_;
   const std::vector<HostView::Address> interfaces_ = LookAtThisHost().addresses;  // as started
 
   std::mutex change_mutex_;  // one change at a time; guards the reloader

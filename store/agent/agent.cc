@@ -1,16 +1,15 @@
 #include "store/agent/agent.h"
 
+#include <algorithm>
 #include <mutex>
 #include <utility>
 
-#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/agent/agent_parts.h"
+#include "store/agent/awaited_commands.h"
 #include "store/agent/certs/tls_files.h"
-#include "store/agent/diagnostics/member_health.h"
 #include "store/agent/enrollment/enrollment.h"
-#include "store/agent/operations.h"
 
 namespace sotto {
 namespace {
@@ -22,10 +21,6 @@ LogSink SerializedLog(LogSink log) {
     const std::lock_guard lock(*mutex);
     sink(record);
   };
-}
-
-double SecondsSince(int64_t steady_ns) {
-  return static_cast<double>(SteadyNanos() - steady_ns) / 1e9;
 }
 
 }  // namespace
@@ -70,29 +65,30 @@ bool Agent::MayActOn(const Event& event) {
 std::vector<HealthNote> Agent::Problems() const {
   const std::lock_guard lock(parts_->stop_mutex);
   if (parts_->is_stopping) return {};
-  const KeyReport report = parts_->keys->keeper()->Report();
-  std::vector<HealthNote> notes = ServiceNotes(*parts_, report.status.ok());
-  // Flapping members are left out, because a callback must not ask the event feed for them.
-  HealthFacts facts;
-  facts.node = parts_->config.node.name;
-  facts.view = parts_->node->View();
-  facts.refusals = parts_->node->Refusals();
-  facts.certificates = parts_->tls->Summaries();
-  facts.unix_ms = UnixMillis();
-  facts.up_s = SecondsSince(parts_->started_ns);
-  if (const int64_t failure_ns = parts_->events->key_failure_ns(); failure_ns != 0) {
-    facts.key_trouble_s_ago = SecondsSince(failure_ns);
+  AgentStatus status = parts_->admin.Status();
+  parts_->admin.AddNodeFindings(&status);
+  return DiagnoseAgent(status);
+}
+
+AgentAdmin& Agent::admin() { return parts_->admin; }
+
+absl::StatusOr<std::string> Agent::Invite(const InviteParams& params) {
+  return admin().Invite(params);
+}
+
+absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
+                                          std::chrono::milliseconds timeout) {
+  const std::shared_ptr<const NodeView> view = node().View();
+  if (std::ranges::count(view->members, name, &MemberInfo::name) == 0 &&
+      !parts_->roster().Get().Knows(name)) {
+    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+                      "there is no member named " + name + "; nothing was changed");
   }
-  facts.is_store_ok = report.status.ok();
-  facts.store_code = ErrorCode(report.status);
-  if (facts.store_code.empty()) facts.store_code = "DB_UNAVAILABLE";
-  facts.store_message = std::string(report.status.message());
-  std::vector<Unmet> unmet;
-  for (HealthNote& note : parts_->keys->Notes(report, *facts.view, &unmet)) {
-    notes.push_back(std::move(note));
-  }
-  parts_->issuers->AddNotes(&notes);
-  return DiagnoseMember(facts, std::move(notes));
+  return EvictAndWait(admin(), name, timeout);
+}
+
+absl::StatusOr<KeyId> Agent::RotateKey(std::chrono::milliseconds timeout) {
+  return RotateAndWait(admin().keys(), timeout);
 }
 
 absl::Status Agent::Leave(std::chrono::milliseconds timeout) {

@@ -8,7 +8,8 @@
 //   options.token = token;  // from `sotto invite`; only the first start needs it
 //   auto agent = sotto::Agent::Start(std::move(options));
 //
-// Threads: every method may be called from any thread, and all but Leave also from a callback.
+// Threads: every method may be called from any thread. A callback must not call Invite, Evict,
+// RotateKey or Leave, which block.
 // Ownership: the agent locks its state directory. The destructor waits for running callbacks, so
 // do not destroy the agent from one. The destructor does not announce a leave.
 // Errors: statuses with codes; nothing throws.
@@ -26,11 +27,14 @@
 #include "gossip/lease/leases.h"
 #include "gossip/node.h"
 #include "store/agent/agent_config.h"
+#include "store/agent/eviction/evict_order.h"
 #include "store/agent/health_note.h"
+#include "store/enroll/invite_params.h"
 
 namespace sotto {
 
 class Agent;
+class AgentAdmin;
 struct AgentHost;
 struct AgentParts;
 
@@ -92,12 +96,23 @@ class Agent {
   // Empty if a callback calls it while the agent is being destroyed.
   std::vector<HealthNote> Problems() const;
 
+  // Creates a join token, as `sotto invite` does. NO_ISSUER unless this node has the CA key.
+  absl::StatusOr<std::string> Invite(const InviteParams& params = {});
+  // Evicts a known host, and waits until all live members reject it and use a new key. The outcome
+  // says which secrets the host still has. NO_ISSUER, MEMBER_UNKNOWN. After EVICTION_UNCONFIRMED or
+  // a code of RotateKey, the eviction is recorded and the members continue without the caller.
+  absl::StatusOr<EvictOutcome> Evict(const std::string& name, std::chrono::milliseconds timeout);
+  // Changes the cluster key, and waits until all live members encrypt with the new one. The
+  // database's codes. After KEY_SPREAD_STALLED or KEY_SEAL_STALLED, the members continue.
+  // In both methods, a query or database call that is in progress can outlast the timeout.
+  absl::StatusOr<KeyId> RotateKey(std::chrono::milliseconds timeout);
+
   // Announces a graceful leave, as Node::Leave. The next start joins the cluster again.
   absl::Status Leave(std::chrono::milliseconds timeout);
 
   // For sottod, which checks its configuration and certificates itself. Not a stable interface.
   static absl::StatusOr<std::unique_ptr<Agent>> Start(AgentOptions options, const AgentHost& host);
-  AgentParts& parts() { return *parts_; }
+  AgentAdmin& admin();
 
  private:
   Agent();

@@ -17,7 +17,6 @@
 #include "store/agent/discovery/first_contacts.h"
 #include "store/agent/eviction/stored_eviction.h"
 #include "store/agent/keys/gift.h"
-#include "store/agent/operations.h"
 #include "store/agent/paused_loop_internal.h"
 #include "store/agent/settings.h"
 #include "store/agent/ticker_internal.h"

@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/node.h"
+#include "store/agent/agent_admin.h"
 #include "store/agent/agent_config.h"
 #include "store/agent/agent_env.h"
 #include "store/agent/agent_queries.h"
@@ -38,14 +39,6 @@ namespace sotto {
 class PausedLoop;
 class Ticker;
 
-// What only sottod asks of an agent.
-struct AgentHost {
-  // Runs the agent's timers, which saves a thread. It must not run before Start returns, and must
-  // have stopped before the agent is destroyed. Null: the agent starts a thread.
-  boost::asio::io_context* io = nullptr;
-  bool accept_rollback = false;  // trust a database that is older than this node, once
-};
-
 struct AgentParts {
   AgentParts();
   // Locks the state directory, reads the keys, raises the boot number and starts everything.
@@ -58,6 +51,7 @@ struct AgentParts {
   // The one list of the cluster's hosts. `hosts` keeps it up to date.
   Roster& roster() const { return keys->keeper()->reconciler().context().roster; }
 
+  AgentAdmin admin{this};
   AgentConfig config;  // as started
   LogSink log;         // never null
   uint32_t boot_number = 0;

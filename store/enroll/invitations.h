@@ -19,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/cluster_record.h"
+#include "store/enroll/invite_params.h"
 #include "store/enroll/token.h"
 
 namespace sotto {
@@ -26,17 +27,6 @@ namespace sotto {
 namespace invite {
 class GroupToken;
 }
-
-struct InviteParams {
-  int64_t valid_s = 3'600;
-  uint32_t uses = 1;
-  std::string name;  // who may join with it; empty: any name that is free
-  // Not empty: a group token (group_tokens.h), which has neither `uses` nor `name`.
-  std::string group = {};
-  int64_t ephemeral_s = 0;  // for a group token, as in GroupMark
-  // Where hosts find an issuer, as "host:port". Empty: the issuer's advertised addresses.
-  std::vector<std::string> addresses = {};
-};
 
 // One row of `sotto invite --list`.
 struct TokenInfo {

@@ -260,8 +260,9 @@ class FakeKeys final : public KeyAdmin {
   std::vector<std::string> calls_;
 };
 
-class FakeBackend final : public AdminBackend {
+class FakeBackend final : public AdminBackend, public ClusterAdmin {
  public:
+  ClusterAdmin& cluster() override { return *this; }
   KeyAdmin& keys() override { return keys_; }
   FakeKeys& fake_keys() { return keys_; }
 

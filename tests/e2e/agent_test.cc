@@ -154,6 +154,36 @@ TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
   EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; })) << Views();
 }
 
+TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  const std::string first_key = Key();
+  const absl::StatusOr<KeyId> second_key = agent_->RotateKey(Seconds(60));
+  SOTTO_ASSERT_OK(second_key);
+  EXPECT_NE(Key(), first_key);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(lab_->StatusText(i, "key.id"), ToString(*second_key));
+
+  EXPECT_THAT(agent_->Invite(), HasCode("NO_ISSUER"));
+  EXPECT_THAT(agent_->Evict(lab_->name(1), Seconds(60)), HasCode("NO_ISSUER"));
+  ASSERT_EQ(Sotto({"issuer", "add", "app"}), 0) << output_;
+  const absl::StatusOr<std::string> token = agent_->Invite();
+  SOTTO_ASSERT_OK(token);
+  AgentOptions options = Options(*token);
+  options.node.state_dir = folder_.File("other");
+  options.node.name = "other";
+  const auto other = Agent::Start(options);
+  SOTTO_ASSERT_OK(other);
+  ASSERT_TRUE(Eventually([&] { return agent_->node().View()->members.size() == 4; }));
+
+  EXPECT_THAT(agent_->Evict("otter", Seconds(60)), HasCode("MEMBER_UNKNOWN"));
+  const absl::StatusOr<EvictOutcome> outcome = agent_->Evict("other", Seconds(60));
+  SOTTO_ASSERT_OK(outcome);
+  EXPECT_EQ(outcome->refused_by.size(), 3u);
+  EXPECT_NE(Key(), ToString(*second_key));
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(lab_->StatusText(i, "key.id"), Key());
+  EXPECT_TRUE(Eventually([&] { return (*other)->is_evicted(); }));
+}
+
 // A directory in the place of a file makes the enrollment fail after the token has been used.
 TEST_F(EmbeddedAgent, RepeatsAnInterruptedEnrollmentWithTheSameToken) {
   const std::string token = Invite();

@@ -29,61 +29,21 @@
 #include "gossip/protocol/case_book.h"
 #include "gossip/protocol/said.h"
 #include "gossip/protocol/statement.h"
-#include "store/agent/certs/certificate_summary.h"
-#include "store/agent/certs/member_certificate.h"
-#include "store/agent/diagnostics/reach_findings.h"
-#include "store/agent/eviction/evict_order.h"
-#include "store/agent/health_note.h"
-#include "store/agent/keys/key_admin.h"
-#include "store/agent/lease/lock_statistics.h"
-#include "store/enroll/invitations.h"
+#include "store/agent/agent_status.h"
+#include "store/agent/cluster_admin.h"
 
 namespace sotto {
 
-// The Systems table as it was found at the last read.
-struct StoreSummary {
-  std::string url;  // without a password
-  bool ok = true;
-  std::string code;  // empty while ok
-  std::string message;
-  std::optional<double> last_read_s_ago;
-  std::optional<double> read_ms;
-};
-
-struct KeySummary {
-  KeyId id;
-  AeadAlgorithm algorithm = AeadAlgorithm::kAes256Gcm;
-  uint64_t generation = 0;
-  std::string kek;  // the id of the KEK that wraps it in the store; empty: it lies there plain
-};
-
 // All that the API shows of one moment.
-struct DaemonSnapshot {
-  std::string cluster;
-  std::string node;
+struct DaemonSnapshot : AgentStatus {
   std::string version;
   int pid = 0;
-  double up_s = 0;
-  int64_t unix_ms = 0;
-  Instant now;  // on the clock of the view's instants
-  std::shared_ptr<const NodeView> view;
-  std::vector<MemberInfo> dead_before_start;  // sorted by name; see ListedMembers
   ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
   absl::Status state_access;  // why cluster_state must not be served
   NodeStats stats;
   TopicStats topics;
-  LockStatisticsByName locks;
-  std::vector<Refusal> refusals;
-  StoreSummary store;
-  std::vector<KeySummary> keys;  // in the order of installation
-  std::vector<CertificateSummary> certificates;
-  std::vector<HandlerStats> handlers;     // in the order of the configuration
-  std::vector<Unmet> unmet;               // each is also one of the notes below
-  std::vector<HealthNote> lasting_notes;  // found at start
-  std::optional<double> key_trouble_s_ago;
-  std::vector<std::string> flapping;  // members that die and return again and again
-  bool is_first_node = false;         // it has the CA key and knew no peer when it started
-  ServiceSummary services;            // its notes are also in lasting_notes
+  std::vector<HandlerStats> handlers;  // in the order of the configuration
+  ServiceSummary services;             // its notes are also in lasting_notes
   // How long the gone are shown.
   Duration show_dead = Duration::Hours(72);
   Duration show_left = Duration::Hours(24);
@@ -103,8 +63,6 @@ struct EventParams {
   bool coalesce = true;
 };
 
-class CaAdmin;
-class LeaseDriver;
 class ServiceRegistry;
 
 // What the routes for state and services act on.
@@ -131,10 +89,6 @@ class AdminBackend {
                                    std::chrono::milliseconds timeout) = 0;
   // True if the goodbye was heard. The daemon ends once the answer is out.
   virtual absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) = 0;
-  // Returns api::Forgotten::announced.
-  virtual absl::StatusOr<bool> Forget(std::string_view name) = 0;
-  // The codes of evictor.h.
-  virtual absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order) = 0;
   // The tags as they now are; keys of `unset` go first.
   virtual absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
                                                       const std::vector<std::string>& unset) = 0;
@@ -149,32 +103,13 @@ class AdminBackend {
   // MEMBER_UNKNOWN, MEMBER_IS_SELF.
   virtual absl::StatusOr<PingResult> Ping(std::string_view member,
                                           std::chrono::milliseconds timeout) = 0;
-  // Asks `member` to ping this node. The codes of reverse_ping.h.
-  virtual absl::StatusOr<PingResult> ReversePing(std::string_view member,
-                                                 std::chrono::milliseconds timeout) = 0;
   // MEMBER_UNKNOWN, RTT_UNKNOWN.
   virtual absl::StatusOr<Duration> Rtt(std::string_view a, std::string_view b) = 0;
-  virtual absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) = 0;
   // Oldest first; empty for a member that nobody has suspected, or that is not known.
   virtual std::vector<SuspicionCase> Cases(std::string_view member) = 0;
-  // Sorted by name.
-  virtual std::vector<MemberCertificate> MemberCertificates() = 0;
-  // Makes a member an issuer. The codes of IssuerService::Add.
-  virtual absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) = 0;
-  // A token for further hosts. The codes of JoinServer::Invite.
-  virtual absl::StatusOr<std::string> Invite(const InviteParams& params) = 0;
-  // Ends all invitations that are open here; how many there were.
-  virtual absl::StatusOr<size_t> EndInvitations() = 0;
-  // The codes of TokenDesk::List and TokenDesk::Revoke.
-  virtual absl::StatusOr<std::vector<TokenInfo>> ListTokens() = 0;
-  virtual absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) = 0;
-  virtual KeyAdmin& keys() = 0;
-  // Null: this backend does not manage a CA.
-  virtual CaAdmin* ca() { return nullptr; }
+  virtual ClusterAdmin& cluster() = 0;
   // Null: this backend has no state.
   virtual const StateAdmin* state() { return nullptr; }
-  // Null: this backend has no leases.
-  virtual LeaseDriver* leases() { return nullptr; }
   // A command that came in over the socket and how it ended, for the log.
   virtual void Audit(std::string_view call, int64_t uid, int64_t pid,
                      const absl::Status& outcome) = 0;

@@ -75,7 +75,7 @@ absl::StatusOr<std::string> PayloadFrom(const api::RequestPayload& content) {
 }
 
 absl::StatusOr<CaAdmin*> CaOf(const Call& call) {
-  if (CaAdmin* const ca = call.backend.ca()) return ca;
+  if (CaAdmin* const ca = call.backend.cluster().ca()) return ca;
   return CodedError(absl::StatusCode::kNotFound, "API_UNKNOWN_CALL", "this daemon manages no CA");
 }
 
@@ -126,7 +126,7 @@ Answer PostLeave(const Call& call, const api::TimeoutRequest& request) {
 
 Answer PostForget(const Call& call, const api::NameRequest& request) {
   AdviseAbout(call, request.name);
-  SOTTO_ASSIGN_OR_RETURN(const bool announced, call.backend.Forget(request.name));
+  SOTTO_ASSIGN_OR_RETURN(const bool announced, call.backend.cluster().Forget(request.name));
   return Respond(api::kPostForget, CurrentObserver(call.backend), {request.name, announced});
 }
 
@@ -138,7 +138,7 @@ Answer PostEvict(const Call& call, const api::EvictRequest& request) {
                          .rekey = request.rekey.value_or(false),
                          .access_removed = request.access_removed,
                          .check = request.check};
-  SOTTO_ASSIGN_OR_RETURN(const EvictOutcome outcome, call.backend.Evict(order));
+  SOTTO_ASSIGN_OR_RETURN(const EvictOutcome outcome, call.backend.cluster().Evict(order));
   return EvictJson(CurrentObserver(call.backend), request.name, outcome);
 }
 
@@ -166,7 +166,7 @@ Answer GetPing(const Call& call, const api::PingRequest& request) {
   AdviseAbout(call, request.name);
   const std::chrono::milliseconds timeout = TimeoutFrom(request.timeout_s);
   SOTTO_ASSIGN_OR_RETURN(const PingResult outcome,
-                         request.reverse ? call.backend.ReversePing(request.name, timeout)
+                         request.reverse ? call.backend.cluster().ReversePing(request.name, timeout)
                                          : call.backend.Ping(request.name, timeout));
   return PingJson(CurrentObserver(call.backend), request.name, outcome);
 }
@@ -184,32 +184,34 @@ Answer GetRtt(const Call& call, const api::RttRequest& request) {
 
 Answer GetReach(const Call& call, const api::TimeoutRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const ReachReport report,
-                         call.backend.Reach(TimeoutFrom(request.timeout_s)));
+                         call.backend.cluster().Reach(TimeoutFrom(request.timeout_s)));
   return ReachJson(call.backend.Look(), report);
 }
 
 Answer GetKeys(const Call& call, const api::KeysRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys,
-                         call.backend.keys().Keys(request.ask, request.removed));
+                         call.backend.cluster().keys().Keys(request.ask, request.removed));
   return KeysJson(CurrentObserver(call.backend), keys);
 }
 
 Answer GetKeyStatus(const Call& call, const api::KeysRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys,
-                         call.backend.keys().Keys(request.ask, request.removed));
+                         call.backend.cluster().keys().Keys(request.ask, request.removed));
   return KeyStatusJson(CurrentObserver(call.backend), keys);
 }
 
 Answer GetKeyHistory(const Call& call, const api::KeyHistoryRequest& request) {
   const uint64_t limit = std::min<uint64_t>(request.limit.value_or(100), 10'000);
-  SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyEvent> rows, call.backend.keys().KeyHistory(limit));
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyEvent> rows,
+                         call.backend.cluster().keys().KeyHistory(limit));
   return KeyHistoryJson(CurrentObserver(call.backend), rows);
 }
 
 Answer PostKeyPrepare(const Call& call, const api::PrepareKeyRequest& request) {
   const PrepareOrder order{
       .actor = ActorOf(call), .skip = request.skip, .automatic = request.automatic};
-  SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().PrepareKey(order));
+  SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome,
+                         call.backend.cluster().keys().PrepareKey(order));
   return KeyPrepareJson(CurrentObserver(call.backend), outcome);
 }
 
@@ -218,7 +220,8 @@ Answer PostKeyReplace(const Call& call, const api::ReplaceKeyRequest& request) {
                            .skip = request.skip,
                            .leaked = request.leaked,
                            .lock_out = request.lock_out};
-  SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome, call.backend.keys().ReplaceKey(order));
+  SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome outcome,
+                         call.backend.cluster().keys().ReplaceKey(order));
   return KeyPrepareJson(CurrentObserver(call.backend), outcome);
 }
 
@@ -227,20 +230,20 @@ Answer PostKeyActivate(const Call& call, const api::ActivateKeyRequest& request)
                             .skip = request.skip,
                             .retire_after_s = request.retire_after_s,
                             .actor = ActorOf(call)};
-  SOTTO_RETURN_IF_ERROR(call.backend.keys().ActivateKey(order));
+  SOTTO_RETURN_IF_ERROR(call.backend.cluster().keys().ActivateKey(order));
   return Respond(api::kPostKeyActivate, CurrentObserver(call.backend), {request.generation});
 }
 
 Answer PostKeyRemove(const Call& call, const api::RemoveKeyRequest& request) {
   const RemoveOrder order{
       .generation = request.generation, .lock_out = request.lock_out, .actor = ActorOf(call)};
-  SOTTO_RETURN_IF_ERROR(call.backend.keys().RemoveKey(order));
+  SOTTO_RETURN_IF_ERROR(call.backend.cluster().keys().RemoveKey(order));
   return Respond(api::kPostKeyRemove, CurrentObserver(call.backend), {request.generation});
 }
 
 Answer PostKeyVerify(const Call& call, const api::VerifyKeysRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const std::vector<KeyCheck> checks,
-                         call.backend.keys().VerifyKeys(request.repair, ActorOf(call)));
+                         call.backend.cluster().keys().VerifyKeys(request.repair, ActorOf(call)));
   return KeyVerifyJson(CurrentObserver(call.backend), checks);
 }
 
@@ -249,11 +252,13 @@ Answer GetCerts(const Call& call, const api::EmptyRequest&) {
 }
 
 Answer GetMemberCerts(const Call& call, const api::EmptyRequest&) {
-  return MemberCertsJson(CurrentObserver(call.backend), call.backend.MemberCertificates());
+  return MemberCertsJson(CurrentObserver(call.backend),
+                         call.backend.cluster().MemberCertificates());
 }
 
 Answer PostIssuer(const Call& call, const api::NameRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const IssuerOutcome outcome, call.backend.AddIssuer(request.name));
+  SOTTO_ASSIGN_OR_RETURN(const IssuerOutcome outcome,
+                         call.backend.cluster().AddIssuer(request.name));
   return Respond(api::kPostIssuer, CurrentObserver(call.backend),
                  {request.name, outcome.waiting_for}, outcome.is_done);
 }
@@ -288,25 +293,25 @@ Answer PostCaRecovery(const Call& call, const api::EmptyRequest&) {
 
 Answer PostInvite(const Call& call, const api::InviteRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const InviteParams params, InviteParamsOf(request));
-  SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.Invite(params));
+  SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.cluster().Invite(params));
   return InviteJson(CurrentObserver(call.backend), params, token);
 }
 
 Answer GetTokens(const Call& call, const api::EmptyRequest&) {
-  SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, call.backend.ListTokens());
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, call.backend.cluster().ListTokens());
   return TokensJson(CurrentObserver(call.backend), tokens);
 }
 
 Answer PostTokenRevoke(const Call& call, const api::RevokeTokenRequest& request) {
   SOTTO_RETURN_IF_ERROR(CheckTokenId(request.id));
   SOTTO_ASSIGN_OR_RETURN(const UnconfirmedIssuers unconfirmed,
-                         call.backend.RevokeToken(request.id));
+                         call.backend.cluster().RevokeToken(request.id));
   return Respond(api::kPostTokenRevoke, CurrentObserver(call.backend), {request.id, unconfirmed},
                  unconfirmed.empty());
 }
 
 Answer PostInviteEnd(const Call& call, const api::EmptyRequest&) {
-  SOTTO_ASSIGN_OR_RETURN(const size_t ended, call.backend.EndInvitations());
+  SOTTO_ASSIGN_OR_RETURN(const size_t ended, call.backend.cluster().EndInvitations());
   return Respond(api::kPostInviteEnd, CurrentObserver(call.backend), {ended});
 }
 

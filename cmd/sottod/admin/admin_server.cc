@@ -284,8 +284,8 @@ void AdminServer::Impl::Serve(Clients& clients, HttpRequest http, Call call) {
   if (route == &api::kGetTopic && !http.is_head && backend_->state() != nullptr) {
     return clients.topics.Subscribe(*backend_->state(), request, call);
   }
-  if (IsLeaseRoute(route) && backend_->leases() != nullptr) {
-    return ServeLeases(clients, *backend_->leases(), request, std::move(call));
+  if (IsLeaseRoute(route) && backend_->cluster().leases() != nullptr) {
+    return ServeLeases(clients, *backend_->cluster().leases(), request, std::move(call));
   }
   if (route == &api::kPostQuery) {
     absl::StatusOr<QueryParams> query = QueryParamsOf(request);

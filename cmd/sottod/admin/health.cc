@@ -87,41 +87,10 @@ HealthCheck CheckJoined(const DaemonSnapshot& snapshot) {
 }  // namespace
 
 std::vector<HealthNote> FindHealthNotes(const DaemonSnapshot& snapshot) {
-  Notes notes = snapshot.lasting_notes;
+  Notes notes;
   AddHandlers(snapshot, notes);
   AddDuplicateAddresses(snapshot, notes);
-  return DiagnoseMember({.node = snapshot.node,
-                         .up_s = snapshot.up_s,
-                         .unix_ms = snapshot.unix_ms,
-                         .view = snapshot.view,
-                         .refusals = snapshot.refusals,
-                         .certificates = snapshot.certificates,
-                         .key_trouble_s_ago = snapshot.key_trouble_s_ago,
-                         .flapping = snapshot.flapping,
-                         .is_store_ok = snapshot.store.ok,
-                         .store_code = snapshot.store.code,
-                         .store_message = snapshot.store.message},
-                        std::move(notes));
-}
-
-std::optional<HealthNote> FindLockout(const DaemonSnapshot& snapshot,
-                                      const std::set<KeyId>& former_keys) {
-  constexpr int64_t kEvidenceMs = 600'000;
-  const auto& standing = snapshot.view->standing;
-  if (HasMetOthers(*snapshot.view) && !standing.isolated && !standing.minority) return std::nullopt;
-  // Keys are compared only after TLS has authenticated the peer, so a stranger cannot cause this.
-  const auto found = std::ranges::find_if(snapshot.refusals, [&](const Refusal& refusal) {
-    // A peer that uses one of this node's former keys is the one that is locked out.
-    const auto is_named = [&](KeyId id) {
-      return absl::StrContains(refusal.message, ToString(id));
-    };
-    return refusal.code == "KEY_MISMATCH" && snapshot.unix_ms - refusal.unix_ms < kEvidenceMs &&
-           std::ranges::none_of(former_keys, is_named);
-  });
-  if (found == snapshot.refusals.end()) return std::nullopt;
-  return HealthNote{"LOCKED_OUT", NoteLevel::kYellow,
-                    absl::StrCat("this node reaches no majority, and ", found->peer,
-                                 " uses another cluster key. It must rejoin the cluster")};
+  return DiagnoseAgent(snapshot, std::move(notes));
 }
 
 std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertised,

@@ -17,10 +17,6 @@ namespace sotto {
 // certificate) is never more than a note, so that nobody can paint a healthy node red.
 std::vector<HealthNote> FindHealthNotes(const DaemonSnapshot& snapshot);
 
-// LOCKED_OUT. Only `former_keys` tells the two sides of a key mismatch apart.
-std::optional<HealthNote> FindLockout(const DaemonSnapshot& snapshot,
-                                      const std::set<KeyId>& former_keys = {});
-
 // Addresses that this node advertises, that an interface had `at_start`, and that none has `now`.
 // One that no interface had, as behind address translation, is nobody's to lose.
 std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertised,

@@ -6,7 +6,8 @@
 
 #include "absl/strings/match.h"
 #include "cmd/sottod/services/probe.h"
-#include "store/agent/agent_parts.h"
+#include "store/agent/agent.h"
+#include "store/agent/agent_admin.h"
 
 namespace sotto {
 namespace {
@@ -17,8 +18,8 @@ constexpr std::chrono::seconds kStaleLookBack{60};
 // After the first contact, the other members return one by one.
 constexpr std::chrono::seconds kStaleRejoinTime{10};
 
-bool HasLostCluster(const AgentParts& agent) {
-  const std::shared_ptr<const NodeView> view = agent.node->View();
+bool HasLostCluster(Agent& agent) {
+  const std::shared_ptr<const NodeView> view = agent.node().View();
   const auto count = [&view](MemberState state) {
     return std::count_if(view->members.begin(), view->members.end(),
                          [state](const MemberInfo& member) { return member.state == state; });
@@ -27,7 +28,7 @@ bool HasLostCluster(const AgentParts& agent) {
   if (count(MemberState::kAlive) > 1) return false;
   // After a restart, the member table does not list the hosts that this node cannot reach.
   return count(MemberState::kSuspect) + count(MemberState::kDead) > 0 ||
-         !agent.roster().Awaited().empty() || !agent.roster().DeadBeforeStart().empty();
+         agent.admin().HasUnheardHosts();
 }
 
 // The IP addresses that each member has signed, with port 0.
@@ -43,10 +44,10 @@ std::set<std::pair<std::string, Endpoint>> SignedAddresses(const NodeView& view)
 
 }  // namespace
 
-StaleProber::StaleProber(const AgentParts& agent, std::vector<std::string> excluded,
+StaleProber::StaleProber(Agent& agent, std::vector<std::string> excluded,
                          std::function<void()> on_change)
     : agent_(agent),
-      node_(*agent.node),
+      node_(agent.node()),
       excluded_(std::move(excluded)),
       on_change_(std::move(on_change)) {}
 

@@ -20,13 +20,12 @@
 
 namespace sotto {
 
-struct AgentParts;
+class Agent;
 
 class StaleProber {
  public:
   // `excluded` has service names, or "*". `on_change` runs on any thread and must not block.
-  StaleProber(const AgentParts& agent, std::vector<std::string> excluded,
-              std::function<void()> on_change);
+  StaleProber(Agent& agent, std::vector<std::string> excluded, std::function<void()> on_change);
 
   // Call it after each membership event, and every few seconds.
   void Update();
@@ -39,7 +38,7 @@ class StaleProber {
   Clock::time_point Probe(const CheckThread& thread);
   void Publish(StaleSetRef next);
 
-  const AgentParts& agent_;
+  Agent& agent_;
   const Node& node_;
   const std::vector<std::string> excluded_;
   const std::function<void()> on_change_;

@@ -3,18 +3,18 @@
 #include <string>
 
 #include "gossip/base/coded_error.h"
-#include "store/agent/agent_parts.h"
+#include "store/agent/agent.h"
 
 namespace sotto {
 
-StateAccess StateAccessOf(const AgentParts& parts) {
-  return [&parts] {
+StateAccess StateAccessOf(Agent& agent) {
+  return [&agent] {
     const auto refuse = [](const char* code, const std::string& cause) {
       return CodedError(absl::StatusCode::kUnavailable, code,
                         cause + ", so it does not exchange state or services with the cluster");
     };
-    if (parts.eviction_guard->is_evicted()) return refuse("EVICTED", "this node has been evicted");
-    if (parts.node->View()->standing.name_conflict) {
+    if (agent.is_evicted()) return refuse("EVICTED", "this node has been evicted");
+    if (agent.node().View()->standing.name_conflict) {
       return refuse("NAME_CONFLICT", "this node's name is in use by another process");
     }
     return absl::OkStatus();

@@ -12,11 +12,11 @@
 
 namespace sotto {
 
-struct AgentParts;
+class Agent;
 
 using StateAccess = std::function<absl::Status()>;
 
-StateAccess StateAccessOf(const AgentParts& parts);
+StateAccess StateAccessOf(Agent& agent);
 
 }  // namespace sotto
 

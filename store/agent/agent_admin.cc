@@ -1,0 +1,329 @@
+#include "store/agent/agent_admin.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "crypto/pki/succession.h"
+#include "crypto/pki/validity.h"
+#include "gossip/base/bytes.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/ask_and_wait.h"
+#include "gossip/protocol/event.h"
+#include "store/agent/agent_parts.h"
+#include "store/agent/diagnostics/reverse_ping.h"
+#include "store/agent/eviction/evictor.h"
+#include "store/agent/eviction/token_revocation.h"
+#include "store/certificates/issuer.h"
+#include "store/files/file_info.h"
+#include "store/files/file_rules.h"
+#include "store/schema.h"
+
+namespace sotto {
+namespace {
+
+// All CAs of a cluster have one name, so this returns the start of the signer's SHA-256. It is
+// empty if there is only one CA, or if none signed the certificate directly.
+std::string MarkOfSigner(const Certificate& certificate,
+                         const std::vector<CertificateRef>& authorities) {
+  const CertificateRef signer =
+      authorities.size() < 2 ? nullptr : SignerOf(certificate, authorities);
+  if (signer == nullptr) return {};
+  const std::string name = AuthorityName(*signer).substr(0, 4);
+  return absl::StrCat(" ", absl::BytesToHexString(absl::string_view(name)));
+}
+
+HealthNote DiscoveryNote(const absl::Status& status) {
+  std::string text =
+      absl::StrCat("peer discovery through the database is failing: ", Describe(status));
+  if (IsNotAllowed(status)) {
+    absl::StrAppend(&text, "; grant the database user SELECT, INSERT, UPDATE and DELETE on ",
+                    "ClusterDiscovery, or set discovery.enabled = false");
+  }
+  return {"DISCOVERY_FAILED", NoteLevel::kYellow, std::move(text)};
+}
+
+// Discovery's findings are skipped while the database is down.
+std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) {
+  std::vector<HealthNote> notes;
+  if (parts.discovery != nullptr && is_store_ok) {
+    const absl::Status status = parts.discovery->Report();
+    if (!status.ok()) notes.push_back(DiscoveryNote(status));
+  }
+  for (HealthNote& note : parts.eviction_guard->Notes()) notes.push_back(std::move(note));
+  for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
+  for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
+  parts.document->AddNotes(&notes);
+  return notes;
+}
+
+StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
+  StoreSummary out;
+  out.url = url;
+  out.ok = report.status.ok();
+  if (!out.ok) {
+    out.code = ErrorCode(report.status);
+    if (out.code.empty()) out.code = "DB_UNAVAILABLE";
+    out.message = std::string(report.status.message());
+  }
+  if (report.last_read_ms != 0) {
+    out.last_read_s_ago =
+        std::max(0.0, static_cast<double>(UnixMillis() - report.last_read_ms) / 1e3);
+  }
+  if (report.read_time.count() > 0) {
+    out.read_ms = std::chrono::duration<double, std::milli>(report.read_time).count();
+  }
+  return out;
+}
+
+}  // namespace
+
+absl::Status ForgetMember(AgentParts& parts, const std::string& name) {
+  const bool was_counted = parts.roster().Get().Knows(name);
+  const absl::Status status = parts.node->Forget(name);
+  // A host that gossip no longer lists may still have a row that keeps a key in use.
+  if (!status.ok() && ErrorCode(status) != "MEMBER_UNKNOWN") return status;
+  const absl::StatusOr<bool> had_row = parts.keys->keeper()->reconciler().Forget(name);
+  const bool was_awaited = parts.ca->Forget(name);
+  if (!status.ok() && !was_counted) {
+    return was_awaited || (had_row.ok() && *had_row) ? absl::OkStatus() : status;
+  }
+  if (!had_row.ok()) {
+    return WithContext(had_row.status(),
+                       absl::StrCat("the member ", name,
+                                    " was removed from the member list but is still in the "
+                                    "database; run `sotto forget` for it again"));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout) {
+  // Stored first, so that the node does not rejoin after a crash during the leave.
+  parts_.hosts->MarkLeft(true);
+  const absl::Status status = parts_.node->Leave(timeout);
+  const bool unheard = absl::IsDeadlineExceeded(status);
+  if (!status.ok() && !unheard) {
+    parts_.hosts->MarkLeft(false);
+    return status;
+  }
+  // While this file exists, sottod.service does not start at boot. The next start deletes it.
+  const absl::Status marked = parts_.config.gossip.rejoin_after_leave
+                                  ? absl::OkStatus()
+                                  : AtomicWrite(parts_.config.node.state_dir + "/left", "", 0600);
+  if (!marked.ok()) {
+    parts_.log({LogLevel::kWarn,
+                "leave_not_recorded",
+                {{"code", ErrorCode(marked)}, {"message", std::string(marked.message())}}});
+  }
+  // Without its row, no rotation waits for this node. A database error does not fail the leave.
+  const absl::Status forgotten = parts_.keys->keeper()->reconciler().GiveUpRow();
+  if (!forgotten.ok()) {
+    parts_.log({LogLevel::kWarn,
+                "key_row_not_removed",
+                {{"code", ErrorCode(forgotten)}, {"message", std::string(forgotten.message())}}});
+  }
+  parts_.has_left = true;
+  return !unheard;
+}
+
+absl::StatusOr<bool> AgentAdmin::Forget(std::string_view host) {
+  const std::string name(host);
+  const std::shared_ptr<const NodeView> view = parts_.node->View();
+  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
+  const bool is_alive =
+      member != view->members.end() && (member->is_self || member->state == MemberState::kAlive);
+  absl::Status status = ForgetMember(parts_, name);
+  KnownHosts::Announced announced;
+  if (!is_alive && IsValidMemberName(name)) announced = parts_.hosts->AnnounceForgotten(name);
+  parts_.runner.Wake(parts_.hosts.get());
+  if (status.ok() || (announced.was_known && ErrorCode(status) == "MEMBER_UNKNOWN")) {
+    return announced.is_understood;
+  }
+  return status;
+}
+
+absl::StatusOr<EvictOutcome> AgentAdmin::Evict(const EvictOrder& order) {
+  // Notes the host's group token while its certificate is still known. A failure is reported below.
+  parts_.join_server->Reconcile().IgnoreError();
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, sotto::Evict(*parts_.node, *parts_.keys->keeper(),
+                                                            parts_.config.node.state_dir, order));
+  // If only the evicted host rejected this node, the key change needs the database back.
+  parts_.eviction_guard->Update(*parts_.node);
+  if (!parts_.config.encryption.kek.empty()) outcome.still_knows.emplace_back("encryption.kek");
+  if (!parts_.config.store.password.empty() || !parts_.config.store.password_file.empty()) {
+    outcome.still_knows.emplace_back("store.password");
+  }
+  if (order.access_removed) return outcome;
+  const TokenRevocation tokens =
+      AskTokenRevocation(*parts_.node, order.name, std::chrono::seconds(1));
+  outcome.ended_invitations = tokens.tokens;
+  outcome.admitted_hosts = tokens.admitted;
+  outcome.admitted_hosts_truncated = tokens.admitted_omitted > 0;
+  outcome.issuers_pending = tokens.pending;
+  for (const auto& [issuer, code] : tokens.failed) outcome.issuers_pending.push_back(issuer);
+  if (order.check) return outcome;
+  // The eviction stands even if a step below fails, so a failure is only logged.
+  const absl::Status forgotten = ForgetMember(parts_, order.name);
+  if (!forgotten.ok() && ErrorCode(forgotten) != "MEMBER_UNKNOWN") {
+    parts_.log({LogLevel::kWarn,
+                "evicted_not_forgotten",
+                {{"member", order.name},
+                 {"code", ErrorCode(forgotten)},
+                 {"message", std::string(forgotten.message())}}});
+  }
+  const absl::Status told = parts_.node->SendEvent(kEvictedEvent, order.name, /*coalesce=*/false);
+  if (!told.ok()) {
+    parts_.log({LogLevel::kInfo, "eviction_no_event", {{"code", ErrorCode(told)}}});
+  }
+  return outcome;
+}
+
+absl::StatusOr<ReachReport> AgentAdmin::Reach(std::chrono::milliseconds timeout) {
+  Node& node = *parts_.node;
+  std::vector<std::string> living;
+  const std::shared_ptr<const NodeView> view = node.View();
+  for (const MemberInfo& member : view->members) {
+    if (IsLiving(member.state)) living.push_back(member.name);
+  }
+  QueryParams params;
+  params.name = "_sotto/reach";
+  params.timeout = timeout;
+  std::vector<QueryReply> answers;
+  SOTTO_RETURN_IF_ERROR(AskAndWait(
+      node, std::move(params), [&](const QueryReply& reply) { answers.push_back(reply); }, {},
+      ExtraTime::kNone));
+  return ReadReach(std::move(living), answers);
+}
+
+std::vector<MemberCertificate> AgentAdmin::MemberCertificates() {
+  const std::map<std::string, CertificateRef> certificates = parts_.node->MemberCertificates();
+  const std::shared_ptr<const NodeView> view = parts_.node->View();
+  const std::vector<CertificateRef> authorities =
+      Certificate::AllFromPem(parts_.node->Tls().ca_pem).value_or(std::vector<CertificateRef>());
+  std::vector<MemberCertificate> out;
+  for (const MemberInfo& member : view->members) {
+    const auto own = certificates.find(member.name);
+    if (own == certificates.end() || member.state == MemberState::kForgotten) continue;
+    // Each accessor of a compact certificate would parse it again.
+    const CertificateRef parsed =
+        Certificate::FromDer(internal::BytesOf(own->second->CopyDer())).value_or(own->second);
+    CertificateSummary summary = Summarize("node", *parsed);
+    summary.issuer += MarkOfSigner(*parsed, authorities);
+    out.push_back(
+        {member.name, member.state, member.is_self, std::move(summary), RenewalDueAt(*parsed)});
+  }
+  parts_.issuers->MarkIssuers(&out);
+  return out;
+}
+
+absl::StatusOr<PingResult> AgentAdmin::ReversePing(std::string_view member,
+                                                   std::chrono::milliseconds timeout) {
+  return AskForReversePing(*parts_.node, member, timeout);
+}
+
+absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
+  return parts_.issuers->Add(name);
+}
+
+absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
+  SOTTO_RETURN_IF_ERROR(parts_.ca->CheckNotExpired());
+  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.join_server->Invite(params));
+  return ToString(token);
+}
+
+absl::StatusOr<size_t> AgentAdmin::EndInvitations() { return parts_.join_server->EndInvitations(); }
+
+absl::StatusOr<std::vector<TokenInfo>> AgentAdmin::ListTokens() {
+  return parts_.join_server->ListTokens();
+}
+
+absl::StatusOr<UnconfirmedIssuers> AgentAdmin::RevokeToken(const std::string& id) {
+  return parts_.join_server->RevokeToken(id);
+}
+
+KeyAdmin& AgentAdmin::keys() { return *parts_.key_operations; }
+CaAdmin* AgentAdmin::ca() { return parts_.ca.get(); }
+LeaseDriver* AgentAdmin::leases() { return &parts_.leases->driver(); }
+const AgentConfig& AgentAdmin::config() const { return parts_.config; }
+uint32_t AgentAdmin::boot_number() const { return parts_.boot_number; }
+
+AgentStatus AgentAdmin::Status() const {
+  AgentStatus out;
+  out.cluster = parts_.config.node.cluster;
+  out.node = parts_.config.node.name;
+  out.view = parts_.node->View();
+  out.dead_before_start = parts_.hosts->Dead();
+  const int64_t now_ns = SteadyNanos();
+  out.up_s = static_cast<double>((now_ns - parts_.started_ns) / 1'000'000) / 1000;
+  out.unix_ms = UnixMillis();
+  out.now = Instant::FromNanos(now_ns);
+  out.locks = parts_.leases->Statistics();
+  out.is_first_node = parts_.is_first_node;
+  const KeyReport report = parts_.keys->keeper()->Report();
+  out.store = SummarizeStore(parts_.keys->keeper()->database()->display_url(), report);
+  const NodeKeys ring = parts_.keys->keeper()->agent().ring();
+  for (const NodeKey& key : ring.keys) {
+    out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),
+                        key.key->id() == ring.sealing ? report.kek : ""});
+  }
+  for (HealthNote& note : ServiceNotes(parts_, out.store.ok)) {
+    out.lasting_notes.push_back(std::move(note));
+  }
+  const int64_t trouble_ns = parts_.events->key_failure_ns();
+  if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
+  out.certificates = parts_.tls->Summaries();
+  for (HealthNote& note : parts_.keys->Notes(report, *out.view, &out.unmet)) {
+    out.lasting_notes.push_back(std::move(note));
+  }
+  return out;
+}
+
+void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
+  parts_.issuers->AddNotes(&status->lasting_notes);
+  status->refusals = parts_.node->Refusals();
+  const KeyContext& context = parts_.keys->keeper()->reconciler().context();
+  std::set<KeyId> former_keys = context.ledger.marks().With(KeyMark::kDestroyed);
+  for (const auto& [generation, id] : context.agent->removed()) former_keys.insert(id);
+  if (std::optional<HealthNote> lockout = FindLockout(*status, former_keys);
+      lockout && !FileExists(AuthorityFolderIn(parts_.config.node.state_dir) + "/ca.key")) {
+    status->lasting_notes.push_back(*std::move(lockout));
+  }
+}
+
+std::vector<std::string> AgentAdmin::Flapping() const { return parts_.events->Flapping(); }
+
+bool AgentAdmin::HasUnheardHosts() const {
+  return !parts_.roster().Awaited().empty() || !parts_.roster().DeadBeforeStart().empty();
+}
+
+void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
+  const std::unique_lock no_renewals = parts_.tls->Lock();
+  parts_.tls->SetPaths(reload(parts_.tls->files()));
+}
+
+absl::Status AgentAdmin::ApplyTls(const TlsFiles& files) { return parts_.tls->Apply(files); }
+
+KekRingRef AgentAdmin::keks() const { return parts_.keys->keeper()->agent().policy().keks; }
+
+absl::StatusOr<KekRingRef> AgentAdmin::ReadKeks(const AgentConfig& next) {
+  return parts_.keys->ReadKeks(next);
+}
+
+void AgentAdmin::ApplyKeks(const AgentConfig& next, const KekRingRef& ring) {
+  parts_.keys->ApplyKeks(next, ring);
+}
+
+void AgentAdmin::PrepareRestart() { parts_.hosts->BeginLeave(); }
+
+void AgentAdmin::StopDiscovery(bool remove) {
+  if (parts_.discovery != nullptr) parts_.discovery->Stop(remove);
+}
+
+}  // namespace sotto
