@@ -16,8 +16,8 @@
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/admission/admissions.h"
 #include "store/agent/eviction/evictor.h"
-#include "store/enroll/join_server.h"
 
 namespace sotto {
 namespace {

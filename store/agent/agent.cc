@@ -58,9 +58,7 @@ Leases& Agent::leases() { return parts_->leases->driver(); }
 
 bool Agent::is_evicted() const { return parts_->eviction_guard->is_evicted(); }
 
-bool Agent::MayActOn(const Event& event) {
-  return parts_->eviction_guard->MayRunHandlers(node(), event);
-}
+bool Agent::MayActOn(const Event& event) { return parts_->eviction_guard->MayRunHandlers(event); }
 
 std::vector<HealthNote> Agent::Problems() const {
   const std::lock_guard lock(parts_->stop_mutex);

@@ -20,7 +20,6 @@
 #include "store/agent/agent_parts.h"
 #include "store/agent/diagnostics/reverse_ping.h"
 #include "store/agent/eviction/evictor.h"
-#include "store/agent/eviction/token_revocation.h"
 #include "store/certificates/issuer.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
@@ -85,25 +84,6 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
 
 }  // namespace
 
-absl::Status ForgetMember(AgentParts& parts, const std::string& name) {
-  const bool was_counted = parts.roster().Get().Knows(name);
-  const absl::Status status = parts.node->Forget(name);
-  // A host that gossip no longer lists may still have a row that keeps a key in use.
-  if (!status.ok() && ErrorCode(status) != "MEMBER_UNKNOWN") return status;
-  const absl::StatusOr<bool> had_row = parts.keys->keeper()->reconciler().Forget(name);
-  const bool was_awaited = parts.ca->Forget(name);
-  if (!status.ok() && !was_counted) {
-    return was_awaited || (had_row.ok() && *had_row) ? absl::OkStatus() : status;
-  }
-  if (!had_row.ok()) {
-    return WithContext(had_row.status(),
-                       absl::StrCat("the member ", name,
-                                    " was removed from the member list but is still in the "
-                                    "database; run `sotto forget` for it again"));
-  }
-  return absl::OkStatus();
-}
-
 absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout) {
   // Stored first, so that the node does not rejoin after a crash during the leave.
   parts_.hosts->MarkLeft(true);
@@ -133,54 +113,17 @@ absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout)
   return !unheard;
 }
 
-absl::StatusOr<bool> AgentAdmin::Forget(std::string_view host) {
-  const std::string name(host);
-  const std::shared_ptr<const NodeView> view = parts_.node->View();
-  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
-  const bool is_alive =
-      member != view->members.end() && (member->is_self || member->state == MemberState::kAlive);
-  absl::Status status = ForgetMember(parts_, name);
-  KnownHosts::Announced announced;
-  if (!is_alive && IsValidMemberName(name)) announced = parts_.hosts->AnnounceForgotten(name);
+absl::StatusOr<bool> AgentAdmin::Forget(std::string_view name) {
+  absl::StatusOr<bool> is_understood = parts_.evictor->ForgetEverywhere(std::string(name));
   parts_.runner.Wake(parts_.hosts.get());
-  if (status.ok() || (announced.was_known && ErrorCode(status) == "MEMBER_UNKNOWN")) {
-    return announced.is_understood;
-  }
-  return status;
+  return is_understood;
 }
 
 absl::StatusOr<EvictOutcome> AgentAdmin::Evict(const EvictOrder& order) {
-  // Notes the host's group token while its certificate is still known. A failure is reported below.
-  parts_.join_server->Reconcile().IgnoreError();
-  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, sotto::Evict(*parts_.node, *parts_.keys->keeper(),
-                                                            parts_.config.node.state_dir, order));
-  // If only the evicted host rejected this node, the key change needs the database back.
-  parts_.eviction_guard->Update(*parts_.node);
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, parts_.evictor->Evict(order));
   if (!parts_.config.encryption.kek.empty()) outcome.still_knows.emplace_back("encryption.kek");
   if (!parts_.config.store.password.empty() || !parts_.config.store.password_file.empty()) {
     outcome.still_knows.emplace_back("store.password");
-  }
-  if (order.access_removed) return outcome;
-  const TokenRevocation tokens =
-      AskTokenRevocation(*parts_.node, order.name, std::chrono::seconds(1));
-  outcome.ended_invitations = tokens.tokens;
-  outcome.admitted_hosts = tokens.admitted;
-  outcome.admitted_hosts_truncated = tokens.admitted_omitted > 0;
-  outcome.issuers_pending = tokens.pending;
-  for (const auto& [issuer, code] : tokens.failed) outcome.issuers_pending.push_back(issuer);
-  if (order.check) return outcome;
-  // The eviction stands even if a step below fails, so a failure is only logged.
-  const absl::Status forgotten = ForgetMember(parts_, order.name);
-  if (!forgotten.ok() && ErrorCode(forgotten) != "MEMBER_UNKNOWN") {
-    parts_.log({LogLevel::kWarn,
-                "evicted_not_forgotten",
-                {{"member", order.name},
-                 {"code", ErrorCode(forgotten)},
-                 {"message", std::string(forgotten.message())}}});
-  }
-  const absl::Status told = parts_.node->SendEvent(kEvictedEvent, order.name, /*coalesce=*/false);
-  if (!told.ok()) {
-    parts_.log({LogLevel::kInfo, "eviction_no_event", {{"code", ErrorCode(told)}}});
   }
   return outcome;
 }
@@ -234,18 +177,16 @@ absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
 
 absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
   SOTTO_RETURN_IF_ERROR(parts_.ca->CheckNotExpired());
-  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.join_server->Invite(params));
+  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.tokens->Create(params));
   return ToString(token);
 }
 
-absl::StatusOr<size_t> AgentAdmin::EndInvitations() { return parts_.join_server->EndInvitations(); }
+absl::StatusOr<size_t> AgentAdmin::EndInvitations() { return parts_.tokens->RevokeAll(); }
 
-absl::StatusOr<std::vector<TokenInfo>> AgentAdmin::ListTokens() {
-  return parts_.join_server->ListTokens();
-}
+absl::StatusOr<std::vector<TokenInfo>> AgentAdmin::ListTokens() { return parts_.tokens->List(); }
 
 absl::StatusOr<UnconfirmedIssuers> AgentAdmin::RevokeToken(const std::string& id) {
-  return parts_.join_server->RevokeToken(id);
+  return parts_.tokens->Revoke(id);
 }
 
 KeyAdmin& AgentAdmin::keys() { return *parts_.key_operations; }

@@ -79,9 +79,6 @@ class AgentAdmin final : public ClusterAdmin {
   AgentParts& parts_;
 };
 
-// Removes a member from the member list, the database and the hosts that a CA change awaits.
-absl::Status ForgetMember(AgentParts& parts, const std::string& name);
-
 }  // namespace sotto
 
 #endif  // SOTTO_STORE_AGENT_AGENT_ADMIN_H_

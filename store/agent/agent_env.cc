@@ -1,5 +1,6 @@
 #include "store/agent/agent_env.h"
 
+#include <algorithm>
 #include <condition_variable>
 #include <mutex>
 
@@ -9,6 +10,11 @@
 #include "store/certificates/ephemeral_members.h"
 
 namespace sotto {
+
+std::string OwnNameIn(const NodeView& view) {
+  const auto self = std::ranges::find_if(view.members, &MemberInfo::is_self);
+  return self == view.members.end() ? "" : self->name;
+}
 
 absl::StatusOr<AgentEnv::Answers> AgentEnv::AskAgents(std::string_view topic, std::string_view body,
                                                       std::vector<std::string> names,

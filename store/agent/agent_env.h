@@ -29,6 +29,9 @@ inline bool RunsEarlierRelease(const MemberInfo& member) {
          (member.claims->capabilities & kCapabilityState) == 0;
 }
 
+// Empty if the view does not list this node.
+std::string OwnNameIn(const NodeView& view);
+
 class AgentEnv {
  public:
   using Answers = std::map<std::string, std::string>;  // by member
@@ -76,7 +79,7 @@ class AgentEnv {
                                     std::chrono::milliseconds timeout = std::chrono::seconds(1));
 };
 
-class NodeEnv final : public AgentEnv {
+class NodeEnv : public AgentEnv {
  public:
   // The node is borrowed. While it is null, only the clocks and the log work.
   NodeEnv(Node* node, LogSink log) : node_(node), log_(std::move(log)) {}

@@ -16,6 +16,7 @@
 #include "store/agent/diagnostics/reverse_ping.h"
 #include "store/agent/discovery/first_contacts.h"
 #include "store/agent/eviction/stored_eviction.h"
+#include "store/agent/eviction/token_revocation.h"
 #include "store/agent/keys/gift.h"
 #include "store/agent/paused_loop_internal.h"
 #include "store/agent/settings.h"
@@ -54,8 +55,14 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
   SOTTO_ASSIGN_OR_RETURN(parts.state, OpenState(config, parts.log));
   parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log);
-  parts.eviction_guard = std::make_shared<EvictionGuard>(config.node.name, config.node.state_dir,
-                                                         parts.tls->files().cert_pem, parts.log);
+  parts.env = std::make_unique<NodeEnv>(nullptr, parts.log);
+  parts.tokens = std::make_unique<TokenDesk>(parts.env.get(), config.node.state_dir, [&parts] {
+    return parts.eviction_guard->CheckMayAdmit();
+  });
+  parts.eviction_guard = std::make_unique<EvictionGuard>(
+      parts.env.get(), parts.tokens.get(), config.node.name, config.node.state_dir,
+      parts.tls->files().cert_pem, [&parts] { parts.runner.Wake(parts.eviction_guard.get()); });
+  parts.runner.Add(parts.eviction_guard.get());
   // A node cannot start without a key, and a server has the key that replaced the evicted node's.
   if (IsServerStore(config)) SOTTO_RETURN_IF_ERROR(parts.eviction_guard->CheckMayUseDatabase());
   unlink((config.node.state_dir + "/left").c_str());  // a start undoes `sotto leave`
@@ -66,7 +73,7 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
     SOTTO_RETURN_IF_ERROR(
         CheckStoredEvictions(config, parts.tls->files(), *parts.keys->keeper()->database()));
   }
-  parts.eviction_guard->GuardDatabase(parts.keys->keeper());
+  parts.eviction_guard->GuardDatabase(parts.keys->keeper().get());
   parts.boot_number = parts.state->boot_number();  // KeyService::Open has raised it
   const bool wants_hints = config.discovery.enabled && !parts.keys->started_from_cache();
   FirstContacts contacts = ChooseFirstContacts(
@@ -84,17 +91,13 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
 void MakeJoinServer(AgentParts& parts) {
   const AgentConfig::Node& own = parts.config.node;
   const std::shared_ptr<KeyKeeper>& keeper = parts.keys->keeper();
-  parts.join_server = std::make_shared<JoinServer>(JoinServer::Options{
+  Admissions::Options options{
       own.cluster, own.state_dir,
-      [config = parts.config, keeper] {
-        return GiftOf(config, keeper->agent(), *keeper->database());
-      },
-      parts.log, [guard = parts.eviction_guard](Node& node) { return guard->CheckMayAdmit(node); },
-      [keeper](const std::string& name) -> std::optional<MemberState> {
-        const Roster::Census census = keeper->reconciler().context().roster.Get();
-        if (census.dead.contains(name)) return MemberState::kDead;
-        return census.left.contains(name) ? std::optional(MemberState::kLeft) : std::nullopt;
-      }});
+      [&parts, keeper] { return GiftOf(parts.config, keeper->agent(), *keeper->database()); },
+      [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
+  parts.admissions =
+      std::make_unique<Admissions>(parts.env.get(), parts.tokens.get(), std::move(options));
+  parts.join_server = std::make_shared<JoinServer>(parts.admissions.get(), parts.log);
 }
 
 // The node binds its sockets, but does nothing until its loop is released.
@@ -136,6 +139,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
+  parts.env->SetNode(parts.node.get());
   parts.leases->SetNode(parts.node.get());
   return absl::OkStatus();
 }
@@ -145,12 +149,16 @@ void MakeServices(boost::asio::io_context& timers, std::unique_ptr<PeerBook> pee
   const AgentConfig& config = parts.config;
   Node* const node = parts.node.get();
   KeyKeeper* const keeper = parts.keys->keeper().get();
-  parts.env = std::make_unique<NodeEnv>(node, parts.log);
   parts.hosts = std::make_unique<KnownHosts>(parts.env.get(), &parts.roster(), std::move(peers),
                                              [&parts, keeper](const std::string& name) {
                                                keeper->Wake(KeyWake::kNow);
                                                parts.ca->Forget(name);
                                              });
+  parts.evictor = std::make_unique<Evictor>(
+      parts.env.get(),
+      Evictor::Parts{config.node.state_dir, keeper->reconciler(), *parts.hosts, *parts.tokens,
+                     *parts.eviction_guard,
+                     [&parts](const std::string& name) { return parts.ca->Forget(name); }});
   parts.key_operations =
       std::make_unique<KeyOperations>(keeper, node, keeper->database()->display_url());
   if (config.discovery.enabled) {
@@ -165,11 +173,11 @@ void MakeServices(boost::asio::io_context& timers, std::unique_ptr<PeerBook> pee
   // A stolen CA key may have evicted this node. Under its new CA, the node needs the database back.
   const auto reload_tls = [&parts] {
     absl::Status status = parts.tls->Reload();
-    parts.eviction_guard->Update(*parts.node);
+    parts.eviction_guard->Update();
     return status;
   };
   CaKeeper::Parts ca;
-  ca.host = {config, node, keeper, parts.join_server.get(), reload_tls};
+  ca.host = {config, node, keeper, parts.tokens.get(), reload_tls};
   ca.renew_soon = [&timers, issuers = parts.issuers.get()] {
     issuers->WakeRounds();
     boost::asio::post(timers, [issuers] { issuers->Tick(); });
@@ -178,14 +186,14 @@ void MakeServices(boost::asio::io_context& timers, std::unique_ptr<PeerBook> pee
   parts.ca = std::make_unique<CaKeeper>(std::move(ca));
   parts.reaper = std::make_unique<EphemeralReaper>(
       parts.env.get(), parts.roster().Get().gone,
-      [&parts](const std::string& name) { return ForgetMember(parts, name); });
+      [&parts](const std::string& name) { return parts.evictor->Forget(name); });
   parts.runner.Add(parts.hosts.get(), KnownHosts::kPause);
   parts.runner.Add(parts.reaper.get());
 }
 
 void TickServices(AgentParts& parts) {
   parts.callbacks.Tick();
-  parts.eviction_guard->Tick();
+  if (parts.env->IsResponsive()) parts.eviction_guard->Update();
   if (!parts.eviction_guard->is_evicted()) parts.issuers->Tick();
   parts.ca->Tick();
   parts.runner.Tick();
@@ -230,8 +238,12 @@ absl::Status AgentParts::Start(const AgentHost& host,
   leases->Begin();
 
   ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
-  join_server->Begin(node.get());
-  eviction_guard->Begin(node.get(), join_server.get(), queries.get());
+  join_server->Begin();
+  queries->Register(std::string(kRevokeTokensTopic),
+                    [this](const std::string&, const std::string& body) {
+                      return AnswerTokenRevocation(*env, *tokens, body);
+                    });
+  eviction_guard->ReconcileTokens();
   issuers->Begin();
   if (timer_loop) timer_loop->Release();
   return absl::OkStatus();
@@ -246,14 +258,15 @@ AgentParts::~AgentParts() {
     const std::lock_guard lock(stop_mutex);
     is_stopping = true;
   }
+  join_server->Stop();
   env->Stop();
   queries->Clear();
   runner.Stop();
   hosts->Store();
+  eviction_guard->Update();
+  eviction_guard->Store();
   ca->Stop();
   tls->Stop();
-  eviction_guard->Stop();
-  join_server->Stop();
   if (discovery != nullptr) discovery->Stop(/*remove=*/has_left);
 }
 

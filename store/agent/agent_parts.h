@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/node.h"
+#include "store/agent/admission/admissions.h"
 #include "store/agent/agent_admin.h"
 #include "store/agent/agent_config.h"
 #include "store/agent/agent_env.h"
@@ -27,6 +28,7 @@
 #include "store/agent/document/document_file.h"
 #include "store/agent/events/event_feed.h"
 #include "store/agent/eviction/eviction_guard.h"
+#include "store/agent/eviction/evictor.h"
 #include "store/agent/keys/key_operations.h"
 #include "store/agent/keys/key_service.h"
 #include "store/agent/lease/lease_service.h"
@@ -64,11 +66,15 @@ struct AgentParts {
   bool is_stopping = false;
 
   // The node uses these.
+  std::unique_ptr<NodeEnv> env;
+  ReconcilerRunner runner;
   std::shared_ptr<NodeState> state;
   std::unique_ptr<DocumentFile> document;
   std::unique_ptr<KeyService> keys;
   std::unique_ptr<TlsIdentity> tls;
-  std::shared_ptr<EvictionGuard> eviction_guard;
+  std::unique_ptr<TokenDesk> tokens;
+  std::unique_ptr<EvictionGuard> eviction_guard;
+  std::unique_ptr<Admissions> admissions;
   std::shared_ptr<JoinServer> join_server;
   const std::shared_ptr<AgentQueries> queries = std::make_shared<AgentQueries>();
   CallbackThread callbacks;
@@ -79,14 +85,13 @@ struct AgentParts {
   std::unique_ptr<Node> node;
 
   // These use the node.
-  std::unique_ptr<NodeEnv> env;
   std::unique_ptr<KnownHosts> hosts;
+  std::unique_ptr<Evictor> evictor;
   std::unique_ptr<KeyOperations> key_operations;
   std::unique_ptr<DiscoveryKeeper> discovery;  // null: not enabled
   std::unique_ptr<CaKeeper> ca;
   std::unique_ptr<IssuerService> issuers;
   std::unique_ptr<EphemeralReaper> reaper;
-  ReconcilerRunner runner;
   std::unique_ptr<Ticker> ticker;
   std::unique_ptr<EventFeed> events;
 };

@@ -9,19 +9,19 @@
 namespace sotto {
 
 void AgentQueries::Register(std::string topic, Handler handler) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   handlers_[std::move(topic)] = std::move(handler);
 }
 
 void AgentQueries::Clear() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   handlers_.clear();
 }
 
 std::string AgentQueries::Answer(const ReceivedQuery& query) {
   const size_t end = query.payload.find('\n');
   if (end == std::string::npos) return {};
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto handler = handlers_.find(query.payload.substr(0, end));
   if (handler == handlers_.end()) return {};
   return handler->second(query.from, query.payload.substr(end + 1));

@@ -9,13 +9,13 @@
 #include <chrono>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "gossip/base/mutex.h"
 #include "gossip/node.h"
 
 namespace sotto {
@@ -32,8 +32,8 @@ class AgentQueries {
   std::string Answer(const ReceivedQuery& query);
 
  private:
-  std::mutex mutex_;  // held while a handler runs
-  std::map<std::string, Handler> handlers_;
+  Mutex mutex_;  // held while a handler runs
+  std::map<std::string, Handler> handlers_ ABSL_GUARDED_BY(mutex_);
 };
 
 // Asks the members in `names` (empty: all live members, this node included) and returns their

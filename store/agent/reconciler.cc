@@ -5,17 +5,17 @@
 namespace sotto {
 
 void ReconcilerRunner::Add(Reconciler* reconciler, std::chrono::milliseconds pause) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   slots_[reconciler].pause = pause;
 }
 
 void ReconcilerRunner::Tick() {
-  std::unique_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   for (auto& [reconciler, slot] : slots_) {
     if (is_stopped_ || std::exchange(slot.is_busy, true)) continue;
-    lock.unlock();
+    mutex_.unlock();
     const bool is_due = reconciler->IsDue();
-    lock.lock();
+    mutex_.lock();
     slot.is_busy = false;
     slot.is_woken |= is_due;
     StartIfWoken(reconciler, slot);
@@ -23,7 +23,7 @@ void ReconcilerRunner::Tick() {
 }
 
 void ReconcilerRunner::Wake(Reconciler* reconciler) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Slot& slot = slots_.at(reconciler);
   slot.is_woken = true;
   StartIfWoken(reconciler, slot);
@@ -36,20 +36,20 @@ void ReconcilerRunner::StartIfWoken(Reconciler* reconciler, Slot& slot) {
 }
 
 void ReconcilerRunner::Run(Reconciler* reconciler, Slot& slot) {
-  std::unique_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   while (!is_stopped_ && std::exchange(slot.is_woken, false)) {
-    lock.unlock();
+    mutex_.unlock();
     const bool repeats = reconciler->Step();
-    lock.lock();
+    mutex_.lock();
     slot.is_woken |= repeats;
-    stopped_.wait_for(lock, slot.pause, [this] { return is_stopped_; });
+    if (!is_stopped_) stopped_.wait_for(mutex_, slot.pause);  // an early wake-up does no harm
   }
   slot.is_busy = false;
 }
 
 void ReconcilerRunner::Stop() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     is_stopped_ = true;
   }
   stopped_.notify_all();

@@ -10,8 +10,8 @@
 #include <chrono>
 #include <condition_variable>
 #include <map>
-#include <mutex>
 
+#include "gossip/base/mutex.h"
 #include "gossip/base/worker_pool.h"
 
 namespace sotto {
@@ -48,13 +48,13 @@ class ReconcilerRunner {
     bool is_woken = false;  // a step must follow
   };
 
-  void StartIfWoken(Reconciler* reconciler, Slot& slot);  // with mutex_ held
+  void StartIfWoken(Reconciler* reconciler, Slot& slot) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Run(Reconciler* reconciler, Slot& slot);
 
-  std::mutex mutex_;  // guards the slots and the flag
-  std::condition_variable stopped_;
-  std::map<Reconciler*, Slot> slots_;
-  bool is_stopped_ = false;
+  Mutex mutex_;
+  std::condition_variable_any stopped_;
+  std::map<Reconciler*, Slot> slots_ ABSL_GUARDED_BY(mutex_);
+  bool is_stopped_ ABSL_GUARDED_BY(mutex_) = false;
   WorkerPool workers_{"sotto-reconcile", kStepsAtOnceMax};
 };
 

@@ -20,7 +20,6 @@
 #include "store/certificates/ephemeral_members.h"
 #include "store/certificates/issuer_list.h"
 #include "store/enroll/invite.pb.h"
-#include "store/enroll/name_reuse.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -103,31 +102,14 @@ absl::Status CheckRoom(const ClusterRecord& record, int64_t ends_unix_s, int64_t
                    first.subject, ", which expires first, and create a token that outlasts it"));
 }
 
-std::vector<Invitations::GroupHost> GroupMembers(const Node& node) {
-  const std::map<std::string, CertificateRef> certificates = node.MemberCertificates();
-  const std::shared_ptr<const NodeView> view = node.View();
-  std::vector<Invitations::GroupHost> hosts;
-  for (const MemberInfo& member : view->members) {
-    const auto used = certificates.find(member.name);
-    if (member.state == MemberState::kForgotten || used == certificates.end()) continue;
-    const Certificate& certificate = *used->second;
-    GroupMark mark = GroupMarkOf(certificate);
-    if (mark.group.empty()) continue;
-    hosts.push_back(
-        {std::move(mark.token),
-         {member.name, KeyHashOf(certificate.PublicKeyDer()), AdmittedMs(certificate)}});
-  }
-  return hosts;
-}
-
 }  // namespace
 
-absl::StatusOr<std::string> CreateGroupToken(const Node& node, const Issuer& issuer,
-                                             const InviteParams& params, InviteToken* token) {
+absl::StatusOr<std::string> CreateGroupToken(const TrustStore& trust, const std::string& creator,
+                                             const Issuer& issuer, const InviteParams& params,
+                                             int64_t now_unix_ms, InviteToken* token) {
   SOTTO_RETURN_IF_ERROR(CheckParams(params));
-  const TrustStoreRef trust = node.Trust();
-  const int64_t now_s = UnixSeconds();
-  SOTTO_RETURN_IF_ERROR(CheckRoom(trust->record(), now_s + params.valid_s, now_s));
+  const int64_t now_s = now_unix_ms / 1'000;
+  SOTTO_RETURN_IF_ERROR(CheckRoom(trust.record(), now_s + params.valid_s, now_s));
   // Hosts check only the key of this certificate. Ed25519 keeps the entry within its size limit.
   SOTTO_ASSIGN_OR_RETURN(PemPair pair, CreateAuthority("guests", SigningKeyKind::kEd25519, now_s));
   std::string host_key = pair.key_pem + pair.certificate_pem;
@@ -139,19 +121,17 @@ absl::StatusOr<std::string> CreateGroupToken(const Node& node, const Issuer& iss
   SOTTO_ASSIGN_OR_RETURN(token->host_key, HostKeyOf(pair));
   SOTTO_RETURN_IF_ERROR(FillRandom(token->secret));
   const Hash256 hash = Sha256(std::string(token->secret.begin(), token->secret.end()));
-  SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(node.Tls().cert_pem));
-  SOTTO_ASSIGN_OR_RETURN(const CertificateIdentity self, own->Identity());
   invite::GroupToken entry;
   entry.set_secret_hash(std::string(hash.bytes.begin(), hash.bytes.end()));
   entry.set_group(params.group);
-  entry.set_created_unix_ms(UnixMillis());
+  entry.set_created_unix_ms(now_unix_ms);
   entry.set_ends_unix_s(now_s + params.valid_s);
   entry.set_ephemeral_s(params.ephemeral_s);
-  entry.set_created_by(self.name);
+  entry.set_created_by(creator);
   entry.set_address(token->dns_names.empty() ? ToString(token->addresses.front())
                                              : token->dns_names.front());
   SOTTO_RETURN_IF_ERROR(SetHostKey(issuer, host_key, &entry));
-  return issuer.SignEntry(trust->cluster(), EntryOf(entry));
+  return issuer.SignEntry(trust.cluster(), EntryOf(entry));
 }
 
 absl::StatusOr<std::string> PresharedTokenLine(const Issuer& issuer,
@@ -181,18 +161,18 @@ std::optional<JoinRole> PresharedRoleOf(const ClusterRecord& record, const std::
   return token.for_issuers() ? JoinRole::kIssuer : JoinRole::kMember;
 }
 
-absl::Status CopyGroupTokens(const Node& node, const Issuer& issuer, const std::string& state_dir,
+absl::Status CopyGroupTokens(const ClusterRecord& record,
+                             const std::vector<Invitations::GroupHost>& members, int64_t now_unix_s,
+                             const Issuer& issuer, const std::string& state_dir,
                              Invitations& invitations) {
-  const std::vector<invite::GroupToken> tokens = TokensIn(node.Trust()->record());
+  const std::vector<invite::GroupToken> tokens = TokensIn(record);
   const auto decrypt = [&issuer](const invite::GroupToken& token) {
     const absl::StatusOr<SecretBytes> key =
         DecryptUnderCa(issuer.authority().key_pem, token.secret_hash(), token.encrypted_host_key());
     return key.ok() ? std::string(key->view().begin(), key->view().end()) : std::string();
   };
-  std::vector<Invitations::GroupHost> members;
-  if (!tokens.empty()) members = GroupMembers(node);
   SOTTO_ASSIGN_OR_RETURN(const std::vector<std::string> dropped,
-                         invitations.CopyGroupTokens(tokens, decrypt, members, UnixSeconds()));
+                         invitations.CopyGroupTokens(tokens, decrypt, members, now_unix_s));
   for (const std::string& name : dropped) {
     const CertificateRef issued = issuer.LastIssued(name);
     if (issued == nullptr || GroupMarkOf(*issued).ephemeral_s == 0) continue;

@@ -2,7 +2,7 @@
 //
 // Each is one entry of the cluster record. An issuer also keeps a copy in its `invitations` file,
 // with the token's hosts, so that evictions revoke it like any other token.
-// Threads: as plain functions. They block on the disk and on the node's strand.
+// Threads: as plain functions. They block on the disk.
 #ifndef SOTTO_STORE_ENROLL_GROUP_TOKENS_H_
 #define SOTTO_STORE_ENROLL_GROUP_TOKENS_H_
 
@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/node.h"
+#include "crypto/pki/certificate.h"
 #include "store/certificates/issuer.h"
 #include "store/enroll/invitations.h"
 #include "store/enroll/preshared_token.h"
@@ -24,8 +24,9 @@ inline constexpr int64_t kEphemeralMaxS = 86'400;
 
 // Completes `token`, which has its addresses, and returns the signed line for the record.
 // INVITATION_INVALID, INVITATIONS_FULL, ISSUER_UNSUPPORTED.
-absl::StatusOr<std::string> CreateGroupToken(const Node& node, const Issuer& issuer,
-                                             const InviteParams& params, InviteToken* token);
+absl::StatusOr<std::string> CreateGroupToken(const TrustStore& trust, const std::string& creator,
+                                             const Issuer& issuer, const InviteParams& params,
+                                             int64_t now_unix_ms, InviteToken* token);
 
 // The signed line that adds a pre-shared token to the record. ISSUER_UNSUPPORTED.
 absl::StatusOr<std::string> PresharedTokenLine(const Issuer& issuer,
@@ -36,7 +37,9 @@ std::optional<JoinRole> PresharedRoleOf(const ClusterRecord& record, const std::
 
 // Brings the issuer's copies up to date with the record and the members. Deletes the issued
 // certificates of the hosts that the copies no longer have room for.
-absl::Status CopyGroupTokens(const Node& node, const Issuer& issuer, const std::string& state_dir,
+absl::Status CopyGroupTokens(const ClusterRecord& record,
+                             const std::vector<Invitations::GroupHost>& members, int64_t now_unix_s,
+                             const Issuer& issuer, const std::string& state_dir,
                              Invitations& invitations);
 // The signed lines that the record lacks: revocations, and host keys encrypted under a new CA.
 absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Issuer& issuer,

@@ -12,6 +12,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/enroll/admission_entries.h"
 #include "store/enroll/invite.pb.h"
+#include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -317,7 +318,7 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
                                    " hosts, a positive lifetime, a valid node name or none, and an "
                                    "advertised address on this node"));
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   FollowClock(&book, now_unix_s);
   DropOld(&book, now_unix_s);
@@ -346,7 +347,7 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
 }
 
 absl::StatusOr<size_t> Invitations::EndAll(int64_t now_unix_s) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   size_t ended = 0;
   for (invite::Invitation& one : *book.mutable_invitations()) {
@@ -357,7 +358,7 @@ absl::StatusOr<size_t> Invitations::EndAll(int64_t now_unix_s) {
 }
 
 absl::StatusOr<bool> Invitations::End(std::string_view id, int64_t now_unix_s) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   for (invite::Invitation& one : *book.mutable_invitations()) {
     if (TokenIdOfHash(one.secret_hash()) != id) continue;
@@ -371,7 +372,7 @@ absl::StatusOr<bool> Invitations::End(std::string_view id, int64_t now_unix_s) {
 }
 
 absl::StatusOr<std::vector<TokenInfo>> Invitations::List(int64_t now_unix_s) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
   std::vector<TokenInfo> tokens;
   for (const invite::Invitation& one : book.invitations()) {
@@ -394,7 +395,7 @@ absl::StatusOr<std::vector<TokenInfo>> Invitations::List(int64_t now_unix_s) {
 
 absl::StatusOr<std::vector<RecordEntry>> Invitations::Reconcile(const ClusterRecord& record,
                                                                 int64_t now_unix_s) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   bool changed = false;
   std::vector<RecordEntry> missing;
@@ -410,7 +411,7 @@ absl::StatusOr<std::vector<RecordEntry>> Invitations::Reconcile(const ClusterRec
 }
 
 absl::StatusOr<RevokedTokens> Invitations::RevokedFor(const std::string& name) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
   RevokedTokens revoked;
   std::set<std::string> admitted;
@@ -431,7 +432,7 @@ absl::StatusOr<RevokedTokens> Invitations::RevokedFor(const std::string& name) {
 
 absl::StatusOr<Invitations::Grant> Invitations::Inspect(std::string_view secret, Guest guest,
                                                         int64_t now_unix_s) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   if (FollowClock(&book, now_unix_s)) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
   guest.reuses_name = true;
@@ -456,7 +457,7 @@ absl::StatusOr<Invitations::Grant> Invitations::Inspect(std::string_view secret,
 
 absl::StatusOr<bool> Invitations::Check(std::string_view secret, const Guest& guest,
                                         int64_t now_unix_s) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   if (FollowClock(&book, now_unix_s)) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
   SOTTO_ASSIGN_OR_RETURN(const invite::Invitation* found, Find(&book, secret, guest, now_unix_s));
@@ -464,7 +465,7 @@ absl::StatusOr<bool> Invitations::Check(std::string_view secret, const Guest& gu
 }
 
 absl::Status Invitations::Use(std::string_view secret, const Guest& guest, int64_t now_unix_s) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   FollowClock(&book, now_unix_s);
   SOTTO_ASSIGN_OR_RETURN(invite::Invitation * found, Find(&book, secret, guest, now_unix_s));
@@ -482,7 +483,7 @@ absl::Status Invitations::Use(std::string_view secret, const Guest& guest, int64
 }
 
 absl::StatusOr<PemPair> Invitations::HostKey() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
   return PemPair{book.host_certificate(), book.host_key()};
 }
@@ -491,7 +492,7 @@ absl::StatusOr<std::vector<std::string>> Invitations::CopyGroupTokens(
     const std::vector<invite::GroupToken>& tokens,
     const std::function<std::string(const invite::GroupToken&)>& decrypt,
     const std::vector<GroupHost>& members, int64_t now_unix_s) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
   std::string before = book.SerializeAsString();
   const auto copies = AddCopies(&book, tokens, decrypt, now_unix_s);
@@ -506,7 +507,7 @@ absl::StatusOr<std::vector<std::string>> Invitations::CopyGroupTokens(
 }
 
 absl::StatusOr<std::map<std::string, Invitations::GroupCopy>> Invitations::GroupCopies() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
   std::map<std::string, GroupCopy> copies;
   for (const invite::Invitation& one : book.invitations()) {
@@ -515,5 +516,7 @@ absl::StatusOr<std::map<std::string, Invitations::GroupCopy>> Invitations::Group
   }
   return copies;
 }
+
+std::string Invitations::Stamp() const { return FileStamp(path_); }
 
 }  // namespace sotto

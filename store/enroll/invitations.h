@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,6 +18,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/cluster_record.h"
+#include "gossip/base/mutex.h"
 #include "store/enroll/invite_params.h"
 #include "store/enroll/token.h"
 
@@ -119,9 +119,12 @@ class Invitations {
   // By token id.
   absl::StatusOr<std::map<std::string, GroupCopy>> GroupCopies();
 
+  // Changes whenever the file does; empty if there is none. It does not wait for a write.
+  std::string Stamp() const;
+
  private:
   const std::string path_;
-  std::mutex mutex_;  // held while the file is read or written
+  Mutex mutex_;  // held while the file is read or written
 };
 
 }  // namespace sotto

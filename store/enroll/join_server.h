@@ -1,71 +1,69 @@
-// Admits hosts that have a join token: checks the request, signs a certificate, and sends what a
-// new member needs, including the cluster key. A host that is admitted under an existing name
-// revokes the former host's certificate.
+// Serves the connections of joining hosts: it limits them, runs TLS and logs each outcome.
 //
-// Threads: safe. A few threads of its own serve one guest each, and excess guests must retry.
-// Ownership: the node is borrowed from Begin() to Stop().
+// Threads: safe. A few threads of its own serve one host each, and excess hosts must retry.
+// Ownership: the handler is borrowed from Begin() to Stop().
 #ifndef SOTTO_STORE_ENROLL_JOIN_SERVER_H_
 #define SOTTO_STORE_ENROLL_JOIN_SERVER_H_
 
-#include <functional>
+#include <condition_variable>
+#include <map>
 #include <memory>
-#include <optional>
+#include <set>
 #include <string>
-#include <string_view>
-#include <vector>
 
-#include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "crypto/pki/authority.h"
 #include "gossip/base/log.h"
-#include "gossip/node.h"
-#include "store/enroll/cluster_gift.h"
-#include "store/enroll/invitations.h"
-#include "store/enroll/token.h"
+#include "gossip/base/mutex.h"
+#include "gossip/base/worker_pool.h"
 
 namespace sotto {
 
-// The event by which all members hear of an admission: the new member's name, and its certificate's
-// serial.
-inline constexpr std::string_view kAdmittedEvent = "sotto:admitted";
+class GuestChannel;
+namespace invite {
+class JoinAnswer;
+class JoinRequest;
+}  // namespace invite
+
+// Both methods may block, and are called from several threads at once.
+class JoinHandler {
+ public:
+  virtual ~JoinHandler() = default;
+
+  // The server's TLS key; empty if there is none. `id` is that of a group token, or empty.
+  virtual absl::StatusOr<PemPair> HostKey(const std::string& id) = 0;
+  // `session` is the challenge that the request must have signed. An error refuses the host.
+  virtual absl::StatusOr<invite::JoinAnswer> Answer(const invite::JoinRequest& request,
+                                                    const std::string& session) = 0;
+};
 
 class JoinServer {
  public:
-  struct Options {
-    std::string cluster, state_dir;
-    // Asked for each guest. May block.
-    std::function<absl::StatusOr<ClusterGift>()> gift;
-    LogSink log;
-    // Asked before each token and each admission. An error refuses it. May block; may be null.
-    std::function<absl::Status(Node&)> may_admit = nullptr;
-    // kDead or kLeft for a permanent host that the roster counts as down. May be null.
-    std::function<std::optional<MemberState>(const std::string& name)> down_state = nullptr;
-  };
-  explicit JoinServer(Options options);
-  ~JoinServer();
-  JoinServer(const JoinServer&) = delete;
-  JoinServer& operator=(const JoinServer&) = delete;
+  JoinServer(JoinHandler* handler, LogSink log);
+  ~JoinServer() { Stop(); }
 
-  // From here on guests are let in. Stop() waits for those that are being served.
-  void Begin(Node* node);
+  // Connections are accepted between these two calls. Stop waits for the requests in progress.
+  void Begin();
   void Stop();
-
-  // The next three are those of TokenDesk. Before Begin() they fail with NODE_NOT_READY.
-  absl::StatusOr<InviteToken> Invite(const InviteParams& params);
-  absl::StatusOr<std::vector<TokenInfo>> ListTokens();
-  absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id);
-  // Revokes all unexpired tokens and returns their number. Codes of Invitations::Add.
-  absl::StatusOr<size_t> EndInvitations();
-  // Applies the node's record to the tokens, as Invitations::Reconcile, and adds the revoked tokens
-  // to the record. Every admission does this first. Call it between Begin() and Stop().
-  absl::Status Reconcile();
-  // Reconciles, then reports what the eviction of `name` did to this node's tokens.
-  absl::StatusOr<RevokedTokens> RevokeTokensOf(const std::string& name);
-  // Takes over what NodeOptions::on_guest is given. Any thread.
+  // For NodeOptions::on_guest. It takes over the descriptor.
   void Receive(int fd);
 
  private:
-  class Impl;
-  const std::unique_ptr<Impl> impl_;
+  bool IsOpen();
+  void Serve(int fd);
+  void Release(const std::string& address);
+  absl::StatusOr<std::unique_ptr<GuestChannel>> ReadRequest(int fd, invite::JoinRequest* request);
+  absl::StatusOr<PemPair> HostKeyFor(int fd);
+
+  JoinHandler& handler_;
+  const LogSink log_;
+  Mutex mutex_;
+  bool is_open_ ABSL_GUARDED_BY(mutex_) = false;
+  int connections_ ABSL_GUARDED_BY(mutex_) = 0;  // being served or queued
+  std::map<std::string, int> by_address_ ABSL_GUARDED_BY(mutex_);
+  std::set<int> silent_ ABSL_GUARDED_BY(mutex_);  // connections that have sent no request yet
+  std::condition_variable_any released_;
+  WorkerPool threads_;  // last, because its work uses the members above
 };
 
 }  // namespace sotto

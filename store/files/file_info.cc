@@ -3,6 +3,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "absl/strings/str_cat.h"
+
 namespace sotto {
 
 std::optional<uid_t> FolderOwner(const std::string& folder) {
@@ -14,6 +16,13 @@ std::optional<uid_t> FolderOwner(const std::string& folder) {
 bool FileExists(const std::string& path) {
   struct stat info {};
   return lstat(path.c_str(), &info) == 0;
+}
+
+std::string FileStamp(const std::string& path) {
+  struct stat info {};
+  if (stat(path.c_str(), &info) != 0) return {};
+  return absl::StrCat(info.st_ino, " ", info.st_size, " ", info.st_ctim.tv_sec, " ",
+                      info.st_ctim.tv_nsec);
 }
 
 }  // namespace sotto

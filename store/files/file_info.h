@@ -13,6 +13,8 @@ namespace sotto {
 std::optional<uid_t> FolderOwner(const std::string& folder);
 
 bool FileExists(const std::string& path);
+// A text that changes whenever the file does. Empty if the file is missing.
+std::string FileStamp(const std::string& path);
 
 }  // namespace sotto
 

@@ -33,26 +33,27 @@ class GroupTest : public JoinTest {
   // A second issuer, gw-2, which is not connected to the first until Link is called.
   struct Second {
     TempDir folder;
-    std::unique_ptr<JoinServer> server;
+    std::unique_ptr<IssuerParts> issuer;
     std::unique_ptr<Node> node;
     ~Second() {
-      if (server) server->Stop();
+      if (issuer) issuer->server.Stop();
     }
   };
   void StartSecond(const PemPair& authority, std::optional<MemberState> others = std::nullopt) {
     SOTTO_ASSERT_OK(InstallAuthority(second_.folder.path(), authority));
-    second_.server = std::make_unique<JoinServer>(JoinServer::Options{
-        kCluster, second_.folder.path(), [this] { return absl::StatusOr<ClusterGift>(Gift()); },
-        [](const LogRecord&) {}, nullptr,
-        [others](const std::string& name) { return name == "gw-1" ? others : std::nullopt; }});
+    second_.issuer = std::make_unique<IssuerParts>(
+        Admissions::Options{
+            kCluster, second_.folder.path(), [this] { return absl::StatusOr<ClusterGift>(Gift()); },
+            [others](const std::string& name) { return name == "gw-1" ? others : std::nullopt; }},
+        [](const LogRecord&) {});
     NodeOptions options = Options("gw-2");
-    options.on_guest = [this](int fd) { second_.server->Receive(fd); };
+    options.on_guest = [this](int fd) { second_.issuer->server.Receive(fd); };
     options.certificates =
         std::make_shared<CertificateKeeper>(kCluster, "gw-2", second_.folder.path(), nullptr);
     options.tls.evicted = node_->Tls().evicted;
     second_.node = Start(std::move(options));
     ASSERT_NE(second_.node, nullptr);
-    second_.server->Begin(second_.node.get());
+    second_.issuer->Begin(second_.node.get());
   }
   void Link() {
     SOTTO_ASSERT_OK(second_.node->Join({Address(*node_)}, kWithin));
@@ -153,7 +154,7 @@ TEST_F(GroupTest, AnEphemeralHostWithoutItsPermanentMembersIsInTheMinority) {
   ASSERT_NE(host.node, nullptr);
   ASSERT_TRUE(Becomes(*host.node, "gw-1", MemberState::kAlive));
   queries_.Clear();
-  server_->Stop();
+  issuer_->server.Stop();
   node_ = nullptr;
   // One of two permanent members would not be a minority.
   EXPECT_TRUE(Eventually([&] { return host.node->View()->standing.minority; }, kWithin));
@@ -169,7 +170,6 @@ TEST_F(GroupTest, AHostWithAnUnknownPreviousKeyCostsNoEviction) {
 
 TEST_F(GroupTest, ReuseBesideAnEarlierReleaseLeavesHalfOfTheEvictions) {
   NodeOptions options = Options("gw-old");
-  options.software = "?";  // invalid, so the node announces no version
   options.join = {Address(*node_)};
   std::unique_ptr<Node> earlier = Start(std::move(options));
   ASSERT_TRUE(Becomes(*node_, "gw-old", MemberState::kAlive));
@@ -222,14 +222,14 @@ TEST_F(GroupTest, AnyIssuerAdmitsReusesAndRevokes) {
   Launch(AtSecond(token), "web-1");
   EXPECT_TRUE(Eventually([&] { return ErrorCode(Verify(host.joined)) == "CERT_REVOKED"; }));
 
-  EXPECT_THAT(second_.server->RevokeToken("0123456789abcdef"), HasCode("TOKEN_UNKNOWN"));
-  SOTTO_ASSERT_OK(second_.server->RevokeToken(TokenIdOf(token)));
+  EXPECT_THAT(second_.issuer->tokens.Revoke("0123456789abcdef"), HasCode("TOKEN_UNKNOWN"));
+  SOTTO_ASSERT_OK(second_.issuer->tokens.Revoke(TokenIdOf(token)));
   ASSERT_TRUE(Eventually([&] {
     return node_->Trust()->record().Digest() == second_.node->Trust()->record().Digest();
   }));
   EXPECT_THAT(Ask(token, "web-2"), HasCode("TOKEN_ENDED"));
   SOTTO_EXPECT_OK(Ask(kept, "web-2"));
-  const auto listed = server_->ListTokens();
+  const auto listed = issuer_->tokens.List();
   SOTTO_ASSERT_OK(listed);
   std::map<std::string, std::string> states;
   for (const TokenInfo& one : *listed) states[one.id] = one.state + " " + one.created_by;
@@ -243,7 +243,7 @@ TEST_F(GroupTest, AnEvictionRevokesTheTokenForEveryIssuer) {
   Evict("web-1");
   EXPECT_THAT(Ask(token, "web-2"), HasCode("TOKEN_ENDED"));
   std::filesystem::remove(folder_.path() + "/invitations");
-  const auto listed = server_->ListTokens();
+  const auto listed = issuer_->tokens.List();
   SOTTO_ASSERT_OK(listed);
   ASSERT_EQ(listed->size(), 1u);
   EXPECT_EQ(listed->front().state, "revoked") << "the record says so";
@@ -256,7 +256,7 @@ TEST_F(GroupTest, ATokenOutlivesTheCaThatItWasCreatedUnder) {
   SOTTO_ASSERT_OK(node_->MergeRecord(*SignSuccession(
       *old_ca, *node_->Trust(), **sotto::Certificate::FromPem(next.certificate_pem))));
   PutAuthority(next);
-  SOTTO_ASSERT_OK(server_->Reconcile());
+  SOTTO_ASSERT_OK(issuer_->tokens.Reconcile());
   StartSecond(next);
   SOTTO_EXPECT_OK(Ask(AtSecond(token), "web-1"));
 }
@@ -268,7 +268,7 @@ TEST_F(GroupTest, ARestartedIssuerWaitsForAMemberBeforeItAcceptsOlderTokens) {
   ASSERT_TRUE(Eventually([&] { return UnixMillis() > created_ms; }));
   StartSecond(authority_, MemberState::kDead);
   EXPECT_THAT(Ask(AtSecond(token), "web-1"), HasCode("ISSUER_NOT_SYNCED"));
-  SOTTO_EXPECT_OK(Ask(*second_.server->Invite({.group = "web"}), "web-2"));
+  SOTTO_EXPECT_OK(Ask(*second_.issuer->tokens.Create({.group = "web"}), "web-2"));
   Link();
   SOTTO_EXPECT_OK(Ask(AtSecond(token), "web-1"));
 }
@@ -293,9 +293,9 @@ TEST_F(GroupTest, RefusesInvalidParameters) {
         InviteParams{.group = "web", .ephemeral_s = 86'401}, InviteParams{.addresses = {"a b:1"}},
         InviteParams{.addresses = {"0.0.0.0:1"}},
         InviteParams{.addresses = {"a:1", "b:1", "c:1", "d:1"}}}) {
-    EXPECT_THAT(server_->Invite(params), HasCode("INVITATION_INVALID"));
+    EXPECT_THAT(issuer_->tokens.Create(params), HasCode("INVITATION_INVALID"));
   }
-  SOTTO_EXPECT_OK(server_->Invite(
+  SOTTO_EXPECT_OK(issuer_->tokens.Create(
       {.group = std::string(40, 'g'), .addresses = {std::string(249, 'a') + ":65535"}}));
 }
 
@@ -431,9 +431,9 @@ TEST(PlanNameReuse, AnAdmissionDatedInTheFutureReservesTheNameNoLonger) {
 
 TEST_F(GroupTest, ATokenThatCouldNotBeStoredIsRevoked) {
   std::filesystem::create_directory(folder_.File("invitations"));
-  EXPECT_FALSE(server_->Invite({.group = "web"}).ok());
+  EXPECT_FALSE(issuer_->tokens.Create({.group = "web"}).ok());
   std::filesystem::remove(folder_.File("invitations"));
-  const auto listed = server_->ListTokens();
+  const auto listed = issuer_->tokens.List();
   SOTTO_ASSERT_OK(listed);
   ASSERT_EQ(listed->size(), 1u);
   EXPECT_EQ(listed->front().state, "revoked");

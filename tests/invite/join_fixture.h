@@ -20,6 +20,7 @@
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/guest_channel.h"
 #include "gossip/base/clock.h"
+#include "store/agent/admission/admissions.h"
 #include "store/agent/agent_queries.h"
 #include "store/agent/eviction/token_revocation.h"
 #include "store/certificates/certificate_keeper.h"
@@ -39,13 +40,47 @@ inline constexpr milliseconds kWithin = seconds(30);
 
 inline std::string NewKey() { return *CreatePrivateKey(SigningKeyKind::kP256); }
 
+// Shows the member gw-old without capabilities, as if it ran an earlier release.
+class MixedClusterEnv final : public NodeEnv {
+ public:
+  using NodeEnv::NodeEnv;
+  std::shared_ptr<const NodeView> View() const override {
+    auto view = std::make_shared<NodeView>(*NodeEnv::View());
+    for (MemberInfo& member : view->members) {
+      if (member.name != "gw-old") continue;
+      auto claims = std::make_shared<AliveClaims>(*member.claims);
+      claims->capabilities = 0;
+      member.claims = std::move(claims);
+    }
+    return view;
+  }
+};
+
+// The parts of an agent that admit hosts.
+struct IssuerParts {
+  IssuerParts(const Admissions::Options& options, const LogSink& log)
+      : env(nullptr, log),
+        tokens(&env, options.state_dir, nullptr),
+        admissions(&env, &tokens, options),
+        server(&admissions, log) {}
+  void Begin(Node* node) {
+    env.SetNode(node);
+    server.Begin();
+  }
+
+  MixedClusterEnv env;
+  TokenDesk tokens;
+  Admissions admissions;
+  JoinServer server;
+};
+
 class JoinTest : public NodeTest {
  protected:
   void SetUp() override {
     NodeTest::SetUp();
     std::signal(SIGPIPE, SIG_IGN);
     PutAuthority(authority_);
-    JoinServer::Options options;
+    Admissions::Options options;
     options.cluster = kCluster;
     options.state_dir = folder_.path();
     options.gift = [this]() -> absl::StatusOr<ClusterGift> {
@@ -53,28 +88,28 @@ class JoinTest : public NodeTest {
       if (gift_) return gift_();
       return Gift();
     };
-    options.log = [this](const LogRecord& record) {
+    const LogSink log = [this](const LogRecord& record) {
       const std::lock_guard lock(mutex_);
       log_.push_back(FormatRecord(record));
     };
-    server_ = std::make_unique<JoinServer>(std::move(options));
+    issuer_ = std::make_unique<IssuerParts>(options, log);
     NodeOptions node = Options("gw-1");
-    node.on_guest = [this](int fd) { server_->Receive(fd); };
+    node.on_guest = [this](int fd) { issuer_->server.Receive(fd); };
     node.certificates =
         std::make_shared<CertificateKeeper>(kCluster, "gw-1", folder_.path(), nullptr);
     node.on_agent_query = [this](const ReceivedQuery& query) { return queries_.Answer(query); };
     queries_.Register(std::string(kRevokeTokensTopic), [this](auto&, const std::string& body) {
-      return AnswerTokenRevocation(*node_, *server_, folder_.path(), body, [](auto&) {});
+      return AnswerTokenRevocation(issuer_->env, issuer_->tokens, body);
     });
     node_ = Start(std::move(node));
     ASSERT_NE(node_, nullptr);
-    server_->Begin(node_.get());
+    issuer_->Begin(node_.get());
   }
   void TearDown() override {
     queries_.Clear();
-    if (server_) server_->Stop();
+    if (issuer_) issuer_->server.Stop();
     node_ = nullptr;
-    server_ = nullptr;
+    issuer_ = nullptr;
   }
 
   void PutAuthority(const PemPair& authority) {
@@ -85,7 +120,7 @@ class JoinTest : public NodeTest {
   }
   ClusterGift Gift() const { return {"the cluster's key", "the KEK", "local", ""}; }
   InviteToken Invite(const InviteParams& params = {}) {
-    auto token = server_->Invite(params);
+    auto token = issuer_->tokens.Create(params);
     SOTTO_EXPECT_OK(token);
     return token.value_or(InviteToken());
   }
@@ -121,7 +156,7 @@ class JoinTest : public NodeTest {
   int Knock() {
     std::array<int, 2> ends{};
     EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
-    server_->Receive(ends[0]);
+    issuer_->server.Receive(ends[0]);
     return ends[1];
   }
   // As AskToJoin does, with what the test wants to say of itself.
@@ -158,7 +193,7 @@ class JoinTest : public NodeTest {
   std::mutex mutex_;
   std::vector<std::string> log_;
   AgentQueries queries_;
-  std::unique_ptr<JoinServer> server_;
+  std::unique_ptr<IssuerParts> issuer_;
   std::unique_ptr<Node> node_;
 };
 

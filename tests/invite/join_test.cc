@@ -249,7 +249,7 @@ TEST_F(JoinTest, ANamedTokenReplacesAMemberThatHasLeft) {
 TEST_F(JoinTest, InvitingAndJoiningRequireTheCaKey) {
   const InviteToken token = Invite();
   ASSERT_EQ(remove((AuthorityFolderIn(folder_.path()) + "/ca.key").c_str()), 0);
-  EXPECT_THAT(server_->Invite({}), HasCode("NO_ISSUER"));
+  EXPECT_THAT(issuer_->tokens.Create({}), HasCode("NO_ISSUER"));
   EXPECT_THAT(AskToJoin(token, "gw-2", NewKey(), kWithin), HasCode("NO_ISSUER"));
   PutAuthority(authority_);
   SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin));
@@ -352,17 +352,18 @@ TEST_F(JoinTest, TheIssuersReportTheRevokedTokens) {
   options.join = {Address(*node_)};
   const std::unique_ptr<Node> old = Start(std::move(options));
   ASSERT_TRUE(Eventually([&] { return Alive(*node_) == 2 && Alive(*old) == 2; }));
-  EXPECT_THAT(AskTokenRevocation(*node_, "gw-2", kWithin).pending, ElementsAre("gw-1"));
+  EXPECT_THAT(AskTokenRevocation(issuer_->env, "gw-2", kWithin).pending, ElementsAre("gw-1"));
   Evict("gw-2");
   for (int repeat = 0; repeat < 2; ++repeat) {
-    const TokenRevocation result = AskTokenRevocation(*node_, "gw-2", kWithin);
+    const TokenRevocation result = AskTokenRevocation(issuer_->env, "gw-2", kWithin);
     EXPECT_THAT(result.revoked_on, ElementsAre("gw-1"));
     EXPECT_THAT(result.unsupported, ElementsAre("old"));
     EXPECT_THAT(result.admitted, ElementsAre("gw-3"));
     EXPECT_EQ(result.tokens, 1u);
   }
   SOTTO_ASSERT_OK(AtomicWrite(folder_.File("invitations"), "damaged", 0600));
-  EXPECT_EQ(AskTokenRevocation(*node_, "gw-2", kWithin).failed["gw-1"], "INVITATIONS_CORRUPT");
+  EXPECT_EQ(AskTokenRevocation(issuer_->env, "gw-2", kWithin).failed["gw-1"],
+            "INVITATIONS_CORRUPT");
 }
 
 TEST_F(JoinTest, TheReplyIncludesAReloadedRevocationList) {
@@ -386,7 +387,7 @@ TEST_F(JoinTest, TheReplyIncludesAnIntermediateCa) {
   odd.organization = "below";
   const PemPair below = pki.Make(odd);
   PutAuthority(below);
-  EXPECT_THAT(server_->Invite({}), HasCode("ISSUER_NOT_TRUSTED"));
+  EXPECT_THAT(issuer_->tokens.Create({}), HasCode("ISSUER_NOT_TRUSTED"));
   TlsMaterial tls = Options("gw-1").tls;
   tls.ca_pem += root.certificate_pem;
   SOTTO_ASSERT_OK(node_->ReloadTls(tls));
@@ -458,7 +459,7 @@ TEST_F(JoinTest, StopWaitsOnlyForRequestsInProgress) {
   ASSERT_TRUE(Eventually([&] { return gifts_ == 4; }));
   std::atomic<bool> has_stopped{false};
   auto stopped = std::async(std::launch::async, [&] {
-    server_->Stop();
+    issuer_->server.Stop();
     has_stopped = true;
   });
   // Once shutdown has begun, new connections are rejected immediately.

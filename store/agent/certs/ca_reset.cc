@@ -53,7 +53,7 @@ absl::Status CaReset::Finish() {
     return absl::OkStatus();
   }
   StagedCa(parts_.config.node.state_dir, CaChange::kPlanned).Discard();
-  SOTTO_RETURN_IF_ERROR(parts_.join_server->EndInvitations().status());
+  SOTTO_RETURN_IF_ERROR(parts_.tokens->RevokeAll().status());
   SOTTO_RETURN_IF_ERROR(ReplaceClusterKey());
   return staged_.Install();
 }

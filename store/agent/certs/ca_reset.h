@@ -10,9 +10,9 @@
 #include "absl/status/status.h"
 #include "crypto/pki/authority.h"
 #include "gossip/node.h"
+#include "store/agent/admission/token_desk.h"
 #include "store/agent/agent_config.h"
 #include "store/certificates/staged_ca.h"
-#include "store/enroll/join_server.h"
 #include "store/keys/key_keeper.h"
 
 namespace sotto {
@@ -23,7 +23,7 @@ class CaReset {
     AgentConfig config;
     Node* node = nullptr;
     KeyKeeper* keys = nullptr;
-    JoinServer* join_server = nullptr;
+    TokenDesk* tokens = nullptr;
     // Makes the node read its certificates from the disk again.
     std::function<absl::Status()> reload_tls;
   };

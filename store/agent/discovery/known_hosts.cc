@@ -68,11 +68,6 @@ MemberState StateInTable(const NodeView& view, const std::string& name) {
                                                               : member->state;
 }
 
-std::string OwnNameIn(const NodeView& view) {
-  const auto self = std::ranges::find_if(view.members, &MemberInfo::is_self);
-  return self == view.members.end() ? "" : self->name;
-}
-
 }  // namespace
 
 KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> peers,
@@ -106,7 +101,7 @@ bool KnownHosts::Step() {
   }
   if (ends_wait || compares) Store();
   ApplyForgotten(*env_.View());
-  const std::lock_guard lock(store_mutex_);
+  const MutexLock lock(store_mutex_);
   is_unfinished_ = !is_stored_ || (must_compare_ && !live_.empty());
   return awaited > 0 && !ends_wait;
 }
@@ -126,7 +121,7 @@ void KnownHosts::NoteArrivals(const NodeView& view) {
     live.push_back(member.name);
   }
   live_ = std::move(live);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   must_compare_ |= std::exchange(has_unannounced_, false) || (has_arrival && is_first);
 }
 
@@ -175,7 +170,7 @@ void KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
   // A CA replacement can wait for a host that the roster has dropped.
   const bool is_news = has_changed || verdict.boot == HostVerdict::kAnyBoot;
   if (!is_news || verdict.kind != HostVerdict::kForgotten) return;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (newly_forgotten_.size() < kNewlyForgottenMax) newly_forgotten_.insert(verdict.name);
 }
 
@@ -195,7 +190,7 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
       env_.AskAgents(kTopic, EncodeVerdicts({&command, 1}, false));
   Announced result;
   if (!answers.ok()) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     has_unannounced_ = true;
     return {.is_understood = false};
   }
@@ -215,7 +210,7 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
 void KnownHosts::ApplyForgotten(const NodeView& view) {
   std::set<std::string> names;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     names.swap(newly_forgotten_);
   }
   for (const MemberInfo& member : view.members) {
@@ -235,7 +230,7 @@ void KnownHosts::ApplyForgotten(const NodeView& view) {
 void KnownHosts::ListDead() {
   const std::map<std::string, int64_t> dead = roster_.DeadBeforeStart();
   const std::vector<KnownPeer> peers = dead.empty() ? std::vector<KnownPeer>() : peers_->Peers();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::erase_if(dead_, [&](const auto& entry) { return !dead.contains(entry.first); });
   for (const auto& [name, absent_ms] : dead) {
     if (dead_.contains(name)) continue;
@@ -251,7 +246,7 @@ void KnownHosts::ListDead() {
 }
 
 std::vector<MemberInfo> KnownHosts::Dead() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<MemberInfo> members;
   if (dead_.empty()) return members;
   for (const auto& [name, absent_ms] : roster_.DeadBeforeStart()) {
@@ -260,6 +255,12 @@ std::vector<MemberInfo> KnownHosts::Dead() const {
     }
   }
   return members;
+}
+
+std::optional<MemberState> KnownHosts::DownState(const std::string& name) const {
+  const Roster::Census census = roster_.Get();
+  if (census.dead.contains(name)) return MemberState::kDead;
+  return census.left.contains(name) ? std::optional(MemberState::kLeft) : std::nullopt;
 }
 
 std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& view) {
@@ -278,7 +279,7 @@ std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& vie
 // ---- storage ------------------------------------------------------------------------------------
 
 void KnownHosts::Store() {
-  const std::lock_guard storing(store_mutex_);
+  const MutexLock storing(store_mutex_);
   const std::shared_ptr<const NodeView> view = env_.View();
   const auto admitted_at = [this](const std::string& name) {
     const CertificateRef certificate = env_.MemberCertificates()[name];
@@ -286,10 +287,10 @@ void KnownHosts::Store() {
   };
   roster_.Update(*view, admitted_at, env_.EphemeralDelays());
   ListDead();
-  std::unique_lock lock(mutex_);
+  mutex_.lock();
   const std::shared_ptr<const NodeView> before_leave = std::exchange(view_at_leave_, nullptr);
   const bool is_leaving = is_leaving_;
-  lock.unlock();
+  mutex_.unlock();
   if (before_leave) NotePeers(*before_leave, /*is_leaving=*/false);
   NotePeers(*view, is_leaving);
   // The key code reports a roster that cannot be written.
@@ -333,16 +334,16 @@ void KnownHosts::SavePeers() {
 }
 
 void KnownHosts::BeginLeave() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!std::exchange(is_leaving_, true)) view_at_leave_ = env_.View();
 }
 
 void KnownHosts::MarkLeft(bool has_left) {
-  const std::lock_guard storing(store_mutex_);
-  std::unique_lock lock(mutex_);
+  const MutexLock storing(store_mutex_);
+  mutex_.lock();
   const bool was_leaving = std::exchange(is_leaving_, has_left);
   view_at_leave_ = nullptr;
-  lock.unlock();
+  mutex_.unlock();
   NotePeers(*env_.View(), was_leaving);
   peers_->set_left(has_left);
   SavePeers();

@@ -16,12 +16,12 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "gossip/base/mutex.h"
 #include "store/agent/agent_env.h"
 #include "store/agent/reconciler.h"
 #include "store/files/peer_book.h"
@@ -47,6 +47,8 @@ class KnownHosts final : public Reconciler {
 
   // Sorted by name. A host that has just returned can still be included. It does not block.
   std::vector<MemberInfo> Dead() const;
+  // kDead or kLeft for a permanent host that the roster counts as down.
+  std::optional<MemberState> DownState(const std::string& name) const;
   // The event to report; none if it only repeats a death from before the start. One call at a time.
   std::optional<Event> WithoutRepeats(Event event, const NodeView& view);
 
@@ -71,10 +73,9 @@ class KnownHosts final : public Reconciler {
   std::set<std::string> Compare(const NodeView& view);
   void Merge(const Roster::Verdict& verdict, const std::string& sender, const NodeView& view);
   void ApplyForgotten(const NodeView& view);
-  // These need store_mutex_.
-  void NotePeers(const NodeView& view, bool is_leaving);
-  void ListDead();
-  void SavePeers();
+  void NotePeers(const NodeView& view, bool is_leaving) ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
+  void ListDead() ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
+  void SavePeers() ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
 
   AgentEnv& env_;
   Roster& roster_;
@@ -90,17 +91,17 @@ class KnownHosts final : public Reconciler {
   bool must_compare_ = true;
   bool is_unfinished_ = true;
 
-  std::mutex store_mutex_;  // guards the next three; held while the disk writes; before mutex_
-  const std::unique_ptr<PeerBook> peers_;
-  bool is_stored_ = true;
-  bool are_peers_stored_ = true;
+  Mutex store_mutex_;  // held while the disk writes; before mutex_
+  const std::unique_ptr<PeerBook> peers_ ABSL_PT_GUARDED_BY(store_mutex_);
+  bool is_stored_ ABSL_GUARDED_BY(store_mutex_) = true;
+  bool are_peers_stored_ ABSL_GUARDED_BY(store_mutex_) = true;
 
-  mutable std::mutex mutex_;  // guards what follows
-  std::map<std::string, MemberInfo> dead_;
-  std::set<std::string> newly_forgotten_;
-  std::shared_ptr<const NodeView> view_at_leave_;  // not stored yet
-  bool is_leaving_ = false;
-  bool has_unannounced_ = false;  // AnnounceForgotten could not ask
+  mutable Mutex mutex_;
+  std::map<std::string, MemberInfo> dead_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> newly_forgotten_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<const NodeView> view_at_leave_ ABSL_GUARDED_BY(mutex_);  // not stored yet
+  bool is_leaving_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_unannounced_ ABSL_GUARDED_BY(mutex_) = false;  // AnnounceForgotten could not ask
 };
 
 }  // namespace sotto

@@ -1,31 +1,23 @@
 #include "store/agent/eviction/eviction_guard.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
 #include <chrono>
 #include <memory>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/pki/certificate.h"
-#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
-#include "store/agent/eviction/token_revocation.h"
-#include "store/certificates/ephemeral_members.h"
-#include "store/certificates/issuer.h"
-#include "store/keys/key_keeper.h"
+#include "store/keys/key_host.h"
 
 namespace sotto {
 namespace {
 
-constexpr std::chrono::seconds kFirstContactWithin{1};
+constexpr Duration kFirstContactWithin = Duration::Seconds(1);
 constexpr int kPingsMax = 3;
 constexpr std::chrono::milliseconds kPingWithin{250};
-constexpr std::chrono::milliseconds kGuardViewTimeout{200};
 constexpr size_t kNamesShownMax = 5;
 
 // A renewal keeps the admission time. Certificates without one differ by their serial numbers.
@@ -37,27 +29,27 @@ std::string AdmissionOf(const std::string& certificate_pem) {
 }
 
 // A node that has just started learns of the evictions that it missed from its first contact.
-void AwaitFirstContact(const Node& node) {
-  const auto end = std::chrono::steady_clock::now() + kFirstContactWithin;
-  while (std::chrono::steady_clock::now() < end) {
-    const std::shared_ptr<const NodeView> view = node.View();
+void AwaitFirstContact(AgentEnv& env) {
+  const auto end = env.Now() + kFirstContactWithin;
+  while (env.Now() < end) {
+    const std::shared_ptr<const NodeView> view = env.View();
     const bool is_dialing =
         std::any_of(view->contacts.begin(), view->contacts.end(), [](const ContactInfo& contact) {
           return !contact.is_self && !contact.answered && contact.failure.ok();
         });
     if (!is_dialing || view->members.size() > 1) return;
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    if (!env.Sleep(std::chrono::milliseconds(10))) return;
   }
 }
 
 // Returns at the first member that answers. A member that rejects this node leaves a refusal.
-bool IsAnsweredByAMember(Node& node) {
-  const std::shared_ptr<const NodeView> view = node.View();
+bool IsAnsweredByAMember(AgentEnv& env) {
+  const std::shared_ptr<const NodeView> view = env.View();
   int pings = 0;
   for (const MemberInfo& member : view->members) {
     if (member.is_self || !IsLiving(member.state)) continue;
     if (++pings > kPingsMax) break;
-    const absl::StatusOr<PingResult> result = node.Ping(member.name, kPingWithin);
+    const absl::StatusOr<PingResult> result = env.Ping(member.name, kPingWithin);
     if (!result.ok() || result->udp || result->tcp) return true;
   }
   return false;
@@ -65,11 +57,14 @@ bool IsAnsweredByAMember(Node& node) {
 
 }  // namespace
 
-EvictionGuard::EvictionGuard(std::string name, std::string state_dir,
-                             const std::string& certificate_pem, LogSink log)
-    : name_(std::move(name)),
+EvictionGuard::EvictionGuard(AgentEnv* env, TokenDesk* tokens, std::string name,
+                             std::string state_dir, const std::string& certificate_pem,
+                             std::function<void()> wake)
+    : env_(*env),
+      tokens_(*tokens),
+      name_(std::move(name)),
       state_dir_(std::move(state_dir)),
-      log_(std::move(log)),
+      wake_(std::move(wake)),
       self_(state_dir_, AdmissionOf(certificate_pem)),
       stored_text_(self_.stored_text()) {}
 
@@ -80,135 +75,108 @@ absl::Status EvictionGuard::DatabaseRefusal() const {
 }
 
 absl::Status EvictionGuard::CheckMayUseDatabase() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return DatabaseRefusal();
 }
 
-void EvictionGuard::GuardDatabase(std::shared_ptr<KeyKeeper> keeper) {
-  const std::lock_guard lock(mutex_);
-  keeper_ = std::move(keeper);
+void EvictionGuard::GuardDatabase(KeyHost* keys) {
+  const MutexLock lock(mutex_);
+  keys_ = keys;
   if (!DatabaseRefusal().ok()) ApplyToDatabase();
 }
 
 void EvictionGuard::ApplyToDatabase() {
   if (absl::Status refusal = DatabaseRefusal(); refusal.ok()) {
-    keeper_->database()->Resume();
+    keys_->database()->Resume();
   } else {
-    keeper_->database()->Suspend(std::move(refusal));
+    keys_->database()->Suspend(std::move(refusal));
   }
-  keeper_->Wake(KeyWake::kNow);  // its thread owns the LISTEN connection
+  keys_->Wake(KeyWake::kNow);  // its thread owns the LISTEN connection
 }
 
-void EvictionGuard::Begin(Node* node, JoinServer* server, AgentQueries* queries) {
-  node_ = node;
-  server_ = server;
-  ReconcileTokens();
-  queries->Register(std::string(kRevokeTokensTopic),
-                    [this](const std::string& /*from*/, const std::string& body) {
-                      return AnswerTokenRevocation(*node_, *server_, state_dir_, body, log_);
-                    });
-}
-
-void EvictionGuard::Update(Node& node) {
-  const std::vector<Refusal> refusals = node.Refusals();
-  const TrustStoreRef trust = node.Trust();
+void EvictionGuard::Update() {
+  const std::vector<Refusal> refusals = env_.Refusals();
+  const TrustStoreRef trust = env_.Trust();
   const bool has_reloaded = trust_generation_.exchange(trust->generation()) != trust->generation();
-  const std::string admission = has_reloaded ? AdmissionOf(node.Tls().cert_pem) : "";
-  const std::lock_guard lock(mutex_);
+  const std::string admission = has_reloaded ? AdmissionOf(env_.Tls().cert_pem) : "";
+  const MutexLock lock(mutex_);
   const bool was_evicted = self_.is_evicted();
   const bool had_database = DatabaseRefusal().ok();
   const bool is_readmitted = has_reloaded && admission != self_.admission();
-  if (is_readmitted) self_.SetAdmission(admission, UnixMillis());
-  self_.Update(*node.View(), refusals, trust->evictions(), UnixMillis());
+  if (is_readmitted) self_.SetAdmission(admission, env_.UnixMs());
+  self_.Update(*env_.View(), refusals, trust->evictions(), env_.UnixMs());
   if (is_readmitted || DatabaseRefusal().ok() != had_database) ApplyToDatabase();
   if (self_.is_evicted() == was_evicted) return;
   if (was_evicted) {
-    log_({LogLevel::kInfo, "node_accepted_again", {}});
+    env_.Log({LogLevel::kInfo, "node_accepted_again", {}});
     return;
   }
-  log_({LogLevel::kError, "node_evicted", {{"code", "EVICTED"}, {"message", EvictedText()}}});
-  // If no thread is available, Tick stores it.
-  static_cast<void>(worker_.Post([this] { StoreEviction(); }));
+  env_.Log({LogLevel::kError, "node_evicted", {{"code", "EVICTED"}, {"message", EvictedText()}}});
+  wake_();
 }
 
-// Changes whenever reconciling could give another result.
-std::string EvictionGuard::TokenInputs() const {
-  struct stat file {};
-  struct stat ca_key {};
-  const TrustStoreRef trust = node_->Trust();
-  // An issuer copies the group tokens, and notes the members that joined with them.
-  const bool copies = !trust->record().Entries(kGroupTokenKind).empty() &&
-                      stat((AuthorityFolderIn(state_dir_) + "/ca.key").c_str(), &ca_key) == 0;
-  if (stat((state_dir_ + "/invitations").c_str(), &file) != 0 && !copies) return "no tokens";
-  return absl::StrCat(trust->record().Digest(), " ", copies ? node_->View()->set_hash.low : 0, " ",
-                      ca_key.st_ino, " ", file.st_ino, " ", file.st_size, " ", file.st_ctim.tv_sec,
-                      " ", file.st_ctim.tv_nsec);
+bool EvictionGuard::IsDue() {
+  if (!env_.IsResponsive()) return false;
+  const std::string inputs = tokens_.ReconcileInputs();
+  const MutexLock lock(mutex_);
+  return inputs != reconciled_inputs_ || self_.Text() != stored_text_ || !store_status_.ok();
 }
 
-void EvictionGuard::Tick() {
-  if (!node_->IsResponsive(kGuardViewTimeout)) return;
-  Update(*node_);
-  const std::string inputs = TokenInputs();
-  {
-    const std::lock_guard lock(mutex_);
-    const bool is_stored = self_.Text() == stored_text_ && store_status_.ok();
-    if (is_stored && inputs == reconciled_inputs_) return;
-  }
-  if (is_working_.exchange(true)) return;
-  const bool is_posted = worker_.Post([this] {
-    StoreEviction();
-    ReconcileTokens();
-    is_working_ = false;
-  });
-  if (!is_posted) is_working_ = false;
+bool EvictionGuard::Step() {
+  Store();
+  ReconcileTokens();
+  return false;
 }
 
-void EvictionGuard::StoreEviction() {
-  std::unique_lock lock(mutex_);
-  const std::string text = self_.Text();
-  const bool is_stored = text == stored_text_;
-  lock.unlock();
-  const absl::Status status = is_stored ? absl::OkStatus() : SelfEviction::Store(state_dir_, text);
-  lock.lock();
-  store_status_ = status;
+std::string EvictionGuard::TextToStore() const {
+  const MutexLock lock(mutex_);
+  return self_.Text();
+}
+
+void EvictionGuard::Store() {
+  const std::string text = TextToStore();
+  const absl::Status status =
+      text == stored_text_ ? absl::OkStatus() : SelfEviction::Store(state_dir_, text);
   if (status.ok()) stored_text_ = text;
+  const MutexLock lock(mutex_);
+  store_status_ = status;
 }
 
 void EvictionGuard::ReconcileTokens() {
-  const std::string inputs = TokenInputs();
-  const absl::Status status = server_->Reconcile();
-  const std::lock_guard lock(mutex_);
+  const std::string inputs = tokens_.ReconcileInputs();
+  const absl::Status status = tokens_.Reconcile();
+  const MutexLock lock(mutex_);
   if (!status.ok() && token_status_.ok()) {
-    log_({LogLevel::kWarn,
-          "tokens_not_reconciled",
-          {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    env_.Log({LogLevel::kWarn,
+              "tokens_not_reconciled",
+              {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
   }
   token_status_ = status;
   reconciled_inputs_ = status.ok() ? inputs : "";
 }
 
 bool EvictionGuard::is_evicted() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return self_.is_evicted();
 }
 
-absl::Status EvictionGuard::CheckMayAdmit(Node& node) {
-  AwaitFirstContact(node);
-  const bool is_answered = IsAnsweredByAMember(node);
-  Update(node);
-  const std::lock_guard lock(mutex_);
+absl::Status EvictionGuard::CheckMayAdmit() {
+  AwaitFirstContact(env_);
+  const bool is_answered = IsAnsweredByAMember(env_);
+  Update();
+  const MutexLock lock(mutex_);
   if (!self_.is_evicted() && (is_answered || self_.RejectedBy().empty())) return absl::OkStatus();
   return CodedError(
       absl::StatusCode::kFailedPrecondition, "ISSUER_EVICTED",
       absl::StrCat(name_, " has been evicted, so it issues no tokens and admits no hosts"));
 }
 
-bool EvictionGuard::MayRunHandlers(Node& node, const Event& event) {
+bool EvictionGuard::MayRunHandlers(const Event& event) {
   // These two make a node give up what it holds, which is right for an evicted node.
   if (event.kind == EventKind::kIsolated || event.kind == EventKind::kMinority) return true;
   const bool is_loss = event.kind == EventKind::kSuspected || event.kind == EventKind::kDied;
-  if (is_loss || is_evicted()) Update(node);
-  const std::lock_guard lock(mutex_);
+  if (is_loss || is_evicted()) Update();
+  const MutexLock lock(mutex_);
   return !self_.is_evicted() && !(is_loss && self_.IsRejectedBy(event.member));
 }
 
@@ -226,7 +194,7 @@ std::string EvictionGuard::EvictedText() const {
 }
 
 std::vector<HealthNote> EvictionGuard::Notes() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<HealthNote> notes;
   if (self_.is_evicted()) notes.push_back({"EVICTED", NoteLevel::kRed, EvictedText()});
   if (!store_status_.ok()) {

@@ -1,83 +1,78 @@
-// Applies evictions to the daemon itself. It stops an evicted node from admitting hosts, running
+// Applies evictions to the agent itself. It stops an evicted node from admitting hosts, running
 // failover handlers and using its database. It also revokes the join tokens of evicted hosts.
 //
-// Threads: safe. Disk writes run on a thread of its own, which exists only while there is work.
-// Ownership: the node and the join server are borrowed from Begin() to Stop().
+// Threads: safe. Update and the health notes never wait for the disk.
+// Ownership: all pointers are borrowed.
 #ifndef SOTTO_STORE_AGENT_EVICTION_EVICTION_GUARD_H_
 #define SOTTO_STORE_AGENT_EVICTION_EVICTION_GUARD_H_
 
 #include <atomic>
 #include <cstdint>
-#include <memory>
-#include <mutex>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/base/log.h"
-#include "gossip/base/worker_pool.h"
-#include "gossip/node.h"
-#include "store/agent/agent_queries.h"
+#include "gossip/base/mutex.h"
+#include "store/agent/admission/token_desk.h"
+#include "store/agent/agent_env.h"
 #include "store/agent/eviction/self_eviction.h"
 #include "store/agent/health_note.h"
-#include "store/enroll/join_server.h"
+#include "store/agent/reconciler.h"
 
 namespace sotto {
 
-class KeyKeeper;
+class KeyHost;
 
-class EvictionGuard {
+class EvictionGuard final : public Reconciler {
  public:
-  // `certificate_pem`: the certificate that the node starts with.
-  EvictionGuard(std::string name, std::string state_dir, const std::string& certificate_pem,
-                LogSink log);
+  // `certificate_pem`: the certificate that the node starts with. `wake` asks for a step.
+  EvictionGuard(AgentEnv* env, TokenDesk* tokens, std::string name, std::string state_dir,
+                const std::string& certificate_pem, std::function<void()> wake);
 
   // FAILED_PRECONDITION EVICTED if members have rejected this node. A damaged file is not enough,
   // because the node needs the current key before a member can accept it again.
   absl::Status CheckMayUseDatabase() const;
-  // Suspends the keeper's database whenever that check fails. Call it before the node starts.
-  void GuardDatabase(std::shared_ptr<KeyKeeper> keeper);
+  // Suspends the database whenever that check fails. Call it before the node starts.
+  void GuardDatabase(KeyHost* keys);
 
-  // Reconciles the tokens once, and registers the handler for token_revocation.h.
-  void Begin(Node* node, JoinServer* server, AgentQueries* queries);
-  // Waits for a write that is in progress.
-  void Stop() { worker_.Join(); }
-  // Call it every few seconds. It retries failed writes.
-  void Tick();
-  // Decides now whether this node is evicted.
-  void Update(Node& node);
+  // Decides now whether this node is evicted. Call it every few seconds, even while a step hangs.
+  void Update();
+  bool IsDue() override;
+  // Stores that decision, and reconciles the tokens.
+  bool Step() override;
+  // Writes the decision if it has changed. Call it once more after the last step.
+  void Store();
+  // Call it at the start, so that the first health report covers the tokens.
+  void ReconcileTokens();
 
   bool is_evicted() const;
   // FAILED_PRECONDITION ISSUER_EVICTED. Contacts a few members first, to notice a recent eviction.
-  absl::Status CheckMayAdmit(Node& node);
+  absl::Status CheckMayAdmit();
   // False for the events that would make an evicted node take over from healthy members.
-  bool MayRunHandlers(Node& node, const Event& event);
+  bool MayRunHandlers(const Event& event);
   std::vector<HealthNote> Notes() const;
 
  private:
-  std::string EvictedText() const;       // under mutex_
-  absl::Status DatabaseRefusal() const;  // under mutex_
-  void ApplyToDatabase();                // under mutex_
-  std::string TokenInputs() const;
-  void StoreEviction();
-  void ReconcileTokens();
+  std::string EvictedText() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status DatabaseRefusal() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ApplyToDatabase() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::string TextToStore() const;
 
+  AgentEnv& env_;
+  TokenDesk& tokens_;
   const std::string name_, state_dir_;
-  const LogSink log_;
-  Node* node_ = nullptr;
-  JoinServer* server_ = nullptr;
+  const std::function<void()> wake_;
+  std::atomic<uint64_t> trust_generation_{0};  // when the certificate was last read
 
-  mutable std::mutex mutex_;  // guards what follows; never held while something blocks
-  SelfEviction self_;
-  std::shared_ptr<KeyKeeper> keeper_;
-  std::string stored_text_;
-  absl::Status store_status_;
-  std::string reconciled_inputs_;  // TokenInputs() at the last success
-  absl::Status token_status_;
+  mutable Mutex mutex_;  // never held while something blocks
+  SelfEviction self_ ABSL_GUARDED_BY(mutex_);
+  KeyHost* keys_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  absl::Status store_status_ ABSL_GUARDED_BY(mutex_);
+  absl::Status token_status_ ABSL_GUARDED_BY(mutex_);
+  std::string reconciled_inputs_ ABSL_GUARDED_BY(mutex_);  // at the last success
 
-  std::atomic<uint64_t> trust_generation_{0};  // at the last look at the certificate
-  std::atomic<bool> is_working_{false};
-  WorkerPool worker_{"sotto-evictions", 1};  // last, because its work uses the members above
+  std::string stored_text_;  // only steps use it
 };
 
 }  // namespace sotto

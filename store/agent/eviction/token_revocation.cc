@@ -1,7 +1,6 @@
 #include "store/agent/eviction/token_revocation.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <memory>
 #include <set>
 #include <utility>
@@ -12,8 +11,6 @@
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
-#include "store/agent/agent_queries.h"
-#include "store/certificates/issuer.h"
 
 namespace sotto {
 namespace {
@@ -59,15 +56,15 @@ void AddAnswer(const std::string& member, const std::string& answer, TokenRevoca
 
 }  // namespace
 
-TokenRevocation AskTokenRevocation(Node& node, const std::string& name,
+TokenRevocation AskTokenRevocation(AgentEnv& env, const std::string& name,
                                    std::chrono::milliseconds timeout) {
-  const std::string body = absl::StrCat(name, " ", node.Trust()->evictions().UntilMs(name));
+  const std::string body = absl::StrCat(name, " ", env.Trust()->evictions().UntilMs(name));
   // If the query is refused, for example by the rate limit, every member counts as pending.
   const std::map<std::string, std::string> answers =
-      AskAgents(node, kRevokeTokensTopic, body, {}, timeout)
+      env.AskAgents(kRevokeTokensTopic, body, {}, timeout)
           .value_or(std::map<std::string, std::string>());
   TokenRevocation result;
-  const std::shared_ptr<const NodeView> view = node.View();
+  const std::shared_ptr<const NodeView> view = env.View();
   for (const MemberInfo& member : view->members) {
     if (!IsLiving(member.state) || member.name == name) continue;
     const auto answer = answers.find(member.name);
@@ -78,28 +75,23 @@ TokenRevocation AskTokenRevocation(Node& node, const std::string& name,
   return result;
 }
 
-std::string AnswerTokenRevocation(Node& node, JoinServer& server, const std::string& state_dir,
-                                  const std::string& body, const LogSink& log) {
-  std::error_code ignored;
-  if (!std::filesystem::exists(state_dir + "/invitations", ignored) &&
-      !std::filesystem::exists(AuthorityFolderIn(state_dir) + "/ca.key", ignored)) {
-    return kNoIssuer;
-  }
+std::string AnswerTokenRevocation(AgentEnv& env, TokenDesk& desk, const std::string& body) {
+  if (!desk.MayHaveTokens()) return kNoIssuer;
   const std::pair<std::string, std::string> words = absl::StrSplit(body, ' ');
   const std::string& name = words.first;
   int64_t until_ms = 0;
   if (!absl::SimpleAtoi(words.second, &until_ms) || until_ms <= 0 ||
-      node.Trust()->evictions().UntilMs(name) < until_ms) {
+      env.Trust()->evictions().UntilMs(name) < until_ms) {
     return kRevocationPending;
   }
-  const absl::StatusOr<RevokedTokens> revoked = server.RevokeTokensOf(name);
+  const absl::StatusOr<RevokedTokens> revoked = desk.RevokeTokensOf(name);
   if (!revoked.ok()) return absl::StrCat(kFailed, " ", ErrorCode(revoked.status()));
   if (revoked->tokens > 0 || !revoked->admitted.empty()) {
-    log({LogLevel::kInfo,
-         "tokens_revoked",
-         {{"member", name},
-          {"tokens", absl::StrCat(revoked->tokens)},
-          {"also_admitted", absl::StrJoin(revoked->admitted, ",")}}});
+    env.Log({LogLevel::kInfo,
+             "tokens_revoked",
+             {{"member", name},
+              {"tokens", absl::StrCat(revoked->tokens)},
+              {"also_admitted", absl::StrJoin(revoked->admitted, ",")}}});
   }
   return RevokedAnswer(*revoked);
 }

@@ -13,8 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/node.h"
-#include "store/enroll/join_server.h"
+#include "store/agent/admission/token_desk.h"
+#include "store/agent/agent_env.h"
 
 namespace sotto {
 
@@ -34,12 +34,11 @@ struct TokenRevocation {
 };
 
 // Call it after the eviction of `name` is in this node's record. Takes `timeout` at most.
-TokenRevocation AskTokenRevocation(Node& node, const std::string& name,
+TokenRevocation AskTokenRevocation(AgentEnv& env, const std::string& name,
                                    std::chrono::milliseconds timeout);
 
 // The handler for kRevokeTokensTopic. Blocks on the disk.
-std::string AnswerTokenRevocation(Node& node, JoinServer& server, const std::string& state_dir,
-                                  const std::string& body, const LogSink& log);
+std::string AnswerTokenRevocation(AgentEnv& env, TokenDesk& desk, const std::string& body);
 
 }  // namespace sotto
 

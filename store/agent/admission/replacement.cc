@@ -1,8 +1,7 @@
-#include "store/enroll/replacement.h"
+#include "store/agent/admission/replacement.h"
 
 #include <algorithm>
 #include <chrono>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -20,7 +19,7 @@ namespace {
 
 // Both fit into the time that a joining host has for its request.
 constexpr std::chrono::milliseconds kSpreadWithin{500};
-constexpr std::chrono::milliseconds kStoreWithin{1'500};
+constexpr Duration kStoreWithin = Duration::Millis(1'500);
 constexpr std::chrono::milliseconds kStorePoll{10};
 // Longer lines do not fit into a query. Members then fetch the record.
 constexpr size_t kLinesBytesMax = 700;
@@ -41,9 +40,9 @@ int64_t ReplacementUntilMs(const ClusterRecord& record, const std::string& name,
   return exists || record.evictions().size() < Evictions::kMax / 2 ? until_ms : 0;
 }
 
-absl::Status RevokeReplaced(Node& node, const Issuer& issuer, const CertificateIdentity& member,
+absl::Status RevokeReplaced(AgentEnv& env, const Issuer& issuer, const CertificateIdentity& member,
                             int64_t until_ms) {
-  const TrustStoreRef trust = node.Trust();
+  const TrustStoreRef trust = env.Trust();
   if (trust->evictions().size() >= Evictions::kMax &&
       trust->evictions().UntilMs(member.name) == 0) {
     return CodedError(
@@ -56,28 +55,28 @@ absl::Status RevokeReplaced(Node& node, const Issuer& issuer, const CertificateI
       const std::string entry,
       issuer.SignEntry(member.cluster, ReplacementEntry(trust->record(), member.name, until_ms)));
   // A member that misses the query gets the lines from the new host, or from any other member.
-  return SpreadRecord(node, eviction + entry, kSpreadWithin, ExtraTime::kNotAwaited).status();
+  return env.SpreadRecord(eviction + entry, kSpreadWithin, ExtraTime::kNotAwaited).status();
 }
 
-absl::Status PublishLines(Node& node, const std::string& lines) {
-  SOTTO_RETURN_IF_ERROR(node.MergeRecord(lines));
+absl::Status PublishLines(AgentEnv& env, const std::string& lines) {
+  SOTTO_RETURN_IF_ERROR(env.MergeRecord(lines));
   QueryParams query;
   query.name = std::string(kEvictedQueryName);
   query.payload = absl::StrCat(lines.size() <= kLinesBytesMax ? lines : "",
-                               std::string(kRecordDigestPrefix), node.Trust()->record().Digest());
+                               std::string(kRecordDigestPrefix), env.Trust()->record().Digest());
   query.timeout = kSpreadWithin;
-  query.timeout = ExtendedTimeout(*node.View(), query);
+  query.timeout = ExtendedTimeout(*env.View(), query);
   query.acks = false;
   // If the rate limit refuses the query, a TLS connection carries the record.
-  if (!node.Query(std::move(query), nullptr, nullptr).ok()) node.SeekKeys();
+  if (!env.Tell(std::move(query)).ok()) env.SyncSoon();
   return absl::OkStatus();
 }
 
-absl::Status AwaitStoredEviction(Node& node, const std::string& state_dir,
+absl::Status AwaitStoredEviction(AgentEnv& env, const std::string& state_dir,
                                  const CertificateIdentity& member) {
-  const auto end = std::chrono::steady_clock::now() + kStoreWithin;
+  const auto end = env.Now() + kStoreWithin;
   while (true) {
-    const TrustStoreRef trust = node.Trust();
+    const TrustStoreRef trust = env.Trust();
     const auto is_stored = [&](const std::string& line) {
       return line.empty() || ("\n" + ReadEvicted(state_dir)).find("\n" + line) != std::string::npos;
     };
@@ -85,8 +84,7 @@ absl::Status AwaitStoredEviction(Node& node, const std::string& state_dir,
         is_stored(trust->record().LineOf(kSupersededKind, member.name))) {
       return absl::OkStatus();
     }
-    if (std::chrono::steady_clock::now() >= end) break;
-    std::this_thread::sleep_for(kStorePoll);
+    if (env.Now() >= end || !env.Sleep(kStorePoll)) break;
   }
   return CodedError(absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
                     absl::StrCat("the inviting host cannot store the revocation of the former ",

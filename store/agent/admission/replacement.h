@@ -1,9 +1,9 @@
 // Revokes the certificates of a host that a new admission under the same name replaces.
 //
 // The revocation is an eviction without a removal entry, so the cluster key does not change.
-// Threads: as plain functions. Those that take a node block; do not call them from its callbacks.
-#ifndef SOTTO_STORE_ENROLL_REPLACEMENT_H_
-#define SOTTO_STORE_ENROLL_REPLACEMENT_H_
+// Threads: as plain functions. Those with an AgentEnv block, so no callback may call them.
+#ifndef SOTTO_STORE_AGENT_ADMISSION_REPLACEMENT_H_
+#define SOTTO_STORE_AGENT_ADMISSION_REPLACEMENT_H_
 
 #include <cstdint>
 #include <string>
@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "crypto/pki/certificate.h"
-#include "gossip/node.h"
+#include "store/agent/agent_env.h"
 #include "store/certificates/issuer.h"
 
 namespace sotto {
@@ -23,18 +23,18 @@ int64_t ReplacementUntilMs(const ClusterRecord& record, const std::string& name,
 
 // Signs the eviction, applies it and sends it to the members. EVICTIONS_FULL; codes of
 // Issuer::EvictUntil and Node::MergeRecord.
-absl::Status RevokeReplaced(Node& node, const Issuer& issuer, const CertificateIdentity& member,
+absl::Status RevokeReplaced(AgentEnv& env, const Issuer& issuer, const CertificateIdentity& member,
                             int64_t until_ms);
 
 // Merges `lines` into the record and sends them to the members, without waiting for them. Codes of
 // Node::MergeRecord.
-absl::Status PublishLines(Node& node, const std::string& lines);
+absl::Status PublishLines(AgentEnv& env, const std::string& lines);
 
 // Waits until the lines that revoke certificates of this name, if any, are in the state directory.
 // UNAVAILABLE STATE_UNWRITABLE.
-absl::Status AwaitStoredEviction(Node& node, const std::string& state_dir,
+absl::Status AwaitStoredEviction(AgentEnv& env, const std::string& state_dir,
                                  const CertificateIdentity& member);
 
 }  // namespace sotto
 
-#endif  // SOTTO_STORE_ENROLL_REPLACEMENT_H_
+#endif  // SOTTO_STORE_AGENT_ADMISSION_REPLACEMENT_H_

@@ -2,14 +2,14 @@
 // take any name that no live member has, because it usually replaces an issuer that lost its disk.
 //
 // Threads: as plain functions. Do not call RecordNewIssuer from a callback of the node.
-#ifndef SOTTO_STORE_ENROLL_ISSUER_ADMISSION_H_
-#define SOTTO_STORE_ENROLL_ISSUER_ADMISSION_H_
+#ifndef SOTTO_STORE_AGENT_ADMISSION_ISSUER_ADMISSION_H_
+#define SOTTO_STORE_AGENT_ADMISSION_ISSUER_ADMISSION_H_
 
 #include <cstdint>
 
 #include "absl/status/status.h"
 #include "crypto/pki/certificate.h"
-#include "gossip/node.h"
+#include "store/agent/agent_env.h"
 #include "store/certificates/issuer.h"
 #include "store/enroll/invitations.h"
 #include "store/enroll/name_reuse.h"
@@ -23,9 +23,9 @@ NameReuse PlanIssuerName(const Invitations::Guest& applicant, const CertificateR
 
 // Does what `sotto issuer add` does, and records that the name's former issuers have moved to this
 // admission. It can be repeated. Codes of Issuer::SignEntry and PublishLines.
-absl::Status RecordNewIssuer(Node& node, const Issuer& issuer, const CertificateIdentity& member,
+absl::Status RecordNewIssuer(AgentEnv& env, const Issuer& issuer, const CertificateIdentity& member,
                              int64_t admitted_ms);
 
 }  // namespace sotto
 
-#endif  // SOTTO_STORE_ENROLL_ISSUER_ADMISSION_H_
+#endif  // SOTTO_STORE_AGENT_ADMISSION_ISSUER_ADMISSION_H_

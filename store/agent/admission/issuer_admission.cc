@@ -1,4 +1,4 @@
-#include "store/enroll/issuer_admission.h"
+#include "store/agent/admission/issuer_admission.h"
 
 #include <algorithm>
 #include <optional>
@@ -7,8 +7,8 @@
 
 #include "crypto/pki/removal.h"
 #include "gossip/base/status_macros.h"
+#include "store/agent/admission/replacement.h"
 #include "store/certificates/issuer_list.h"
-#include "store/enroll/replacement.h"
 
 namespace sotto {
 
@@ -28,11 +28,11 @@ NameReuse PlanIssuerName(const Invitations::Guest& applicant, const CertificateR
   return {true, admitted_ms == 0 ? 0 : std::max(admitted_ms, now_unix_ms)};
 }
 
-absl::Status RecordNewIssuer(Node& node, const Issuer& issuer, const CertificateIdentity& member,
+absl::Status RecordNewIssuer(AgentEnv& env, const Issuer& issuer, const CertificateIdentity& member,
                              int64_t admitted_ms) {
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef ca,
                          Certificate::FromPem(issuer.authority().certificate_pem));
-  const TrustStoreRef trust = node.Trust();
+  const TrustStoreRef trust = env.Trust();
   const ClusterRecord& record = trust->record();
   const IssuerEntry next{member.name, admitted_ms, CaKeyId(*ca), IssuerState::kPending};
   std::vector<IssuerEntry> changes;
@@ -54,7 +54,7 @@ absl::Status RecordNewIssuer(Node& node, const Issuer& issuer, const Certificate
                            issuer.SignEntry(member.cluster, EntryFor(change, record)));
     lines += line;
   }
-  return lines.empty() ? absl::OkStatus() : PublishLines(node, lines);
+  return lines.empty() ? absl::OkStatus() : PublishLines(env, lines);
 }
 
 }  // namespace sotto
