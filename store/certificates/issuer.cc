@@ -11,7 +11,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_request.h"
-#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
@@ -84,9 +83,10 @@ absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<
 
 absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::string_view ca_pem) {
   SOTTO_ASSIGN_OR_RETURN(Issuer issuer, Open(state_dir));
-  const absl::Status pair =
-      Credentials::FromPem(issuer.authority_.certificate_pem, issuer.authority_.key_pem).status();
-  if (!pair.ok()) return WithContext(pair, issuer.folder_);
+  const auto pair =
+      Credentials::FromPem(issuer.authority_.certificate_pem, issuer.authority_.key_pem);
+  if (!pair.ok()) return WithContext(pair.status(), issuer.folder_);
+  issuer.credentials_ = *pair;
   SOTTO_RETURN_IF_ERROR(CheckTrustedAuthority(issuer.authority_.certificate_pem, ca_pem));
   return issuer;
 }
@@ -101,25 +101,26 @@ absl::StatusOr<Issuer> Issuer::Require(const std::string& state_dir, std::string
 
 absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
                                             std::string_view request, std::string_view challenge,
-                                            Admission admission) const {
+                                            Admission admission, int64_t now_unix_ms) const {
   SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,
                          Certificate::AllFromPem(authority_.certificate_pem));
   Evictions out;
   out.Add(evicted_, member.cluster, authorities);
   admission.earliest_ms = PlanAdmissionMs(out.UntilMs(member.name), LastAdmittedMs(member.name),
-                                          std::max(UnixMillis(), admission.earliest_ms));
-  return SignFor(member, request, challenge, nullptr, admission);
+                                          std::max(now_unix_ms, admission.earliest_ms));
+  return SignFor(member, request, challenge, nullptr, admission, now_unix_ms / 1'000);
 }
 
 absl::StatusOr<CertificateRef> Issuer::Renew(const CertificateIdentity& member,
-                                             const Certificate& present,
-                                             std::string_view request) const {
-  return SignFor(member, request, {}, &present, {AdmittedMs(present), GroupMarkOf(present)});
+                                             const Certificate& present, std::string_view request,
+                                             int64_t now_unix_s) const {
+  return SignFor(member, request, {}, &present, {AdmittedMs(present), GroupMarkOf(present)},
+                 now_unix_s);
 }
 
-absl::StatusOr<std::string> Issuer::Evict(const CertificateIdentity& member,
-                                          int64_t admitted_ms) const {
-  return EvictUntil(member, std::max({UnixMillis(), admitted_ms, LastAdmittedMs(member.name)}));
+absl::StatusOr<std::string> Issuer::Evict(const CertificateIdentity& member, int64_t admitted_ms,
+                                          int64_t now_unix_ms) const {
+  return EvictUntil(member, std::max({now_unix_ms, admitted_ms, LastAdmittedMs(member.name)}));
 }
 
 absl::StatusOr<std::string> Issuer::EvictUntil(const CertificateIdentity& member,
@@ -139,11 +140,10 @@ absl::StatusOr<std::string> Issuer::SignEntry(const std::string& cluster,
 absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member,
                                                std::string_view request, std::string_view challenge,
                                                const Certificate* present,
-                                               const Admission& admission) const {
+                                               const Admission& admission, int64_t now) const {
   SOTTO_RETURN_IF_ERROR(CheckIssuedName(member.name));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef above,
                          Certificate::FromPem(authority_.certificate_pem));
-  const int64_t now = UnixSeconds();
   if (above->not_after_unix_s() <= now) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_EXPIRED",
                       "the CA certificate has expired, so the CA cannot sign certificates");

@@ -16,6 +16,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/descriptor.h"
 
 namespace sotto {
@@ -77,15 +78,17 @@ class Issuer {
   // CheckIssuedName, SignCertificateRequest and AtomicWrite; FAILED_PRECONDITION CERT_EXPIRED: the
   // authority has ended; PERMISSION_DENIED CERT_REVOKED: what this key had was revoked.
   absl::StatusOr<CertificateRef> Sign(const CertificateIdentity& member, std::string_view request,
-                                      std::string_view challenge = {},
-                                      Admission admission = {}) const;
+                                      std::string_view challenge = {}, Admission admission = {},
+                                      int64_t now_unix_ms = UnixMillis()) const;
   // The same for a member that has `present`: it keeps its admission time and its GroupMark.
   absl::StatusOr<CertificateRef> Renew(const CertificateIdentity& member,
-                                       const Certificate& present, std::string_view request) const;
+                                       const Certificate& present, std::string_view request,
+                                       int64_t now_unix_s = UnixSeconds()) const;
 
   // The line that throws this member out, who was let in no later than `admitted_ms`, whatever this
   // host's clock says (crypto/pki/eviction.h). Codes of SignEviction.
-  absl::StatusOr<std::string> Evict(const CertificateIdentity& member, int64_t admitted_ms) const;
+  absl::StatusOr<std::string> Evict(const CertificateIdentity& member, int64_t admitted_ms,
+                                    int64_t now_unix_ms = UnixMillis()) const;
 
   // … of all admissions up to just that moment.
   absl::StatusOr<std::string> EvictUntil(const CertificateIdentity& member, int64_t until_ms) const;
@@ -99,19 +102,22 @@ class Issuer {
   bool IsRevoked(const Certificate& certificate, const std::string& cluster) const;
 
   const PemPair& authority() const { return authority_; }
+  // The parsed CA and key. Null unless OpenTrusted or Require opened this issuer.
+  const CredentialsRef& credentials() const { return credentials_; }
 
  private:
   Issuer(std::string folder, std::string evicted, PemPair authority);
   absl::StatusOr<CertificateRef> SignFor(const CertificateIdentity& member,
                                          std::string_view request, std::string_view challenge,
-                                         const Certificate* present,
-                                         const Admission& admission) const;
+                                         const Certificate* present, const Admission& admission,
+                                         int64_t now) const;
   int64_t LastAdmittedMs(const std::string& name) const;
   absl::Status Judge(const Certificate& certificate, const std::string& cluster) const;
 
   std::string folder_;
   std::string evicted_;  // lines
   PemPair authority_;
+  CredentialsRef credentials_;
 };
 
 }  // namespace sotto
