@@ -325,8 +325,9 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
   const Admission admission{applicant.guest.admitted_ms, applicant.grant.mark,
                             applicant.reuse.is_own && !is_repeat};
-  SOTTO_ASSIGN_OR_RETURN(CertificateRef certificate,
-                         issuer.Sign(member, request.certificate_request(), session, admission));
+  SOTTO_ASSIGN_OR_RETURN(
+      CertificateRef certificate,
+      issuer.Sign(member, request.certificate_request(), session, admission, env_.UnixMs()));
   NoteAdmission(member.name);
   if (applicant.preshared == JoinRole::kIssuer) {
     SOTTO_RETURN_IF_ERROR(RecordNewIssuer(env_, issuer, member, AdmittedMs(*certificate)));

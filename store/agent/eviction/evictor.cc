@@ -73,7 +73,7 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std
   } else {
     SOTTO_ASSIGN_OR_RETURN(lines,
                            issuer.Evict({trust->cluster(), CertificateRole::kNode, order.name},
-                                        keys.host.AdmittedMsOf(order.name)));
+                                        keys.host.AdmittedMsOf(order.name), env.UnixMs()));
     removal.has_store_access = former.has_store_access || SharesStore(keys, order.name);
   }
   Evictions signed_now;
