@@ -217,7 +217,11 @@ absl::Status AgentParts::Start(const AgentHost& host,
   ticker = std::make_unique<Ticker>(timers, kAgentTickInterval, [this] { TickServices(*this); });
 
   consumers.log = log;
-  consumers.on_view = [this](const std::shared_ptr<const NodeView>&) { runner.Wake(hosts.get()); };
+  consumers.on_view = [this](const std::shared_ptr<const NodeView>& view) {
+    hosts->OnView(*view);
+    eviction_guard->OnView(*view);
+    runner.Wake(hosts.get());
+  };
   consumers.on_event = [this, next = std::move(consumers.on_event)](const Event& event,
                                                                     const NodeView& view) {
     if (IsUrgent(event)) ticker->TickSoon();

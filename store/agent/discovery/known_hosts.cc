@@ -77,6 +77,7 @@ KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> 
       on_forgotten_(std::move(on_forgotten)),
       live_at_stop_(roster->Awaited()),
       dead_at_stop_(roster->DeadBeforeStart()),
+      has_peer_(!peers->Peers().empty()),
       peers_(std::move(peers)) {
   ListDead();
 }
@@ -102,7 +103,7 @@ bool KnownHosts::Step() {
   if (ends_wait || compares) Store();
   ApplyForgotten(*env_.View());
   const MutexLock lock(store_mutex_);
-  is_unfinished_ = !is_stored_ || (must_compare_ && !live_.empty());
+  is_unfinished_ = !is_stored_ || !are_peers_stored_ || (must_compare_ && !live_.empty());
   return awaited > 0 && !ends_wait;
 }
 
@@ -277,6 +278,16 @@ std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& vie
 }
 
 // ---- storage ------------------------------------------------------------------------------------
+
+void KnownHosts::OnView(const NodeView& view) {
+  if (has_peer_) return;
+  has_peer_ = std::ranges::any_of(
+      view.members, [](const MemberInfo& one) { return !one.is_self && IsLiving(one.state); });
+  if (!has_peer_) return;
+  const MutexLock storing(store_mutex_);
+  NotePeers(view, /*is_leaving=*/true);  // the view may be old, so it must remove no peer
+  SavePeers();
+}
 
 void KnownHosts::Store() {
   const MutexLock storing(store_mutex_);

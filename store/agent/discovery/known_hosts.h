@@ -42,6 +42,9 @@ class KnownHosts final : public Reconciler {
   // Wake it after each change of the member table, and after Answer.
   bool IsDue() override { return is_unfinished_; }
   bool Step() override;
+  // Stores the node's first peer without waiting for a step. A node that restarts without a peer
+  // dials nobody, and would never learn that it was evicted. One call at a time.
+  void OnView(const NodeView& view);
   // Writes what has changed. Call it once more when the node stops.
   void Store();
 
@@ -83,6 +86,7 @@ class KnownHosts final : public Reconciler {
   const std::vector<std::string> live_at_stop_;
   const std::map<std::string, int64_t> dead_at_stop_;
   std::set<std::string> repeated_;  // dead hosts that the member table suspects again
+  bool has_peer_;                   // only OnView uses it
 
   // Only steps use these.
   Instant wait_until_ = Instant::Never();

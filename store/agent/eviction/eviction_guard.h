@@ -38,6 +38,10 @@ class EvictionGuard final : public Reconciler {
 
   // Decides now whether this node is evicted. Call it every few seconds, even while a step hangs.
   void Update();
+  // A node that starts after its eviction meets nobody. It then decides without waiting for a tick.
+  void OnView(const NodeView& view) {
+    if (view.members.size() == 1) Update();
+  }
   bool IsDue() override;
   // Stores that decision, and reconciles the tokens.
   bool Step() override;
