@@ -59,6 +59,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
   for (HealthNote& note : parts.eviction_guard->Notes()) notes.push_back(std::move(note));
   for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
   for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
+  parts.hosts->AddNotes(parts.config.gossip.protocol.show_dead, &notes);
   parts.document->AddNotes(&notes);
   return notes;
 }

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
@@ -256,6 +257,35 @@ std::vector<MemberInfo> KnownHosts::Dead() const {
     }
   }
   return members;
+}
+
+void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const {
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const Standing& standing = view->standing;
+  const std::vector<MemberInfo> earlier = Dead();
+  if (earlier.empty() || standing.isolated || standing.minority || standing.left) return;
+  const Roster::Census census = roster_.Get();
+  std::set<std::string> live, dead;
+  for (const std::string& name : roster_.Awaited()) {
+    if (census.Knows(name)) live.insert(name);
+  }
+  for (const std::vector<MemberInfo>* members : {&view->members, &earlier}) {
+    for (const MemberInfo& member : *members) {
+      const bool is_permanent =
+          member.is_self ? !census.is_self_ephemeral
+                         : census.Knows(member.name) && !census.ephemeral.contains(member.name);
+      if (!is_permanent || live.contains(member.name)) continue;
+      if (IsLiving(member.state)) live.insert(member.name);
+      if (member.state == MemberState::kDead && env_.Now() - member.since <= show_dead)
+        dead.insert(member.name);
+    }
+  }
+  if (live.size() >= dead.size()) return;
+  notes->push_back(
+      {"MINORITY", NoteLevel::kRed,
+       absl::StrCat(
+           "this node sees ", dead.size(), " of the ", live.size() + dead.size(),
+           " known members as dead. It may be on the smaller side of a network partition")});
 }
 
 std::optional<MemberState> KnownHosts::DownState(const std::string& name) const {

@@ -23,6 +23,7 @@
 
 #include "gossip/base/mutex.h"
 #include "store/agent/agent_env.h"
+#include "store/agent/health_note.h"
 #include "store/agent/reconciler.h"
 #include "store/files/peer_book.h"
 #include "store/keys/roster.h"
@@ -50,6 +51,9 @@ class KnownHosts final : public Reconciler {
 
   // Sorted by name. A host that has just returned can still be included. It does not block.
   std::vector<MemberInfo> Dead() const;
+  // Adds MINORITY if only those hosts put this node in the minority. As in the member table, a
+  // dead host counts for `show_dead`. It does not block.
+  void AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const;
   // kDead or kLeft for a permanent host that the roster counts as down.
   std::optional<MemberState> DownState(const std::string& name) const;
   // The event to report; none if it only repeats a death from before the start. One call at a time.
