@@ -446,6 +446,9 @@ absl::StatusOr<Invitations::Grant> Invitations::Inspect(std::string_view secret,
       grant.is_for_name || !found->group().empty() || found->guests_size() > 0;
   grant.created_unix_ms = CreatedMs(*found);
   for (const invite::Invitation& one : book.invitations()) {
+    for (const invite::Invitation::Guest& former : one.guests()) {
+      grant.knows_evicted_host |= former.evicted_name() == guest.name;
+    }
     if (!ShareNames(one, *found)) continue;
     for (const invite::Invitation::Guest& former : one.guests()) {
       if (former.name() != guest.name || former.key_hash().empty()) continue;

@@ -88,6 +88,7 @@ class Invitations {
     bool is_for_name = false;
     bool is_revocable_elsewhere = false;  // by an eviction or a command on another issuer
     int64_t created_unix_ms = 0;
+    bool knows_evicted_host = false;  // an evicted host of this name used one of the stored tokens
     std::optional<Guest> former;  // the last host of this name that the token or its group admitted
   };
   // The codes of Check, except NAME_TAKEN.

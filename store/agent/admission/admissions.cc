@@ -95,6 +95,19 @@ absl::StatusOr<std::string> ChainOf(const Certificate& certificate, const std::s
   return pem;
 }
 
+// An eviction revokes the host's token only where that token is known. An issuer that never saw the
+// host must assume that it has any token from before the eviction.
+absl::Status CheckTokenIsNew(const Invitations::Grant& grant, const std::string& name,
+                             const ClusterRecord& record) {
+  if (grant.knows_evicted_host || grant.created_unix_ms > EvictedUntilMs(record, name))
+    return absl::OkStatus();
+  return Refused(
+      "NAME_TAKEN",
+      absl::StrCat("a host named ", name,
+                   " was evicted and may have this token. Create a new token with `sotto invite ",
+                   name, "`"));
+}
+
 bool HasKey(const CertificateRef& certificate, const std::string& key) {
   return certificate != nullptr && certificate->PublicKeyDer() == key;
 }
@@ -108,6 +121,7 @@ struct Admissions::Applicant {
   Invitations::Grant grant;
   std::optional<JoinRole> preshared;  // the role, if the token is pre-shared
   NameReuse reuse;
+  uint64_t record_digest = 0;  // before the token was checked
   int64_t superseded_ms = 0;   // of the name, before the request was checked
   CertificateRef last_issued;  // for the name, by this issuer; may be null
   CertificateRef in_use;       // by the member with the name; may be null
@@ -185,6 +199,7 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
   if (applicant.preshared == JoinRole::kIssuer) {
     return PlanIssuerName(applicant.guest, last, applicant.in_use, trust->record(), env_.UnixMs());
   }
+  SOTTO_RETURN_IF_ERROR(CheckTokenIsNew(applicant.grant, name, trust->record()));
   const bool is_issuer = IsIssuerName(trust->record(), name);
   // A member that asks with its present key is no new host. It needs a token for its name.
   const bool is_rejoin =
@@ -247,6 +262,7 @@ absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::Joi
       invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status();
   if (ErrorCode(known) == "TOKEN_UNKNOWN") return known;
   SOTTO_RETURN_IF_ERROR(desk_.CheckMayAdmit());
+  applicant.record_digest = env_.Trust()->record().Digest();
   SOTTO_RETURN_IF_ERROR(desk_.Reconcile());
   applicant.superseded_ms = SupersededUntilMs(env_.Trust()->record(), request.name());
   SOTTO_ASSIGN_OR_RETURN(applicant.grant,
@@ -323,6 +339,12 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
   // The issuer dates the admission after the evictions that it reads from the disk.
   if (!is_repeat) SOTTO_RETURN_IF_ERROR(AwaitStoredEviction(env_, options_.state_dir, member));
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
+  // An eviction or a revocation may have arrived during the waits above.
+  if (env_.Trust()->record().Digest() != applicant.record_digest) {
+    SOTTO_RETURN_IF_ERROR(desk_.Reconcile());
+    SOTTO_RETURN_IF_ERROR(
+        invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status());
+  }
   const Admission admission{applicant.guest.admitted_ms, applicant.grant.mark,
                             applicant.reuse.is_own && !is_repeat};
   SOTTO_ASSIGN_OR_RETURN(
