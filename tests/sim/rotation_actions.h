@@ -11,6 +11,8 @@
 
 namespace sotto::rotation_sim {
 
+// Creates a host, without starting it. An empty name is chosen at random.
+Host& AddHost(World& world, const ClusterKeyRef& key, const std::string& name = {});
 // Creates the hosts with one key, and starts them.
 void Found(World& world, const Layout& layout);
 // Starts a host that is down. The start is retried while the shared table is behind.

@@ -33,21 +33,6 @@ absl::Status ImportKey(World& world, const std::shared_ptr<SqlConnection>& file,
   return ImportClusterKey(systems, first, world.policy, false).status();
 }
 
-Host& AddHost(World& world, const ClusterKeyRef& key) {
-  Host& host = world.hosts.emplace_back();
-  host.index = world.hosts.size() - 1;
-  // The lowest name leads, so most new hosts become the leader.
-  host.name = absl::StrCat(world.rng.Chance(3, 4) ? "a" : "b", 99 - host.index);
-  host.directory = absl::StrCat(world.directory, "/", host.name);
-  std::filesystem::create_directory(host.directory);
-  std::filesystem::permissions(host.directory, std::filesystem::perms::owner_all);
-  host.database = world.shared_database;
-  if (host.database) return host;
-  host.database = OpenSqliteFile(host.directory + "/keys.db").value();
-  world.Require(ImportKey(world, host.database, key), "importing the key");
-  return host;
-}
-
 // The second half of `evict` and of `keys rotate --now`.
 void ReplaceKey(SimNode& node) {
   const StorageScope scope(&node.host().storage);
@@ -115,6 +100,22 @@ void AcceptRollback(World& world, Host& host) {
 }
 
 }  // namespace
+
+Host& AddHost(World& world, const ClusterKeyRef& key, const std::string& name) {
+  Host& host = world.hosts.emplace_back();
+  host.index = world.hosts.size() - 1;
+  // The lowest name leads, so most new hosts become the leader.
+  host.name = absl::StrCat(world.rng.Chance(3, 4) ? "a" : "b", 99 - host.index);
+  host.directory = absl::StrCat(world.directory, "/", host.name);
+  if (!name.empty()) host.name = name;
+  std::filesystem::create_directory(host.directory);
+  std::filesystem::permissions(host.directory, std::filesystem::perms::owner_all);
+  host.database = world.shared_database;
+  if (host.database) return host;
+  host.database = OpenSqliteFile(host.directory + "/keys.db").value();
+  world.Require(ImportKey(world, host.database, key), "importing the key");
+  return host;
+}
 
 void Found(World& world, const Layout& layout) {
   const auto [hosts, has_shared_store, has_kek, last_role] = layout;

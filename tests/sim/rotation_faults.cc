@@ -109,8 +109,9 @@ void RestoreSnapshot(World& world) {
   Host* host = world.Pick(IsRunningHonestly);
   if (host == nullptr) return;
   const std::string copy = absl::StrCat(host->directory, ".", world.now_ms);
+  if (fs::exists(copy)) return;
   world.Note("snapshot", host->name);
-  fs::copy(host->directory, copy);
+  fs::copy(host->directory, copy, fs::copy_options::recursive);
   world.After(FaultMs(world), [&world, host, copy, peers = host->peers] {
     if (host->is_gone) return;
     world.Note("restore", host->name);

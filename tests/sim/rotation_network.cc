@@ -26,10 +26,6 @@ bool Accepts(const Host& to, const Host& from) {
   return member != to.node->members().end() && member->second.boot == from.boots;
 }
 
-bool Hears(const Host& to, const Host& from) {
-  return Accepts(to, from) && to.node->ring().Find(from.node->sealing()) != nullptr;
-}
-
 // Returns whether `to` can decrypt the frame.
 bool Receive(const Host& to, const Host& from) {
   if (!Accepts(to, from)) return false;
@@ -160,7 +156,9 @@ bool HasExpired(const World& world, const SimNode::Member& member) {
 void LearnMembers(SimNode& node, const SimNode& peer, const std::vector<char>& talks) {
   for (const auto& [index, member] : peer.members()) {
     const Host& host = node.world().hosts[index];
-    if (&host == &node.host() || node.Refuses(host)) continue;
+    if (host.name == node.host().name || node.Refuses(host)) continue;
+    // As in the real protocol. KnownHosts must keep the other rows by itself.
+    if (node.extension() && member.state != MemberState::kAlive) continue;
     if (member.state == MemberState::kAlive && talks[index] != 0) {
       node.SeeAlive(host);
     } else if (!node.members().contains(index) && !HasExpired(node.world(), member)) {
@@ -183,6 +181,8 @@ void Probe(SimNode& from) {
   World& world = from.world();
   const Host* to = world.Pick([&](const Host& one) { return from.SeesAlive(one); });
   if (to == nullptr || !Accepts(*to, from.host())) return;
+  // Only the key scenarios pay for real frames.
+  if (from.extension()) return static_cast<void>(Receive(*to, from.host()));
   const Instant now = Instant::FromNanos((world.now_ms - kStartMs) * 1'000'000);
   std::array<uint8_t, 8> plain{};
   std::array<uint8_t, 8 + kFrameOverheadBytes> frame{}, out{};
@@ -196,6 +196,7 @@ void Probe(SimNode& from) {
 void Retry(SimNode& node, int64_t pause_ms) {
   World& world = node.world();
   Host* other = world.Pick([&](const Host& one) {
+    if (node.extension() && !node.extension()->Dials(one)) return false;
     return &one != &node.host() && !one.is_gone && !node.SeesAlive(one) && !node.Refuses(one);
   });
   if (other != nullptr) Dial(node, *other);
@@ -213,6 +214,10 @@ void SyncLater(SimNode& node) {
 
 }  // namespace
 
+bool Hears(const Host& to, const Host& from) {
+  return Accepts(to, from) && to.node->ring().Find(from.node->sealing()) != nullptr;
+}
+
 void Gossip(SimNode& from, Host& to, Delivery deliver) { Send(from, to, true, std::move(deliver)); }
 
 void SendDirectly(SimNode& from, Host& to, Delivery deliver) {
@@ -221,7 +226,11 @@ void SendDirectly(SimNode& from, Host& to, Delivery deliver) {
 
 bool RunStream(SimNode& client, SimNode& server, bool may_break) {
   World& world = client.world();
-  if (client.Refuses(server.host()) || server.Refuses(client.host())) return false;
+  if (client.Refuses(server.host())) return false;
+  if (server.Refuses(client.host())) {
+    if (client.extension()) client.extension()->OnRejected(server.host());
+    return false;
+  }
   world.Count("message");
   world.Note("stream", absl::StrCat(client.host().name, " ", server.host().name));
   ExchangeRecords(client, server);

@@ -14,6 +14,9 @@ namespace sotto::rotation_sim {
 
 using Delivery = std::function<void(SimNode& receiver)>;
 
+// Whether `to` receives and can decrypt the frames of `from`.
+bool Hears(const Host& to, const Host& from);
+
 // A message that other members relay, and one that they do not. Both can be lost.
 void Gossip(SimNode& from, Host& to, Delivery deliver);
 void SendDirectly(SimNode& from, Host& to, Delivery deliver);

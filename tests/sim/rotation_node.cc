@@ -31,6 +31,12 @@ std::shared_ptr<const AliveClaims> ClaimsOf(bool is_legacy) {
 
 Instant InstantAt(int64_t ms) { return Instant::FromNanos((ms - kStartMs) * 1'000'000); }
 
+bool Revokes(const ClusterRecord& record, const Host& host) {
+  const RecordEntry* const superseded = record.Find("superseded", host.name);
+  return record.evictions().UntilMs(host.name) >= host.admitted_ms ||
+         (superseded != nullptr && superseded->version >= host.admitted_ms);
+}
+
 }  // namespace
 
 // ---- starting -----------------------------------------------------------------------------------
@@ -39,6 +45,8 @@ absl::Status SimNode::Start(World* world, Host* host) {
   const auto node = std::make_shared<SimNode>(world, host);
   ++host->boots;
   SOTTO_RETURN_IF_ERROR(node->Open());
+  if (world->extend) node->extension_ = world->extend(node.get());
+  node->view_ = nullptr;
   host->node = node;
   node->StepWithin(0);
   StartDialing(*node);
@@ -162,6 +170,7 @@ bool SimNode::SeesAlive(const Host& other) const {
 void SimNode::SetMember(size_t index, Member member) {
   const bool is_new = members_.insert_or_assign(index, member).second;
   view_ = nullptr;
+  if (extension_) extension_->OnMember(world_.hosts[index], member.state);
   if (is_new && member.state == MemberState::kAlive && !world_.shared_database) {
     Wake(KeyWake::kHint);
   }
@@ -196,7 +205,9 @@ std::shared_ptr<const NodeView> SimNode::View() const {
     view_->contacts.push_back({.address = "seed"});
     view_->contacts.back().configured = true;
     view_->sealing_key = sealing();
+    if (extension_) extension_->CompleteView(view_.get());
   }
+  if (extension_) view_->record_status = writer_.status();
   view_->now = InstantAt(world_.now_ms);
   return view_;
 }
@@ -257,15 +268,18 @@ void SimNode::SeekKeys(std::string_view member) {
 
 // ---- the cluster record -------------------------------------------------------------------------
 
+bool SimNode::Refuses(const Host& other) const { return Revokes(record_, other); }
+
 void SimNode::LearnRecord(std::string_view lines) {
   ClusterRecord next = record_;
   if (!reconciler_ || !next.Merge(lines, kCluster, ClusterAuthority().certificates)) return;
   // A node cannot load a record that evicts it.
-  if (next.evictions().UntilMs(host_.name) != 0) return;
+  if (Revokes(next, host_)) return;
   record_ = std::move(next);
+  view_ = nullptr;
   world_.Note("record_learned", absl::StrCat(host_.name, " ", record_.evictions().size()));
   TellRecord();
-  CheckNewRecord(*this);
+  if (!extension_) CheckNewRecord(*this);  // it assumes that no name is ever reused
   writer_.OnChanged();
   StoreRecord();
 }

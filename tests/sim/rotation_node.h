@@ -24,6 +24,21 @@
 
 namespace sotto::rotation_sim {
 
+// What the agent simulator adds to a process.
+class NodeExtension {
+ public:
+  virtual ~NodeExtension() = default;
+
+  virtual void CompleteView(NodeView* view) const = 0;
+  // Whether the node retries this host. Without an extension, it retries all hosts.
+  virtual bool Dials(const Host& other) const = 0;
+  virtual int64_t AdmittedMsOf(const std::string& member) const = 0;
+  virtual std::map<std::string, int64_t> EphemeralDelays() const = 0;
+  virtual void OnMember(const Host& other, MemberState state) = 0;
+  // The host has rejected this node's certificate.
+  virtual void OnRejected(const Host& by) = 0;
+};
+
 class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNode> {
  public:
   // An entry of the member table.
@@ -44,6 +59,7 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
 
   World& world() const { return world_; }
   Host& host() const { return host_; }
+  const std::shared_ptr<NodeExtension>& extension() const { return extension_; }
   // Both are null for Role::kLegacy.
   KeyReconciler* reconciler() const { return reconciler_.get(); }
   KeyCourier* courier() const { return reconciler_ ? &reconciler_->gossip() : nullptr; }
@@ -69,7 +85,8 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
 
   // ---- as the node ------------------------------------------------------------------------------
   const ClusterRecord& record() const { return record_; }
-  bool Refuses(const Host& other) const { return record_.evictions().UntilMs(other.name) != 0; }
+  bool Refuses(const Host& other) const;
+  bool is_record_stored() const { return writer_.is_durable(); }
   void LearnRecord(std::string_view lines);
   void TakeKey(const std::string& wrapped, const std::string& labels);
   void NoteUnknownKey(KeyId id);
@@ -86,7 +103,12 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
   absl::StatusOr<std::shared_ptr<KeyTable>> Table() override { return table_; }
   std::shared_ptr<const NodeView> View() const override;
   Counters Count() const override { return {}; }
-  int64_t AdmittedMsOf(const std::string& /*member*/) const override { return 1; }
+  int64_t AdmittedMsOf(const std::string& member) const override {
+    return extension_ ? extension_->AdmittedMsOf(member) : 1;
+  }
+  std::map<std::string, int64_t> EphemeralDelays() const override {
+    return extension_ ? extension_->EphemeralDelays() : KeyHost::EphemeralDelays();
+  }
   absl::Status MergeRecord(std::string_view lines) override;
   absl::Status RefreshKeys() override;
   void SeekKeys(std::string_view member) override;
@@ -130,6 +152,7 @@ class SimNode final : public KeyHost, public std::enable_shared_from_this<SimNod
   std::map<uint64_t, std::set<size_t>> silent_;  // who has yet to answer each open query
   std::map<QueryId, Received> received_;
   uint64_t received_count_ = 0;
+  std::shared_ptr<NodeExtension> extension_;
 };
 
 }  // namespace sotto::rotation_sim

@@ -1,5 +1,6 @@
 #include "tests/sim/rotation_world.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -57,7 +58,7 @@ void World::RunUntil(int64_t until_ms) {
     now_ms = event.key();
     event.mapped()();
   }
-  now_ms = until_ms;
+  now_ms = std::max(now_ms, until_ms);  // an event may itself have waited
 }
 
 int64_t World::Between(int64_t low, int64_t high) {

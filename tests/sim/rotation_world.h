@@ -30,6 +30,7 @@ inline constexpr char kCluster[] = "sim";
 inline constexpr int64_t kStartMs = 1'800'000'000'000;
 inline constexpr int64_t kPollMs = 10'000;
 
+class NodeExtension;
 class SimNode;
 
 enum class Role : uint8_t {
@@ -62,6 +63,7 @@ struct Host {
 
   size_t index = 0;
   std::string name, directory;
+  int64_t admitted_ms = 1;
   Role role = Role::kHonest;
   std::shared_ptr<SqlConnection> database;
   Storage storage;
@@ -134,6 +136,7 @@ struct World {
   bool is_lossy = false;
   int table_restores = 0;
   bool may_lie_destroy = false;  // the liar also orders keys destroyed
+  std::function<std::shared_ptr<NodeExtension>(SimNode*)> extend;  // for each process; may be null
   std::deque<Host> hosts;
   std::map<KeyId, Key> keys;  // every key that was ever in a ring
   std::set<std::string> nonces;

@@ -40,8 +40,8 @@ class Evictor {
   // Evicts a host, revokes its tokens and forgets it. `still_knows` is left to the caller.
   // FAILED_PRECONDITION NO_ISSUER: the order has no line, and this node cannot sign one;
   // MEMBER_IS_SELF. INVALID_ARGUMENT EVICTION_INVALID: no trusted CA signed the line, or it names
-  // another host. RESOURCE_EXHAUSTED EVICTIONS_FULL. NOT_FOUND MEMBER_UNKNOWN: the order is about an
-  // earlier eviction, and there is none.
+  // another host. RESOURCE_EXHAUSTED EVICTIONS_FULL. NOT_FOUND MEMBER_UNKNOWN: the order is about
+  // an earlier eviction, and there is none.
   absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order);
   // Removes a host from the member table, the roster and the database.
   absl::Status Forget(const std::string& name);

@@ -54,14 +54,14 @@ void KeyService::ApplyKeks(const AgentConfig& config, const KekRingRef& keks) {
   keeper_->Wake(KeyWake::kNow);
 }
 
-std::vector<HealthNote> KeyService::Notes(const KeyReport& report, const NodeView& view,
-                                          std::vector<Unmet>* unmet) const {
+std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& report,
+                                 const NodeView& view, std::vector<Unmet>* unmet) {
   std::vector<HealthNote> notes;
   if (report.from_cache) {
     notes.push_back({"KEY_FROM_CACHE", NoteLevel::kYellow,
                      "this node started with its cached keys and has not been able to "
                      "read the database since"});
-  } else if (report.kek.empty() && keeper_->agent().policy().keks != nullptr) {
+  } else if (report.kek.empty() && context.agent->policy().keks != nullptr) {
     notes.push_back({"KEY_PLAIN", NoteLevel::kYellow,
                      "the cluster key is stored unencrypted in the database, although "
                      "this node has a key-encryption key"});
@@ -71,8 +71,7 @@ std::vector<HealthNote> KeyService::Notes(const KeyReport& report, const NodeVie
     return one.code == "STATE_UNWRITABLE";
   });
   if (!view.record_status.ok() && !has_said) {
-    unmet->push_back(
-        StateNotWritten(keeper_->reconciler().context().options.node, view.record_status));
+    unmet->push_back(StateNotWritten(context.options.node, view.record_status));
   }
   for (const Unmet& one : *unmet) {
     notes.push_back({one.code, NoteLevel::kYellow, one.message});

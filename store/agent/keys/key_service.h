@@ -16,6 +16,10 @@
 
 namespace sotto {
 
+// What is wrong with the keys. `unmet` gets the unmet intents, each of which is also a note.
+std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& report,
+                                 const NodeView& view, std::vector<Unmet>* unmet);
+
 class KeyService {
  public:
   // Blocks on the disk and the database. It also raises the boot number in `start.state`.
@@ -29,9 +33,10 @@ class KeyService {
   absl::StatusOr<KekRingRef> ReadKeks(const AgentConfig& config);
   void ApplyKeks(const AgentConfig& config, const KekRingRef& keks);
 
-  // What is wrong with the keys. `unmet` gets the unmet intents, each of which is also a note.
   std::vector<HealthNote> Notes(const KeyReport& report, const NodeView& view,
-                                std::vector<Unmet>* unmet) const;
+                                std::vector<Unmet>* unmet) const {
+    return KeyNotes(keeper_->reconciler().context(), report, view, unmet);
+  }
 
  private:
   KeyService() = default;

@@ -1,0 +1,111 @@
+// Tokens, admission, eviction and health under faults. SIM_SEED=N runs that seed instead of the
+// fixed ones, and SIM_SEEDS=M runs M seeds from there.
+#include "tests/sim/agent_sim.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <iostream>
+
+#include "tests/sim/agent_checks.h"
+#include "tests/sim/agent_commands.h"
+#include "tests/sim/agent_process.h"
+#include "tests/sim/rotation_actions.h"
+
+namespace sotto::rotation_sim {
+namespace {
+
+using ::testing::HasSubstr;
+
+uint64_t Setting(const char* variable, uint64_t otherwise) {
+  const char* const text = std::getenv(variable);
+  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+}
+
+TEST(AgentSim, KeepsEveryInvariant) {
+  const uint64_t chosen = Setting("SIM_SEED", 0);
+  const uint64_t first = chosen == 0 ? 1 : chosen;
+  const uint64_t seeds = Setting("SIM_SEEDS", chosen == 0 ? 40 : 1);
+  std::map<std::string, uint64_t> counts;
+  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+    const RotationSimResult run = RunAgentSim(seed);
+    if (seeds == 1) std::cout << run.history;
+    EXPECT_TRUE(run.violation.empty()) << "SIM_SEED=" << seed << " shows: " << run.violation;
+    for (const auto& [kind, count] : run.counts) counts[kind] += count;
+  }
+  for (const auto& [kind, count] : counts) std::cout << kind << "=" << count << " ";
+  std::cout << "\n";
+  if (chosen != 0) return;
+  for (const char* kind : {"join:ok", "join:TOKEN_ENDED", "revoke:ok", "evict:ok", "forget:ok",
+                           "node_evicted", "ephemeral_forgotten", "command_interrupted", "restore",
+                           "restart_checked", "trouble_checked"}) {
+    EXPECT_GT(counts[kind], 0u) << kind;
+  }
+}
+
+TEST(AgentSim, RepeatsItselfBySeed) { EXPECT_EQ(RunAgentSim(2).history, RunAgentSim(2).history); }
+
+class AgentScenario : public ::testing::Test {
+ protected:
+  void TearDown() override {
+    EXPECT_EQ(world_.result.violation, "");
+    if (HasFailure()) std::cout << world_.result.history;
+  }
+  void KillAndStart(Host& host) {
+    host.node = nullptr;
+    StartHost(world_, host);
+  }
+
+  Cluster cluster_{1, 4};
+  World& world_ = cluster_.world;
+  Host &first_ = world_.hosts[0], &second_ = world_.hosts[1];
+  Host &db_ = world_.hosts[2], &web_ = world_.hosts[3];
+};
+
+TEST_F(AgentScenario, AFirstNodeThatWasKilledEarlyLearnsOfItsEviction) {
+  cluster_.Run(600);
+  first_.node = nullptr;
+  EvictThrough(cluster_, second_, first_);
+  StartHost(world_, first_);
+  cluster_.Run(100);
+  EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
+  first_.side = 1;
+  KillAndStart(first_);
+  EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
+}
+
+TEST_F(AgentScenario, ARestartDoesNotEndAMinority) {
+  Host& fifth = *JoinAs(cluster_, first_, *Invite(cluster_, first_, {}), "fifth");
+  cluster_.Run(5'000);
+  db_.node = web_.node = fifth.node = nullptr;
+  cluster_.Run(kSettleMs);
+  KillAndStart(first_);
+  cluster_.Run(kSettleMs);
+  EXPECT_EQ(HealthOf(first_), "MINORITY");
+  ForgetThrough(cluster_, second_, fifth);
+  EXPECT_EQ(HealthOf(first_), "");
+}
+
+TEST_F(AgentScenario, AnEvictionStopsAnAdmissionThatIsInProgress) {
+  cluster_.Run(5'000);
+  const Token& token = *Invite(cluster_, first_, {.name = db_.name});
+  db_.node = nullptr;
+  cluster_.Run(kSettleMs);
+  world_.After(1, [this] { EvictThrough(cluster_, second_, db_); });
+  EXPECT_EQ(TryToken(cluster_, first_, token, db_.name, 1), "TOKEN_ENDED");
+}
+
+TEST_F(AgentScenario, AnIssuerThatNeverSawTheEvictedHostRefusesItsName) {
+  cluster_.Run(5'000);
+  Token& token = *Invite(cluster_, first_, {.group = "web"});
+  first_.side = 1;
+  Host& host = *JoinAs(cluster_, first_, token, "web2");
+  EvictThrough(cluster_, second_, host);
+  EXPECT_EQ(TryToken(cluster_, second_, token, "web2", 2), "NAME_TAKEN");
+  EXPECT_EQ(TryToken(cluster_, second_, *Invite(cluster_, second_, {.group = "web"}), "web2", 2),
+            "admitted");
+}
+
+}  // namespace
+}  // namespace sotto::rotation_sim
