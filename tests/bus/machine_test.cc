@@ -116,5 +116,28 @@ TEST_F(BusMachineTest, FrozenMembersCannotUseUpTheRoomOfAHealthyOne) {
   EXPECT_FALSE(send(100));
 }
 
+TEST_F(BusMachineTest, ASilentUnlistedSubscriberLosesItsQueueAndGetsAGap) {
+  AddSubscriber(Living(1), "t");
+  Fill("t");
+  const Machine::Position position = machine_.CurrentPosition();
+  machine_.At(Instant() + Duration::Seconds(1));
+  EXPECT_EQ(Instant() + kIdleTimeout, machine_.Step());
+  EXPECT_FALSE(machine_.IsAcknowledged(position));
+
+  machine_.At(Instant() + kIdleTimeout).Step();
+  Fill("t");
+  EXPECT_TRUE(machine_.IsAcknowledged(position));
+  EXPECT_TRUE(machine_.Subscribers("t").empty());
+  EXPECT_EQ(0u, machine_.QueuedBytes());
+
+  machine_.SetMembers({Living(1)});
+  const StreamId stream = Step<DialStream>().at(0).stream;
+  machine_.OnOpened(stream, 1);
+  std::vector<Frame> frames;
+  EXPECT_FALSE(machine_.Pull(stream, &frames));
+  EXPECT_TRUE(std::get<BatchRef>(frames.at(0))->sizes.empty());
+  EXPECT_GT(std::get<BatchRef>(frames.at(0))->sequence, 1u);
+}
+
 }  // namespace
 }  // namespace sotto::bus

@@ -210,7 +210,7 @@ const std::string* Machine::FindBlocker(std::string_view topic) const {
 
 void Machine::Publish(std::string_view topic, std::span<const std::string_view> payloads) {
   for (Peer* peer : publisher_.Publish(now_, topic, payloads)) {
-    if (peer->status != Peer::kGone) Activate(*peer);
+    if (peer->takes_messages()) Activate(*peer);
   }
 }
 
@@ -224,7 +224,7 @@ void Machine::Receive(Peer& peer, Ack ack) {
 std::vector<std::string> Machine::Subscribers(std::string_view topic) const {
   std::vector<std::string> names;
   for (const Peer* peer : publisher_.Subscribers(topic)) {
-    if (peer->status != Peer::kGone) names.push_back(peer->name);
+    if (peer->takes_messages()) names.push_back(peer->name);
   }
   return names;
 }
@@ -238,7 +238,7 @@ Machine::Position Machine::CurrentPosition() const {
 bool Machine::IsAcknowledged(const Position& position) const {
   return std::ranges::all_of(position, [this](const auto& entry) {
     const auto it = active_.find(entry.first);
-    return it == active_.end() || it->second->status == Peer::kGone ||
+    return it == active_.end() || !it->second->takes_messages() ||
            it->second->out.log.acknowledged() >= entry.second;
   });
 }
@@ -246,7 +246,7 @@ bool Machine::IsAcknowledged(const Position& position) const {
 size_t Machine::QueuedBytes() const {
   size_t bytes = 0;
   for (const auto& [session, peer] : active_) {
-    if (peer->status != Peer::kGone) bytes += peer->out.log.bytes();
+    if (peer->takes_messages()) bytes += peer->out.log.bytes();
   }
   return bytes;
 }
@@ -457,11 +457,22 @@ Instant Machine::StepInbound(Peer& peer) {
   return in.ack_at > now_ ? std::min(in.ack_at, closes_at) : closes_at;
 }
 
+// The failure detector does not watch an unlisted process, and this node cannot dial it. If the
+// process ends before it is listed, only its silence shows that nobody will read its queue.
+Instant Machine::StepUnlisted(Peer& peer) {
+  const Instant idle_at = peer.in.quiet_since + kIdleTimeout;
+  peer.in.is_idle = idle_at <= now_;
+  if (!peer.in.is_idle) return idle_at;
+  if (!peer.out.log.empty()) peer.out.log.Skip(now_);
+  return Instant::Never();
+}
+
 Instant Machine::Step() {
   writable_.clear();
   Instant next = StepReady();
   for (auto it = active_.begin(); it != active_.end();) {
     Peer& peer = *(it++)->second;
+    if (peer.status == Peer::kUnlisted) next = std::min(next, StepUnlisted(peer));
     const Instant inbound = StepInbound(peer);
     const Instant wake = std::min(inbound, StepOutbound(peer));
     next = std::min(next, wake);

@@ -143,6 +143,7 @@ class Machine {
   bool HasWork(const Peer& peer) const;
   Instant StepOutbound(Peer& peer);
   Instant StepInbound(Peer& peer);
+  Instant StepUnlisted(Peer& peer);
 
   void ReportGap(const Peer& peer, GapReason reason, std::string topic = {});
   Instant StepReady();

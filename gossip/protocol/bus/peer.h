@@ -43,6 +43,7 @@ struct Outbound {
 struct Inbound {
   StreamId stream = 0;
   bool has_spoken = false;  // nothing may be written before the stream's first frame
+  bool is_idle = false;     // it has sent nothing for kIdleTimeout; only set while unlisted
   Instant quiet_since;
   Instant ack_at = Instant::Never();
   size_t unacknowledged_bytes = 0;
@@ -74,6 +75,9 @@ struct Peer {
   std::set<std::string, std::less<>> heard_topics;  // of the current subscriptions
   Outbound out;
   Inbound in;
+
+  // Whether published messages are queued for it. Otherwise it gets a gap if it returns.
+  bool takes_messages() const { return status == kLiving || (status == kUnlisted && !in.is_idle); }
 };
 
 }  // namespace sotto::bus

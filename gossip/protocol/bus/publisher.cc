@@ -76,7 +76,7 @@ std::span<Peer* const> Publisher::Publish(Instant now, std::string_view topic,
   const std::span<Peer* const> subscribers = Subscribers(topic);
   for (Peer* peer : subscribers) {
     TopicLog& log = peer->out.log;
-    if (peer->status == Peer::kGone) {
+    if (!peer->takes_messages()) {
       log.Skip(now);
       continue;
     }
