@@ -405,6 +405,13 @@ void BusDriver::OnFrames(bus::StreamId stream, std::span<bus::Frame> frames) {
   Step();
 }
 
+void BusDriver::OnPartialFrame(bus::StreamId stream) {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_) return;
+  Machine().OnPartialFrame(stream);
+  StepLater();
+}
+
 void BusDriver::Stop() {
   const std::lock_guard lock(*lock_);
   is_stopped_ = true;

@@ -80,6 +80,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void OnOpened(bus::StreamId stream, uint64_t session);
   void OnClosed(bus::StreamId stream, const std::string& why);
   void OnFrames(bus::StreamId stream, std::span<bus::Frame> frames);
+  void OnPartialFrame(bus::StreamId stream);
   void FinishMessage(const bus::Ticket& ticket, bus::Outcome outcome);
   void Step();
   void Stop();

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -137,6 +138,24 @@ TEST_F(BusMachineTest, ASilentUnlistedSubscriberLosesItsQueueAndGetsAGap) {
   EXPECT_FALSE(machine_.Pull(stream, &frames));
   EXPECT_TRUE(std::get<BatchRef>(frames.at(0))->sizes.empty());
   EXPECT_GT(std::get<BatchRef>(frames.at(0))->sequence, 1u);
+}
+
+TEST_F(BusMachineTest, AFrameThatTakesAMinuteKeepsBothEndsOpen) {
+  machine_.SetMembers({Living(1)});
+  AddSubscriber(Living(1), "t");
+  Fill("t");
+  // The machine plays both ends: its inbound stream answers its outbound stream.
+  const StreamId inbound = machine_.Accept("n1", Living(1).boot_id, 1).value().stream;
+  const StreamId outbound = Step<DialStream>().at(0).stream;
+  machine_.OnOpened(outbound, 1);
+  for (int second = 1; second <= 60; ++second) {
+    machine_.At(Instant() + Duration::Seconds(second)).OnPartialFrame(inbound);
+    ASSERT_TRUE(Step<CloseStream>().empty()) << second;
+    ASSERT_EQ(1, std::ranges::count(machine_.writable(), inbound));
+    std::vector<Frame> frames;
+    machine_.Pull(inbound, &frames);
+    machine_.OnFrame(outbound, frames.at(0));
+  }
 }
 
 }  // namespace

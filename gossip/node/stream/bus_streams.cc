@@ -18,6 +18,7 @@ namespace {
 
 // How often a busy stream checks that the peer's certificate has not expired.
 constexpr Duration kVerifyEvery = Duration::Seconds(1);
+constexpr Duration kReportPartialFrameEvery = Duration::Seconds(1);
 
 }  // namespace
 
@@ -190,11 +191,15 @@ void BusStreams::Write(bus::StreamId id, std::span<const bus::Frame> frames) {
 }
 
 absl::StatusOr<size_t> BusStreams::OnInput(bus::StreamId id, std::string_view bytes) {
-  SOTTO_RETURN_IF_ERROR(CheckCurrent(streams_.at(id)));
+  Stream& stream = streams_.at(id);
+  SOTTO_RETURN_IF_ERROR(CheckCurrent(stream));
   const absl::StatusOr<size_t> consumed = bus::DecodeFrames(bytes, &frames_);
   if (consumed.ok() && !frames_.empty()) {
     context_.stats().sync_bytes_received += *consumed;
     driver_->OnFrames(id, frames_);
+  } else if (Now() - stream.partial_frame_at >= kReportPartialFrameEvery) {
+    stream.partial_frame_at = Now();
+    driver_->OnPartialFrame(id);
   }
   frames_.clear();
   return consumed;

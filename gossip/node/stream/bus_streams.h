@@ -49,7 +49,8 @@ class BusStreams final : private BusHost {
     std::shared_ptr<Conversation> talk;
     std::shared_ptr<PipelinedChannel> channel;
     Instant verified_at;
-    BootId dialed;  // zero if the peer dialed
+    Instant partial_frame_at;  // when one was last reported
+    BootId dialed;             // zero if the peer dialed
   };
 
   Instant Now() override { return SteadyNow(); }

@@ -398,6 +398,13 @@ void Machine::OnFrame(StreamId stream, Frame frame) {
   std::visit([&](auto& body) { Receive(*peer, std::move(body)); }, frame);
 }
 
+void Machine::OnPartialFrame(StreamId stream) {
+  Peer* peer = FindPeer(stream);
+  if (peer == nullptr || stream != peer->in.stream) return;
+  peer->in.quiet_since = peer->in.ack_at = now_;
+  peer->in.has_spoken = true;
+}
+
 // ---- output -------------------------------------------------------------------------------------
 
 bool Machine::NeedsInterest(const Peer& peer) const {

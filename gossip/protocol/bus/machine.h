@@ -119,6 +119,8 @@ class Machine {
   void OnOpened(StreamId stream, uint64_t session);
   void OnClosed(StreamId stream, const std::string& why);
   void OnFrame(StreamId stream, Frame frame);
+  // A part of a frame has arrived. An Ack tells the sender that the stream is slow but not dead.
+  void OnPartialFrame(StreamId stream);
 
   // Handles the timers, and returns when to call it again at the latest.
   Instant Step();

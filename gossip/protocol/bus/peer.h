@@ -42,7 +42,7 @@ struct Outbound {
 // The stream that the peer dials.
 struct Inbound {
   StreamId stream = 0;
-  bool has_spoken = false;  // nothing may be written before the stream's first frame
+  bool has_spoken = false;  // nothing may be written before the dialer has written
   bool is_idle = false;     // it has sent nothing for kIdleTimeout; only set while unlisted
   Instant quiet_since;
   Instant ack_at = Instant::Never();
