@@ -203,6 +203,8 @@ struct NodeView {
   size_t views_agree = 0, views_known = 0;
   std::vector<ContactInfo> contacts;  // in the order in which they were given
   absl::Status record_status;         // of the last attempt to store the cluster record
+  // Living members that have not answered this node's topic traffic for 5 s, sorted.
+  std::vector<std::string> unreachable_for_topics;
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.

@@ -18,7 +18,8 @@ constexpr CodeInfo kMessagesPages[] = {
      "The target name is this node's own name.", "Specify another member."},
     {"MEMBER_UNREACHABLE",
      "The message was not delivered because no TCP connection to the member could be opened.",
-     "The member is down, or a firewall blocks TCP to its gossip port.",
+     "The member is down, or a firewall blocks TCP to its gossip port. As a health warning, it "
+     "means that topic messages or subscriptions have waited 5 s for a member that is alive.",
      "Test UDP and TCP with `sotto ping NAME`."},
     {"MESSAGES_EXHAUSTED", "This node's queue of outgoing messages is full.",
      "The application sends faster than the receivers can process, or it sends to unresponsive "

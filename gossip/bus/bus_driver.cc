@@ -330,6 +330,12 @@ TopicStats BusDriver::Stats() {
   return stats_;
 }
 
+std::vector<std::string> BusDriver::UnreachableMembers() {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_ || has_left_) return {};
+  return machine_.At(host_.Now()).UnreachableMembers();
+}
+
 // ---- messages -----------------------------------------------------------------------------------
 
 absl::Status BusDriver::Send(const MemberInfo& to, std::string payload, milliseconds timeout,

@@ -67,6 +67,8 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
                                                                SubscribeOptions options) override;
   std::vector<std::string> Subscribers(std::string_view topic) override;
   TopicStats Stats() override;
+  // See bus::Machine.
+  std::vector<std::string> UnreachableMembers();
 
   // `to` is living and supports the bus. After OK, `done` is called once, under the node lock.
   absl::Status Send(const MemberInfo& to, std::string payload, std::chrono::milliseconds timeout,

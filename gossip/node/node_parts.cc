@@ -162,6 +162,7 @@ void NodeParts::DescribeNode(NodeView* view) const {
       ToUri(CertificateIdentity{context.cluster(), CertificateRole::kNode, context.name()});
   view->contacts = joiner.contacts();
   view->record_status = trust.record_status();
+  view->unreachable_for_topics = bus.driver().UnreachableMembers();
 }
 
 }  // namespace sotto

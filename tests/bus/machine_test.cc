@@ -158,5 +158,29 @@ TEST_F(BusMachineTest, AFrameThatTakesAMinuteKeepsBothEndsOpen) {
   }
 }
 
+TEST_F(BusMachineTest, AMemberIsUnreachableUntilItAnswersOrDies) {
+  using Names = std::vector<std::string>;
+  machine_.SetMembers({Living(1), Living(2)});
+  AddSubscriber(Living(1), "t");
+  Instant now;
+  machine_.At(now += Duration::Minutes(1));
+  Fill("t");
+  EXPECT_EQ(Names{}, machine_.UnreachableMembers());
+  machine_.OnClosed(Step<DialStream>().at(0).stream, "refused");
+  EXPECT_EQ(Names{}, machine_.At(now += Duration::Seconds(4)).UnreachableMembers());
+  const StreamId stream = Step<DialStream>().at(0).stream;
+  machine_.OnOpened(stream, 1);
+  EXPECT_EQ(Names{"n1"}, machine_.At(now += Duration::Seconds(1)).UnreachableMembers());
+  ASSERT_TRUE(PassOneBatch(stream));
+  EXPECT_EQ(Names{}, machine_.UnreachableMembers());
+
+  machine_.Subscribe("u");
+  machine_.Step();
+  EXPECT_EQ((Names{"n1", "n2"}), machine_.At(now += Duration::Seconds(5)).UnreachableMembers());
+  machine_.SetMembers({{"n1", Living(1).boot_id, false}, Living(2)});
+  machine_.Step();
+  EXPECT_EQ(Names{"n2"}, machine_.UnreachableMembers());
+}
+
 }  // namespace
 }  // namespace sotto::bus

@@ -286,6 +286,9 @@ const HealthCase kHealthCases[] = {
        s = WithView(s, [](NodeView& v) { v.standing.doubted_by = {"gw-2", "gw-3"}; });
      },
      "ADVERTISE_UNREACHED", "warning"},
+    {"TopicsBlocked",
+     [](auto& s) { s = WithView(s, [](NodeView& v) { v.unreachable_for_topics = {"gw-2"}; }); },
+     "MEMBER_UNREACHABLE", "warning"},
     {"AMemberFlaps", [](auto& s) { s.flapping = {"gw-2"}; }, "MEMBER_FLAPS", "healthy"},
     {"SendsRefused",
      [](auto& s) { s = WithView(s, [](NodeView& v) { v.standing.sends_refused = 2; }); },

@@ -32,7 +32,7 @@ class BusStreams final : private BusHost {
   BusStreams(const SessionParts& sessions, const Dialer& dialer, const NodeOptions& options,
              std::shared_ptr<std::recursive_mutex> lock);
 
-  BusDriver& driver() { return *driver_; }
+  BusDriver& driver() const { return *driver_; }
   // Also takes the messages of older releases.
   MessageInbox& inbox() { return inbox_; }
 

@@ -14,6 +14,7 @@ constexpr Duration kRetryMin = Duration::Millis(10);
 constexpr Duration kRetryMax = Duration::Seconds(2);
 // A stream that has work and gets no answer is replaced.
 constexpr Duration kSilenceTimeout = Duration::Seconds(10);
+constexpr Duration kUnreachableAfter = Duration::Seconds(5);
 // The dialing node closes an idle stream. This timeout is for one that has vanished.
 constexpr Duration kInboundTimeout = Duration::Seconds(30);
 // One Ack covers the batches of this period, which saves a write and a wake-up for each.
@@ -251,6 +252,17 @@ size_t Machine::QueuedBytes() const {
   return bytes;
 }
 
+std::vector<std::string> Machine::UnreachableMembers() const {
+  std::vector<std::string> names;
+  for (const auto& [session, peer] : active_) {
+    // Send() does not count. Its caller gets the error, and a slow callback delays its receipt.
+    if (!peer->out.is_busy || !HasTopicWork(*peer)) continue;
+    if (now_ - peer->out.unanswered_since >= kUnreachableAfter) names.push_back(peer->name);
+  }
+  std::ranges::sort(names);
+  return names;
+}
+
 // ---- messages -----------------------------------------------------------------------------------
 
 uint64_t Machine::Send(const Member& to, std::string payload, Instant deadline) {
@@ -390,7 +402,7 @@ void Machine::OnFrame(StreamId stream, Frame frame) {
       std::holds_alternative<Ack>(frame) || std::holds_alternative<Receipt>(frame);
   if (is_reply != (stream == peer->out.stream)) return OnClosed(stream, "an unexpected frame");
   if (is_reply) {
-    peer->out.quiet_since = now_;
+    peer->out.quiet_since = peer->out.unanswered_since = now_;
   } else {
     peer->in.quiet_since = now_;
     peer->in.has_spoken = true;
@@ -412,10 +424,12 @@ bool Machine::NeedsInterest(const Peer& peer) const {
          (peer.out.was_interest_written || !subscriptions_.empty());
 }
 
+bool Machine::HasTopicWork(const Peer& peer) const {
+  return !peer.out.log.empty() || NeedsInterest(peer) || peer.must_see_session;
+}
+
 bool Machine::HasWork(const Peer& peer) const {
-  if (peer.status != Peer::kLiving) return false;
-  return !peer.out.log.empty() || peer.out.sends.size() > 0 || NeedsInterest(peer) ||
-         peer.must_see_session;
+  return peer.status == Peer::kLiving && (HasTopicWork(peer) || peer.out.sends.size() > 0);
 }
 
 Instant Machine::StepOutbound(Peer& peer) {
@@ -425,7 +439,9 @@ Instant Machine::StepOutbound(Peer& peer) {
   const Instant stalls_at = out.log.waiting_since() + kStallTimeout;
   if (out.log.bytes() >= limits_.queue_bytes && stalls_at > now_) next = std::min(next, stalls_at);
   const bool has_work = HasWork(peer);
-  if (std::exchange(out.is_busy, has_work) != has_work) out.quiet_since = now_;
+  if (std::exchange(out.is_busy, has_work) != has_work) {
+    out.quiet_since = out.unanswered_since = now_;
+  }
   if (out.is_open) {
     const bool is_kept = out.has_carried_data || streams_.size() <= kManyStreams;
     const Duration idle_timeout = is_kept ? kIdleTimeout : Duration();

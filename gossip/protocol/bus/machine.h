@@ -109,6 +109,8 @@ class Machine {
   Position CurrentPosition() const;
   bool IsAcknowledged(const Position& position) const;
   size_t QueuedBytes() const;
+  // The living members that have not answered topic messages or subscriptions for 5 s, sorted.
+  std::vector<std::string> UnreachableMembers() const;
 
   // Returns the message's id, or 0 if too many messages wait.
   uint64_t Send(const Member& to, std::string payload, Instant deadline);
@@ -142,6 +144,7 @@ class Machine {
   void FailOutbound(Peer& peer);
   void Finish(const Peer& peer, const std::vector<Receipt>& receipts, const std::string& why);
   bool NeedsInterest(const Peer& peer) const;
+  bool HasTopicWork(const Peer& peer) const;
   bool HasWork(const Peer& peer) const;
   Instant StepOutbound(Peer& peer);
   Instant StepInbound(Peer& peer);

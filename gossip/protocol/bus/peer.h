@@ -28,6 +28,7 @@ struct Outbound {
   bool has_carried_data = false;  // more than an Interest
   bool is_busy = false;           // it had work at the last step
   Instant quiet_since;            // the last frame from the peer, or the last change of is_busy
+  Instant unanswered_since;       // the same, but a new stream does not reset it
   int failures = 0;               // streams that ended since the last progress
   Instant retry_at;
 

@@ -196,6 +196,23 @@ void AddFlapping(const HealthFacts& s, Notes& notes) {
   }
 }
 
+void AddTopicDelivery(const NodeView& view, Notes& notes) {
+  std::vector<std::string> names;
+  for (const MemberInfo& member : view.members) {
+    // A suspect has probably crashed, which is no fault of this node.
+    if (member.state == MemberState::kAlive &&
+        std::ranges::binary_search(view.unreachable_for_topics, member.name)) {
+      names.push_back(member.name);
+    }
+  }
+  if (names.empty()) return;
+  Add(notes, NoteLevel::kYellow, "MEMBER_UNREACHABLE",
+      absl::StrCat("this node gets no answer over TCP from ", absl::StrJoin(names, ", "),
+                   ", so topic messages are delayed or dropped. Allow TCP on the gossip port, and "
+                   "test it with `sotto ping ",
+                   names.front(), "`"));
+}
+
 void AddStore(const HealthFacts& s, Notes& notes) {
   if (s.is_store_ok) return;
   if (s.store_code == "EVICTED") {
@@ -333,6 +350,7 @@ std::vector<HealthNote> DiagnoseMember(const HealthFacts& facts, std::vector<Hea
   AddContacts(facts, notes);
   AddAwaited(facts, notes);
   AddFlapping(facts, notes);
+  AddTopicDelivery(*facts.view, notes);
   AddStore(facts, notes);
   AddCertificates(facts, notes);
   AddRefusals(facts, notes);
