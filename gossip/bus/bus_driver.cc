@@ -135,7 +135,8 @@ BusDriver::BusDriver(BusHost& host, std::string name, std::shared_ptr<std::recur
       name_(std::move(name)),
       lock_(std::move(lock)),
       runner_(std::move(runner)),
-      machine_(limits) {}
+      machine_(limits),
+      unread_bytes_max_(limits.subscriber_bytes) {}
 
 // ---- publishing ---------------------------------------------------------------------------------
 
@@ -191,6 +192,7 @@ void BusDriver::DeliverOwn(std::string_view topic, std::span<const std::string_v
     }
     Push(*subscriber, delivery);
   }
+  if (delivery) LimitUnreadBytes(*delivery);
 }
 
 void BusDriver::WhenRoom(std::string_view topic, std::function<void()> callback) {
@@ -312,6 +314,40 @@ void BusDriver::Perform(const bus::DeliverTopic& action) {
         Push(*subscriber, action.delivery);
       }
     }
+    LimitUnreadBytes(delivery);
+  }
+}
+
+size_t BusDriver::MeasureUnreadBytes() const {
+  size_t bytes = 0;
+  for (const auto& [topic, local] : topics_) {
+    // Among subscriptions that get the same messages, the longest queue contains the others.
+    size_t with_own = 0;
+    size_t without_own = 0;
+    for (const auto& subscriber : local.subscribers) {
+      size_t& longest = subscriber->includes_own() ? with_own : without_own;
+      longest = std::max(longest, subscriber->QueuedBytes());
+    }
+    bytes += with_own + without_own;
+  }
+  return bytes;
+}
+
+void BusDriver::LimitUnreadBytes(const bus::Delivery& added) {
+  unread_bytes_ += added.cost();
+  if (unread_bytes_ <= unread_bytes_max_) return;
+  std::multimap<size_t, TopicSubscriber*, std::greater<>> longest_first;
+  for (const auto& [topic, local] : topics_) {
+    for (const auto& subscriber : local.subscribers) {
+      longest_first.emplace(subscriber->QueuedBytes(), subscriber.get());
+    }
+  }
+  // The headroom keeps measurements rare.
+  const size_t target = unread_bytes_max_ - unread_bytes_max_ / 16;
+  for (const auto& [bytes, subscriber] : longest_first) {
+    unread_bytes_ = MeasureUnreadBytes();
+    if (unread_bytes_ <= target) return;
+    if (subscriber->Overflow()) ++stats_.gaps;
   }
 }
 

@@ -115,6 +115,9 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delivery);
   void PushReady(const std::string& topic, TopicSubscriber& subscriber);
   void DeliverOwn(std::string_view topic, std::span<const std::string_view> payloads);
+  // Call it after `added` was pushed. Over the shared limit, the longest queues overflow.
+  void LimitUnreadBytes(const bus::Delivery& added);
+  size_t MeasureUnreadBytes() const;
   void Unsubscribe(const std::string& topic, const std::shared_ptr<TopicSubscriber>& subscriber);
   // Blocks until `condition` holds or the node stops. False if it may not block, or no longer.
   bool Await(std::function<bool()> condition, Instant deadline);
@@ -126,6 +129,8 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   const std::shared_ptr<std::recursive_mutex> lock_;
   const std::shared_ptr<CallbackRunner> runner_;
   bus::Machine machine_;
+  const size_t unread_bytes_max_;
+  size_t unread_bytes_ = 0;  // an upper bound: the last measurement plus what was pushed since
   Instant now_;
   Instant last_call_;
   // Set by the first use. Until then the bus keeps no member list and no timer.

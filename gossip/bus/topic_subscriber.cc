@@ -59,6 +59,18 @@ bool TopicSubscriber::Push(bus::DeliveryRef delivery) {
   return had_room;
 }
 
+size_t TopicSubscriber::QueuedBytes() {
+  const std::lock_guard lock(mutex_);
+  return queue_.bytes();
+}
+
+bool TopicSubscriber::Overflow() {
+  const std::lock_guard lock(mutex_);
+  if (queue_.empty()) return false;
+  queue_.Overflow();
+  return true;
+}
+
 void TopicSubscriber::Cancel() {
   std::unique_lock lock(mutex_);
   is_closed_ = true;

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <cstddef>
 #include <memory>
 #include <mutex>
 
@@ -26,6 +27,9 @@ class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
   bool includes_own() const { return options_.include_own; }
   // False if the queue overflowed.
   bool Push(bus::DeliveryRef delivery);
+  size_t QueuedBytes();
+  // Replaces the queued items with a gap. False if there were none.
+  bool Overflow();
   // The node has stopped.
   void Cancel();
 

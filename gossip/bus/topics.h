@@ -43,7 +43,7 @@ struct TopicItem {
     kReady,
   };
   Kind kind = kMessage;
-  std::string_view from{};     // the sender; empty for kReady and GapReason::kSlowSubscriber
+  std::string_view from{};     // the sender; empty for kReady and for a gap of all senders
   std::string_view payload{};  // of a message
   GapReason reason = GapReason::kOverflow;  // of a gap
 };
@@ -55,7 +55,8 @@ struct TopicItems {
 
 struct SubscribeOptions {
   // If more than this waits for the subscriber, all of it is replaced by one gap. Subscriptions to
-  // one topic share the memory of their messages.
+  // one topic share the memory of their messages. When all of a node's subscriptions together
+  // approach 128 MiB, the longest queue overflows in the same way.
   size_t queue_bytes_max = size_t{32} << 20;
   bool include_own = true;  // also the messages that this node publishes
   // For Take() in an event loop. It is called when an item enters the empty queue, and when the

@@ -53,7 +53,8 @@ class SimTopicsTest : public ::testing::Test {
     return lines;
   }
 
-  testing::SimCluster cluster_{{.nodes = 3, .bus = {.queue_bytes = 4'096, .batch_bytes = 256}}};
+  testing::SimCluster cluster_{
+      {.nodes = 3, .bus = {.queue_bytes = 4'096, .batch_bytes = 256, .subscriber_bytes = 200'000}}};
 };
 
 TEST_F(SimTopicsTest, AMessageGoesOnlyToSubscribers) {
@@ -207,6 +208,26 @@ TEST_F(SimTopicsTest, ASlowSubscriberGetsAGapAndItsNeighbourEverything) {
   EXPECT_EQ((Lines{":slow_subscriber", "n0:3"}), Read(*slow));
   EXPECT_EQ((Lines{"n0:1", "n0:2", "n0:3"}), Read(*fast));
   EXPECT_EQ(2, signals);  // for the ready notice and for the first message
+}
+
+TEST_F(SimTopicsTest, TheLongestQueueOverflowsAtTheSharedLimit) {
+  const auto longest = Subscribe(1);
+  const auto reading = Subscribe(1);
+  // These share their messages, so they count once.
+  std::vector<std::unique_ptr<TopicSubscription>> shorter(4);
+  for (auto& one : shorter) one = cluster_.topics(1).Subscribe("u", nullptr).value();
+  cluster_.RunFor(100ms);
+  for (const auto& one : shorter) Read(*one);
+  for (const uint32_t sender : {0u, 1u}) {
+    for (const char topic : std::string("tttttttuuu")) {
+      const std::string payload(20'000, 'x');
+      ASSERT_TRUE(cluster_.topics(sender).Publish({&topic, 1}, payload, 0ms).ok());
+      cluster_.RunFor(100ms);
+      EXPECT_EQ(topic == 't' ? 1u : 0u, Read(*reading).size());
+    }
+    EXPECT_TRUE(Read(*longest) == Lines{":slow_subscriber"}) << sender;
+    for (const auto& one : shorter) EXPECT_EQ(3u, Read(*one).size());
+  }
 }
 
 TEST_F(SimTopicsTest, ACallbackMayThrowOrEndItsSubscription) {

@@ -31,9 +31,10 @@ inline constexpr size_t kSendBytesTotalMax = 4 * kSendBytesMax;
 
 // Simulations make these small, so that every limit is reached.
 struct Limits {
-  size_t queue_bytes = size_t{8} << 20;    // unacknowledged topic messages for one member
-  size_t batch_bytes = size_t{64} << 10;   // a larger message is sent in its own batch
-  size_t write_bytes = size_t{256} << 10;  // for one stream in one step; also forces an Ack
+  size_t queue_bytes = size_t{8} << 20;         // unacknowledged topic messages for one member
+  size_t batch_bytes = size_t{64} << 10;        // a larger message is sent in its own batch
+  size_t write_bytes = size_t{256} << 10;       // for one stream in one step; also forces an Ack
+  size_t subscriber_bytes = size_t{128} << 20;  // unread by all local subscriptions together
 };
 
 // Consecutive messages of one topic. A batch without messages only advances the sequence.

@@ -21,6 +21,9 @@ struct Delivery {
   std::string from{};
   BatchRef batch{};
   std::optional<GapReason> gap{};
+
+  // What the delivery counts against a queue's limit.
+  size_t cost() const { return sizeof(Delivery) + (batch ? batch->cost() : 0); }
 };
 using DeliveryRef = std::shared_ptr<const Delivery>;
 
@@ -30,9 +33,12 @@ class SubscriberQueue {
 
   // False if the queue overflowed. `delivery` is added in any case.
   bool Push(DeliveryRef delivery);
+  // Replaces the content with a gap.
+  void Overflow();
   // Removes the oldest deliveries until they reach `bytes_max`.
   std::vector<DeliveryRef> Take(size_t bytes_max);
   bool empty() const { return deliveries_.empty(); }
+  size_t bytes() const { return bytes_; }
 
  private:
   void Add(DeliveryRef delivery);
