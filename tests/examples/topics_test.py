@@ -173,6 +173,16 @@ class Topics(unittest.TestCase):
                       publisher.communicate(b"a\n" + bytes(2 * MIB))[1])
         self.assertNotEqual(publisher.returncode, 0)
 
+    def test_the_cli_reads_a_file_from_standard_input(self):
+        items = self.subscribe(self.two)
+        words = ("publish", self.topic, "--file", "-")
+        self.assertIn(b"MESSAGE_TOO_LARGE", self.cli("gw-1", *words).communicate(bytes(MIB + 1))[1])
+        self.cli("gw-1", *words).communicate(b"a\n\0b\n")
+        self.assertEqual(next(items).payload, b"a\n\0b\n")
+        self.start(program("sotto"), "--target", self.cluster.path("gw-1"),
+                   "state", "set", "piped", "--file", "-").communicate(b"value")
+        self.assertEqual(self.one.own_state()[0]["piped"], b"value")
+
     def test_a_restart_is_a_gap_at_both_ends(self):
         local, remote = self.subscribe(self.three), self.subscribe(self.two)
         rows = self.cli("gw-3", "subscribe", self.topic, "-o", "tsv")

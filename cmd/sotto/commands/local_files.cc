@@ -38,6 +38,23 @@ bool IsUnreadable(const std::string& path) {
   return access(path.c_str(), R_OK) != 0 && errno == EACCES;
 }
 
+absl::Status FileTooLong(const std::string& name, size_t bytes_max) {
+  return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+                    absl::StrCat(name, ": the file is larger than ", bytes_max, " bytes"));
+}
+
+absl::StatusOr<std::string> ReadToEnd(std::istream& in, const std::string& name, size_t bytes_max) {
+  std::string bytes;
+  for (std::array<char, 4096> chunk{}; in;) {
+    in.read(chunk.data(), chunk.size());
+    bytes.append(chunk.data(), static_cast<size_t>(in.gcount()));
+    if (bytes.size() > bytes_max) return FileTooLong(name, bytes_max);
+  }
+  if (in.eof()) return bytes;
+  return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
+                    absl::StrCat(name, ": cannot read the file: ", std::strerror(errno)));
+}
+
 }  // namespace
 
 absl::StatusOr<Config> LoadSettings(const Context& context) {
@@ -96,25 +113,21 @@ bool IsPipeOrDevice(const std::string& path) {
 }
 
 absl::StatusOr<std::string> ReadFileOrPipe(const std::string& path, size_t bytes_max) {
-  const auto too_long = [&] {
-    return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
-                      absl::StrCat(path, ": the file is larger than ", bytes_max, " bytes"));
-  };
-  if (!IsPipeOrDevice(path)) {
-    std::error_code error;
-    if (std::filesystem::file_size(path, error) > bytes_max && !error) return too_long();
-    return ReadPlainFile(path, bytes_max);
+  if (IsPipeOrDevice(path)) {
+    std::ifstream pipe(path, std::ios::binary);
+    return ReadToEnd(pipe, path, bytes_max);
   }
-  std::ifstream pipe(path, std::ios::binary);
-  std::string bytes;
-  for (std::array<char, 4096> chunk{}; pipe;) {
-    pipe.read(chunk.data(), chunk.size());
-    bytes.append(chunk.data(), static_cast<size_t>(pipe.gcount()));
-    if (bytes.size() > bytes_max) return too_long();
+  std::error_code error;
+  if (std::filesystem::file_size(path, error) > bytes_max && !error) {
+    return FileTooLong(path, bytes_max);
   }
-  if (pipe.eof()) return bytes;
-  return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
-                    absl::StrCat(path, ": cannot read the file: ", std::strerror(errno)));
+  return ReadPlainFile(path, bytes_max);
+}
+
+absl::StatusOr<std::string> ReadFileOrInput(Context& context, const std::string& path,
+                                            size_t bytes_max) {
+  if (path != "-") return ReadFileOrPipe(path, bytes_max);
+  return ReadToEnd(context.in(), "standard input", bytes_max);
 }
 
 }  // namespace sotto::cli

@@ -28,6 +28,9 @@ std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow);
 bool IsPipeOrDevice(const std::string& path);
 // ReadPlainFile for a file that the user has named, which may also be a pipe. FILE_TOO_LONG.
 absl::StatusOr<std::string> ReadFileOrPipe(const std::string& path, size_t bytes_max);
+// The same, but "-" is standard input.
+absl::StatusOr<std::string> ReadFileOrInput(Context& context, const std::string& path,
+                                            size_t bytes_max);
 
 }  // namespace sotto::cli
 

@@ -1,8 +1,5 @@
 #include "cmd/sotto/commands/members/payload.h"
 
-#include <istream>
-#include <iterator>
-
 #include "absl/strings/escaping.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
@@ -29,21 +26,13 @@ absl::StatusOr<std::string> ReadPayload(Context& context, const std::string& wor
     return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
                       "pass the payload either as an argument or with --file, not both");
   }
-  if (!file.empty()) {
-    absl::StatusOr<std::string> bytes = ReadFileOrPipe(file, kPayloadBytesMax);
-    if (!bytes.ok() && ErrorCode(bytes.status()) == "FILE_TOO_LONG") return TooLong();
-    return bytes;
-  }
-  if (word != "-") {
+  if (file.empty() && word != "-") {
     if (word.size() > kPayloadBytesMax) return TooLong();
     return word;
   }
-  std::string bytes;
-  char c = 0;
-  while (context.in().get(c)) {
-    bytes += c;
-    if (bytes.size() > kPayloadBytesMax) return TooLong();
-  }
+  absl::StatusOr<std::string> bytes =
+      ReadFileOrInput(context, file.empty() ? word : file, kPayloadBytesMax);
+  if (ErrorCode(bytes.status()) == "FILE_TOO_LONG") return TooLong();
   return bytes;
 }
 

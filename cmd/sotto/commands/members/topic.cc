@@ -131,7 +131,8 @@ absl::Status PublishInput(Context& context, const TopicFlags& flags, TopicPublis
     return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
                       "pass the message either as an argument or with --file, not both");
   }
-  const absl::StatusOr<std::string> bytes = ReadFileOrPipe(flags.file, kTopicMessageBytesMax);
+  const absl::StatusOr<std::string> bytes =
+      ReadFileOrInput(context, flags.file, kTopicMessageBytesMax);
   if (ErrorCode(bytes.status()) == "FILE_TOO_LONG") return api::CheckMessageSize(UINT64_MAX);
   return bytes.ok() ? publisher.PublishOne(*bytes) : bytes.status();
 }
@@ -251,7 +252,8 @@ void AddTopic(Verb& root) {
   verb.Sub("publish", "Publish a message, or each line of standard input")
       .Word("TOPIC", &flags->name, true, "Name of the topic, such as cache or app/sessions")
       .Word("MESSAGE", &flags->message, false, "The message (default: each line of standard input)")
-      .Text("--file", &flags->file, "FILE", "Publish this file, up to 1 MiB, as one message")
+      .Text("--file", &flags->file, "FILE",
+            "Publish this file (- for standard input) as one message of up to 1 MiB")
       .Example("sotto topic publish cache user/17", "Publish one message")
       .Example("tail -F app.log | sotto topic publish logs", "Publish each new line of a log")
       .Run([&context, flags] { return RunTopicPublish(context, *flags); });
