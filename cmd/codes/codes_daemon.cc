@@ -263,8 +263,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "If it persists, compare `sotto members` on the nodes, and run `sotto reach` to find one-way "
      "network faults."},
     {"WAIT_DEADLINE", "The cluster did not reach the requested state before the timeout.",
-     "Members are still missing, or the members do not yet agree on the member list or the "
-     "cluster key.",
+     "Members or topic messages are still missing, or the members do not yet agree on the member "
+     "list or the cluster key.",
      "Check `sotto status` and `sotto members --all`, then retry with a longer --timeout."},
 };
 

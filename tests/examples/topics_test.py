@@ -183,6 +183,12 @@ class Topics(unittest.TestCase):
                    "state", "set", "piped", "--file", "-").communicate(b"value")
         self.assertEqual(self.one.own_state()[0]["piped"], b"value")
 
+    def test_a_timeout_ends_the_cli_subscription(self):
+        words = ("subscribe", self.topic, "--timeout", "2s")
+        unlimited, counting = self.cli("gw-1", *words), self.cli("gw-1", *words, "-c", "2")
+        self.assertIn(b"WAIT_DEADLINE: timed out after 0 of 2", counting.communicate()[1])
+        self.assertEqual((unlimited.wait(), counting.wait()), (0, 6))
+
     def test_a_restart_is_a_gap_at_both_ends(self):
         local, remote = self.subscribe(self.three), self.subscribe(self.two)
         rows = self.cli("gw-3", "subscribe", self.topic, "-o", "tsv")

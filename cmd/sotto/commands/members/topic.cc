@@ -186,6 +186,14 @@ class TopicPrinter {
 
   bool IsDone() const { return flags_.count > 0 && messages_ >= flags_.count; }
 
+  absl::Status StatusAtTimeout() const {
+    if (messages_ >= flags_.count) return absl::OkStatus();
+    return CodedError(
+        absl::StatusCode::kDeadlineExceeded, "WAIT_DEADLINE",
+        absl::StrCat("timed out after ", messages_, " of ",
+                     Plural(static_cast<size_t>(flags_.count), "message"), " on ", flags_.name));
+  }
+
  private:
   void PrintPlain(const api::TopicFrame& frame) {
     if (frame.kind == Kind::kReady) return context_.Note("note: subscribed to " + flags_.name);
@@ -209,6 +217,10 @@ absl::Status FollowTopic(Context& context, const TopicFlags& flags) {
   SOTTO_RETURN_IF_ERROR(ValidateTopic(flags.name));
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   const std::chrono::duration<double> patience(context.TimeoutOr(FollowOptions::kAwaySeconds));
+  const auto deadline = std::chrono::steady_clock::now() + patience;
+  const auto has_timed_out = [&] {
+    return context.flags().timeout_s > 0 && std::chrono::steady_clock::now() >= deadline;
+  };
   TopicPrinter printer(context, flags);
   std::optional<std::chrono::steady_clock::time_point> lost;
   while (!context.ReaderGone()) {
@@ -216,23 +228,26 @@ absl::Status FollowTopic(Context& context, const TopicFlags& flags) {
     absl::Status parsed;
     bool is_open = false;
     ApiClient::StreamHandler handler;
-    handler.on_tick = [&context] { return !context.ReaderGone(); };
+    handler.on_tick = [&] { return !context.ReaderGone() && !has_timed_out(); };
     handler.on_bytes = [&](std::string_view bytes) {
       if (!std::exchange(is_open, true) && lost) {
         printer.Print({TopicPrinter::Kind::kGap, "", "reconnected"});
       }
       parsed = reader.Feed(bytes, [&printer](const auto& frame) { printer.Print(frame); });
-      return context.out().flush() && parsed.ok() && !printer.IsDone();
+      return context.out().flush() && parsed.ok() && !printer.IsDone() && !has_timed_out();
     };
     const absl::Status status = client.Watch(api::kGetTopic, {flags.name}, handler);
-    if (status.ok()) return parsed;
+    SOTTO_RETURN_IF_ERROR(parsed);
+    if (status.ok()) return has_timed_out() ? printer.StatusAtTimeout() : status;
     if (flags.end_with_daemon || !MayPass(status)) return ExplainMissingTopics(status);
     if (is_open) {
       lost = std::chrono::steady_clock::now();
       printer.Print({TopicPrinter::Kind::kGap, "", "disconnected"});
       context.out().flush();
     }
-    if (!lost || std::chrono::steady_clock::now() - *lost > patience) return status;
+    if (!lost || has_timed_out() || std::chrono::steady_clock::now() - *lost > patience) {
+      return status;
+    }
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
   return absl::OkStatus();
@@ -261,7 +276,8 @@ void AddTopic(Verb& root) {
   subscribe
       .Details(
           "Gaps are reported on standard error. A message that contains a newline is escaped. "
-          "With -o jsonl or -o tsv, each line has the kind, the sender and the exact bytes.")
+          "With -o jsonl or -o tsv, each line has the kind, the sender and the exact bytes. "
+          "--timeout ends the subscription, with status 6 if --count messages have not arrived.")
       .Word("TOPIC", &flags->name, true, "Name of the topic")
       .Number("-c,--count", &flags->count, 0, 1'000'000'000, "N",
               "Exit after N messages (default: no limit)")
