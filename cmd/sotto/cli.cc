@@ -325,8 +325,27 @@ void RejectInvalidVariables(CLI::App& app) {
   for (CLI::App* sub : app.get_subcommands()) RejectInvalidVariables(*sub);
 }
 
-// After "--", CLI11 returns to the parent of a verb that needs no more words, and it takes a word
-// such as "[x]" for a list. The command that a verb runs therefore bypasses the parser.
+// CLI11 reads "[fd00::1]" as a list and "++" as the end of a command. A leading NUL, which no
+// argument can contain, hides such a word from the parser. Each option removes it again.
+void ProtectLiteralWords(CLI::App& root, std::vector<std::string>& words) {
+  for (std::string& word : words) {
+    if (word.starts_with('[') || word == "++") word.insert(0, 1, '\0');
+  }
+  const auto unprotect = [](std::string word) {
+    if (word.starts_with('\0')) word.erase(0, 1);
+    return word;
+  };
+  std::vector<CLI::App*> apps = {&root};
+  for (size_t i = 0; i < apps.size(); ++i) {
+    for (CLI::Option* option : apps[i]->get_options()) option->transform(unprotect);
+    for (CLI::App* sub : apps[i]->get_subcommands([](CLI::App*) { return true; })) {
+      apps.push_back(sub);
+    }
+  }
+}
+
+// After "--", CLI11 returns to the parent of a verb that needs no more words. The command that
+// a verb runs therefore bypasses the parser.
 void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> words,
                 Context& context) {
   const auto dashes = std::find(words.begin(), words.end(), "--");
@@ -334,6 +353,7 @@ void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> w
     context.command().assign(dashes + 1, words.end());
     words.erase(dashes, words.end());
   }
+  ProtectLiteralWords(root, words);
   std::reverse(words.begin(), words.end());  // CLI11 takes them from the back
   SetFallthrough(root, true);
   const absl::Cleanup restore = [&root] { SetFallthrough(root, false); };

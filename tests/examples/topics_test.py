@@ -189,6 +189,20 @@ class Topics(unittest.TestCase):
         self.assertIn(b"WAIT_DEADLINE: timed out after 0 of 2", counting.communicate()[1])
         self.assertEqual((unlimited.wait(), counting.wait()), (0, 6))
 
+    def test_the_cli_takes_arguments_literally(self):
+        items = self.subscribe(self.two)
+        target = ("--target", self.cluster.path("gw-1"))
+        for word in ("[::1]", "[]", "++"):
+            self.cluster.run(*target, "topic", "publish", self.topic, word)
+            self.assertEqual(next(items).payload, word.encode())
+        # These commands take a list of arguments.
+        with self.assertRaisesRegex(AssertionError, r"\[::1\]"):
+            self.cluster.run(*target, "forget", "--yes", "[::1]")
+        self.one.set_state({"a": "kept", "b": "kept"})
+        self.start(program("sotto"), *target, "state", "unset", "[a,b]",
+                   stderr=subprocess.DEVNULL).wait()
+        self.assertLessEqual({"a", "b"}, set(self.one.own_state()[0]))
+
     def test_a_restart_is_a_gap_at_both_ends(self):
         local, remote = self.subscribe(self.three), self.subscribe(self.two)
         rows = self.cli("gw-3", "subscribe", self.topic, "-o", "tsv")

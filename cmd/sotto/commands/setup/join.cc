@@ -13,7 +13,6 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/endpoint_text.h"
 
 namespace sotto::cli {
 namespace {
@@ -21,10 +20,7 @@ namespace {
 int RunJoin(Context& context, const std::vector<std::string>& contacts) {
   api::Strings list;
   for (const std::string& contact : contacts) {
-    // CLI11 removes the brackets from a positional "[fd00::1]".
-    const bool is_bare_ipv6 = std::ranges::count(contact, ':') > 1 && ParseIp(contact).has_value();
-    const auto address =
-        ParseConfigAddress(is_bare_ipv6 ? "[" + contact + "]" : contact, kDefaultPort);
+    const auto address = ParseConfigAddress(contact, kDefaultPort);
     if (!address.ok()) return context.Fail(address.status());
     list.emplace_back(ToString(*address));
   }
