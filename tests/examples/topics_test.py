@@ -20,6 +20,7 @@ from sotto_client_test import LIMIT_S, Cluster, program  # noqa: E402
 
 NAMES = ("gw-1", "gw-2", "gw-3")
 MIB = 1 << 20
+FLUSH_LIMIT_S = 1
 
 
 def until(condition):
@@ -60,6 +61,14 @@ class Topics(unittest.TestCase):
         self.addCleanup(items.close)
         next(item for item in items if item.kind == "ready")
         return items
+
+    @contextlib.contextmanager
+    def frozen(self, name):
+        self.cluster.daemons[name].send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.cluster.daemons[name].send_signal(signal.SIGCONT)
 
     def connect(self, name):
         connection = http.client.HTTPConnection("sotto")
@@ -128,12 +137,47 @@ class Topics(unittest.TestCase):
 
     def test_a_publisher_outlasts_a_frozen_member(self):
         items = self.subscribe(self.three)
-        self.cluster.daemons["gw-3"].send_signal(signal.SIGSTOP)
-        try:
+        with self.frozen("gw-3"):
             self.one.publish_all(self.topic, [bytes(MIB)] * 24)
-        finally:
-            self.cluster.daemons["gw-3"].send_signal(signal.SIGCONT)
         self.assertIn("gw-1", (item.sender for item in items if item.kind == "gap"))
+
+    def test_an_abandoned_publish_is_dropped(self):
+        # A frozen member blocks publishers only briefly, so a loaded machine needs more attempts.
+        until(self.try_to_abandon_a_publish)
+
+    def try_to_abandon_a_publish(self):
+        self.wait_for_members()
+        local, remote = self.subscribe(self.one), self.subscribe(self.three)
+        with contextlib.closing(local), contextlib.closing(remote), self.frozen("gw-3"):
+            self.one.publish_all(self.topic, [bytes(MIB)] * 8)
+            impatient = self.connect("gw-1")
+            impatient.request("POST", f"/v1/topics/{self.topic}", b"abandoned")
+            self.one.members()  # sottod has now read the request
+            impatient.sock.shutdown(socket.SHUT_RDWR)
+            if impatient.sock.recv(1):
+                return False
+            self.one.publish(self.topic, "newer")
+            self.assertEqual(b"newer", next(item.payload for item in local
+                                            if item.payload in (b"abandoned", b"newer")))
+        return True
+
+    def test_a_stopping_daemon_delivers_its_last_messages(self):
+        for stop in (signal.SIGTERM, signal.SIGUSR1):
+            items, daemon = self.subscribe(self.three), self.cluster.daemons["gw-2"]
+            started = time.monotonic()
+            with self.frozen("gw-3"):
+                # This is more than the sockets hold.
+                self.two.publish_all(self.topic, [bytes(MIB)] * 6 + [b"last"])
+                daemon.send_signal(stop)
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    daemon.wait(0.2)
+            daemon.wait()
+            may_have_given_up = time.monotonic() - started >= FLUSH_LIMIT_S
+            self.cluster.start("gw-2")
+            self.wait_for_members()
+            end = next(item for item in items
+                       if item.sender == "gw-2" and (item.kind == "gap" or item.payload == b"last"))
+            self.assertTrue(end.kind == "message" or may_have_given_up, (stop, end))
 
     def test_topics_leave_room_for_other_calls(self):
         for _ in range(64):
