@@ -30,21 +30,6 @@ constexpr std::string_view kPasswordPlace =
     "the URL must not contain a password, because it appears in logs and command output. Put the "
     "password in a file with mode 0600 and set store.password_file";
 
-// The first CA bundle that this host has. If it has none, Debian's path, for the error message.
-std::string SystemCaBundle() {
-  constexpr std::array<std::string_view, 5> kBundles = {
-      kSystemAuthorities,                                   // Debian, Ubuntu, Arch
-      "/etc/pki/tls/certs/ca-bundle.crt",                   // RHEL, Amazon Linux
-      "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Fedora
-      "/etc/ssl/ca-bundle.pem",                             // SUSE
-      "/etc/ssl/cert.pem"};
-  for (const std::string_view bundle : kBundles) {
-    std::string path(bundle);
-    if (access(path.c_str(), F_OK) == 0) return path;
-  }
-  return std::string(kSystemAuthorities);
-}
-
 absl::Status InvalidUrl(std::string_view url, std::string_view why) {
   return CodedError(absl::StatusCode::kInvalidArgument, "STORE_URL_INVALID",
                     absl::StrCat("store.url \"", RedactStoreUrl(url), "\": ", std::string(why)));
@@ -378,6 +363,20 @@ class ServerUrl {
 };
 
 }  // namespace
+
+std::string SystemCaBundle() {
+  constexpr std::array<std::string_view, 5> kBundles = {
+      kSystemAuthorities,                                   // Debian, Ubuntu, Arch
+      "/etc/pki/tls/certs/ca-bundle.crt",                   // RHEL, Amazon Linux
+      "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Fedora
+      "/etc/ssl/ca-bundle.pem",                             // SUSE
+      "/etc/ssl/cert.pem"};
+  for (const std::string_view bundle : kBundles) {
+    std::string path(bundle);
+    if (access(path.c_str(), F_OK) == 0) return path;
+  }
+  return std::string(kSystemAuthorities);
+}
 
 absl::StatusOr<std::string> SqlitePath(std::string_view url) {
   std::string_view path = url;

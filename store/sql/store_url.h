@@ -28,6 +28,8 @@ namespace sotto {
 
 // Debian's CA bundle. A URL that names no CA file uses it, or the bundle of another distribution.
 inline constexpr std::string_view kSystemAuthorities = "/etc/ssl/certs/ca-certificates.crt";
+// The first CA bundle that this host has. If it has none, Debian's path, for the error message.
+std::string SystemCaBundle();
 
 struct StoreHost {
   std::string name;   // or an IP address

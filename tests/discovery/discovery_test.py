@@ -327,16 +327,33 @@ class ThreeHosts(Processes):
                 "RENDER_HELD" in cluster.attempt(0, "-o", "json", "status").stdout))
             self.assertIn(f"service_{event}", cluster.attempt(0, "events").stdout)
 
-    def test_a_check_uses_tls(self):
+    def test_a_tls_check_verifies_the_certificate(self):
         key, port = f"{self.folder}/tls.pem", str(free_port(self.host))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=a",
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj=/CN=a",
+                        "-addext", f"subjectAltName=DNS:a.test,IP:{self.host}",
                         "-keyout", key, "-out", key], check=True, capture_output=True)
         self.spawn("tls", ["openssl", "s_server", "-www", "-cert", key,
                            "-accept", f"{self.host}:{port}"])
-        for name, target in (("secure", port), ("plain", str(self.webs[0].port))):
-            self.cluster.run(0, "services", "add", name, target, "--tls", "--status", "200",
-                             "--header", "Host: a", *FAST_CHECK)
-        self.cluster.run(0, "wait", "--service", "secure")
+        trust, late = f"--tls-ca={key}", f"{self.folder}/late.pem"
+        cases = {"ip": ("HTTP 200", trust),
+                 "host": ("HTTP 200", trust, "--header=Host: a.test:443"),
+                 "name": ("HTTP 200", trust, "--header=Host: b.test", "--tls-server-name=a.test"),
+                 "skip": ("HTTP 200", "--tls-skip-verify"),
+                 "default": ("set tls_ca",),
+                 "other-host": ("hostname mismatch", trust, "--header=Host: b.test"),
+                 "other-ip": ("IP address mismatch", trust, "--tls-server-name=127.0.0.0"),
+                 "late": ("cannot load CA certificates", f"--tls-ca={late}")}
+        for name, (result, *flags) in cases.items():
+            self.cluster.run(0, "services", "add", name, port, "--tls", *flags, *FAST_CHECK)
+            wait_for(f"{name}: {result}", lambda: any(
+                row["id"] == name and result in str(row["detail"])
+                for row in self.cluster.data(0, "services", "local")))
+        os.link(key, late)
+        self.cluster.run(0, "wait", "--service", "late")
+        self.assertEqual({row["id"] for row in self.cluster.data(0, "services", "--served")},
+                         {"web", "ip", "host", "name", "skip", "late"})
+        self.cluster.run(0, "services", "add", "plain", str(self.webs[0].port), "--tls",
+                         "--tls-skip-verify", *FAST_CHECK)
         wait_for("a server without TLS fails", lambda: self.cluster.data(
             0, "services", "plain")[0]["reason"] in ("error", "timeout"))
 

@@ -55,7 +55,9 @@ SOTTO_MESSAGE(CheckRequest, "", SOTTO_FIELD(http, kOmitIfEmpty), SOTTO_FIELD(tcp
               SOTTO_FIELD(headers, kOmitIfEmpty),
               SOTTO_FIELD(statuses, kOmitIfEmpty,
                           {.minimum = 200, .maximum = 599, .items_max = 400}),
-              SOTTO_FIELD(remove_after_s, kOmitIfEmpty | kAboveMinimum, kCheckSeconds));
+              SOTTO_FIELD(remove_after_s, kOmitIfEmpty | kAboveMinimum, kCheckSeconds),
+              SOTTO_FIELD(tls_ca, kOmitIfEmpty), SOTTO_FIELD(tls_server_name, kOmitIfEmpty),
+              SOTTO_FIELD(tls_skip_verify, kOmitIfEmpty));
 
 SOTTO_MESSAGE(AddServiceRequest, "", SOTTO_FIELD(name), SOTTO_FIELD(id, kOmitIfEmpty),
               SOTTO_FIELD(address, kOmitIfEmpty), SOTTO_FIELD(port, 0, kPort),

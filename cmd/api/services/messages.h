@@ -92,6 +92,9 @@ struct CheckRequest {
   Map<std::string> headers{};
   std::vector<uint64_t> statuses{};
   std::optional<double> remove_after_s{};
+  std::string tls_ca{};
+  std::string tls_server_name{};
+  bool tls_skip_verify = false;
   static const Type& Describe();
 };
 

@@ -74,6 +74,32 @@ absl::Status CheckHttpOptions(const ServiceCheck& check) {
       absl::StrCat("check.headers must have at most ", kHttpHeadersBytesMax, " bytes"));
 }
 
+absl::Status CheckTlsOptions(const ServiceCheck& check) {
+  constexpr size_t kPathBytesMax = 1024;
+  constexpr size_t kServerNameBytesMax = 253;
+  const std::string& ca = check.tls_ca;
+  const std::string& name = check.tls_server_name;
+  if (!check.tls && (!ca.empty() || !name.empty() || check.tls_skip_verify)) {
+    return InvalidService("check.tls_ca, tls_server_name and tls_skip_verify need check.tls");
+  }
+  if (!ca.empty() && check.tls_skip_verify) {
+    return InvalidService("check.tls_ca has no effect with tls_skip_verify; remove one of them");
+  }
+  if (!ca.empty() &&
+      (ca.front() != '/' || ca.size() > kPathBytesMax || ca.find('\0') != std::string::npos)) {
+    return InvalidService("check.tls_ca must be the absolute path of a PEM file");
+  }
+  const auto fits_name = [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_' || c == '.';
+  };
+  // OpenSSL would take a leading dot as a wildcard.
+  if (name.size() > kServerNameBytesMax || name.starts_with('.') ||
+      !std::ranges::all_of(name, fits_name)) {
+    return InvalidService("check.tls_server_name must be a host name, such as shop.example.com");
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckCommand(const std::vector<std::string>& run) {
   for (const std::string& word : run) {
     if (word.find('\0') != std::string::npos) return InvalidService("check.run has a NUL byte");
@@ -98,6 +124,7 @@ absl::Status CheckHealthCheck(const ServiceCheck& check) {
   }
   if (check.http) SOTTO_RETURN_IF_ERROR(CheckHttpPath(*check.http));
   SOTTO_RETURN_IF_ERROR(CheckHttpOptions(check));
+  SOTTO_RETURN_IF_ERROR(CheckTlsOptions(check));
   if (!check.run.empty()) SOTTO_RETURN_IF_ERROR(CheckCommand(check.run));
   if (!check.address.empty() && !ParseIp(check.address)) {
     return InvalidService("check.address must be an IP address, such as 127.0.0.1");
@@ -136,6 +163,9 @@ std::string CheckToml(const ServiceCheck& check) {
   table.Add("http", check.http);
   table.Add("tcp", check.tcp);
   table.Add("tls", check.tls);
+  table.Add("tls_ca", check.tls_ca);
+  table.Add("tls_server_name", check.tls_server_name);
+  table.Add("tls_skip_verify", check.tls_skip_verify);
   table.Add("run", check.run);
   table.Add("ttl", check.ttl);
   table.Add("address", check.address);

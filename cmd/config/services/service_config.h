@@ -41,9 +41,12 @@ struct ServiceCheck {
   std::optional<int64_t> fall;  // failures in a row that make a passing instance fail
   // For HTTP checks.
   std::map<std::string, std::string> headers{};
-  std::vector<int64_t> statuses{};  // those that pass; empty: 200 to 299
-  bool tls = false;                 // for HTTP and TCP checks; the certificate is not verified
+  std::vector<int64_t> statuses{};         // those that pass; empty: 200 to 299
+  bool tls = false;                        // for HTTP and TCP checks
   std::optional<Duration> remove_after{};  // counted from the expiry of the TTL
+  std::string tls_ca{};                    // the path of a PEM file; empty: the host's CA bundle
+  std::string tls_server_name{};           // empty: the Host header, or else the checked IP address
+  bool tls_skip_verify = false;
 
   CheckKind Kind() const;
   bool Connects() const { return http.has_value() || tcp; }

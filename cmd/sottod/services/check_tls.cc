@@ -1,15 +1,74 @@
 #include "cmd/sottod/services/check_tls.h"
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <poll.h>
+
+#include <map>
+#include <mutex>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "gossip/base/endpoint_text.h"
+#include "store/files/file_rules.h"
+#include "store/sql/store_url.h"
 
 namespace sotto {
 namespace {
 
-SSL* NewCheckSession() {
-  static SSL_CTX* const context = SSL_CTX_new(TLS_client_method());
-  return context == nullptr ? nullptr : SSL_new(context);
+using CheckContext = std::shared_ptr<SSL_CTX>;
+
+bool TrustCertificates(const std::string& pem, X509_STORE* store) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> input(
+      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
+  if (input == nullptr) return false;
+  const auto no_password = [](char*, int, int, void*) { return -1; };
+  bool has_one = false;
+  while (X509* certificate = PEM_read_bio_X509_AUX(input.get(), nullptr, no_password, nullptr)) {
+    has_one |= X509_STORE_add_cert(store, certificate) == 1;
+    X509_free(certificate);
+  }
+  ERR_clear_error();
+  // The file may hold an intermediate CA or the server's own certificate.
+  X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
+  return has_one;
+}
+
+// A context that trusts the certificates in `pem`, or null if that text has none. An empty text
+// trusts nothing. Parsing a host's CA bundle is slow, so the checks share the results.
+CheckContext ContextTrusting(const std::string& pem) {
+  static std::mutex mutex;
+  static auto* const contexts = new std::map<std::string, CheckContext>();
+  const std::lock_guard lock(mutex);
+  if (const auto found = contexts->find(pem); found != contexts->end()) return found->second;
+  CheckContext context(SSL_CTX_new(TLS_client_method()), &SSL_CTX_free);
+  if (context == nullptr) return nullptr;
+  if (!pem.empty() && !TrustCertificates(pem, SSL_CTX_get_cert_store(context.get())))
+    return nullptr;
+  if (contexts->size() >= kServicesMax) contexts->clear();
+  contexts->emplace(pem, context);
+  return context;
+}
+
+// The host name or IP address that the certificate must have.
+std::string ExpectedServer(const ServiceCheck& check, const Endpoint& target) {
+  if (!check.tls_server_name.empty()) return check.tls_server_name;
+  for (const auto& [name, value] : check.headers) {
+    if (!absl::EqualsIgnoreCase(name, "Host") || value.starts_with('[')) continue;
+    std::string host = value.substr(0, value.find(':'));
+    if (!host.empty()) return host;
+  }
+  return SplitHostPort(ToString(target)).value_or(HostPort()).host;
+}
+
+bool ExpectServer(SSL* ssl, std::string server) {
+  if (ParseIp(server))
+    return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), server.c_str()) == 1;
+  return SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, server.data()) ==
+             1 &&
+         X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), server.data(), server.size()) == 1;
 }
 
 // Without the closing alert, servers log an error for each check.
@@ -21,16 +80,30 @@ void EndCheckSession(SSL* ssl) {
 
 }  // namespace
 
-CheckTls::CheckTls(int fd, const std::string& server_name)
-    : ssl_(NewCheckSession(), &EndCheckSession) {
-  if (ssl_ != nullptr && SSL_set_fd(ssl_.get(), fd) != 1) ssl_.reset();
-  if (ssl_ == nullptr || server_name.empty()) return;
-  SSL_ctrl(ssl_.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
-           const_cast<char*>(server_name.c_str()));
+CheckTls::CheckTls(int fd, const ServiceCheck& check, const Endpoint& target)
+    : ssl_(nullptr, &EndCheckSession) {
+  const bool verifies = !check.tls_skip_verify;
+  const std::string path = check.tls_ca.empty() ? SystemCaBundle() : check.tls_ca;
+  const std::string pem = verifies ? ReadPlainFile(path).value_or("") : "";
+  const CheckContext context = ContextTrusting(pem);
+  if (verifies && (pem.empty() || context == nullptr)) {
+    // An application can name any path, so the message does not say what is there.
+    setup_error_ = absl::StrCat(
+        "cannot load CA certificates from ", path,
+        "; set tls_ca to a PEM file that sottod can read and that is not world-writable");
+    return;
+  }
+  if (context != nullptr) ssl_.reset(SSL_new(context.get()));
+  if (ssl_ == nullptr || SSL_set_fd(ssl_.get(), fd) != 1 ||
+      !ExpectServer(ssl_.get(), ExpectedServer(check, target))) {
+    setup_error_ = "OpenSSL cannot create a session";
+    return;
+  }
+  SSL_set_verify(ssl_.get(), verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
 }
 
 CheckTls::Step CheckTls::Handshake() {
-  if (ssl_ == nullptr) return {.error = "OpenSSL cannot create a session"};
+  if (!setup_error_.empty()) return {.error = setup_error_};
   ERR_clear_error();
   return Finish(SSL_connect(ssl_.get()), 0);
 }
@@ -54,6 +127,12 @@ CheckTls::Step CheckTls::Finish(int result, size_t bytes) const {
   if (kind == SSL_ERROR_WANT_WRITE) return {.wait = POLLOUT};
   const char* reason = ERR_reason_error_string(ERR_get_error());
   ERR_clear_error();
+  const auto verdict = SSL_get_verify_result(ssl_.get());
+  if (verdict != X509_V_OK && SSL_get_verify_mode(ssl_.get()) != SSL_VERIFY_NONE) {
+    return {.error = absl::StrCat(
+                X509_verify_cert_error_string(verdict),
+                "; check the certificate, or set tls_ca, tls_server_name or tls_skip_verify")};
+  }
   return {.error = reason == nullptr ? "the connection was closed" : reason};
 }
 

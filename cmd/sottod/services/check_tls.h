@@ -1,5 +1,5 @@
-// The client side of TLS for a health check, on a non-blocking socket. It does not verify the
-// certificate, because a check connects to an IP address and only asks whether the server works.
+// The client side of TLS for a health check, on a non-blocking socket. The CA file is read for
+// each session, so a new one needs no reload.
 //
 // Ownership: borrows the socket. The process must ignore SIGPIPE. Threads: one at a time.
 // Errors: see Step.
@@ -11,6 +11,9 @@
 #include <span>
 #include <string>
 #include <string_view>
+
+#include "cmd/config/services/service_config.h"
+#include "gossip/base/member.h"
 
 struct ssl_st;
 
@@ -24,8 +27,7 @@ class CheckTls {
     std::string error{};  // also set at the end of the input
   };
 
-  // An empty `server_name` sends no SNI.
-  CheckTls(int fd, const std::string& server_name);
+  CheckTls(int fd, const ServiceCheck& check, const Endpoint& target);
 
   Step Handshake();
   Step Write(std::string_view bytes);
@@ -35,6 +37,7 @@ class CheckTls {
   Step Finish(int result, size_t bytes) const;
 
   std::unique_ptr<ssl_st, void (*)(ssl_st*)> ssl_;
+  std::string setup_error_;
 };
 
 }  // namespace sotto

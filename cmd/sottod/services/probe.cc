@@ -81,16 +81,6 @@ std::string HeaderLines(const ServiceCheck& check, const Endpoint& target) {
   return lines;
 }
 
-// The host of the Host header, unless it is an IP address.
-std::string TlsServerName(const ServiceCheck& check) {
-  for (const auto& [name, value] : check.headers) {
-    if (!absl::EqualsIgnoreCase(name, "Host") || value.starts_with('[')) continue;
-    std::string host = value.substr(0, value.find(':'));
-    if (!ParseIp(host)) return host;
-  }
-  return "";
-}
-
 // One connection to a service, with one deadline for all steps.
 class SocketProbe {
  public:
@@ -111,7 +101,7 @@ class SocketProbe {
     if (getsockopt(socket_.get(), SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
     if (error != 0) return Failure(error);
     if (!check.tls) return Result(ServiceReason::kNone, "connected");
-    CheckTls& tls = tls_.emplace(socket_.get(), TlsServerName(check));
+    CheckTls& tls = tls_.emplace(socket_.get(), check, target_);
     return TlsResult(Complete([&tls] { return tls.Handshake(); }, deadline_));
   }
 

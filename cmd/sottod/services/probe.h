@@ -1,5 +1,5 @@
 // Runs one HTTP, TCP or command check. A check from the API connects only to this host and to the
-// allowed networks. An HTTP check follows no redirect. TLS does not verify the certificate.
+// allowed networks. An HTTP check follows no redirect.
 //
 // Threads: a call blocks for the check's timeout at most, or until `stop` is raised.
 // Errors: a failure is a result with a reason.

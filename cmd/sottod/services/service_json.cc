@@ -52,7 +52,10 @@ ServiceConfig ServiceConfigOf(const api::AddServiceRequest& request) {
                    .headers = {check.headers.begin(), check.headers.end()},
                    .statuses = {check.statuses.begin(), check.statuses.end()},
                    .tls = check.tls,
-                   .remove_after = DurationOf(check.remove_after_s)};
+                   .remove_after = DurationOf(check.remove_after_s),
+                   .tls_ca = check.tls_ca,
+                   .tls_server_name = check.tls_server_name,
+                   .tls_skip_verify = check.tls_skip_verify};
   return service;
 }
 
@@ -78,7 +81,10 @@ api::AddServiceRequest AddRequestOf(const ServiceConfig& service) {
                    .tls = check.tls,
                    .headers = {check.headers.begin(), check.headers.end()},
                    .statuses = {check.statuses.begin(), check.statuses.end()},
-                   .remove_after_s = SecondsOf(check.remove_after)};
+                   .remove_after_s = SecondsOf(check.remove_after),
+                   .tls_ca = check.tls_ca,
+                   .tls_server_name = check.tls_server_name,
+                   .tls_skip_verify = check.tls_skip_verify};
   return request;
 }
 

@@ -31,8 +31,8 @@ struct ServiceFlags {
   bool served = false, all = false;
   int64_t weight = 0;
   std::vector<std::string> labels, tags, headers, statuses;
-  std::string http, check_address;
-  bool tcp = false, tls = false;
+  std::string http, check_address, tls_ca, tls_server_name;
+  bool tcp = false, tls = false, tls_skip_verify = false;
   double ttl_s = 0, interval_s = 0, check_timeout_s = 0, remove_after_s = 0;
   int64_t check_port = 0, rise = 0, fall = 0;
 };
@@ -187,7 +187,10 @@ absl::StatusOr<api::AddServiceRequest> AddRequestOf(const ServiceFlags& flags) {
                           .rise = IfGiven(flags.rise),
                           .fall = IfGiven(flags.fall),
                           .tls = flags.tls,
-                          .remove_after_s = IfGiven(flags.remove_after_s)};
+                          .remove_after_s = IfGiven(flags.remove_after_s),
+                          .tls_ca = flags.tls_ca,
+                          .tls_server_name = flags.tls_server_name,
+                          .tls_skip_verify = flags.tls_skip_verify};
   SOTTO_RETURN_IF_ERROR(AddHttpOptions(flags, &check));
   if (api::ToJson(check).as_object().empty()) return request;
   if (int{!check.http.empty()} + int{check.tcp} + int{check.ttl_s.has_value()} != 1) {
@@ -244,7 +247,12 @@ void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
       .ListOfWords("--tag", &flags->tags, "TEXT", "Free-form tag of the instance")
       .Text("--http", &flags->http, "URL-PATH", "Check that a GET of this path returns 2xx")
       .Switch("--tcp", &flags->tcp, "Check that the port accepts a connection")
-      .Switch("--tls", &flags->tls, "Use TLS for the check, without verifying the certificate")
+      .Switch("--tls", &flags->tls, "Use TLS for the check, and verify the certificate")
+      .TextWithoutVariable("--tls-ca", &flags->tls_ca, "FILE",
+                           "Absolute path of the CAs that the check trusts (default: the host's)")
+      .Text("--tls-server-name", &flags->tls_server_name, "NAME",
+            "Name in the certificate (default: the Host header, or else the IP address)")
+      .Switch("--tls-skip-verify", &flags->tls_skip_verify, "Accept any certificate")
       .ListOfWords("--header", &flags->headers, "'NAME: VALUE'", "Header of the HTTP check")
       .ListOfWords("--status", &flags->statuses, "N", "HTTP status that passes, instead of 2xx")
       .Seconds("--ttl", &flags->ttl_s, "Fail unless `sotto services pass` runs at least this often")
