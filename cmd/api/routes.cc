@@ -158,6 +158,12 @@ constinit const decltype(kPostServiceDrain) kPostServiceDrain({"POST", "/v1/serv
 constinit const decltype(kPostServiceUndrain) kPostServiceUndrain(
     {"POST", "/v1/services/undrain", Permission::kApp, Pool::kCommands, "sotto.local_service/1",
      "Serve a drained instance again"});
+constinit const decltype(kPostHostDrain) kPostHostDrain(
+    {"POST", "/v1/host/drain", Permission::kAdmin, Pool::kCommands, "sotto.local_services/1",
+     "Stop serving this node's present and future instances"});
+constinit const decltype(kPostHostUndrain) kPostHostUndrain(
+    {"POST", "/v1/host/undrain", Permission::kAdmin, Pool::kCommands, "sotto.local_services/1",
+     "Serve all instances of this node again"});
 constinit const decltype(kPostServicePass) kPostServicePass(
     {"POST", "/v1/services/pass", Permission::kApp, Pool::kStatus, "sotto.local_service/1",
      "Report that an instance with a TTL check is healthy"});
@@ -238,6 +244,8 @@ std::span<const Route* const> AllRoutes() {
                                           &kPostServiceRemove,
                                           &kPostServiceDrain,
                                           &kPostServiceUndrain,
+                                          &kPostHostDrain,
+                                          &kPostHostUndrain,
                                           &kPostServicePass,
                                           &kPostServiceFail,
                                           &kPostRenderReport,

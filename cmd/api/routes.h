@@ -129,6 +129,8 @@ extern const TypedRoute<AddServiceRequest, LocalInstance> kPostService;
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceRemove;
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceDrain;
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceUndrain;
+extern const TypedRoute<EmptyRequest, std::vector<LocalInstance>> kPostHostDrain;
+extern const TypedRoute<EmptyRequest, std::vector<LocalInstance>> kPostHostUndrain;
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServicePass;
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceFail;
 extern const TypedRoute<RenderReport, RenderReport> kPostRenderReport;

@@ -16,7 +16,8 @@ constexpr CodeInfo kServicePages[] = {
      "Compare the versions with `sotto version`. Upgrade sottod, then restart it."},
     {"SERVICE_DRAINING", "A service instance on this node is drained.",
      "An operator ran `sotto services drain`. The flag survives restarts.",
-     "Run `sotto services undrain ID` to serve the instance again."},
+     "Run `sotto services undrain ID` to serve the instance again. Only `undrain --all` ends the "
+     "drain of a whole host."},
     {"SERVICE_FAILING", "A service instance on this node fails its health check.",
      "The backend is down, slow or unhealthy, or it does not listen on the checked address.",
      "Run `sotto services local` to see the result of the last check."},

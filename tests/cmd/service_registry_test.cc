@@ -224,6 +224,27 @@ TEST_F(Registry, AnApplicationChangesOnlyItsOwnInstances) {
   SOTTO_ASSERT_OK(registry_->Add(Named("web"), bob));
 }
 
+TEST_F(Registry, AHostDrainCoversLaterInstancesAndSurvivesARestart) {
+  const AppUser app = 1001;
+  Start();
+  SOTTO_ASSERT_OK(registry_->DrainHost());
+  EXPECT_THAT(Findings(), ElementsAre("SERVICE_DRAINING"));
+  Start({Configured(Named("db"))});
+  SOTTO_ASSERT_OK(registry_->Configure({Configured(Named("db")), Configured(Named("cache"))}));
+  SOTTO_ASSERT_OK(registry_->Add(Named("web"), app));
+  EXPECT_EQ(ErrorCode(registry_->SetDraining("web", false, app).status()), "SERVICE_DRAINING");
+  BreakDisk();
+  EXPECT_EQ(ErrorCode(registry_->UndrainHost()), "STATE_UNWRITABLE");
+  RepairDisk();
+  for (const char* id : {"db", "cache", "web"}) EXPECT_EQ(Seen(id), "draining");
+  SOTTO_ASSERT_OK(registry_->SetDraining("db", false));
+  EXPECT_EQ(Seen("db"), "passing");
+  SOTTO_ASSERT_OK(registry_->UndrainHost());
+  EXPECT_THAT(Findings(), IsEmpty());
+  Start({Configured(Named("new"))});
+  for (const char* id : {"new", "web"}) EXPECT_EQ(Seen(id), "passing");
+}
+
 TEST_F(Registry, StoresNothingUntilItIsUsed) {
   Start();
   registry_->Tick();
@@ -333,7 +354,7 @@ TEST_F(Registry, ARestartRenewsNoTtlAndTheFirstFailureCounts) {
   stored["job"] = {.config = Named("job", 1, long_ttl_), .ttl_left = Duration::Millis(1)};
   stored["web"] = {.config = Named("web", backend.port(), tcp)};
   for (auto& [id, service] : stored) service.failure = kNone;
-  SOTTO_ASSERT_OK(ServiceFile(Dir(), {"a", [] { return 0; }}).Save(stored, /*with_health=*/true));
+  SOTTO_ASSERT_OK(ServiceFile(Dir(), {"a", [] { return 0; }}).Save({stored}, /*with_health=*/true));
   Start();
   EXPECT_TRUE(Becomes("job", "ttl_expired"));
   EXPECT_TRUE(Becomes("web", "refused"));

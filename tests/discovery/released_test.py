@@ -113,6 +113,8 @@ class BesideRelease020(unittest.TestCase):
             done = subprocess.run([PROGRAMS[1], *cluster.cli(0, *words)[1:]], capture_output=True,
                                   text=True, check=False)
             self.assertIn("DAEMON_TOO_OLD", done.stderr)
+        cluster.run(1, "services", "drain", "--all")
+        cluster.run(1, "services", "undrain", "web")
         cluster.stop_for_restart(1)
         cluster.upgraded = ()
         cluster.start_node(1)
@@ -120,6 +122,7 @@ class BesideRelease020(unittest.TestCase):
         self.assertEqual(served(1), expected)
         self.assertEqual([row["id"] for row in cluster.data(1, "services", "local")],
                          ["job", "web"])
+        self.assertFalse(list(pathlib.Path(work).rglob("*.corrupt")))
 
 
 if __name__ == "__main__":

@@ -373,6 +373,12 @@ Answer PostServiceDrain(const StateAdmin& state, const api::ServiceIdRequest& re
   return ServiceAnswer(state, state.services->SetDraining(request.id, kDraining, user));
 }
 
+template <bool kDraining>
+Answer PostHostDrain(const StateAdmin& state, const api::EmptyRequest& request) {
+  SOTTO_RETURN_IF_ERROR(kDraining ? state.services->DrainHost() : state.services->UndrainHost());
+  return GetLocalServices(state, request, AppUser());
+}
+
 template <bool kPassing>
 Answer PostServiceReport(const StateAdmin& state, const api::ServiceIdRequest& request,
                          AppUser user) {
@@ -457,6 +463,8 @@ constexpr Binding kBindings[] = {
     kBind<api::kPostServiceRemove, kOnState<PostServiceRemove>>,
     kBind<api::kPostServiceDrain, kOnState<PostServiceDrain<true>, /*kIsLocal=*/true>>,
     kBind<api::kPostServiceUndrain, kOnState<PostServiceDrain<false>>>,
+    kBind<api::kPostHostDrain, kOnState<PostHostDrain<true>, /*kIsLocal=*/true>>,
+    kBind<api::kPostHostUndrain, kOnState<PostHostDrain<false>>>,
     kBind<api::kPostServicePass, kOnState<PostServiceReport<true>>>,
     kBind<api::kPostServiceFail, kOnState<PostServiceReport<false>>>,
     kBind<api::kPostRenderReport, kOnState<PostRenderReport, /*kIsLocal=*/true>>,

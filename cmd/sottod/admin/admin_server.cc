@@ -352,7 +352,8 @@ WorkerPool* AdminServer::Impl::OwnPoolOf(const api::Route* route) {
   if (route == &api::kGetState || route == &api::kGetServices) return &state_reads_;
   if (route == &api::kPostServicePass || route == &api::kPostServiceFail) return &heartbeats_;
   const bool writes = route == &api::kPostState || route == &api::kPostService ||
-                      route == &api::kPostServiceRemove || route == &api::kPostServiceUndrain;
+                      route == &api::kPostServiceRemove || route == &api::kPostServiceUndrain ||
+                      route == &api::kPostHostUndrain;
   return writes ? &state_writes_ : nullptr;
 }
 

@@ -9,6 +9,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "cmd/api/codec.h"
 #include "cmd/api/json_text.h"
 #include "cmd/sottod/services/service_json.h"
@@ -18,6 +19,8 @@ namespace {
 
 constexpr std::string_view kWrapperStart =
     R"(config serving - 0 {"name":"sotto-wrapped","port":1,"line":)";
+
+constexpr char kHostDrainedMark[] = " drained";
 
 std::string WrapServiceLine(const std::string& line) {
   return absl::StrCat(std::string(kWrapperStart), api::JsonLine(boost::json::value(line)), "}");
@@ -63,8 +66,8 @@ ServiceFile::ServiceFile(const std::string& state_dir, HostBoot boot)
       file_(state_dir + "/services", "sotto-services 1",
             "its drain flags and the services that were added through the API") {}
 
-LocalServices ServiceFile::Load(const LogSink& log) {
-  LocalServices services;
+StoredServices ServiceFile::Load(const LogSink& log) {
+  StoredServices services;
   const auto parse = [&](const std::string& body) {
     const std::vector<std::string> lines = absl::StrSplit(body, '\n', absl::SkipEmpty());
     LocalServices parsed;
@@ -74,18 +77,19 @@ LocalServices ServiceFile::Load(const LogSink& log) {
       if (!service) return false;
       parsed[service->config.id] = *service;
     }
-    services = std::move(parsed);
+    services = {std::move(parsed), !lines.empty() && lines.front().ends_with(kHostDrainedMark)};
     return true;
   };
   file_.Load(parse, log);
   return services;
 }
 
-absl::Status ServiceFile::Save(const LocalServices& services, bool with_health) {
-  if (services.empty()) return file_.Save("");
+absl::Status ServiceFile::Save(const StoredServices& services, bool with_health) {
+  if (services.instances.empty() && !services.is_host_drained) return file_.Save("");
   std::string body =
-      with_health ? absl::StrCat("restart ", boot_.id, " ", boot_.uptime_s(), "\n") : "running\n";
-  for (const auto& [id, service] : services) {
+      with_health ? absl::StrCat("restart ", boot_.id, " ", boot_.uptime_s()) : "running";
+  absl::StrAppend(&body, services.is_host_drained ? kHostDrainedMark : "", "\n");
+  for (const auto& [id, service] : services.instances) {
     ServiceConfig stored = service.config;
     if (service.IsFromConfig()) stored.check.reset();
     const std::string health(service.failure == ServiceReason::kNone ? "ok"
@@ -106,7 +110,8 @@ bool ServiceFile::IsRecentRestart(const std::string& first_line) const {
   const std::string prefix = absl::StrCat("restart ", boot_.id, " ");
   int64_t exit_s = 0;
   if (boot_.id.empty() || !first_line.starts_with(prefix) ||
-      !absl::SimpleAtoi(first_line.substr(prefix.size()), &exit_s)) {
+      !absl::SimpleAtoi(absl::StripSuffix(first_line.substr(prefix.size()), kHostDrainedMark),
+                        &exit_s)) {
     return false;
   }
   const int64_t now_s = boot_.uptime_s();

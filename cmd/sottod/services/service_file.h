@@ -5,6 +5,7 @@
 //   restart 6f1c... 5120     the kernel's boot id and the uptime in seconds; otherwise "running"
 //   api serving ok 0 {...}   source, drain flag, health, milliseconds left of a TTL, definition
 //
+// The first line ends in " drained" while the whole host is drained. 0.2.0 ignores that flag.
 // The definition of an application's instance has the field "owner", which 0.2.0 ignores.
 // Release 0.2.0 rejects the whole file for a name that it does not accept. Such a line is therefore
 // wrapped in that of a configured instance, which that release drops as no longer configured.
@@ -31,6 +32,11 @@ struct HostBoot {
 };
 HostBoot ReadHostBoot();
 
+struct StoredServices {
+  LocalServices instances;
+  bool is_host_drained = false;
+};
+
 class ServiceFile {
  public:
   static constexpr int64_t kRestartGapMaxS = 30;
@@ -39,8 +45,8 @@ class ServiceFile {
 
   // The instances of the configuration come without their checks. The stored health is used only
   // within kRestartGapMaxS of the exit. Otherwise each instance with a check starts as failing.
-  LocalServices Load(const LogSink& log);
-  absl::Status Save(const LocalServices& services, bool with_health = false);
+  StoredServices Load(const LogSink& log);
+  absl::Status Save(const StoredServices& services, bool with_health = false);
   void AddNotes(std::vector<HealthNote>* notes) const { file_.AddNotes(notes); }
 
  private:

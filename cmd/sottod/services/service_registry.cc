@@ -46,6 +46,20 @@ absl::Status CheckInstanceOwner(const LocalService& service, AppUser user) {
                    service.config.id, "`"));
 }
 
+absl::Status ExplainUnsavedDrain(const std::string& subject, const absl::Status& saved) {
+  if (saved.ok()) return saved;
+  // UNAVAILABLE, because the request was not refused and a repetition can complete it.
+  return CodedError(
+      absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+      absl::StrCat(subject, " is drained, but a restart would undo that until the flag is stored: ",
+                   saved.message()));
+}
+
+absl::Status DrainedAgain(const std::string& subject) {
+  return CodedError(absl::StatusCode::kFailedPrecondition, "SERVICE_DRAINING",
+                    subject + " was drained again while this request waited for the disk");
+}
+
 std::chrono::nanoseconds ToChrono(Duration time) { return std::chrono::nanoseconds(time.nanos()); }
 
 Duration TtlOf(const ServiceConfig& service) {
@@ -70,7 +84,7 @@ LogRecord HealthRecord(const ServiceConfig& service, const CheckResult& result) 
 }
 
 // Counts the instances, and makes one finding for each kind of problem.
-ServiceSummary Summarize(const LocalServices& services) {
+ServiceSummary Summarize(const LocalServices& services, bool is_host_drained) {
   std::vector<std::string> failing, starting, draining;
   for (const auto& [id, service] : services) {
     if (service.draining) {
@@ -90,6 +104,7 @@ ServiceSummary Summarize(const LocalServices& services) {
   note("SERVICE_FAILING", NoteLevel::kYellow, "services on this node fail their check: ", failing);
   note("SERVICE_STARTING", NoteLevel::kNote,
        "services on this node have not passed their check yet: ", starting);
+  if (is_host_drained) draining.emplace_back("all new instances (until `undrain --all`)");
   note("SERVICE_DRAINING", NoteLevel::kNote, "services on this node are drained: ", draining);
   return summary;
 }
@@ -99,9 +114,13 @@ ServiceSummary Summarize(const LocalServices& services) {
 ServiceRegistry::ServiceRegistry(const std::string& state_dir,
                                  const std::vector<ServiceConfig>& configured, LogSink log,
                                  HostBoot boot)
-    : log_(std::move(log)), file_(state_dir, std::move(boot)), services_(file_.Load(log_)) {
+    : log_(std::move(log)), file_(state_dir, std::move(boot)) {
+  StoredServices stored = file_.Load(log_);
+  services_ = std::move(stored.instances);
+  is_host_drained_ = stored.is_host_drained;
   for (const auto& entry : services_) stored_ids_.insert(entry.first);
-  DefineConfigured(configured, services_);
+  services_ =
+      Edited(services_, [&configured](LocalServices& next) { DefineConfigured(configured, next); });
 }
 
 std::vector<Service> ServiceRegistry::FirstOffers(const StateEntries& keys) {
@@ -222,7 +241,48 @@ absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id,
                                                           AppUser user) {
   SOTTO_ASSIGN_OR_RETURN(const LocalService service, Find(id));
   SOTTO_RETURN_IF_ERROR(CheckInstanceOwner(service, user));
-  return draining ? Drain(id, user) : Undrain(service);
+  if (draining) return Drain(id, user);
+  if (const std::lock_guard lock(mutex_); user && is_host_drained_) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "SERVICE_DRAINING",
+                      "this host is drained until an operator runs `sotto services undrain --all`");
+  }
+  return Undrain(service);
+}
+
+absl::Status ServiceRegistry::DrainHost() {
+  {
+    const std::lock_guard lock(mutex_);
+    SOTTO_RETURN_IF_ERROR(Commit([](LocalServices& next) {
+      for (auto& [id, service] : next) {
+        service.draining = true;
+        ++service.drains;
+      }
+    }));
+    ++drains_;
+    is_host_drained_ = true;
+  }
+  return ExplainUnsavedDrain("this host", SaveWithTimeout());
+}
+
+absl::Status ServiceRegistry::UndrainHost() {
+  const auto undrain = [](LocalServices& next) {
+    for (auto& [id, service] : next) service.draining = false;
+  };
+  std::unique_lock lock(mutex_);
+  const uint64_t drains_before = drains_;
+  lock.unlock();
+  const std::lock_guard change(change_mutex_);
+  lock.lock();
+  const StoredServices undrained{Edited(ServicesToStore().instances, undrain), false};
+  lock.unlock();
+  const absl::Status saved = file_.Save(undrained);
+  if (!saved.ok()) return WithContext(saved, "the services were not changed");
+  lock.lock();
+  absl::Status committed = drains_ == drains_before ? Commit(undrain) : DrainedAgain("an instance");
+  if (committed.ok()) is_host_drained_ = false;
+  lock.unlock();
+  SaveNow().IgnoreError();  // takes a refused change back
+  return committed;
 }
 
 // The operator needs to drain a host whose disk has failed, so a drain is published first.
@@ -235,14 +295,10 @@ absl::StatusOr<LocalService> ServiceRegistry::Drain(const std::string& id, AppUs
       found->second.draining = true;
       ++found->second.drains;
     }));
+    ++drains_;
   }
-  const absl::Status saved = SaveWithTimeout();
-  if (saved.ok()) return Find(id);
-  // UNAVAILABLE, because the request was not refused and a repetition can complete it.
-  return CodedError(
-      absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
-      absl::StrCat(id, " is drained, but a restart would undo that until the flag is stored: ",
-                   saved.message()));
+  SOTTO_RETURN_IF_ERROR(ExplainUnsavedDrain(id, SaveWithTimeout()));
+  return Find(id);
 }
 
 // `service` is the instance as it was when the request arrived.
@@ -259,8 +315,7 @@ absl::StatusOr<LocalService> ServiceRegistry::Undrain(const LocalService& servic
   }));
   SOTTO_ASSIGN_OR_RETURN(LocalService result, Find(id));
   if (!result.draining) return result;
-  return CodedError(absl::StatusCode::kFailedPrecondition, "SERVICE_DRAINING",
-                    id + " was drained again while this request waited for the disk");
+  return DrainedAgain(id);
 }
 
 absl::StatusOr<LocalService> ServiceRegistry::Report(const std::string& id, bool passing,
@@ -303,9 +358,8 @@ ServiceSummary ServiceRegistry::Summary() const {
 
 absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
   std::unique_lock lock(mutex_);
-  LocalServices next = ServicesToStore();
+  const StoredServices next{Edited(ServicesToStore().instances, edit), is_host_drained_};
   lock.unlock();
-  edit(next);
   const absl::Status saved = file_.Save(next);
   if (!saved.ok()) return WithContext(saved, "the service was not changed");
   lock.lock();
@@ -317,7 +371,7 @@ absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
 
 absl::Status ServiceRegistry::SaveNow(bool with_health) {
   std::unique_lock lock(mutex_);
-  const LocalServices services = ServicesToStore();
+  const StoredServices services = ServicesToStore();
   lock.unlock();
   absl::Status saved = file_.Save(services, with_health);
   lock.lock();
@@ -426,9 +480,16 @@ void ServiceRegistry::RemoveExpired() {
   SaveNow().IgnoreError();  // it becomes a finding, and Tick retries
 }
 
+LocalServices ServiceRegistry::Edited(LocalServices services, const Edit& edit) const {
+  edit(services);
+  for (auto& [id, service] : services) {
+    if (is_host_drained_ && !services_.contains(id)) service.draining = true;
+  }
+  return services;
+}
+
 absl::Status ServiceRegistry::Commit(const Edit& edit) {
-  LocalServices next = services_;
-  edit(next);
+  LocalServices next = Edited(services_, edit);
   StateUpdate update;
   for (const auto& [id, service] : services_) {
     if (!next.contains(id)) update.withdraw.push_back(id);
@@ -451,14 +512,14 @@ absl::Status ServiceRegistry::Commit(const Edit& edit) {
 }
 
 // A configured instance that did not fit is left out, so that it has no priority at the next start.
-LocalServices ServiceRegistry::ServicesToStore() const {
+StoredServices ServiceRegistry::ServicesToStore() const {
   LocalServices services = services_;
   std::erase_if(services, [this](const auto& entry) {
     const auto& [id, service] = entry;
     return service.IsFromConfig() && !service.draining && unpublished_.contains(id) &&
            !stored_ids_.contains(id);
   });
-  return services;
+  return {std::move(services), is_host_drained_};
 }
 
 void ServiceRegistry::CountResult(LocalService& service, const CheckResult& result) {
@@ -515,7 +576,7 @@ void ServiceRegistry::SyncChecks() {
 }
 
 void ServiceRegistry::UpdateSummary() {
-  ServiceSummary summary = Summarize(services_);
+  ServiceSummary summary = Summarize(services_, is_host_drained_);
   summary.checks_passed = checks_passed_;
   summary.checks_failed = checks_failed_;
   for (const auto& [id, error] : unpublished_) {

@@ -64,6 +64,10 @@ class ServiceRegistry {
   // A drain waits at most 2 s for the disk. If the flag is not stored by then, it still takes
   // effect, and the error says so. An undrain fails if a drain arrives while it waits for the disk.
   absl::StatusOr<LocalService> SetDraining(const std::string& id, bool draining, AppUser user = {});
+  // The same for all instances. Between the two calls, new instances start drained, and only an
+  // operator can undrain one.
+  absl::Status DrainHost();
+  absl::Status UndrainHost();
   // For an instance with a TTL check.
   absl::StatusOr<LocalService> Report(const std::string& id, bool passing, AppUser user = {});
 
@@ -100,7 +104,8 @@ class ServiceRegistry {
 
   // These need mutex_.
   absl::Status Commit(const Edit& edit);
-  LocalServices ServicesToStore() const;
+  LocalServices Edited(LocalServices services, const Edit& edit) const;
+  StoredServices ServicesToStore() const;
   void CountResult(LocalService& service, const CheckResult& result);
   void Offer(const LocalService& service);
   void SyncChecks();
@@ -122,6 +127,8 @@ class ServiceRegistry {
   std::vector<std::unique_ptr<CheckThread>> stopped_checks_;  // until their threads end
   absl::Status save_status_;
   uint64_t checks_passed_ = 0, checks_failed_ = 0;
+  bool is_host_drained_ = false;
+  uint64_t drains_ = 0;  // counts all drain requests, so that UndrainHost can notice a later one
   bool is_stopped_ = false;
 
   mutable std::mutex summary_mutex_;  // taken last

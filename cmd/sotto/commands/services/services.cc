@@ -282,34 +282,27 @@ void WarnIfNoneIsServed(Context& context, const std::string& service) {
                "by default, can still send requests to this one");
 }
 
-// Continues after an error, so that one instance does not keep the others in service.
-int ChangeAllInstances(Context& context, const decltype(api::kPostServiceDrain)& route,
-                       const char* done) {
-  const auto local = CallStateRoute(context, api::kGetLocalServices);
-  if (!local.ok()) return context.Fail(local.status());
-  absl::Status first_error;
-  std::vector<api::LocalInstance> changed;
+int ChangeHost(Context& context, bool drains, const char* done) {
+  const auto response =
+      CallStateRoute(context, drains ? api::kPostHostDrain : api::kPostHostUndrain);
+  if (ErrorCode(response.status()) == "DAEMON_TOO_OLD") {
+    return context.Fail(CodedError(
+        absl::StatusCode::kUnimplemented, "DAEMON_TOO_OLD",
+        "the running sottod is an older release without --all; name each instance instead"));
+  }
+  if (!response.ok()) return context.Fail(response.status());
   std::vector<std::string> ids;
-  for (const api::LocalInstance& instance : local->data) {
-    const auto response = CallStateRoute(context, route, {instance.id});
-    if (response.ok()) {
-      changed.push_back(response->data);
-      ids.push_back(instance.id);
-    }
-    if (ErrorCode(response.status()) != "SERVICE_UNKNOWN") first_error.Update(response.status());
+  std::set<std::string> services;
+  for (const api::LocalInstance& instance : response->data) {
+    ids.push_back(instance.id);
+    if (drains && services.insert(instance.service).second)
+      WarnIfNoneIsServed(context, instance.service);
   }
-  const std::string summary = absl::StrCat(done, Plural(ids.size(), "instance"),
-                                           ids.empty() ? "" : ": ", absl::StrJoin(ids, ", "), ".");
-  if (!first_error.ok()) {
-    context.Note(summary);
-    return context.Fail(first_error);
-  }
-  if (&route == &api::kPostServiceDrain) {
-    std::set<std::string> services;
-    for (const api::LocalInstance& instance : changed) services.insert(instance.service);
-    for (const std::string& service : services) WarnIfNoneIsServed(context, service);
-  }
-  return PrintDone(context, LocalEnvelope("sotto.local_services/1", api::ToJson(changed)), summary);
+  return PrintDone(
+      context, *response,
+      absl::StrCat(
+          done, Plural(ids.size(), "instance"), ids.empty() ? "" : ": ", absl::StrJoin(ids, ", "),
+          ".", drains ? " New instances start drained until `sotto services undrain --all`." : ""));
 }
 
 void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
@@ -337,7 +330,8 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
         change.route == &api::kPostServiceDrain || change.route == &api::kPostServiceUndrain;
     Verb sub = verb.Sub(change.name, change.summary);
     if (takes_all)
-      sub.Switch("--all-instances,--all", &flags->all, "Every instance that this node has now");
+      sub.Switch("--all-instances,--all", &flags->all,
+                 "All present and future instances of this node");
     sub.Word("ID", &flags->id, !takes_all, "Id of the instance, by default the service's name")
         .Example(absl::StrCat("sotto services ", change.name, " web"), change.example)
         .Run([&context, &change, flags] {
@@ -346,13 +340,12 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
                 Complaint{kExitUsage, "USAGE", "give either an ID or --all", {}}.Add(
                     "do", absl::StrCat("sotto services ", change.name, " --help")));
           }
-          if (flags->all) return ChangeAllInstances(context, *change.route, change.done);
+          const bool drains = change.route == &api::kPostServiceDrain;
+          if (flags->all) return ChangeHost(context, drains, change.done);
           const auto response = CallStateRoute(context, *change.route, {flags->id});
           if (!response.ok()) return context.Fail(response.status());
           const bool is_gone = change.route == &api::kPostServiceRemove;
-          if (change.route == &api::kPostServiceDrain) {
-            WarnIfNoneIsServed(context, response->data.service);
-          }
+          if (drains) WarnIfNoneIsServed(context, response->data.service);
           return PrintDone(context, *response,
                            absl::StrCat(change.done, flags->id, ".",
                                         is_gone ? "" : " " + StatusSentence(response->data)));
