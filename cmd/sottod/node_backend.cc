@@ -29,6 +29,7 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   out->services = state.services->Summary();
   for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
   state.renders->AddNotes(RenderReports::Clock::now(), &out->lasting_notes);
+  out->stale = state.stale();
   out->state_access = state.access();
   if (out->up_s < kReadyTimeoutS || state.node->State()->ready()) return;
   out->lasting_notes.push_back({"STATE_NOT_READY", NoteLevel::kYellow,

@@ -245,6 +245,13 @@ bool AgentAdmin::HasUnheardHosts() const {
   return !parts_.roster().Awaited().empty() || !parts_.roster().DeadBeforeStart().empty();
 }
 
+bool AgentAdmin::IsRemoved(const std::string& name) const {
+  const auto verdict = parts_.roster().VerdictOn(name);
+  return parts_.roster().IsEvicted(name) || (verdict && verdict->kind >= Roster::Verdict::kLeft);
+}
+
+std::vector<std::string> AgentAdmin::EvictedHosts() const { return parts_.roster().Evicted(); }
+
 void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
   const std::unique_lock no_renewals = parts_.tls->Lock();
   parts_.tls->SetPaths(reload(parts_.tls->files()));

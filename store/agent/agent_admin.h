@@ -57,6 +57,10 @@ class AgentAdmin final : public ClusterAdmin {
   std::vector<std::string> Flapping() const;
   // Whether a known host has not been heard since this node started.
   bool HasUnheardHosts() const;
+  // Whether the host is evicted or forgotten, or has left.
+  bool IsRemoved(const std::string& name) const;
+  // Sorted. A name that a later host has taken is left out.
+  std::vector<std::string> EvictedHosts() const;
 
   // Delays renewals while `reload` runs. It gets the files in use and may call ApplyTls. It returns
   // the paths for later renewals.

@@ -97,6 +97,15 @@ bool Roster::IsEvicted(const std::string& name) const {
   return IsEvictedLocked(name);
 }
 
+std::vector<std::string> Roster::Evicted() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> names;
+  for (const auto& [name, until_ms] : evicted_until_) {
+    if (IsEvictedLocked(name)) names.push_back(name);
+  }
+  return names;
+}
+
 bool Roster::IsEvictedLocked(const std::string& name) const {
   const auto until = evicted_until_.find(name);
   if (until == evicted_until_.end()) return false;

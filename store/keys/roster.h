@@ -98,6 +98,8 @@ class Roster {
   bool Forget(const std::string& name);
   // Whether the record evicts this name, and no later host with the name was seen.
   bool IsEvicted(const std::string& name) const;
+  // All such names, sorted.
+  std::vector<std::string> Evicted() const;
   Census Get() const;
   // The hosts in `dead` and `left` of the census, sorted.
   std::vector<std::string> Down() const;

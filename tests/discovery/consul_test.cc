@@ -245,7 +245,8 @@ TEST_F(ConsulApi, ACutOffNodeServesStaleInstancesAndNoEmptyList) {
   Put("n2", {kWeb, {.name = "db", .id = "db", .port = 5432}}, MemberState::kDead);
   UnixHttp& db = Begin(Blocking("health/service/db") + "&passing");
   Change([](consul::Snapshot& now) {
-    now.stale = std::make_shared<StaleSet>(StaleSet{{"n2", "web", AddressOf("n2", 80)}});
+    now.stale =
+        std::make_shared<StaleSet>(StaleSet{.accepting = {{"n2", "web", AddressOf("n2", 80)}}});
   });
   EXPECT_THAT(db.ReadReply().body, HasSubstr("ISOLATED"));
   EXPECT_EQ(Get("catalog/service/unknown").status, 503);

@@ -240,10 +240,10 @@ class ThreeHosts(Processes):
         wait_for("gossip decides again", lambda: "NOERROR" in self.dig("db.sotto.internal"))
         self.assertEqual(stale(), [])
 
-    def test_a_node_that_starts_without_contact_does_not_deny_a_service(self):
+    def test_a_node_that_starts_without_contact_probes_what_it_served_before(self):
         cluster = self.cluster
         cluster.run(0, "services", "add", "own", "80")
-        cluster.run(1, "services", "add", "db", "5432")
+        cluster.run(1, "services", "add", "db", str(free_port(cluster.addresses[1])))
         template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"
         template.write_text("{{#services}}{{service}} {{/services}}")
         self.spawn("render", cluster.cli(0, "render", "--template", str(template), "--to", output))
@@ -252,7 +252,13 @@ class ThreeHosts(Processes):
         cluster.kill(1)
         cluster.kill(2)
         cluster.start_node(0)
-        cluster.wait_for_addresses("web", [0], [0])
+        wait_for("the node is ready", lambda: cluster.resolve(0, "own"))
+        self.assertEqual(cluster.resolve(0, "web"), set(cluster.addresses))
+        self.assertEqual([row["reason"] for row in cluster.data(0, "services", "web")],
+                         [None, "stale", "stale"])
+        self.assertEqual(len(json.loads(self.targets("?service=web")[1])), 3)
+        self.webs[2].close()
+        cluster.wait_for_addresses("web", [0, 1], [0])
         self.assertIn("SERVFAIL", self.dig("db.sotto.internal"))
         cluster.run(0, "services", "rm", "own")
         wait_for("only the removed service is dropped", lambda: read(output) == "db web ")

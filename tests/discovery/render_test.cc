@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/api/codec.h"
+#include "cmd/api/services/instance_lists.h"
 #include "cmd/sotto/render/minimum.h"
 #include "cmd/sotto/render/output_file.h"
 #include "cmd/sotto/render/schedule.h"
@@ -177,18 +179,18 @@ TEST(LastGoodLists, ALoopReportsServedInstancesThatItOmits) {
   EXPECT_THAT(Describe(selection->held), HasSubstr("web has 1 of the 2"));
 }
 
-TEST(LastGoodLists, KeepsAStaleInstanceThatARestartedNodeHasForgotten) {
-  const TemplateNeeds needs{.lists = {"web"}};
-  api::Instance stale = Web("b");
-  stale.reason = "stale";
-  LastGoodLists lists;
-  ASSERT_TRUE(lists.Select(needs, {Web("a"), stale, Web("c")}, {}).ok());
-  for (const bool is_cut_off : {true, true, false}) {
-    const auto selection =
-        lists.Select(needs, {Web("a")}, {}, [=](const api::Instance&) { return is_cut_off; });
-    ASSERT_TRUE(selection.ok());
-    EXPECT_EQ(selection->lists.at("web").size(), is_cut_off ? 2U : 1U);
-    EXPECT_EQ(selection->held.ok(), !is_cut_off);
+TEST(InstanceLists, KeepEveryFieldAndIgnoreADamagedFile) {
+  api::Instance web = Web("a", "fd00::1", {{"zone", "z"}});
+  web.tags = {"a b", "c"};
+  web.status = "passing";
+  const std::string bytes = api::EncodeInstanceLists({{"web.c", {web}}, {"db", {}}});
+  EXPECT_EQ(api::ToJson(api::DecodeInstanceLists(bytes).at("web.c").at(0)), api::ToJson(web));
+  EXPECT_TRUE(api::DecodeInstanceLists(bytes).contains("db"));
+  for (size_t i = 0; i < bytes.size(); ++i) {
+    std::string flipped = bytes;
+    flipped[i] ^= 1;
+    EXPECT_TRUE(api::DecodeInstanceLists(flipped).empty());
+    EXPECT_TRUE(api::DecodeInstanceLists(bytes.substr(0, i)).empty());
   }
 }
 

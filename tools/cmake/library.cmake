@@ -21,7 +21,7 @@ target_link_libraries(sotto_library
   PRIVATE absl::flat_hash_map absl::time OpenSSL::SSL OpenSSL::Crypto protobuf::libprotobuf
           SQLite::SQLite3 Threads::Threads ${CMAKE_DL_LIBS} "$<BUILD_INTERFACE:Boost::headers>")
 
-sotto_glob(sotto_protos crypto/*.proto gossip/*.proto store/*.proto)
+sotto_glob(sotto_protos cmd/*.proto crypto/*.proto gossip/*.proto store/*.proto)
 file(MAKE_DIRECTORY "${sotto_generated}")
 set(sotto_message_sources "")
 foreach(proto IN LISTS sotto_protos)

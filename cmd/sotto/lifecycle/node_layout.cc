@@ -35,7 +35,8 @@ constexpr std::string_view kDataFiles[] = {
 constexpr std::string_view kDatabaseFiles[] = {"sotto.db", "sotto.db-journal", "sotto.db-shm",
                                                "sotto.db-wal"};
 // A lock voter that was restored with old "leases" could grant a lock twice.
-constexpr std::string_view kTransientFiles[] = {"leases",
+constexpr std::string_view kTransientFiles[] = {"last-served",
+                                                "leases",
                                                 "left",
                                                 "lock",
                                                 "node.state.corrupt",

@@ -1,14 +1,12 @@
 #include "cmd/sotto/render/minimum.h"
 
 #include <algorithm>
-#include <boost/json/value.hpp>
 #include <map>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/api/codec.h"
-#include "cmd/api/json_text.h"
+#include "cmd/api/services/instance_lists.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto::cli {
@@ -38,21 +36,6 @@ std::map<std::string, Candidates> CandidatesOf(const TemplateNeeds& needs,
   return wanted;
 }
 
-// sottod forgets its stale instances when it restarts.
-std::vector<api::Instance> ForgottenStale(const std::vector<api::Instance>& last,
-                                          const std::vector<api::Instance>& instances,
-                                          const LastGoodLists::InstancePredicate& may_exist) {
-  std::vector<api::Instance> forgotten;
-  for (const api::Instance& instance : last) {
-    if (instance.reason == "stale" &&
-        std::ranges::count(instances, instance.member, &api::Instance::member) == 0 && may_exist &&
-        may_exist(instance)) {
-      forgotten.push_back(instance);
-    }
-  }
-  return forgotten;
-}
-
 }  // namespace
 
 bool IsExpected(const api::Instance& instance) {
@@ -67,18 +50,9 @@ std::optional<InstanceMinimum> InstanceMinimum::Parse(std::string text) {
   return min;
 }
 
-LastGoodLists::LastGoodLists(std::string_view stored) {
-  const std::optional<boost::json::value> json = api::ParseJson(stored);
-  if (!json) return;
-  for (auto& [name, list] : api::FromJson<api::Map<std::vector<api::Instance>>>(*json)) {
-    lists_[name] = std::move(list);
-  }
-}
+LastGoodLists::LastGoodLists(std::string_view stored) : lists_(api::DecodeInstanceLists(stored)) {}
 
-std::string LastGoodLists::Encode() const {
-  return api::JsonLine(
-      api::ToJson(api::Map<std::vector<api::Instance>>(lists_.begin(), lists_.end())));
-}
+std::string LastGoodLists::Encode() const { return api::EncodeInstanceLists(lists_); }
 
 absl::StatusOr<LastGoodLists::Selection> LastGoodLists::Select(
     const TemplateNeeds& needs, const std::vector<api::Instance>& instances, InstanceMinimum min,
@@ -93,15 +67,6 @@ absl::StatusOr<LastGoodLists::Selection> LastGoodLists::Select(
   std::string shortages;
   bool is_complete = true;
   for (auto& [name, candidates] : wanted) {
-    const auto last = lists_.find(name);
-    const auto forgotten = last == lists_.end()
-                               ? std::vector<api::Instance>()
-                               : ForgottenStale(last->second, instances, may_exist);
-    if (!forgotten.empty()) {
-      candidates.served.insert(candidates.served.end(), forgotten.begin(), forgotten.end());
-      absl::StrAppend(&shortages, shortages.empty() ? "" : "; ", "the service ", name,
-                      " has instances that this node cannot check, because it is cut off");
-    }
     const size_t needed =
         min.is_percent ? (std::max<size_t>(candidates.known, 1) * min.value + 99) / 100 : min.value;
     if (candidates.served.size() >= needed) {

@@ -41,12 +41,10 @@ class LastGoodLists {
 
   // Fails if a service that the template names is below the minimum and has no earlier list.
   // A loop over all services leaves such a service out. It also drops a service that has no
-  // instances, unless `may_exist` is true for an instance of its last list. A stale instance that
-  // has vanished stays in its list on the same condition.
+  // instances, unless `may_exist` is true for an instance of its last list.
   absl::StatusOr<Selection> Select(const TemplateNeeds& needs,
                                    const std::vector<api::Instance>& instances, InstanceMinimum min,
                                    const InstancePredicate& may_exist = nullptr);
-  // A JSON object with the admin API's instances for each list.
   std::string Encode() const;
 
  private:

@@ -15,6 +15,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/api/services/instance_lists.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -98,8 +99,7 @@ bool OutputFile::HasText(std::string_view text) const {
 }
 
 std::string OutputFile::LoadLists() const {
-  constexpr size_t kListsBytesMax = size_t{64} << 20;
-  return ReadPlainFile(Hidden("last"), kListsBytesMax).value_or("");
+  return ReadPlainFile(Hidden("last"), api::kInstanceListsBytesMax).value_or("");
 }
 
 absl::Status OutputFile::StoreLists(std::string_view lists) const {

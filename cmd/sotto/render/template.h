@@ -7,7 +7,6 @@
 #define SOTTO_CMD_SOTTO_RENDER_TEMPLATE_H_
 
 #include <cstddef>
-#include <map>
 #include <set>
 #include <span>
 #include <string>
@@ -16,12 +15,12 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/api/responses.h"
+#include "cmd/api/services/instance_lists.h"
 #include "cmd/api/services/messages.h"
 
 namespace sotto::cli {
 
-// The served instances, by "SERVICE" or "SERVICE.TAG".
-using InstanceLists = std::map<std::string, std::vector<api::Instance>>;
+using api::InstanceLists;
 
 // The data that a template uses.
 struct TemplateNeeds {

@@ -39,6 +39,7 @@ struct DaemonSnapshot : AgentStatus {
   std::string version;
   int pid = 0;
   ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
+  StaleSetRef stale;
   absl::Status state_access;  // why cluster_state must not be served
   NodeStats stats;
   TopicStats topics;

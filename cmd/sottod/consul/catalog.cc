@@ -36,7 +36,7 @@ void Catalog::Update(const ClusterState& state, const std::shared_ptr<const Node
     members_ = std::move(members);
   }
   if (!inputs_changed) return;
-  auto instances = state.Instances("", InstanceFilter::kAll);
+  auto instances = KnownInstances(state, "", stale);
   if (!instances.ok()) return;
   const bool was_partial = is_partial();
   services_revision_ = state.services_revision();

@@ -31,7 +31,8 @@ std::shared_ptr<const Zone> ZoneOf(const ClusterState& state, const std::string&
   std::vector<ZoneInstance> instances;
   // The first list creates the names and the stale records. The second adds the other records.
   for (const InstanceFilter filter : {InstanceFilter::kAll, InstanceFilter::kLiving}) {
-    const auto listed = state.Instances("", filter);
+    const auto listed = filter == InstanceFilter::kAll ? KnownInstances(state, "", stale)
+                                                       : state.Instances("", filter);
     if (!listed.ok()) return nullptr;
     for (const ServiceInstance& instance : *listed) {
       const bool is_stale = IsServedStale(instance, stale);

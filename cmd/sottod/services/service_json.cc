@@ -129,9 +129,7 @@ absl::StatusOr<std::vector<ServiceInstance>> ListInstances(const ClusterState& s
                                                            const api::ServicesRequest& request,
                                                            const StaleSetRef& stale) {
   if (!request.name.empty()) SOTTO_RETURN_IF_ERROR(ValidateServiceName(request.name));
-  const auto filter =
-      request.all || stale != nullptr ? InstanceFilter::kAll : InstanceFilter::kServed;
-  SOTTO_ASSIGN_OR_RETURN(auto instances, state.Instances(request.name, filter));
+  SOTTO_ASSIGN_OR_RETURN(auto instances, KnownInstances(state, request.name, stale));
   for (ServiceInstance& instance : instances) instance.served |= IsServedStale(instance, stale);
   std::erase_if(instances, [&request](const ServiceInstance& instance) {
     return !(request.all || instance.served) ||

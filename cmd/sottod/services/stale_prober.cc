@@ -1,6 +1,7 @@
 #include "cmd/sottod/services/stale_prober.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -17,6 +18,10 @@ constexpr std::chrono::seconds kStaleProbePause{2};
 constexpr std::chrono::seconds kStaleLookBack{60};
 // After the first contact, the other members return one by one.
 constexpr std::chrono::seconds kStaleRejoinTime{10};
+// A normal start reaches a member within this time, and then probes nothing.
+constexpr std::chrono::seconds kFirstContactTime{3};
+constexpr std::chrono::seconds kStorePause{4};
+constexpr std::chrono::seconds kStoreIdlePause{60};
 
 bool HasLostCluster(Agent& agent) {
   const std::shared_ptr<const NodeView> view = agent.node().View();
@@ -49,36 +54,61 @@ StaleProber::StaleProber(Agent& agent, std::vector<std::string> excluded,
     : agent_(agent),
       node_(agent.node()),
       excluded_(std::move(excluded)),
-      on_change_(std::move(on_change)) {}
+      on_change_(std::move(on_change)),
+      file_(agent.admin().config().node.state_dir),
+      restored_(file_.Load()) {}
+
+StaleProber::~StaleProber() {
+  TrackMembers(Clock::now(), was_cut_off_);
+  Store();
+}
 
 void StaleProber::Update() {
   const Clock::time_point now = Clock::now();
   const bool is_cut_off = HasLostCluster(agent_);
   if (std::exchange(was_cut_off_, is_cut_off)) probe_until_ = now + kStaleRejoinTime;
-  const ClusterStateRef state = node_.State();
-  bool misses_member = false;
-  {
-    const std::lock_guard lock(mutex_);
-    if (!is_cut_off && now >= probe_until_) {
-      std::erase_if(last_visible_,
-                    [now](const auto& entry) { return now - entry.second > kStaleLookBack; });
-    }
-    for (const StateDocument* document : state->Documents()) {
-      if (document->is_self) continue;
-      if (document->visible) last_visible_[document->member] = now;
-      if (document->member_state == MemberState::kLeft) last_visible_.erase(document->member);
-      misses_member |= !document->visible && last_visible_.contains(document->member);
-    }
-  }
+  const bool misses_member = TrackMembers(now, is_cut_off);
+  const bool is_changed = node_.State()->services_revision() != stored_revision_;
+  if (now >= stored_at_ + (is_changed ? kStorePause : kStoreIdlePause)) Store();
   if (!is_cut_off && (!misses_member || now >= probe_until_)) {
     thread_.reset();
     Publish(nullptr);
   } else if (thread_ == nullptr || !thread_->started()) {
     if (Current() == nullptr) Publish(std::make_shared<const StaleSet>());
-    if (Candidates().empty()) return;
+    if (Candidates().empty() && (Restored().empty() || now < started_ + kFirstContactTime)) return;
     thread_ =
         std::make_unique<CheckThread>([this](const CheckThread& thread) { return Probe(thread); });
   }
+}
+
+bool StaleProber::TrackMembers(Clock::time_point now, bool is_cut_off) {
+  const ClusterStateRef state = node_.State();
+  const std::lock_guard lock(mutex_);
+  if (!is_cut_off && now >= probe_until_) {
+    std::erase_if(last_visible_,
+                  [now](const auto& entry) { return now - entry.second > kStaleLookBack; });
+  }
+  if (!is_cut_off && (now >= probe_until_ || thread_ == nullptr)) restored_.clear();
+  bool misses_member = false;
+  for (const StateDocument* document : state->Documents()) {
+    std::erase_if(restored_,
+                  [document](const auto& one) { return one.member == document->member; });
+    if (document->is_self) continue;
+    if (document->visible) last_visible_[document->member] = now;
+    if (document->member_state == MemberState::kLeft) last_visible_.erase(document->member);
+    misses_member |= !document->visible && last_visible_.contains(document->member);
+  }
+  return misses_member || !restored_.empty();
+}
+
+void StaleProber::Store() {
+  const ClusterStateRef state = node_.State();
+  if (!state->ready()) return;
+  stored_revision_ = state->services_revision();
+  stored_at_ = Clock::now();
+  std::vector<ServiceInstance> instances = Candidates();
+  std::ranges::move(Restored(), std::back_inserter(instances));
+  file_.Save(instances);
 }
 
 StaleSetRef StaleProber::Current() const {
@@ -86,36 +116,49 @@ StaleSetRef StaleProber::Current() const {
   return current_;
 }
 
+bool StaleProber::MayBeStale(const ServiceInstance& instance) const {
+  const auto excludes = [&instance](const std::string& name) {
+    return name == "*" || absl::EqualsIgnoreCase(name, instance.service.name);
+  };
+  return instance.service.status == ServiceStatus::kPassing &&
+         std::ranges::none_of(excluded_, excludes) && !agent_.admin().IsRemoved(instance.member);
+}
+
 // Includes the instances of suspect members, so that the result is known before they time out.
-StaleSet StaleProber::Candidates() const {
-  const ClusterStateRef state = node_.State();
-  const auto instances = state->Instances("", InstanceFilter::kAll);
-  if (!instances.ok() || std::ranges::count(excluded_, "*") > 0) return {};
+std::vector<ServiceInstance> StaleProber::Candidates() const {
+  auto instances = node_.State()->Instances("", InstanceFilter::kAll);
+  if (!instances.ok() || instances->empty()) return {};
   const auto signed_addresses = SignedAddresses(*node_.View());
-  StaleSet candidates;
+  std::erase_if(*instances, [&](const ServiceInstance& instance) {
+    return !MayBeStale(instance) ||
+           !signed_addresses.contains({instance.member, Endpoint{instance.endpoint.ip, 0}});
+  });
   const std::lock_guard lock(mutex_);
-  for (const ServiceInstance& instance : *instances) {
-    if (last_visible_.contains(instance.member) &&
-        instance.service.status == ServiceStatus::kPassing &&
-        signed_addresses.contains({instance.member, Endpoint{instance.endpoint.ip, 0}}) &&
-        std::ranges::none_of(excluded_, [&instance](const std::string& name) {
-          return absl::EqualsIgnoreCase(name, instance.service.name);
-        })) {
-      candidates.emplace(instance.member, instance.service.name, instance.endpoint);
-    }
-  }
-  return candidates;
+  std::erase_if(*instances,
+                [this](const auto& one) { return !last_visible_.contains(one.member); });
+  return *std::move(instances);
+}
+
+std::vector<ServiceInstance> StaleProber::Restored() const {
+  std::unique_lock lock(mutex_);
+  std::vector<ServiceInstance> instances = restored_;
+  lock.unlock();
+  std::erase_if(instances, [this](const auto& one) { return !MayBeStale(one); });
+  return instances;
 }
 
 StaleProber::Clock::time_point StaleProber::Probe(const CheckThread& thread) {
-  StaleSet instances = Candidates();
+  StaleSet result{.restored = Restored()};
+  std::vector<ServiceInstance> instances = Candidates();
+  instances.insert(instances.end(), result.restored.begin(), result.restored.end());
   std::set<Endpoint> targets;
-  for (const auto& instance : instances) targets.insert(std::get<Endpoint>(instance));
+  for (const ServiceInstance& instance : instances) targets.insert(instance.endpoint);
   const std::set<Endpoint> accepting = AcceptingEndpoints(targets, thread.stop_signal());
-  std::erase_if(instances, [&accepting](const auto& instance) {
-    return !accepting.contains(std::get<Endpoint>(instance));
-  });
-  if (!thread.is_stopped()) Publish(std::make_shared<const StaleSet>(std::move(instances)));
+  for (const ServiceInstance& instance : instances) {
+    if (!accepting.contains(instance.endpoint)) continue;
+    result.accepting.emplace(instance.member, instance.service.name, instance.endpoint);
+  }
+  if (!thread.is_stopped()) Publish(std::make_shared<const StaleSet>(std::move(result)));
   return Clock::now() + kStaleProbePause;
 }
 

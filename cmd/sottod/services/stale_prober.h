@@ -7,6 +7,7 @@
 #define SOTTO_CMD_SOTTOD_SERVICES_STALE_PROBER_H_
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "cmd/sottod/services/check_thread.h"
+#include "cmd/sottod/services/last_served_file.h"
 #include "cmd/sottod/services/stale_set.h"
 #include "gossip/node.h"
 
@@ -26,6 +28,10 @@ class StaleProber {
  public:
   // `excluded` has service names, or "*". `on_change` runs on any thread and must not block.
   StaleProber(Agent& agent, std::vector<std::string> excluded, std::function<void()> on_change);
+  // Stores the instances for the next start.
+  ~StaleProber();
+  StaleProber(const StaleProber&) = delete;
+  StaleProber& operator=(const StaleProber&) = delete;
 
   // Call it after each membership event, and every few seconds.
   void Update();
@@ -34,7 +40,12 @@ class StaleProber {
  private:
   using Clock = std::chrono::steady_clock;
 
-  StaleSet Candidates() const;
+  // Returns whether a member that was visible recently, or before the start, is not visible now.
+  bool TrackMembers(Clock::time_point now, bool is_cut_off);
+  void Store();
+  bool MayBeStale(const ServiceInstance& instance) const;
+  std::vector<ServiceInstance> Candidates() const;
+  std::vector<ServiceInstance> Restored() const;
   Clock::time_point Probe(const CheckThread& thread);
   void Publish(StaleSetRef next);
 
@@ -44,9 +55,14 @@ class StaleProber {
   const std::function<void()> on_change_;
   bool was_cut_off_ = false;
   Clock::time_point probe_until_;
+  const Clock::time_point started_ = Clock::now();
+  Clock::time_point stored_at_;
+  uint64_t stored_revision_ = 0;
+  LastServedFile file_;
 
-  mutable std::mutex mutex_;                               // for the next two
+  mutable std::mutex mutex_;                               // for the next three
   std::map<std::string, Clock::time_point> last_visible_;  // by member
+  std::vector<ServiceInstance> restored_;  // from the file, until their members return
   StaleSetRef current_;
 
   std::unique_ptr<CheckThread> thread_;

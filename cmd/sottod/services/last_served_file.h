@@ -1,0 +1,46 @@
+// The file `last-served` in the state directory. It holds the other members' instances that this
+// node would probe if it were cut off, so that it can also do so after a restart.
+//
+// Threads: one at a time. Only Load and the destructor wait for the disk.
+// Errors: none. The file is a cache, and the next Save repeats a failed write.
+#ifndef SOTTO_CMD_SOTTOD_SERVICES_LAST_SERVED_FILE_H_
+#define SOTTO_CMD_SOTTOD_SERVICES_LAST_SERVED_FILE_H_
+
+#include <atomic>
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "gossip/base/worker_pool.h"
+#include "gossip/state/cluster_state.h"
+
+namespace sotto {
+
+class LastServedFile {
+ public:
+  // The addresses in an older file may belong to other hosts by now.
+  static constexpr std::chrono::hours kAgeMax{24};
+
+  explicit LastServedFile(const std::string& state_dir) : path_(state_dir + "/last-served") {}
+  // Completes the last Save.
+  ~LastServedFile();
+  LastServedFile(const LastServedFile&) = delete;
+  LastServedFile& operator=(const LastServedFile&) = delete;
+
+  // The instances are passing but not served, and their members count as dead.
+  std::vector<ServiceInstance> Load();
+  // Writes after a change, and once an hour to keep the file recent.
+  void Save(const std::vector<ServiceInstance>& instances);
+
+ private:
+  const std::string path_;
+  std::string bytes_;  // of the last Load or Save
+  std::chrono::steady_clock::time_point next_refresh_;
+  std::atomic<bool> is_dirty_ = false;
+  std::atomic<bool> is_writing_ = false;
+  WorkerPool writer_{"sotto-served", 1, std::chrono::milliseconds(1)};
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SOTTOD_SERVICES_LAST_SERVED_FILE_H_
