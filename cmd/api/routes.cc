@@ -173,6 +173,9 @@ constinit const decltype(kPostServiceFail) kPostServiceFail(
 constinit const decltype(kPostRenderReport) kPostRenderReport(
     {"POST", "/v1/render/report", Permission::kApp, Pool::kStatus, "sotto.render_report/1",
      "Report whether a rendered file is up to date"});
+constinit const decltype(kGetEvictions) kGetEvictions({"GET", "/v1/evictions", Permission::kRead,
+                                                       Pool::kStatus, "sotto.evictions/1",
+                                                       "List the names of the evicted hosts"});
 constinit const decltype(kGetOwner) kGetOwner({"GET", "/v1/owner", Permission::kRead, Pool::kStatus,
                                                "sotto.owner/1",
                                                "Find the instances that own a key"});
@@ -249,6 +252,7 @@ std::span<const Route* const> AllRoutes() {
                                           &kPostServicePass,
                                           &kPostServiceFail,
                                           &kPostRenderReport,
+                                          &kGetEvictions,
                                           &kGetOwner,
                                           &kGetLeases,
                                           &kPostLeaseAcquire,

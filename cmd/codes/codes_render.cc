@@ -15,8 +15,9 @@ constexpr CodeInfo kRenderPages[] = {
      "FILE`."},
     {"RENDER_HELD", "A file that `sotto render` maintains on this host is out of date.",
      "A service is below --min, the new template is invalid, the file cannot be written, or the "
-     "check or the reload fails.",
-     "Read the output of `sotto render`, for example with `journalctl -u 'sotto-render@*'`."},
+     "check or the reload fails. The process may also have been killed.",
+     "Read the output of `sotto render`, for example with `journalctl -u 'sotto-render@*'`. Start "
+     "a killed process again. If the file is no longer needed, then stop it with SIGTERM."},
     {"RENDER_LOCKED", "Another process already maintains the output file.",
      "A second `sotto render` has the same --to, for example in a systemd unit.",
      "Stop the other process. `systemctl list-units 'sotto-render@*'` lists the units."},

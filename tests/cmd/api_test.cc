@@ -94,13 +94,14 @@ std::set<std::string> RoutesThatNeed(Permission permission) {
 }
 
 TEST(ApiPermission, DependsOnTheRoute) {
-  EXPECT_EQ(RoutesThatNeed(Permission::kRead),
-            (std::set<std::string>{
-                "GET /v1/version", "GET /v1/status", "GET /v1/members", "GET /v1/members/{name}",
-                "GET /v1/events", "GET /v1/stream", "GET /v1/tags", "GET /v1/certs",
-                "GET /v1/certs/members", "GET /v1/keys/history", "GET /v1/keys/status",
-                "GET /v1/reach", "GET /v1/leases", "GET /v1/state", "GET /v1/state/stream",
-                "GET /v1/services", "GET /v1/services/stream", "GET /v1/owner"}));
+  EXPECT_EQ(
+      RoutesThatNeed(Permission::kRead),
+      (std::set<std::string>{
+          "GET /v1/version", "GET /v1/status", "GET /v1/members", "GET /v1/members/{name}",
+          "GET /v1/events", "GET /v1/stream", "GET /v1/tags", "GET /v1/certs",
+          "GET /v1/certs/members", "GET /v1/keys/history", "GET /v1/keys/status", "GET /v1/reach",
+          "GET /v1/leases", "GET /v1/state", "GET /v1/state/stream", "GET /v1/services",
+          "GET /v1/services/stream", "GET /v1/owner", "GET /v1/evictions"}));
   EXPECT_EQ(
       RoutesThatNeed(Permission::kApp),
       (std::set<std::string>{

@@ -306,7 +306,7 @@ TEST_F(Registry, TheLastServedInstancesAreValidatedAndExpire) {
   EXPECT_THAT(LastServedFile(Dir()).Load(), IsEmpty());
 }
 
-TEST(RenderReportsTest, AReportEndsWhenItIsWithdrawnOrNotRepeated) {
+TEST(RenderReportsTest, AProblemOrSilenceIsAFindingButACleanExitIsNot) {
   RenderReports reports;
   const RenderReports::Clock::time_point start;
   const auto count_at = [&reports](RenderReports::Clock::time_point now) {
@@ -314,10 +314,15 @@ TEST(RenderReportsTest, AReportEndsWhenItIsWithdrawnOrNotRepeated) {
     reports.AddNotes(now, &notes);
     return notes.size();
   };
-  for (const char* file : {"/a", "/b"}) reports.Set(file, "DISK_FULL", start);
-  reports.Set("/a", "", start);
+  reports.Set({"/held", "DISK_FULL", 15}, start);
+  reports.Set({"/killed", "", 15}, start);
   EXPECT_EQ(count_at(start), 1u);
-  EXPECT_EQ(count_at(start + RenderReports::kLifetime), 0u);
+  reports.Set({.file = "/held"}, start);
+  EXPECT_EQ(count_at(start + std::chrono::seconds(14)), 0u);
+  const auto later = start + std::chrono::hours(1);
+  EXPECT_EQ(count_at(later), 1u);
+  reports.Set({"/killed", "", 15}, later);
+  EXPECT_EQ(count_at(later), 0u);
 }
 
 TEST_F(Registry, ATtlExpiresWithoutReports) {

@@ -363,6 +363,28 @@ class ThreeHosts(Processes):
         wait_for("a server without TLS fails", lambda: self.cluster.data(
             0, "services", "plain")[0]["reason"] in ("error", "timeout"))
 
+    def test_a_held_file_drops_an_evicted_member_and_a_killed_render_is_reported(self):
+        cluster = self.cluster
+        template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"
+        template.write_text("{{#services.web}}{{member}}{{/services.web}}")
+        argv = cluster.cli(0, "render", "--template", template, "--to", output, "--min", "3")
+        process = self.spawn("render", argv)
+        wait_for("the file is complete", lambda: read(output) == "n1n2n3")
+        cluster.run(2, "services", "drain", "web")
+        self.wait_for_log("render", "RENDER_BELOW_MIN")
+        cluster.run(0, "evict", "n3", "--yes")
+        wait_for("the file drops n3", lambda: read(output) == "n1n2")
+
+        def status():
+            return cluster.attempt(0, "-o", "json", "status").stdout
+
+        cluster.run(0, "services", "add", "web", str(self.webs[0].port), "--id", "third")
+        wait_for("the file is up to date", lambda: "RENDER_HELD" not in status())
+        self.end(process)
+        wait_for("health shows the kill", lambda: "was killed" in status())
+        self.spawn("render", argv)
+        wait_for("a new process ends the finding", lambda: "RENDER_HELD" not in status())
+
     def test_an_empty_service_holds_back_no_other(self):
         cluster = self.cluster
         template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"

@@ -179,6 +179,21 @@ TEST(LastGoodLists, ALoopReportsServedInstancesThatItOmits) {
   EXPECT_THAT(Describe(selection->held), HasSubstr("web has 1 of the 2"));
 }
 
+TEST(LastGoodLists, AHeldListDropsEvictedMembers) {
+  const TemplateNeeds needs{.lists = {"web"}};
+  LastGoodLists lists;
+  ASSERT_TRUE(lists.Select(needs, {Web("a"), Web("b")}, {2}).ok());
+  for (const auto& [evicted, left] : {std::pair("a", "b"), std::pair("b", "c")}) {
+    EXPECT_TRUE(lists.DropMembers({evicted}));
+    EXPECT_FALSE(lists.DropMembers({evicted}));
+    const auto selection = lists.Select(needs, {Web("c")}, {2});
+    ASSERT_TRUE(selection.ok());
+    EXPECT_THAT(selection->lists.at("web"),
+                ::testing::ElementsAre(::testing::Field(&api::Instance::member, left)));
+    EXPECT_EQ(ErrorCode(selection->held), "RENDER_BELOW_MIN");
+  }
+}
+
 TEST(InstanceLists, KeepEveryFieldAndIgnoreADamagedFile) {
   api::Instance web = Web("a", "fd00::1", {{"zone", "z"}});
   web.tags = {"a b", "c"};

@@ -133,10 +133,16 @@ struct LocalInstance {
   static const Type& Describe();
 };
 
-// What `sotto render` tells the node about its file. The node forgets a report after 30 s.
+// What `sotto render` tells the node about its file.
 struct RenderReport {
   std::string file;
-  std::string problem;  // empty: the file is up to date
+  std::string problem;          // empty: the file is up to date
+  std::optional<double> ttl_s;  // the next report is due within this time; unset: the process ends
+  static const Type& Describe();
+};
+
+struct EvictedMembers {
+  Strings members;  // sorted, without the names that a later host has taken
   static const Type& Describe();
 };
 

@@ -2,6 +2,7 @@
 
 #include <signal.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -40,6 +41,9 @@ constexpr double kRenderTickSeconds = 0.1;
 // How often the loop polls the members, compares the file and repeats its report to sottod.
 constexpr std::chrono::seconds kRenderReviewInterval{2};
 constexpr double kRenderCallSeconds = 2;
+// sottod raises a finding after this much silence.
+constexpr double kRenderReportSeconds = 15;
+constexpr double kRenderBusySecondsMax = 3600;
 
 struct RenderFlags {
   std::string template_path;
@@ -163,7 +167,7 @@ int FailRender(Context& context, const absl::Status& status) {
   return context.Fail(complaint);
 }
 
-// A node that has started without contact to the cluster knows only its own instances. It lists
+// A node that has started without contact to the cluster may not know all instances. It lists
 // the other hosts as dead after about 10 s.
 bool IsStartingAlone(const api::Status& node) {
   constexpr double kStartingSeconds = 30;
@@ -220,7 +224,7 @@ class RenderLoop {
       }
       if (interrupt_.Sleep(2 * kRenderTickSeconds)) Step();
     }
-    Report("");
+    SendReport(std::nullopt);
     return file_.reload_pending() ? kExitPartial : kExitOk;
   }
 
@@ -232,6 +236,7 @@ class RenderLoop {
     if (event.event != "snapshot" || !json) return Step();
     snapshot_ = *json;
     instances_ = api::ReadResponse(api::kGetServicesStream, *json).data;
+    if (!is_connected_) is_report_refused_ = false;
     was_ready_ = is_connected_ = true;
     if (!std::exchange(stream_warning_, "").empty()) context_.Note("sottod is ready.");
     schedule_.OnChange(Clock::now());
@@ -267,6 +272,9 @@ class RenderLoop {
     if (Clock::now() >= next_review_ || (is_connected_ && !members_)) Review();
     if (!instances_ || !members_ || !schedule_.IsDue(Clock::now())) return true;
     const auto text = RenderSelection(*instances_, *members_);
+    // The check and the reload block this loop.
+    SendReport(
+        std::min(kRenderReportSeconds + 2 * flags_.command_timeout_s, kRenderBusySecondsMax));
     const absl::Status status = UpdateOutput(context_, flags_, file_, text);
     written_.reset();
     if (status.ok()) {
@@ -296,8 +304,9 @@ class RenderLoop {
       schedule_.OnChange(Clock::now());
     }
     if (!source_.needs().members) members_.emplace();
+    if (was_ready_) SendReport(kRenderReportSeconds);
     if (!is_connected_) return;  // a starting node does not know the members yet
-    Report(problem_);
+    if (!held_warning_.empty() && DropEvicted()) schedule_.OnChange(Clock::now());
     if (keeps_unknown_service_ && file_warning_.empty()) schedule_.OnChange(Clock::now());
     if (!source_.needs().members) return;
     const auto answer = calls_.Call(api::kGetMembers, {.all = true});
@@ -312,12 +321,24 @@ class RenderLoop {
     members_ = answer->data;
   }
 
-  // An older sottod and the read-only socket refuse the report, which does not affect the file.
+  // A held list must not send requests to an evicted host. Returns whether a list has changed.
+  bool DropEvicted() {
+    const auto evicted = calls_.Call(api::kGetEvictions);
+    return evicted.ok() && lists_.DropMembers(evicted->data.members);
+  }
+
   void Report(const std::string& problem) {
     constexpr size_t kProblemBytesMax = 512;
-    if (problem.empty() && problem_.empty()) return;
     problem_ = EscapeToAscii(problem).substr(0, kProblemBytesMax);
-    calls_.Call(api::kPostRenderReport, {ValidUtf8(file_.path()), problem_}).IgnoreError();
+    SendReport(kRenderReportSeconds);
+  }
+
+  // An older sottod and the read-only socket refuse the report, which does not affect the file.
+  void SendReport(std::optional<double> ttl_s) {
+    if (is_report_refused_) return;
+    const std::string code = ErrorCode(
+        calls_.Call(api::kPostRenderReport, {ValidUtf8(file_.path()), problem_, ttl_s}).status());
+    is_report_refused_ = code == "API_UNKNOWN_CALL" || code == "NOT_PERMITTED";
   }
 
   absl::StatusOr<std::string> RenderSelection(const std::vector<api::Instance>& instances,
@@ -364,6 +385,7 @@ class RenderLoop {
   Clock::time_point next_review_;
   bool was_ready_ = false;
   bool is_connected_ = false;
+  bool is_report_refused_ = false;      // since the last connection
   bool keeps_unknown_service_ = false;  // the file has an instance that the node may not see
   std::string problem_;                 // as last reported to sottod
   std::string stream_warning_;

@@ -54,6 +54,15 @@ LastGoodLists::LastGoodLists(std::string_view stored) : lists_(api::DecodeInstan
 
 std::string LastGoodLists::Encode() const { return api::EncodeInstanceLists(lists_); }
 
+bool LastGoodLists::DropMembers(const std::vector<std::string>& members) {
+  const auto is_dropped = [&members](const api::Instance& instance) {
+    return std::ranges::find(members, instance.member) != members.end();
+  };
+  size_t dropped = 0;
+  for (auto& [name, list] : lists_) dropped += std::erase_if(list, is_dropped);
+  return dropped > 0;
+}
+
 absl::StatusOr<LastGoodLists::Selection> LastGoodLists::Select(
     const TemplateNeeds& needs, const std::vector<api::Instance>& instances, InstanceMinimum min,
     const InstancePredicate& may_exist) {
@@ -77,6 +86,8 @@ absl::StatusOr<LastGoodLists::Selection> LastGoodLists::Select(
       const bool is_named = needs.lists.contains(name);
       if (!is_named && candidates.served.empty()) continue;  // the file lacks no instance
       is_complete &= !is_named;
+    } else if (lists_[name].empty()) {
+      lists_[name] = candidates.served;
     }
     absl::StrAppend(&shortages, shortages.empty() ? "" : "; ", "the service ", name, " has ",
                     candidates.served.size(), " of the ", needed,

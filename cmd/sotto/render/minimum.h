@@ -45,6 +45,9 @@ class LastGoodLists {
   absl::StatusOr<Selection> Select(const TemplateNeeds& needs,
                                    const std::vector<api::Instance>& instances, InstanceMinimum min,
                                    const InstancePredicate& may_exist = nullptr);
+  // Removes these members' instances, even if a list then falls below the minimum. Returns whether
+  // there were any. A list that has lost all its instances takes any served ones.
+  bool DropMembers(const std::vector<std::string>& members);
   std::string Encode() const;
 
  private:

@@ -73,6 +73,7 @@ struct StateAdmin {
   std::string self;  // this node's name
   StateAccess access;
   StaleSource stale = NoStaleSet;
+  std::function<std::vector<std::string>()> evicted = [] { return std::vector<std::string>(); };
   std::shared_ptr<RenderReports> renders = std::make_shared<RenderReports>();
 };
 

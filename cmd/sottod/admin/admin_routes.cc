@@ -340,8 +340,12 @@ Answer GetOwner(const StateAdmin& state, const api::OwnerRequest& request) {
 }
 
 Answer PostRenderReport(const StateAdmin& state, const api::RenderReport& report) {
-  state.renders->Set(report.file, report.problem, RenderReports::Clock::now());
+  state.renders->Set(report, RenderReports::Clock::now());
   return Respond(api::kPostRenderReport, StateObserver(state), report);
+}
+
+Answer GetEvictions(const StateAdmin& state, const api::EmptyRequest&) {
+  return Respond(api::kGetEvictions, StateObserver(state), {state.evicted()});
 }
 
 Answer GetLocalServices(const StateAdmin& state, const api::EmptyRequest&, AppUser user) {
@@ -467,6 +471,7 @@ constexpr Binding kBindings[] = {
     kBind<api::kPostHostUndrain, kOnState<PostHostDrain<false>>>,
     kBind<api::kPostServicePass, kOnState<PostServiceReport<true>>>,
     kBind<api::kPostServiceFail, kOnState<PostServiceReport<false>>>,
+    kBind<api::kGetEvictions, kOnState<GetEvictions, /*kIsLocal=*/true>>,
     kBind<api::kPostRenderReport, kOnState<PostRenderReport, /*kIsLocal=*/true>>,
 };
 

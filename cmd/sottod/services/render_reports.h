@@ -1,6 +1,7 @@
-// The problems that `sotto render` processes on this host have reported, as health findings.
+// The health findings about the `sotto render` processes on this host: those that report a problem,
+// and those that have stopped reporting without a clean exit.
 //
-// Threads: any. Errors: none. A report about one more than kFilesMax files is ignored.
+// Threads: any. Errors: none. Above kFilesMax files, the report that expires first is dropped.
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_RENDER_REPORTS_H_
 #define SOTTO_CMD_SOTTOD_SERVICES_RENDER_REPORTS_H_
 
@@ -11,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/api/services/messages.h"
 #include "store/agent/health_note.h"
 
 namespace sotto {
@@ -18,11 +20,9 @@ namespace sotto {
 class RenderReports {
  public:
   using Clock = std::chrono::steady_clock;
-  static constexpr size_t kFilesMax = 64;
-  static constexpr std::chrono::seconds kLifetime{30};
+  static constexpr size_t kFilesMax = 256;
 
-  // An empty `problem` withdraws the report.
-  void Set(const std::string& file, const std::string& problem, Clock::time_point now);
+  void Set(const api::RenderReport& report, Clock::time_point now);
   void AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) const;
 
  private:
