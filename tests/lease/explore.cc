@@ -3,6 +3,7 @@
 // In each run, clients compete for one lease while faults and voter changes happen. Then all faults
 // end, and the lease must become available again.
 // A second run for each seed has no network faults, and checks progress through voter changes.
+// In a third, one host or its disk fails in the middle of a change.
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -215,6 +216,8 @@ class SteadyHolder {
                          [&](Machine& m, uint64_t op) { m.holder().Acquire(op, name, ttl, {}); }));
   }
 
+  size_t host() const { return host_; }
+
   void Release() {
     is_released_ = true;
     world_.StopWork(grant_);
@@ -292,6 +295,37 @@ void RunProgress(World& world) {
   }
 }
 
+void RunInterruptedChange(World& world) {
+  Rng& rng = world.rng();
+  const auto name_three = [&rng] {
+    std::vector<std::string> names = {"a", "b", "c", "d", "e"};
+    rng.Shuffle(std::span(names));
+    names.resize(3);
+    return [names](Machine& m, uint64_t op) { m.changer().Begin(op, {names}); };
+  };
+  world.Await(0, name_three());
+  SteadyHolder holder(world, kLease, kTtlMin);
+  for (size_t host = 0; host < kHosts; ++host) world.host(host).disk_delay = Millis(rng, 40);
+  world.RunFor(Duration::Millis(400) + Millis(rng, 500));
+  const size_t victim = (holder.host() + 1 + rng.Below(kHosts - 1)) % kHosts;
+  const auto fail = [&world, victim, kind = rng.Below(4)] {
+    if (kind == 0) world.Crash(victim);
+    if (kind == 1) world.Isolate(victim);
+    if (kind == 2) world.host(victim).is_disk_full = true;
+    if (kind == 3) world.host(victim).disk_delay = Duration::Seconds(5);
+  };
+  world.network().drops = [&](size_t, size_t, const Message& message) {
+    if (message.kind == Kind::kPrepare) world.After(Millis(rng, 150), fail);
+    return false;
+  };
+  world.Do(rng.Chance(2, 3) ? victim : rng.Below(kHosts), name_three());
+  world.RunFor(Duration::Seconds(10));
+  holder.Release();
+  const Result result = world.Await(
+      holder.host(), [](Machine& m, uint64_t op) { m.holder().Acquire(op, kLease, kTtlMin, {}); });
+  if (result.outcome != Outcome::kOk) world.Fail("an interrupted change blocks new grants");
+}
+
 }  // namespace
 }  // namespace sotto::lease
 
@@ -301,7 +335,8 @@ int main(int argc, char** argv) {
   const uint64_t count = std::strtoull(argv[2], nullptr, 10);
   uint64_t holdings = 0;
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    for (const auto run : {sotto::lease::RunOnce, sotto::lease::RunProgress}) {
+    for (const auto run :
+         {sotto::lease::RunOnce, sotto::lease::RunProgress, sotto::lease::RunInterruptedChange}) {
       sotto::lease::World world(sotto::lease::kHosts, seed);
       run(world);
       if (run == sotto::lease::RunOnce) holdings += world.holdings();

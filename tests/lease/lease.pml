@@ -9,6 +9,8 @@
  *   A release has the same effect as an early deadline.
  * Restarts: a voter stores its state before it replies, and a restart only lengthens its timers.
  *   A correct restart therefore changes nothing here. A crashed holder or proposer takes no step.
+ * Names: there is one. A list waits only for reported grants of that name, and a voter stops
+ *   waiting once a holder has renewed it there. Other names can only lengthen the wait.
  * Tokens: the two holders' tokens are equal or in either order, whatever their queries returned.
  */
 #define HOSTS 4
@@ -32,6 +34,9 @@
 #define NO_CONFIRMATION 12
 #define RESET_WITHOUT_WAIT 13
 #define NO_HANDOVER 14
+#define RENEWAL_AFTER_ACCEPT 15
+#define WAIT_ONLY_FOR_THE_REST 16
+#define RENEWAL_OF_UNREPORTED_GRANT 17
 
 /* What a proposer does. */
 #define CHANGE 1
@@ -39,7 +44,7 @@
 #define RESET 3
 
 /* The scenario. Sets of hosts are bit masks. */
-hidden byte mutation, members, may_lose, renewals;
+hidden byte mutation, members, may_lose, renewals, legacy;
 hidden byte task[2], wanted[2];
 hidden byte i;
 
@@ -49,6 +54,7 @@ typedef List {
   byte ids;      /* each voter's `disk` at the time when it was named */
   byte generation, epoch, floor;
   byte wait[2];  /* no new grant until these rounds of the two holders have expired */
+  byte reported; /* the holders for which it waits a whole TTL from the time when it is chosen */
   byte successor;
   bit chosen
 }
@@ -58,6 +64,7 @@ List list[4];
 
 typedef Host {
   bit disk;      /* stands for the voter ID: it changes when the disk is lost */
+  bit moved;     /* a holder has renewed here during the wait of the list `known` */
   byte known, min_generation, promised, accepted_ballot, accepted;
   byte holder, round, highest  /* the grant; round 0 means none */
 }
@@ -85,6 +92,7 @@ bit saw_list[2];
 inline adopt(h, l) {
   if
   :: RANK(l) > RANK(host[h].known) ->
+     host[h].moved = 0;
      host[h].known = l; host[h].promised = 0; host[h].accepted_ballot = 0; host[h].accepted = 0
   :: else
   fi
@@ -96,7 +104,13 @@ inline adopt(h, l) {
 #define MAY_RENEW (sent[c] == 1 && HOLDS(c) && HAS(renewals, c))
 #define RETIRED(h, l) (HAS(list[l].voters, h) && HAS(list[l].ids, h) == host[h].disk && \
     (FROZEN(h, l) || RANK(host[h].known) > RANK(l)))
-#define MAY_VOTE(h, r) (sent[c] >= r && IS_VOTER(h, UNDER(r)) && !FROZEN(h, UNDER(r)))
+/* A voter of 0.2.0 (`legacy`) stops renewing at its first promise. */
+#define STILL_RENEWS(h) (!HAS(legacy, h) && \
+    (!host[h].accepted_ballot || mutation == RENEWAL_AFTER_ACCEPT) && \
+    (LIVE(h) && host[h].holder == c || mutation == RENEWAL_OF_UNREPORTED_GRANT))
+#define MAY_VOTE(h, r) (sent[c] >= r && IS_VOTER(h, UNDER(r)) && \
+    (!FROZEN(h, UNDER(r)) || r == 2 && STILL_RENEWS(h)))
+#define HAS_MOVED(h, l) (host[h].moved && host[h].known == l)
 
 inline grant(h, r) {
   adopt(h, UNDER(r));
@@ -107,12 +121,13 @@ inline grant(h, r) {
 }
 
 #define VOTER_STEPS(h) \
-  :: d_step { MAY_VOTE(h, 1) && !expired[c] && !LIVE(h) && !WAITS(UNDER(1)) && \
+  :: d_step { MAY_VOTE(h, 1) && !expired[c] && !LIVE(h) && \
+       (!WAITS(UNDER(1)) || HAS_MOVED(h, UNDER(1))) && \
        (token[c] > MAX(host[h].highest, list[UNDER(1)].floor) || mutation == NO_TOKEN_CHECK) -> \
        grant(h, 1) } \
   :: d_step { MAY_VOTE(h, 2) && \
        (!LIVE(h) || token[c] >= token[host[h].holder] || mutation == ANY_RENEWAL_WINS) -> \
-       grant(h, 2) } \
+       grant(h, 2); host[h].moved = WAITS(UNDER(2)) } \
   :: d_step { MAY_RENEW && list[UNDER(1)].successor && !HAS(cleared[c], h) && \
        RETIRED(h, UNDER(1)) && (!LIVE(h) || token[c] >= token[host[h].holder]) -> \
        cleared[c] = cleared[c] | BIT(h) }
@@ -140,7 +155,8 @@ end:
        expired[c]++; cleared[c] = 0;
        acks[c] = (expired[c] == sent[c] -> 0 : acks[c]);
        for (i : 0 .. HOSTS - 1) {
-         if :: !LIVE(i) -> host[i].round = 0; host[i].holder = 0 :: else fi
+         if :: !LIVE(i) -> host[i].round = 0; host[i].holder = 0 :: else fi;
+         host[i].moved = host[i].moved && WAITS(host[i].known)
        };
        skip }
   od
@@ -168,7 +184,12 @@ inline report(h) {
   fi;
   if
   :: LIVE(h) && mutation != NO_WAIT && task[p] == CHANGE ->
-     list[MINE].wait[host[h].holder] = MAX(list[MINE].wait[host[h].holder], host[h].round)
+     list[MINE].wait[host[h].holder] = MAX(list[MINE].wait[host[h].holder], host[h].round);
+     if
+     :: !HAS(legacy, h) && mutation != WAIT_ONLY_FOR_THE_REST ->
+        list[MINE].reported = list[MINE].reported | BIT(host[h].holder)
+     :: else
+     fi
   :: else
   fi;
   if
@@ -216,6 +237,10 @@ end:
        phase[p] = ACCEPT; replies[p] = 0; best[p] = 0 }
   :: d_step { phase[p] == ACCEPT && MAJORITY(replies[p], base[p]) ->
        assert(list[base[p]].successor == 0 || list[base[p]].successor == value[p]);
+       for (i : 0 .. 1) {
+         if :: HAS(list[value[p]].reported, i) -> list[value[p]].wait[i] = sent[i] :: else fi
+       };
+       list[value[p]].reported = 0;
        list[base[p]].successor = value[p]; list[value[p]].chosen = 1;
        phase[p] = DONE; replies[p] = 0 }
   :: d_step { phase[p] == 0 && task[p] >= FIRST ->
@@ -247,7 +272,7 @@ end:
   :: d_step { HAS(may_lose, h) && !host[h].disk -> \
        losses++; host[h].disk = 1; host[h].known = 0; host[h].min_generation = 0; host[h].promised = 0; \
        host[h].accepted_ballot = 0; host[h].accepted = 0; \
-       host[h].holder = 0; host[h].round = 0; host[h].highest = 0 } \
+       host[h].holder = 0; host[h].round = 0; host[h].highest = 0; host[h].moved = 0 } \
   :: d_step { mutation == RESTART_FORGETS_GRANT && LIVE(h) -> host[h].round = 0 }
 
 proctype Disks() {
@@ -264,6 +289,7 @@ init {
       may_lose = atoi(getenv("MAY_LOSE")); renewals = atoi(getenv("RENEWALS"));
       task[0] = atoi(getenv("TASK0")); wanted[0] = atoi(getenv("WANTED0"));
       task[1] = atoi(getenv("TASK1")); wanted[1] = atoi(getenv("WANTED1"));
+      legacy = atoi(getenv("LEGACY"));
       now.list[1].voters = atoi(getenv("VOTERS"));
     };
     list[1].generation = 1;

@@ -287,6 +287,34 @@ TEST_F(LeaseMachineTest, TheVotersFinishAnAbandonedChange) {
   EXPECT_EQ(Acquire(4, "job", kSecond * 5).outcome, Outcome::kOk);
 }
 
+TEST_F(LeaseMachineTest, TheLeaseSurvivesDisksThatFillUpDuringAChange) {
+  NameThree();
+  const auto holder = AcquireAndRenew(3), waiter = AcquireAndRenew(4);
+  for (const Kind phase : {Kind::kPrepare, Kind::kAccept}) {
+    world_.network().drops = [&](size_t, size_t to, const Message& m) {
+      if (m.kind == phase) world_.host(to).is_disk_full = true;
+      return false;
+    };
+    EXPECT_EQ(Name(5, {"f"}).outcome, Outcome::kNoMajority);
+    world_.RunFor(kSecond * 10);
+    world_.network().drops = nullptr;
+    for (size_t host = 0; host < 3; ++host) world_.host(host).is_disk_full = false;
+    world_.RunFor(kSecond * 10);
+    EXPECT_EQ(holder->losses, 0);
+  }
+}
+
+TEST_F(LeaseMachineTest, TheVotersSoonLearnAListWhoseProposerFailed) {
+  NameThree();
+  world_.network().drops = [&](size_t from, size_t, const Message& m) {
+    if (from == 5 && m.kind == Kind::kAccept) world_.After({}, [this] { world_.Crash(5); });
+    return false;
+  };
+  world_.Do(5, [](Machine& m, uint64_t op) { m.changer().Begin(op, {{"d"}}); });
+  world_.RunFor(Duration::Millis(500));
+  EXPECT_EQ(world_.host(3).disk.list.Names(), std::vector<std::string>{"d"});
+}
+
 TEST_F(LeaseMachineTest, FullDisksStopNewGrantsButNotRenewals) {
   NameThree();
   const auto holder = AcquireAndRenew(3);

@@ -26,13 +26,14 @@ class Scenario:
     tasks: tuple[str, ...] = ()
     may_lose: str = ""  # these hosts may lose their disks
     renewals: str = ""  # which of the holders a and b may renew
+    legacy: str = ""  # these hosts run 0.2.0
 
     def environment(self) -> dict[str, str]:
         def mask(hosts: str) -> str:
             return str(sum(1 << "abcd".index(host) for host in set(hosts)))
 
         values = {"VOTERS": mask(self.voters), "MAY_LOSE": mask(self.may_lose),
-                  "RENEWALS": mask(self.renewals)}
+                  "RENEWALS": mask(self.renewals), "LEGACY": mask(self.legacy)}
         members = self.voters + self.may_lose + "ab"
         for index, task in enumerate((*self.tasks, "", "")[:2]):
             kind, _, wanted = task.partition(" ")
@@ -51,6 +52,7 @@ SMALL = {
     "reset after a lost disk": Scenario("a", ("RESET b",), may_lose="a", renewals="ab"),
 }
 LARGE = {
+    "mixed releases": Scenario("abc", ("CHANGE d",), renewals="ab", legacy="a"),
     "one of three is replaced": Scenario("abc", ("CHANGE bcd",), may_lose="a", renewals="ab"),
     "a lost disk is named again": Scenario("abc", ("CHANGE abc",), may_lose="a", renewals="ab"),
     "rival changes of three": Scenario("abc", ("CHANGE d", "CHANGE a"), may_lose="b"),
@@ -67,6 +69,9 @@ MUTATIONS = {
     "NO_WAIT": "replacement",
     "NO_FLOOR": "replacement",
     "NO_HANDOVER": "replacement",
+    "RENEWAL_AFTER_ACCEPT": "replacement",
+    "WAIT_ONLY_FOR_THE_REST": "replacement",
+    "RENEWAL_OF_UNREPORTED_GRANT": "replacement",
     "IGNORE_ACCEPTED": "rival changes",
     "WAIT_NOT_PASSED_ON": "rival changes",
     "NO_MIN_GENERATION": "rival first lists",

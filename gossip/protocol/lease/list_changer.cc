@@ -8,6 +8,7 @@ namespace {
 
 constexpr Duration kPhaseTimeout = Duration::Seconds(3);  // since the last useful reply
 constexpr Duration kRepairAfter = Duration::Seconds(1);
+constexpr Duration kRepeatAcceptAfter = Duration::Millis(100);
 constexpr int kRetriesMax = 10;
 
 }  // namespace
@@ -88,7 +89,7 @@ void ListChanger::OnIdentified() {
   }
   if (is_resetting || list.voters.empty()) return Finish(Outcome::kNeedsReset);
   if (WantedVoters() == list.voters) return Install();
-  // A promise suspends renewals, so first check that the change can finish quickly.
+  // An acceptance suspends renewals, so first check that the change can finish quickly.
   write_limit_ = kPhaseTimeout;
   Ask(Phase::kSettle, {.kind = Kind::kStatus}, list.Names());
 }
@@ -240,16 +241,34 @@ void ListChanger::Finish(Outcome outcome) {
                           .list = voter_.list()});
 }
 
+bool ListChanger::MayRepeatAccept() const {
+  const StoredState& state = voter_.state();
+  return state.accepted && state.accepted_ballot == state.promised &&
+         state.promised != repeated_ballot_;
+}
+
+// Holders cannot wait long for a proposer that has failed after its accept request. Any host may
+// repeat that request and count the replies. Unlike a new ballot, this disturbs no live proposer.
+void ListChanger::Repair() {
+  operation_ = 0;
+  change_ = {};
+  const StoredState& state = voter_.state();
+  if (!MayRepeatAccept()) return Prepare();
+  repeated_ballot_ = state.accepted_ballot;
+  next_ = state.accepted.value_or(VoterList());
+  Ask(Phase::kAccept, {.kind = Kind::kAccept, .ballot = repeated_ballot_, .proposal = next_},
+      state.list.Names());
+}
+
 Instant ListChanger::RepairAt() const {
+  if (MayRepeatAccept()) return voter_.changing_since() + kRepeatAcceptAfter;
   return std::max(voter_.changing_since(), last_finished_) + kRepairAfter;
 }
 
 void ListChanger::OnTime() {
   if (phase_ == Phase::kIdle) {
-    if (ctx_.now < RepairAt()) return;
-    operation_ = 0;
-    change_ = {};
-    return Prepare();
+    if (ctx_.now >= RepairAt()) Repair();
+    return;
   }
   if (ctx_.now < round_.end()) return round_.ResendIfDue(ctx_);
   if (phase_ == Phase::kBackoff) return Identify();

@@ -60,6 +60,8 @@ class ListChanger {
   bool IsBootstrapping() const { return change_.reset_floor || !voter_.list().exists(); }
   std::vector<std::string> AllMembers() const;
   std::vector<NamedVoter> WantedVoters() const;
+  bool MayRepeatAccept() const;
+  void Repair();
   Instant RepairAt() const;
   uint64_t NextBallot();
   void Ask(Phase phase, Message request, const std::vector<std::string>& targets);
@@ -88,7 +90,8 @@ class ListChanger {
   std::map<std::string, uint64_t> ids_;
   uint64_t highest_min_generation_ = 0;
   bool had_voters_ = false;
-  uint64_t highest_ballot_ = 0;  // seen or used
+  uint64_t highest_ballot_ = 0;   // seen or used
+  uint64_t repeated_ballot_ = 0;  // the last one whose accept request this host repeated
   Duration write_limit_;
   VoterList next_;
   uint64_t accepted_ballot_ = 0;

@@ -11,7 +11,7 @@ constexpr size_t kHeldBackMax = 4'096;
 constexpr Duration kSweepInterval = Duration::Seconds(1);
 constexpr Duration kStoreRetry = Duration::Millis(500);
 constexpr Duration kPriorityLasts = Duration::Millis(2'500);  // a waiter asks every second
-// A change suspends renewals for about five writes, and a holder tolerates a quarter of its TTL.
+// A change suspends renewals for up to five writes, and a holder tolerates a quarter of its TTL.
 constexpr int kWritesPerTtl = 20;
 
 // FNV-1a. It is sent on the wire. A collision only makes a name wait without need.
@@ -69,6 +69,7 @@ void Voter::OnRequest(const std::string& from, const Message& request) {
   if (reply.verdict == Verdict::kYes && IsPromise(request.kind)) {
     const auto grant = running_.find(request.name);
     needed = std::max(promise_version_, grant == running_.end() ? 0 : grant->second.version);
+    if (request.kind != Kind::kRenew) needed = std::max(needed, ballot_version_);
   }
   if (needed <= stored_version_) return ctx_.Send(from, std::move(reply));
   if (disk_.IsStalled(ctx_.now)) {  // the real reply can still follow
@@ -148,7 +149,7 @@ Verdict Voter::OnAcquire(const std::string& from, const Message& request, Messag
 // The sender held the lease when it sent this, so a rival with a token up to its own cannot win.
 // A voter that missed the grant, or is new, can therefore accept the renewal.
 Verdict Voter::OnRenew(const std::string& from, const Message& request, Message* reply) {
-  if (VotingState() != Verdict::kYes) return VotingState();
+  if (VotingState() != Verdict::kYes && !MayRenewDuringChange(request)) return VotingState();
   const Verdict verdict = HasLaterRival(request) ? Verdict::kHeld : RecordGrant(from, request);
   if (verdict != Verdict::kYes) return verdict;
   // The handover has excluded all rivals under earlier lists, and the grant protects the sender.
@@ -232,7 +233,9 @@ Verdict Voter::OnIdentify(const std::string& from, const Message& request, Messa
   return Verdict::kDiskFailed;
 }
 
-// The first promise freezes the voter, so the token and the wait in its reply are final.
+// After its first promise, the voter records no new grant, so the token and the names in its reply
+// are final. It renews its grants until it has stored an acceptance. No renewal that starts after a
+// list is chosen can therefore win, and the new voters need to wait for one TTL only.
 Verdict Voter::OnBallot(const Message& request, Message* reply) {
   if (VotingState() != Verdict::kYes && VotingState() != Verdict::kChanging) return VotingState();
   if (request.ballot < state_.promised) {
@@ -240,9 +243,13 @@ Verdict Voter::OnBallot(const Message& request, Message* reply) {
     return Verdict::kStaleBallot;
   }
   changing_since_ = ctx_.now;
-  if (request.ballot > std::exchange(state_.promised, request.ballot)) NotePromise();
+  if (state_.promised == 0) freeze_version_ = UINT64_MAX;
+  if (request.ballot > std::exchange(state_.promised, request.ballot)) ballot_version_ = ++version_;
   if (request.kind == Kind::kAccept) {
-    if (request.ballot > std::exchange(state_.accepted_ballot, request.ballot)) NotePromise();
+    if (request.ballot > std::exchange(state_.accepted_ballot, request.ballot)) {
+      ballot_version_ = ++version_;
+    }
+    freeze_version_ = std::min(freeze_version_, ballot_version_);
     state_.accepted = request.proposal;
     return Verdict::kYes;
   }
@@ -251,9 +258,9 @@ Verdict Voter::OnBallot(const Message& request, Message* reply) {
   reply->token = HighestOfAll();
   reply->time = WaitLeft();
   reply->wait_names = WaitLeft() > Duration() ? list().wait_names : std::set<uint32_t>();
-  for (const auto& [name, running] : running_) {
+  for (const auto& [name, grant] : state_.grants) {
     if (!FindLive(name)) continue;
-    reply->time = std::max(reply->time, running.expires - ctx_.now);
+    reply->time = std::max(reply->time, grant.ttl);
     AddWaitNames(std::set{HashOfName(name)}, reply->wait_names);
   }
   return Verdict::kYes;
@@ -276,6 +283,13 @@ Verdict Voter::VotingState() const {
   if (named == nullptr || named->id != state_.id) return Verdict::kNotVoter;
   if (state_.min_generation > list().rank.generation) return Verdict::kResetting;
   return state_.promised != 0 ? Verdict::kChanging : Verdict::kYes;
+}
+
+// Each promise has reported such a grant. A restart revives expired grants, so it freezes the voter.
+bool Voter::MayRenewDuringChange(const Message& request) const {
+  const StoredGrant* grant = FindLive(request.name);
+  return VotingState() == Verdict::kChanging && stored_version_ < freeze_version_ &&
+         grant != nullptr && grant->holder == request.holder;
 }
 
 const StoredGrant* Voter::FindLive(const std::string& name) const {

@@ -81,6 +81,7 @@ class Voter {
 
   // kYes if this host may vote under its list.
   Verdict VotingState() const;
+  bool MayRenewDuringChange(const Message& request) const;
   Duration WaitLeftFor(const std::string& name) const;
   // The names whose holders under an earlier list may not have moved to this one.
   WaitNames UnmovedNames() const;
@@ -106,7 +107,10 @@ class Voter {
   Instant sweep_at_ = Instant::Never();
 
   uint64_t version_ = 0;          // rises with each change of state_
-  uint64_t promise_version_ = 0;  // of the last change of the ID, list, min_generation or ballots
+  uint64_t promise_version_ = 0;  // of the last change of the ID, list or min_generation
+  uint64_t ballot_version_ = 0;   // of the last change of the ballots; renewals do not wait for it
+  // During a change, renewals continue until this version is stored.
+  uint64_t freeze_version_ = 0;
   uint64_t stored_version_ = 0;
   std::optional<uint64_t> storing_version_;
   std::optional<Instant> retry_store_at_;  // set while the disk fails
