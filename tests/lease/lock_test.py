@@ -5,6 +5,7 @@
 """
 
 import base64
+import grp
 import hmac
 import json
 import os
@@ -182,6 +183,24 @@ class LockTest(WaitingTest):
         done = self.sotto("b", "lock", "drained", "--no-wait", *options, "--", "true")
         self.assertEqual(done.returncode, 75)
         self.assertIn("service db is draining", done.stderr)
+
+    def test_an_application_can_follow_a_service_of_the_operator(self):
+        cluster = self.new_cluster("application")
+        app_socket = f"{cluster.folder}/app/app.sock"
+        os.mkdir(os.path.dirname(app_socket), 0o750)
+        drop_ins = pathlib.Path(cluster.folder, "x", "conf.d")
+        drop_ins.mkdir(parents=True)
+        (drop_ins / "app.toml").write_text(f'[admin]\napp_socket = "{app_socket}"\n'
+                                           f'app_group = "{grp.getgrgid(os.getegid()).gr_name}"\n')
+        cluster.add("x")
+        operator = ("--target", f"unix:{cluster.path('x')}")
+        cluster.run(*operator, "lock", "voters", "set", "x")
+        cluster.run(*operator, "services", "add", "db", "5432")
+        lock = ("--target", f"unix:{app_socket}", "lock", "job", "--while-service", "db")
+        cluster.run(*lock, "--wait", "20s", "--", "true")
+        cluster.run(*operator, "services", "drain", "--all")
+        with self.assertRaisesRegex(AssertionError, "service db is draining"):
+            cluster.run(*lock, "--no-wait", "--", "true")
 
     def test_a_holder_yields_to_a_higher_priority(self):
         wrapper, child = self.hold("a", "ranked", "", "5s",

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
@@ -30,7 +31,25 @@ bool IsWorthWaiting(const std::string& code, const LockCandidate::Terms& terms) 
   if (code == "LOCK_NO_VOTERS" || code == "LOCK_RESET_NEEDED") return terms.outlasts_errors;
   return code == "LOCK_HELD" || code == "LOCK_NO_MAJORITY" || code == "LOCK_LOST" ||
          code == "LOCK_NOT_ELIGIBLE" || code == "API_BUSY" || code == "DAEMON_TIMEOUT" ||
-         code == "DAEMON_GONE";
+         code == "DAEMON_GONE" || code == "STATE_NOT_READY";
+}
+
+// The statuses of this node's instances of the service.
+absl::StatusOr<std::set<std::string>> LocalStatuses(const ApiClient& client,
+                                                    const std::string& service) {
+  std::set<std::string> statuses;
+  SOTTO_ASSIGN_OR_RETURN(const auto local, client.Call(api::kGetLocalServices));
+  for (const api::LocalInstance& instance : local.data) {
+    if (instance.service == service) statuses.insert(instance.status);
+  }
+  if (!statuses.empty()) return statuses;
+  // An application's local list has only the instances that it has added.
+  SOTTO_ASSIGN_OR_RETURN(const auto cluster,
+                         client.Call(api::kGetServices, {.name = service, .all = true}));
+  for (const api::Instance& instance : cluster.data) {
+    if (instance.member == cluster.observer) statuses.insert(instance.status);
+  }
+  return statuses;
 }
 
 }  // namespace
@@ -137,12 +156,8 @@ absl::Status LockCandidate::CheckEligible(const Terms& terms) {
 absl::Status LockCandidate::CheckService(Duration timeout) {
   if (flags_.service.empty()) return absl::OkStatus();
   SetTimeout(timeout);
-  SOTTO_ASSIGN_OR_RETURN(const auto response, client_.Call(api::kGetLocalServices));
-  const auto has = [&](const char* status) {
-    return std::ranges::any_of(response.data, [&](const api::LocalInstance& instance) {
-      return instance.service == flags_.service && instance.status == status;
-    });
-  };
+  SOTTO_ASSIGN_OR_RETURN(const auto statuses, LocalStatuses(client_, flags_.service));
+  const auto has = [&statuses](const char* status) { return statuses.contains(status); };
   if (has("passing") || (has("failing") && flags_.unhealthy_priority > 0)) {
     priority_ = has("passing") ? flags_.priority : flags_.unhealthy_priority;
     return absl::OkStatus();
