@@ -1,8 +1,7 @@
 """The third-party code inside the portable programs: its link flags, versions and notices.
 
 Static linking changes only link flags, so the objects of an ordinary build are reused. The linker
-searches a directory first that holds nothing but archives. On amd64, lld also places the functions
-that a running sottod uses side by side (docs/internals/decisions/0042-function-order.md).
+searches a directory first that holds nothing but archives.
 """
 
 import glob
@@ -10,7 +9,6 @@ import hashlib
 import json
 import os
 import re
-import shutil
 import subprocess
 import tempfile
 import urllib.parse
@@ -21,7 +19,6 @@ from package.prefix import PrefixError
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
 _RUNTIME = os.path.join(_HERE, "portable_runtime.cc")
-FUNCTION_ORDER = os.path.join(_HERE, "function_order.txt")
 _LICENCE_TEXTS = "/usr/share/common-licenses"
 
 
@@ -65,23 +62,12 @@ def _archives(machine: Machine) -> list[str]:
     return found
 
 
-def _order_options(machine: Machine, order_file: str) -> list[str]:
-    """gold and GNU ld cannot order by symbol, which the code of Debian's archives needs."""
-    if machine.root or machine.architecture != "amd64":
-        return []
-    if shutil.which("ld.lld") is None:
-        raise PrefixError("PACKAGE_FAILED", "the linker ld.lld is missing", "apt install lld")
-    # The file names functions of sottod, which other programs and later commits can lack.
-    return ["-fuse-ld=lld", f"-Wl,--symbol-ordering-file={order_file}",
-            "-Wl,--no-warn-symbol-ordering"]
-
-
 def link_options(machine: Machine) -> list[str]:
     """Compiler options that follow a program's own objects and libraries."""
     archives = _archives(machine)
     # Bazel does not track these files. The digest in the path makes it link again after an update.
     digest = hashlib.sha256()
-    for path in (*archives, _RUNTIME, FUNCTION_ORDER, __file__):
+    for path in (*archives, _RUNTIME, __file__):
         with open(path, "rb") as file:
             digest.update(hashlib.file_digest(file, "sha256").digest())
     versions = "".join(f"{one.name} {machine.version_of(_package(machine, one))}\n"
@@ -94,7 +80,6 @@ def link_options(machine: Machine) -> list[str]:
             os.symlink(path, f"{partial}/{os.path.basename(path)}")
         output(machine.compiler, "-std=c++20", "-O2", "-fPIC", "-fvisibility=hidden", "-c",
                f"-DSOTTO_BUNDLED={json.dumps(versions)}", _RUNTIME, "-o", f"{partial}/runtime.o")
-        shutil.copy(FUNCTION_ORDER, f"{partial}/order")
         with open(f"{partial}/exports", "w", encoding="ascii") as script:
             script.write("{ local: *; };\n")
         # Archives use each other, so the linker gets all of them once more, as a group.
@@ -102,8 +87,7 @@ def link_options(machine: Machine) -> list[str]:
             script.write("GROUP(" + " ".join(f'"{path}"' for path in archives) + ")\n")
         publish(partial, directory)
     return [f"-L{directory}", f"{directory}/runtime.o", f"{directory}/archives", "-lm",
-            f"-Wl,--version-script={directory}/exports", "-Wl,--gc-sections",
-            *_order_options(machine, f"{directory}/order")]
+            f"-Wl,--version-script={directory}/exports", "-Wl,--gc-sections"]
 
 
 def bazel_flags(machine: Machine) -> list[str]:

@@ -9,16 +9,13 @@ import unittest
 from unittest import mock
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import bundled, elf, function_order, image, machine  # noqa: E402
+from package import bundled, elf, image, machine  # noqa: E402
 from package.prefix import Entry, PrefixError  # noqa: E402
 
 SOURCE = """
 #include <openssl/sha.h>
 #include <sqlite3.h>
-int first(void) { return SHA256((const unsigned char*)"", 0, 0) == 0; }
-int rare(void) { return sqlite3_sleep(0); }
-int second(void) { return 0; }
-int main(int argc, char** argv) { return argc > 1 ? rare() : first() + second(); }
+int main(void) { return SHA256((const unsigned char*)"", 0, 0) == 0 || sqlite3_sleep(0); }
 """
 PRINT_CIPHERS = """
 #include <openssl/ssl.h>
@@ -30,16 +27,6 @@ int main(void) {
   for (int i = 0; SSL_get_cipher_list(ssl, i); ++i) puts(SSL_get_cipher_list(ssl, i));
 }
 """
-
-
-class OrderText(unittest.TestCase):
-    def test_a_name_stays_in_its_first_group(self):
-        text = function_order.order_text({"Idle": {"b", "a"}, "Commands": {"c", "a"}})
-        self.assertEqual(text.splitlines()[1:], ["# Idle", "a", "b", "# Commands", "c"])
-
-    def test_only_executed_functions_count(self):
-        profile = "ob=/bin/x\nfn=main\n0 3\ncfn=callee\ncalls=1 0\nfn=(below main)\nfn=_Z1fv\n"
-        self.assertEqual(function_order.executed(profile), {"main", "_Z1fv"})
 
 
 class Image(unittest.TestCase):
@@ -81,26 +68,18 @@ class Versions(unittest.TestCase):
         self.assertRegex(urls["libssl-dev"], r"^pkg:deb/debian/libssl-dev@3.*&upstream=openssl$")
 
 
-@unittest.skipUnless(machine.is_debian_12() and machine.native().architecture == "amd64",
-                     "only this release build orders its functions")
+@unittest.skipUnless(machine.is_debian_12(), "a release needs Debian 12")
 class Linking(unittest.TestCase):
-    def test_listed_functions_come_first_and_the_program_stays_portable(self):
+    def test_the_program_is_portable(self):
         with tempfile.TemporaryDirectory() as work:
-            order = ["second", "SHA256", "removed_since", "first"]
-            for name, text in (("main.c", SOURCE), ("order", "# Idle\n" + "\n".join(order))):
-                with open(f"{work}/{name}", "w", encoding="ascii") as file:
-                    file.write(text)
-            with mock.patch.object(bundled, "FUNCTION_ORDER", f"{work}/order"), \
-                    mock.patch.dict(os.environ, XDG_CACHE_HOME=work):
+            with open(f"{work}/main.c", "w", encoding="ascii") as file:
+                file.write(SOURCE)
+            with mock.patch.dict(os.environ, XDG_CACHE_HOME=work):
                 options = bundled.link_options(machine.native())
             machine.output("gcc", "-ffunction-sections", "main.c", "-Wl,--fatal-warnings",
                            *options, cwd=work)
             machine.output(f"{work}/a.out")
-            self.assertEqual(elf.problems(f"{work}/a.out", "amd64"), [])
-            placed = machine.output("nm", "--numeric-sort", "--format=just-symbols",
-                                    f"{work}/a.out").split()
-        self.assertEqual([name for name in placed if name in (*order, "rare")],
-                         ["second", "SHA256", "first", "rare"])
+            self.assertEqual(elf.problems(f"{work}/a.out", machine.native().architecture), [])
 
     def test_the_bundled_openssl_offers_the_same_ciphers_as_the_shared_one(self):
         offered = []
@@ -112,9 +91,6 @@ class Linking(unittest.TestCase):
                 offered.append(machine.output(f"{work}/a.out").split())
         self.assertIn("TLS_CHACHA20_POLY1305_SHA256", offered[0])
         self.assertEqual(offered[1], offered[0])
-
-    def test_a_cross_build_keeps_its_linker(self):
-        self.assertEqual(bundled._order_options(machine.Machine("arm64", "/sysroot"), "order"), [])
 
 
 if __name__ == "__main__":
