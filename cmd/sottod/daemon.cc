@@ -129,7 +129,7 @@ class Daemon {
 
   // The signals are taken first: one that comes during the start is not lost.
   absl::Status Start(bool secrets_locked, bool accept_rollback);
-  DaemonExit Run(SelfRestart* restart, std::unique_ptr<PemCache> pem_cache);
+  DaemonExit Run(SelfRestart* restart);
 
  private:
   void WaitForSignal();
@@ -429,13 +429,12 @@ void Daemon::LogReady() {
   NotifyReady();
 }
 
-DaemonExit Daemon::Run(SelfRestart* restart, std::unique_ptr<PemCache> pem_cache) {
+DaemonExit Daemon::Run(SelfRestart* restart) {
   restart_ = restart;
   WaitForSignal();
   if (const auto timeout = WatchdogTimeout()) FeedWatchdog(*timeout / 6);
   // After the agent's first tick, which is already waiting on this loop.
-  asio::post(io_, [this, &pem_cache] {
-    pem_cache.reset();
+  asio::post(io_, [this] {
     Tick();
     WaitForTick();
   });
@@ -611,8 +610,7 @@ void Daemon::Tick() {
 }  // namespace
 
 DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log,
-                     bool secrets_locked, bool accept_rollback, SelfRestart* restart,
-                     std::unique_ptr<PemCache> pem_cache) {
+                     bool secrets_locked, bool accept_rollback, SelfRestart* restart) {
   EndGuard guard([log, restart] {
     log->Write({LogLevel::kWarn,
                 "end_hung",
@@ -629,7 +627,7 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, D
     log->Finish();
     return code;
   }
-  return daemon.Run(restart, std::move(pem_cache));
+  return daemon.Run(restart);
 }
 
 }  // namespace sotto

@@ -7,22 +7,17 @@
 #ifndef SOTTO_CMD_SOTTOD_DAEMON_H_
 #define SOTTO_CMD_SOTTOD_DAEMON_H_
 
-#include <memory>
-
 #include "cmd/config/config.h"
 #include "cmd/sottod/log/log.h"
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
-#include "crypto/pki/pem_cache.h"
 
 namespace sotto {
 
 // `loaded` is OK and checked. `secrets_locked`: what HardenProcess said. If `restart` is prepared
 // on return, the node has stopped for an address change, and the caller must execute it.
-// `pem_cache` is destroyed when the start is complete.
 DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log,
-                     bool secrets_locked, bool accept_rollback, SelfRestart* restart,
-                     std::unique_ptr<PemCache> pem_cache);
+                     bool secrets_locked, bool accept_rollback, SelfRestart* restart);
 
 }  // namespace sotto
 

@@ -25,7 +25,6 @@
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
 #include "cmd/start_exit.h"
-#include "crypto/pki/pem_cache.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {
@@ -105,7 +104,6 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
     Say(UnconfiguredText());
     return kStartBadConfig;
   }
-  auto pem_cache = std::make_unique<PemCache>();
   const absl::Status prepared =
       loaded.ok() && !flags.check ? PrepareIdentity(loaded.config) : absl::OkStatus();
   if (!prepared.ok()) {
@@ -141,8 +139,7 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
          "config_note",
          {{"code", finding.code}, {"where", finding.where}, {"message", finding.message}}});
   }
-  return RunDaemon(sources, loaded, log->get(), secrets_locked, flags.accept_rollback, restart,
-                   std::move(pem_cache));
+  return RunDaemon(sources, loaded, log->get(), secrets_locked, flags.accept_rollback, restart);
 }
 
 int Main(int argc, char** argv) {

@@ -13,8 +13,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_internal.h"
-#include "crypto/pki/der_delta_internal.h"
-#include "crypto/pki/pem_cache.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/public_key_internal.h"
 #include "crypto/sha256.h"
@@ -199,11 +197,8 @@ absl::StatusOr<internal::X509Ptr> ParseMemberX509(std::string_view der) {
 // works best with a key that a provider has decoded.
 absl::StatusOr<CertificateRef> FromDerOfFile(std::string_view der) {
   SOTTO_RETURN_IF_ERROR(CheckSize(der.size()));
-  if (CertificateRef cached = PemCache::Find(der)) return cached;
   SOTTO_ASSIGN_OR_RETURN(internal::X509Ptr x509, ParseX509(der));
-  SOTTO_ASSIGN_OR_RETURN(CertificateRef parsed, Certificate::Native::Make(std::move(x509), der));
-  PemCache::Add(parsed);
-  return parsed;
+  return Certificate::Native::Make(std::move(x509), der);
 }
 
 std::string_view ViewOf(const ASN1_STRING* text) {
@@ -273,20 +268,7 @@ absl::StatusOr<CertificateIdentity> ParseIdentityUri(std::string_view uri) {
 }
 
 Certificate::Certificate() = default;
-Certificate::~Certificate() { delete rebuilt_der_.load(); }
-
-const std::string& Certificate::der() const {
-  if (!base_) return stored_;
-  const std::string* kept = rebuilt_der_.load();
-  if (kept != nullptr) return *kept;
-  auto rebuilt = std::make_unique<const std::string>(CopyDer());
-  // If another thread was faster, `kept` receives its result.
-  return rebuilt_der_.compare_exchange_strong(kept, rebuilt.get()) ? *rebuilt.release() : *kept;
-}
-
-std::string Certificate::CopyDer() const {
-  return base_ ? internal::ApplyDelta(*base_, stored_) : stored_;
-}
+Certificate::~Certificate() = default;
 
 absl::StatusOr<CertificateRef> Certificate::FromDer(std::span<const uint8_t> der) {
   SOTTO_RETURN_IF_ERROR(CheckSize(der.size()));
@@ -311,7 +293,7 @@ absl::StatusOr<CertificateRef> Certificate::Native::Make(internal::X509Ptr parse
   // Parses the extensions into the object now: later readers only read.
   X509_check_purpose(x509, -1, 0);
   std::shared_ptr<Certificate> certificate(new Certificate());
-  certificate->stored_ = std::string(der);
+  certificate->der_ = std::string(der);
   certificate->sha256_ = Sha256(der);
   SOTTO_ASSIGN_OR_RETURN(certificate->not_before_, internal::UnixTime(X509_get0_notBefore(x509)));
   SOTTO_ASSIGN_OR_RETURN(certificate->not_after_, internal::UnixTime(X509_get0_notAfter(x509)));
@@ -327,7 +309,7 @@ absl::StatusOr<CertificateRef> Certificate::Native::Make(internal::X509Ptr parse
 }
 
 CertificateRef Certificate::Compact(const CertificateRef& certificate,
-                                    std::shared_ptr<const std::string> base) {
+                                    const std::shared_ptr<const std::string>& /*unused*/) {
   const Native& native = certificate->native();
   if (!native.x509 || native.summary.key_size == 0 || certificate->IsAuthority()) {
     return certificate;
@@ -335,15 +317,7 @@ CertificateRef Certificate::Compact(const CertificateRef& certificate,
   struct Constructible : Certificate {};  // lets make_shared use the private constructor
   const std::shared_ptr<Certificate> compact = std::make_shared<Constructible>();
   compact->native_ = std::make_unique<Native>(Native{nullptr, native.summary});
-  const std::string& der = certificate->der();
-  if (base && base->size() <= kDerBytesMax) {
-    compact->stored_ = internal::MakeDelta(*base, der);
-    compact->base_ = std::move(base);
-    // Signatures are verified with the key from the rebuilt bytes.
-    SOTTO_CHECK(compact->CopyDer() == der);
-  } else {
-    compact->stored_ = der;
-  }
+  compact->der_ = certificate->der_;
   compact->sha256_ = certificate->sha256_;
   compact->not_before_ = certificate->not_before_;
   compact->not_after_ = certificate->not_after_;
@@ -355,7 +329,7 @@ internal::X509Ptr internal::X509Of(const Certificate& certificate) {
     X509_up_ref(kept);
     return X509Ptr(kept);
   }
-  absl::StatusOr<X509Ptr> parsed = ParseMemberX509(certificate.CopyDer());
+  absl::StatusOr<X509Ptr> parsed = ParseMemberX509(certificate.der());
   // These bytes were parsed before, so this fails only without memory.
   SOTTO_CHECK(parsed.ok());
   return *std::move(parsed);
@@ -418,7 +392,7 @@ std::string Certificate::SerialHex() const {
 std::string Certificate::PublicKeyDer() const {
   const Native::Summary& summary = native_->summary;
   if (summary.key_size == 0) return internal::PublicKeyDerOf(native_->x509.get());
-  return CopyDer().substr(summary.key_offset, summary.key_size);
+  return der().substr(summary.key_offset, summary.key_size);
 }
 
 std::string Certificate::KeyText() const {

@@ -6,7 +6,6 @@
 #ifndef SOTTO_CRYPTO_PKI_CERTIFICATE_H_
 #define SOTTO_CRYPTO_PKI_CERTIFICATE_H_
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <span>
@@ -57,21 +56,18 @@ class Certificate {
   // TrustStore::Verify then parse the DER on each call. A CA certificate is returned unchanged. So
   // is a certificate whose key is not P-256 or Ed25519 in the standard encoding.
   //
-  // `base` may be the DER of another certificate of the cluster. The result then shares `base` and
-  // stores only the differences from it.
+  // The second parameter has no effect. It remains for programs written for 0.2.0.
   static std::shared_ptr<const Certificate> Compact(
       const std::shared_ptr<const Certificate>& certificate,
-      std::shared_ptr<const std::string> base = nullptr);
+      const std::shared_ptr<const std::string>& unused = nullptr);
   ~Certificate();
 
   // INVALID_ARGUMENT CERT_NO_IDENTITY: no sotto URI, more than one, or a malformed one; a CN-only
   // certificate ends here.
   absl::StatusOr<CertificateIdentity> Identity() const;
 
-  // A certificate that is stored as differences rebuilds its DER on the first call, and keeps it.
-  const std::string& der() const;
-  // The same bytes, but the certificate does not keep them. Use it for the members' certificates.
-  std::string CopyDer() const;
+  const std::string& der() const { return der_; }
+  std::string CopyDer() const { return der_; }
   const Hash256& sha256() const { return sha256_; }  // of the DER
   int64_t not_before_unix_s() const { return not_before_; }
   int64_t not_after_unix_s() const { return not_after_; }
@@ -93,9 +89,7 @@ class Certificate {
  private:
   Certificate();
   std::unique_ptr<Native> native_;
-  std::string stored_;  // the DER, or its differences from `base_` if that is set
-  std::shared_ptr<const std::string> base_;
-  mutable std::atomic<const std::string*> rebuilt_der_{nullptr};  // owned; set once by der()
+  std::string der_;
   Hash256 sha256_;
   int64_t not_before_ = 0;
   int64_t not_after_ = 0;

@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_internal.h"
-#include "crypto/pki/pem_cache.h"
 #include "crypto/pki/public_key_internal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -45,7 +44,6 @@ Credentials::~Credentials() = default;
 
 absl::StatusOr<CredentialsRef> Credentials::FromPem(std::string_view cert_pem,
                                                     std::string_view key_pem) {
-  if (CredentialsRef cached = PemCache::Find(cert_pem, key_pem)) return cached;
   std::shared_ptr<Credentials> credentials(new Credentials());
   SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> found,
                          Certificate::AllFromPem(cert_pem));
@@ -75,7 +73,6 @@ absl::StatusOr<CredentialsRef> Credentials::FromPem(std::string_view cert_pem,
                      " certificates (the node certificate and its intermediate CAs); found ",
                      credentials->chain_.size() + 1));
   }
-  PemCache::Add(cert_pem, key_pem, credentials);
   return CredentialsRef(std::move(credentials));
 }
 

@@ -185,7 +185,7 @@ void DatagramPath::SendCertificates(const Statement& to, const std::vector<Hash2
     if (sent == kCertificateRepliesMax) break;  // the member requests the rest again
     const CertificateRef certificate = context_.cache().FindCertificate(hash);
     if (!certificate) continue;
-    const std::string ders[] = {certificate->CopyDer()};
+    const std::string ders[] = {certificate->der()};
     // The member fetches a certificate over a stream if it does not fit in a datagram.
     if (CertificateWireSizeMax(ders[0].size()) > context_.options().packet_bytes_max) {
       continue;

@@ -32,14 +32,8 @@ absl::StatusOr<TrustedCertificate> VerifiedStore::Judge(const CertificateRef& ce
       CertificateIdentity identity,
       trust_->Verify(*certificate, {}, CertificateRole::kNode, now_unix_s, kCertificateGraceS));
   return TrustedCertificate{
-      Certificate::Compact(certificate, BaseDer(*certificate)), std::move(identity.name),
+      Certificate::Compact(certificate), std::move(identity.name),
       std::min(now_unix_s + kVerdictS, certificate->not_after_unix_s() + kCertificateGraceS)};
-}
-
-std::shared_ptr<const std::string> VerifiedStore::BaseDer(const Certificate& candidate) {
-  const std::lock_guard lock(mutex_);
-  if (!base_der_) base_der_ = std::make_shared<const std::string>(candidate.CopyDer());
-  return base_der_;
 }
 
 std::optional<TrustedCertificate> VerifiedStore::FindTrusted(const Hash256& hash,

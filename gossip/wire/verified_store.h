@@ -81,7 +81,6 @@ class VerifiedStore {
   };
 
   absl::StatusOr<TrustedCertificate> Judge(const CertificateRef& certificate, int64_t now_unix_s);
-  std::shared_ptr<const std::string> BaseDer(const Certificate& candidate);
   void Keep(const TrustedCertificate& trusted);
   void Erase(Hash256 hash);  // by value: callers name it by what is erased
 
@@ -91,8 +90,6 @@ class VerifiedStore {
   LruSet<TrustedCertificate, KeyOf> certificates_;
   // Points into `certificates_`, sorted by name. Entries with one name are in insertion order.
   std::vector<const TrustedCertificate*> certificates_by_name_;
-  // The first accepted certificate. Newly parsed certificates are stored as differences from it.
-  std::shared_ptr<const std::string> base_der_;
   LruSet<StatementRef, KeyOf> membership_;
   // Events, queries, answers and state heads. They must not push out membership statements.
   LruSet<StatementRef, KeyOf> short_lived_;

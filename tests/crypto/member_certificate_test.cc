@@ -1,6 +1,5 @@
-// A member's certificate has four forms: read from a file, read from the network by a faster
-// parse, compact, and compact as differences from another certificate. All must get the same
-// verdict and give the same answers.
+// A member's certificate has three forms: read from a file, read from the network by a faster
+// parse, and compact. All must get the same verdict and give the same answers.
 #include <gtest/gtest.h>
 #include <openssl/core_names.h>
 #include <openssl/pem.h>
@@ -39,18 +38,11 @@ absl::StatusOr<CertificateRef> FromFile(const std::string& der) {
   return Certificate::FromPem({text, size});
 }
 
-std::shared_ptr<const std::string> AnotherMembersDer() {
-  static const auto der = std::make_shared<const std::string>(
-      TestPki("edge-prod", 1'800'000'000).Node("gw-9")->certificate()->der());
-  return der;
-}
-
 std::vector<absl::StatusOr<CertificateRef>> AllForms(const std::string& der) {
   std::vector forms = {FromFile(der), FromNetwork(der)};
   if (!forms.back().ok()) return forms;
   const CertificateRef parsed = *forms.back();
   forms.emplace_back(Certificate::Compact(parsed));
-  forms.emplace_back(Certificate::Compact(parsed, AnotherMembersDer()));
   return forms;
 }
 
@@ -329,7 +321,7 @@ TEST_F(MemberCertificateTest, EachHandshakeChecksTheCertificateAgain) {
 TEST_F(MemberCertificateTest, ThreadsParseAndVerifyAtOnce) {
   const std::string signature = *pki_.Use(pair_)->Sign("text");
   const CertificateRef parsed = *FromNetwork(good_);
-  const CertificateRef compact = Certificate::Compact(parsed, AnotherMembersDer());
+  const CertificateRef compact = Certificate::Compact(parsed);
   std::vector<std::thread> threads(4);
   for (std::thread& thread : threads) {
     thread = std::thread([&] {
