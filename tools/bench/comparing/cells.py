@@ -28,17 +28,12 @@ def cell(figures: Sequence[Figure], unit: str = "") -> str:
     return text if low == high else f"{text} ({low}–{high})"
 
 
-def ratio(ours: Sequence[Figure], theirs: Sequence[Figure]) -> tuple[bool, float] | None:
-    """Whether it is only an upper bound, and the ratio of the medians."""
-    if not ours or not theirs:
-        return None
-    (is_ours_bound, above), (is_bound, below) = rank(median(ours)), rank(median(theirs))
-    return None if is_ours_bound or below == 0 else (is_bound, above / below)
-
-
 def ratio_cell(ours: Sequence[Figure], theirs: Sequence[Figure]) -> str:
-    found = ratio(ours, theirs)
-    return NONE if found is None else f"{'under ' if found[0] else ''}{found[1]:.2f} ×"
+    """The ratio of the medians. An abandoned run has no time, so it gives no ratio."""
+    if not ours or not theirs:
+        return NONE
+    (is_ours_bound, above), (is_bound, below) = rank(median(ours)), rank(median(theirs))
+    return NONE if is_ours_bound or is_bound or below == 0 else f"{above / below:.2f} ×"
 
 
 def values(results: Results, part: str, program: str, field: str) -> list[Figure]:

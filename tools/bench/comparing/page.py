@@ -23,8 +23,6 @@ class Row(NamedTuple):
 
 
 SUMMARY = [
-    Row("{daemons} daemons start at once, until each lists all", "daemons", "join_s", "s"),
-    Row("Resident memory of a daemon (RSS)", "daemons", "rss", "MB"),
     Row("Private memory of a daemon", "daemons", "anonymous", "MB"),
     Row("Idle CPU of a daemon", "daemons", "idle_cpu_ms", "ms/s"),
     Row("A user event reaches all {daemons} daemons", "daemons", "event_all_s", "s"),
@@ -36,14 +34,14 @@ SUMMARY = [
         "median_s", "s"),
     Row("All detect a host that refuses inbound traffic, {many_hosts} nodes", "many/refusing",
         "median_s", "s"),
+    Row("All detect a stopped process, {many_hosts} nodes", "many/stopped", "median_s", "s"),
+    Row("{daemons} daemons start at once, until each lists all", "daemons", "join_s", "s"),
     Row("{nodes} library nodes join, with a cache per node", "nodes", "join_converge_s", "s"),
     Row("CPU time of that join", "nodes", "join_cpu_s", "s"),
     Row("Resident memory of such a node", "nodes", "rss_bytes_per_node", "KB"),
-    Row("{large:,} library nodes join, with a **shared cache**", "large", "join_converge_s", "s"),
-    Row("{largest:,} library nodes join, with a **shared cache**", "largest", "join_converge_s",
-        "s"),
 ]
 _DAEMONS = [Row(title, "daemons", field, unit) for title, field, unit in (
+    ("Resident memory (RSS)", "rss", "MB"),
     ("Proportional memory (PSS)", "pss", "MB"),
     ("Threads", "threads", ""),
     ("Idle traffic, with headers", "idle_bytes", "B/s"),
