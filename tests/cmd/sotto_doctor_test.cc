@@ -1,13 +1,18 @@
 // Tests the operator commands `sotto doctor`, `sotto debug bundle` and `sotto mkpasswd`.
 #include <gtest/gtest.h>
+#include <linux/filter.h>
+#include <sys/socket.h>
 
+#include <array>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/local/stream_protocol.hpp>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
 #include <string>
 
+#include "absl/strings/str_replace.h"
 #include "cmd/web/accounts.h"
 #include "tests/cmd/fake_daemon.h"
 #include "tests/support/read_file.h"
@@ -24,7 +29,10 @@ class DoctorTest : public ::testing::Test {
  protected:
   DoctorTest() {
     daemon_.Answer("GET /v1/status", kStatusJson);
-    daemon_.Answer("GET /v1/members", kMembersJson);
+    // The mtu check connects to each member.
+    const std::string address = "127.0.0.1:" + std::to_string(peer_.local_endpoint().port());
+    daemon_.Answer("GET /v1/members", absl::StrReplaceAll(std::string(kMembersJson),
+        {{"10.0.3.12:7950", address}, {"10.0.4.13:7950", address}, {"10.0.4.14:7950", address}}));
     daemon_.Answer("GET /v1/reach?timeout_s=3.000000", kReachJson);
     daemon_.Answer("GET /v1/keys/status?ask=1", kKeyStatusJson);
     daemon_.Answer("GET /v1/certs/members", kMemberCertsJson);
@@ -43,6 +51,8 @@ class DoctorTest : public ::testing::Test {
     return out;
   }
 
+  boost::asio::io_context io_;
+  boost::asio::ip::tcp::acceptor peer_{io_, {boost::asio::ip::address_v4::loopback(), 0}};
   TempDir dir_;
   FakeDaemon daemon_{dir_.File("admin.sock")};
 };
@@ -62,6 +72,20 @@ TEST_F(DoctorTest, ReportsProblemsWithAdvice) {
   const RunResult none = Run({"doctor", "--only", "port"});
   EXPECT_EQ(none.exit, 2);
   EXPECT_TRUE(Has(none.err, "ports, mtu")) << none.err;
+}
+
+TEST_F(DoctorTest, FindsAnMtuBlackHole) {
+  EXPECT_EQ(Run({"doctor", "--only", "mtu"}).exit, 0);
+  // The peer's socket drops packets of more than 1,200 bytes.
+  std::array<sock_filter, 4> rules = {{{BPF_LD | BPF_LEN, 0, 0, 0},
+                                       {BPF_JMP | BPF_JGT, 0, 1, 1'200},
+                                       {BPF_RET, 0, 0, 0},
+                                       {BPF_RET, 0, 0, 1'200}}};
+  const sock_fprog filter{4, rules.data()};
+  ASSERT_EQ(setsockopt(peer_.native_handle(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter), 0);
+  const RunResult result = Run({"doctor", "--only", "mtu"});
+  EXPECT_EQ(result.exit, 1);
+  EXPECT_TRUE(Has(result.out, "small TCP packets reach gw-2")) << result.out;
 }
 
 TEST(Doctor, FindsBlockedTcpInEitherDirection) {

@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <chrono>
 #include <functional>
+#include <future>
 #include <memory>
 #include <ostream>
 #include <random>
@@ -22,6 +23,7 @@
 #include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/diagnose/segment_probe.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
@@ -44,6 +46,8 @@ constexpr double kCertificateSoonS = 14 * 86'400.0;
 // How many members the ports check pings, and how many it may ask to ping this node.
 constexpr size_t kTcpPingsMax = 16;
 constexpr size_t kReversePingsMax = 3;
+// Long enough for three retransmissions, so that ordinary packet loss is not a black hole.
+constexpr std::chrono::seconds kSegmentTimeout{2};
 
 enum class TcpPing { kAnswered, kBlocked, kUnknown };
 
@@ -212,13 +216,46 @@ class Doctor {
             "Allow new inbound TCP connections to " + address + " in the firewall of " + name};
   }
 
-  // As this kernel knows the way to each: nothing is sent.
+  // Dead members are tested too, because a black hole can prevent a join.
   Finding LookAtMtu() {
-    const auto members = client_.Call(api::kGetMembers);
+    auto members = client_.Call(api::kGetMembers);
     if (!members.ok()) return FailureOf(members.status());
+    std::vector<api::Member>& all = members->data;
+    std::shuffle(all.begin(), all.end(), std::mt19937(std::random_device()()));
+    std::ranges::stable_partition(all, [](const api::Member& one) { return one.state != "dead"; });
+    std::vector<std::pair<std::string, std::future<FullSegments>>> probes;
+    for (const api::Member& member : all) {
+      if (member.self || member.state == "left" || member.addresses.empty()) continue;
+      const absl::StatusOr<Endpoint> address = ParseEndpoint(member.addresses[0]);
+      if (!address.ok() || probes.size() == kTcpPingsMax) continue;
+      probes.emplace_back(member.name, std::async(ProbeFullSegments, *address, kSegmentTimeout));
+    }
+    size_t reached = 0;
+    std::vector<std::string> lost;
+    for (auto& [name, probe] : probes) {
+      const FullSegments result = probe.get();
+      reached += result == FullSegments::kArrive;
+      if (result == FullSegments::kLost) lost.push_back(name);
+    }
+    if (!lost.empty()) {
+      std::ranges::sort(lost);
+      return {Level::kFailure,
+              "small TCP packets reach " + JoinWords(lost) +
+                  ", but full-size packets are lost (an MTU black hole). Joins and syncs can hang",
+              "Lower the MTU of this host's interface to that of the path, or allow the ICMP "
+              "messages \"fragmentation needed\" and \"packet too big\""};
+    }
+    Finding finding = LookAtKernelMtu(all);
+    if (finding.level != Level::kOk) return finding;
+    if (reached == 0) return {Level::kSkipped, "no member accepted a TCP connection", {}};
+    finding.text += "; full-size packets reached " + Plural(reached, "member");
+    return finding;
+  }
+
+  static Finding LookAtKernelMtu(const std::vector<api::Member>& members) {
     int least = 65'536;
     std::string where;
-    for (const api::Member& member : members->data) {
+    for (const api::Member& member : members) {
       if (member.self || member.state == "dead") continue;
       for (const std::string& address : member.addresses) {
         const int mtu = MtuTo(address);
