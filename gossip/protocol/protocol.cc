@@ -56,6 +56,26 @@ StatementRef Protocol::AccusationForStream(std::string_view member) const {
   return router_->gossip.AccusationAbout(*entry);
 }
 
+std::vector<StatementRef> Protocol::AccusationsForStream(std::string_view member) const {
+  std::vector<StatementRef> accusations;
+  if (StatementRef own = AccusationForStream(member)) accusations.push_back(std::move(own));
+  if (!router_->health.hearing().ReliesOnStreams()) return accusations;
+  const auto limit = static_cast<size_t>(router_->ctx.options.accusation_burst);
+  for (const MemberEntry* suspect : router_->members.living()) {
+    if (!suspect->suspicion || suspect->name == member) continue;
+    for (StatementRef& one : suspect->row.Effective()) accusations.push_back(std::move(one));
+    if (accusations.size() >= limit) break;
+  }
+  return accusations;
+}
+
+void Protocol::HandleStreamDigests(Instant now, const Source& from, const Ack& ack,
+                                   bool is_complete) {
+  router_->At(now).OnStreamDigests(from, ack, is_complete);
+}
+
+Ack Protocol::MakeAck(uint64_t nonce) const { return router_->MakeAck(nonce); }
+
 void Protocol::HandleStreamUnsent(Instant now, uint64_t nonce) {
   router_->At(now).detector.prober().OnStreamUnsent(nonce);
 }

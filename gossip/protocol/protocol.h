@@ -81,10 +81,18 @@ class Protocol {
   void HandleBootPersisted(Instant now, uint32_t boot_number);
   void HandleBootPersistFailed(Instant now, uint32_t boot_number);
   void HandleStreamAck(Instant now, uint64_t nonce);
+  // Follows HandleStreamAck. A node without UDP compares these digests to find what it has missed.
+  // An ack from a release before 0.3.0 is not complete: it has only the set hash.
+  void HandleStreamDigests(Instant now, const Source& from, const Ack& ack, bool is_complete);
+  // The reply to a ping over a stream.
+  Ack MakeAck(uint64_t nonce) const;
   // The accusation of `member`, or null unless it is suspect. After an ack over a stream, the
   // driver sends it over that stream, asks for the member's own statement, and passes the reply to
   // HandleSyncTable. This lets a member refute although its datagrams are lost.
   StatementRef AccusationForStream(std::string_view member) const;
+  // What the driver sends in that exchange: the accusation of `member`, and on a node without UDP
+  // those of other suspects too. The set hash does not cover accusations, so no sync spreads them.
+  std::vector<StatementRef> AccusationsForStream(std::string_view member) const;
   // The stream of this ping was not begun: this machine refused it (EPERM, ENETUNREACH, EMFILE, …),
   // so that it says nothing about the member. A peer that refuses or is silent needs no report.
   void HandleStreamUnsent(Instant now, uint64_t nonce);

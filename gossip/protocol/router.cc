@@ -275,6 +275,7 @@ Ack ProtocolRouter::MakeAck(uint64_t nonce) const {
 // The part that sent the ping recognizes the nonce.
 void ProtocolRouter::OnAck(MemberEntry& from, const Ack& ack) {
   Prober& prober = detector.prober();
+  health.NoteDatagramAck();
   if (const std::optional<Relay> relay = detector.relay().OnAck(from, ack.nonce)) {
     prober.NoteReply();
     if (MemberEntry* requester = members.Find(relay->prober)) {
@@ -298,6 +299,16 @@ void ProtocolRouter::OnStreamAck(uint64_t nonce) {
   if (!health.minority().census().IsStreamAck(nonce)) return detector.prober().OnStreamAck(nonce);
   detector.prober().NoteReply();
   health.minority().OnStreamAck();
+}
+
+void ProtocolRouter::OnStreamDigests(const Source& from, const Ack& ack, bool is_complete) {
+  MemberEntry* member = members.FindLiving(from.name);
+  if (!member || !member->Runs(from.boot_id)) return;
+  health.NoteStreamAck();
+  if (!health.hearing().ReliesOnStreams()) return;
+  sync.OnViewWithoutGossip(*member, ack.set_hash);
+  if (!is_complete) return;
+  for (const auto& extension : extensions) extension->OnAck(*member, ack);
 }
 
 bool ProtocolRouter::OnSyncTable(const Source& from, const SyncTable& table) {

@@ -41,6 +41,8 @@ struct ProtocolRouter {
   void OnStatement(const StatementRef& statement);
   void OnSigned(const StatementRef& statement);
   void OnStreamAck(uint64_t nonce);
+  void OnStreamDigests(const Source& from, const Ack& ack, bool is_complete);
+  Ack MakeAck(uint64_t nonce) const;
   bool OnSyncTable(const Source& from, const SyncTable& table);
   void OnSyncFinished(SyncId id, SyncOutcome outcome, const Source* peer);
   // A valid frame or stream arrived.
@@ -76,7 +78,6 @@ struct ProtocolRouter {
   bool Apply(const StatementRef& statement, const MemberEntry* source, bool quiet);
   void OnMessages(MemberEntry& from, const std::vector<Message>& messages);
   void OnAck(MemberEntry& from, const Ack& ack);
-  Ack MakeAck(uint64_t nonce) const;
   // Offers an input to each extension until `offer` returns true.
   template <typename Offer>
   void OfferToExtensions(Offer offer);

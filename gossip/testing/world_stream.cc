@@ -333,7 +333,12 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
     Input(At(exchange->server), "dialled",
           [](Protocol& core, Instant now) { core.HandleDialled(now); });
     Node& here = At(exchange->client);
-    Input(here, "ack", [&](Protocol& core, Instant now) { core.HandleStreamAck(now, nonce); });
+    const Node& server = At(exchange->server);
+    Input(here, "ack", [&](Protocol& core, Instant now) {
+      core.HandleStreamAck(now, nonce);
+      core.HandleStreamDigests(now, {server.name, server.identity.boot_id},
+                               server.core->MakeAck(nonce), !server.runs_old_release);
+    });
     FetchRefutation(exchange);
   });
 }
@@ -348,10 +353,10 @@ void World::FetchRefutation(const std::shared_ptr<Exchange>& exchange) {
   };
   Node& client = At(exchange->client);
   Node& server = At(exchange->server);
-  const StatementRef accusation = client.core->AccusationForStream(server.name);
-  if (!accusation) return;
-  Continue(exchange, 1, [this, exchange, &client, &server, accusation, deliver] {
-    deliver(server, client, accusation);
+  const std::vector<StatementRef> accusations = client.core->AccusationsForStream(server.name);
+  if (accusations.empty()) return;
+  Continue(exchange, 1, [this, exchange, &client, &server, accusations, deliver] {
+    for (const StatementRef& accusation : accusations) deliver(server, client, accusation);
     const StatementRef owner = server.core->Find(server.name)->owner;
     Continue(exchange, 1, [&client, &server, owner, deliver] {
       if (owner) deliver(client, server, owner);

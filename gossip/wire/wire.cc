@@ -99,17 +99,29 @@ absl::Status TooLong(std::string_view what) {
 
 // ---- datagrams ----------------------------------------------------------------------------------
 
+void PutAck(const Ack& ack, wire::Ack* out) {
+  out->set_nonce(ack.nonce);
+  out->set_set_hash(ack.set_hash);
+  out->set_events(ack.events);
+  out->set_state(ack.state);
+  out->set_state_starting(ack.state_starting);
+}
+
+Ack AckOf(const wire::Ack& in) {
+  return {in.nonce(), in.set_hash(), in.events(), in.state(), in.state_starting()};
+}
+
+StreamAck StreamAckOf(const wire::StreamAck& in) {
+  StreamAck ack{in.nonce(), in.set_hash()};
+  if (in.has_complete()) ack.complete = AckOf(in.complete());
+  return ack;
+}
+
 struct MessageEncoder {
   wire::Message* out;
 
   void operator()(const Ping& m) const { out->mutable_ping()->set_nonce(m.nonce); }
-  void operator()(const Ack& m) const {
-    out->mutable_ack()->set_nonce(m.nonce);
-    out->mutable_ack()->set_set_hash(m.set_hash);
-    out->mutable_ack()->set_events(m.events);
-    out->mutable_ack()->set_state(m.state);
-    out->mutable_ack()->set_state_starting(m.state_starting);
-  }
+  void operator()(const Ack& m) const { PutAck(m, out->mutable_ack()); }
   void operator()(const IndirectPing& m) const {
     out->mutable_indirect_ping()->set_nonce(m.nonce);
     out->mutable_indirect_ping()->set_target(m.target);
@@ -139,8 +151,7 @@ bool DecodeMessage(const wire::Message& in, std::vector<Message>* out) {
       out->push_back(Ping{in.ping().nonce()});
       return true;
     case wire::Message::kAck:
-      out->push_back(Ack{in.ack().nonce(), in.ack().set_hash(), in.ack().events(), in.ack().state(),
-                         in.ack().state_starting()});
+      out->push_back(AckOf(in.ack()));
       return true;
     case wire::Message::kIndirectPing:
       out->push_back(IndirectPing{in.indirect_ping().nonce(), in.indirect_ping().target()});
@@ -508,6 +519,7 @@ struct StreamEncoder {
   void operator()(const StreamAck& m) const {
     out->mutable_ack()->set_nonce(m.nonce);
     out->mutable_ack()->set_set_hash(m.set_hash);
+    if (m.complete) PutAck(*m.complete, out->mutable_ack()->mutable_complete());
   }
   void operator()(const StreamBusy& m) const {
     out->mutable_busy()->set_retry_after_ms(m.retry_after_ms);
@@ -627,7 +639,7 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
     case wire::StreamMessage::kPing:
       return StreamPing{in.ping().nonce()};
     case wire::StreamMessage::kAck:
-      return StreamAck{in.ack().nonce(), in.ack().set_hash()};
+      return StreamAckOf(in.ack());
     case wire::StreamMessage::kBusy:
       return StreamBusy{in.busy().retry_after_ms()};
     case wire::StreamMessage::kWantStatement:

@@ -193,6 +193,7 @@ struct StreamPing {
 struct StreamAck {
   uint64_t nonce = 0;
   uint64_t set_hash = 0;
+  std::optional<Ack> complete;  // with all digests; absent before 0.3.0
   friend bool operator==(const StreamAck&, const StreamAck&) = default;
 };
 struct StreamBusy {

@@ -31,8 +31,10 @@ void Dialer::Perform(const SendStreamPing& action) {
     context.protocol().HandleStreamHost(SteadyNow(), to->subject, to->alive->boot_id, accepts);
     context.RunActions();
   });
-  const auto on_ack = context.IfRunning([&context, nonce = action.nonce] {
-    context.protocol().HandleStreamAck(SteadyNow(), nonce);
+  const auto on_ack = context.IfRunning([&context](const Source& from, const StreamAck& ack) {
+    context.protocol().HandleStreamAck(SteadyNow(), ack.nonce);
+    const Ack digests = ack.complete.value_or(Ack{ack.nonce, ack.set_hash});
+    context.protocol().HandleStreamDigests(SteadyNow(), from, digests, ack.complete.has_value());
     context.RunActions();
   });
   const auto report = [&context, nonce = action.nonce](const std::exception_ptr& error,

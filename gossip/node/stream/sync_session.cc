@@ -32,15 +32,14 @@ constexpr std::chrono::milliseconds kTurnLook{50};
 // In a mass join, a connection waits in the contact's listen queue. A redial would go to its end.
 constexpr std::chrono::seconds kJoinHandshakeTimeout{10};
 
-awaitable<std::optional<Duration>> TimePing(std::shared_ptr<Conversation> talk, uint64_t nonce) {
-  const Instant sent_at = SteadyNow();
+awaitable<std::optional<StreamAck>> AwaitAck(std::shared_ptr<Conversation> talk, uint64_t nonce) {
   StreamMessage ping = StreamPing{nonce};
   const absl::Status status = co_await talk->Send(std::move(ping));
   if (!status.ok()) co_return std::nullopt;
   const absl::StatusOr<StreamMessage> answer = co_await talk->Next();
   const StreamAck* ack = answer.ok() ? std::get_if<StreamAck>(&*answer) : nullptr;
   if (ack == nullptr || ack->nonce != nonce) co_return std::nullopt;
-  co_return SteadyNow() - sent_at;
+  co_return *ack;
 }
 
 awaitable<absl::Status> ApplyStatements(std::shared_ptr<Conversation> talk, StreamStatements told) {
@@ -57,10 +56,11 @@ awaitable<absl::Status> ApplyStatements(std::shared_ptr<Conversation> talk, Stre
 // Gives a suspect its accusation and fetches the refutation, because its datagrams may be lost.
 awaitable<void> FetchRefutation(std::shared_ptr<Conversation> talk) {
   NodeContext& context = talk->context();
-  const StatementRef accusation = context.protocol().AccusationForStream(talk->peer().name);
-  if (!accusation) co_return;
   StreamStatements accusations;
-  accusations.statements.push_back(accusation->bytes);
+  for (const StatementRef& one : context.protocol().AccusationsForStream(talk->peer().name)) {
+    accusations.statements.push_back(one->bytes);
+  }
+  if (accusations.statements.empty()) co_return;
   StreamMessage told = std::move(accusations);
   absl::Status status = co_await talk->Send(std::move(told));
   if (!status.ok()) co_return;
@@ -87,8 +87,8 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
   // Who runs under our own name is told to the core, once it has shown that it holds the key as
   // well: a stolen certificate must not silence a node. Nothing more is said to it.
   if (reason == SyncReason::kTwin || talk->peer().name == context.name()) {
-    const std::optional<Duration> rtt = co_await TimePing(talk, RandomSeed64().value_or(1));
-    result.answered = rtt.has_value();
+    const std::optional<StreamAck> ack = co_await AwaitAck(talk, RandomSeed64().value_or(1));
+    result.answered = ack.has_value();
     if (result.answered) result.outcome = SyncOutcome::kEqual;
     co_return result;
   }
@@ -228,7 +228,7 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
 }
 
 awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
-                                          uint64_t nonce, std::function<void()> on_ack) {
+                                          uint64_t nonce, std::function<void(const Source&, const StreamAck&)> on_ack) {
   absl::Status status;
   StreamPingResult result;
   std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &status);
@@ -237,9 +237,12 @@ awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget ta
     result.unsent = code == "DIAL_UNSENT" || code == "DIAL_NO_ADDRESS";
     co_return result;
   }
-  if (!talk->is_self()) result.rtt = co_await TimePing(talk, nonce);
-  if (result.rtt && on_ack) {
-    on_ack();
+  const Instant sent_at = SteadyNow();
+  std::optional<StreamAck> ack;
+  if (!talk->is_self()) ack = co_await AwaitAck(talk, nonce);
+  if (ack) result.rtt = SteadyNow() - sent_at;
+  if (ack && on_ack) {
+    on_ack(talk->peer(), *ack);
     co_await FetchRefutation(talk);
   }
   co_await Finish(talk);
@@ -322,7 +325,7 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     co_return co_await ApplyStatements(talk, std::move(*told));
   }
   if (const auto* ping = std::get_if<StreamPing>(&message)) {
-    StreamMessage ack = StreamAck{ping->nonce, protocol.set_hash().low};
+    StreamMessage ack = StreamAck{ping->nonce, protocol.set_hash().low, protocol.MakeAck(ping->nonce)};
     co_return co_await talk->Send(std::move(ack));
   }
   if (auto* told = std::get_if<AppMessage>(&message)) {

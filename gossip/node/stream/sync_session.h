@@ -36,7 +36,7 @@ struct StreamPingResult {
 // same stream then fetches its refutation.
 boost::asio::awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
                                                        uint64_t nonce,
-                                                       std::function<void()> on_ack);
+                                                       std::function<void(const Source&, const StreamAck&)> on_ack);
 // Dials and fetches certificates, into the node's cache.
 boost::asio::awaitable<void> RunCertificateFetch(SessionPartsRef parts, StreamTarget target,
                                                  std::vector<Hash256> hashes);

@@ -75,6 +75,12 @@ bool HealthMonitor::NoteReply() {
   return NoteSent();
 }
 
+// A census counts datagrams, so it proves nothing while only streams work.
+void HealthMonitor::NoteStreamAck() {
+  hearing_.NoteStreamAck();
+  if (hearing_.ReliesOnStreams()) minority_.OnStreamAck();
+}
+
 void HealthMonitor::UpdateIsolated(std::string detail) {
   const bool isolated = hearing_.IsCutOff();
   if (isolated == is_isolated_) return;

@@ -53,6 +53,8 @@ class HealthMonitor {
   [[nodiscard]] bool NoteTraffic() { return hearing_.Hear(ctx_.now); }
   void EndSilence();
   void NoteDatagram() { hearing_.HearDatagram(ctx_.now); }
+  void NoteDatagramAck() { hearing_.NoteDatagramAck(); }
+  void NoteStreamAck();
   void NoteInboundStream() { hearing_.HearDial(ctx_.now); }
   // A member has shown that this node's packets arrive. Returns what NoteSent returns.
   [[nodiscard]] bool NoteReply();

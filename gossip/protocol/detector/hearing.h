@@ -3,6 +3,7 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_HEARING_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_HEARING_H_
 
+#include <algorithm>
 #include <utility>
 
 #include "gossip/base/time.h"
@@ -46,6 +47,11 @@ class Hearing {
   bool ConcludeUnanswered() { return !std::exchange(is_unanswered_, true); }
   bool is_unanswered() const { return is_unanswered_; }
 
+  // Whether the last acks all came over streams. Gossip then fails in at least one direction.
+  bool ReliesOnStreams() const { return stream_acks_ == kStreamAcksMax; }
+  void NoteStreamAck() { stream_acks_ = std::min(stream_acks_ + 1, kStreamAcksMax); }
+  void NoteDatagramAck() { stream_acks_ = 0; }
+
   bool IsCutOff() const { return hears_nobody_ || is_unanswered_; }
 
   // ---- do others reach our address? -------------------------------------------------------------
@@ -70,6 +76,9 @@ class Hearing {
   Inbound inbound() const { return inbound_; }
 
  private:
+  static constexpr int kStreamAcksMax = 3;
+
+  int stream_acks_ = 0;  // since the last ack in a datagram
   Instant heard_;
   Instant resumed_;
   Instant answered_;

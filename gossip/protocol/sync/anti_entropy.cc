@@ -8,6 +8,8 @@ namespace sotto {
 namespace {
 
 constexpr size_t kFruitlessPairsMax = 64;
+// Without gossip, each so many members add a probe interval to the pause between hash syncs.
+constexpr size_t kMembersPerCatchUpInterval = 250;
 
 }  // namespace
 
@@ -87,14 +89,30 @@ void AntiEntropy::ConsiderHashSync() {
   if (join_.ReliesOnContact()) return;
   const bool busy = !gossip_.queue().empty() || members_.suspects() > 0;
   if (busy && now < differ_since_ + ctx_.options.sync_settle_max) return;
-  std::erase_if(differing, [&](const auto& view) {
-    return std::ranges::find(fruitless_, std::pair(own, view.second)) != fruitless_.end();
-  });
+  std::erase_if(differing, [this](const auto& view) { return IsFruitless(view.second); });
   if (differing.empty()) return;
   const auto& [member, hash] = differing[ctx_.sync_rng.Below(differing.size())];
+  StartHashSync(*member, hash);
+}
+
+void AntiEntropy::OnViewWithoutGossip(MemberEntry& from, uint64_t hash) {
+  members_.NoteView(from, hash);
+  if (hash == members_.hash().low || IsFruitless(hash)) return;
+  if (hash_sync_in_flight_ || ctx_.now < catch_up_after_ || !ctx_.self.IsParticipating()) return;
+  const auto intervals =
+      static_cast<int64_t>(1 + members_.living().size() / kMembersPerCatchUpInterval);
+  catch_up_after_ = ctx_.now + ctx_.options.probe_interval * intervals;
+  StartHashSync(from, hash);
+}
+
+bool AntiEntropy::IsFruitless(uint64_t their_hash) const {
+  return std::ranges::count(fruitless_, std::pair(members_.hash().low, their_hash)) > 0;
+}
+
+void AntiEntropy::StartHashSync(const MemberEntry& member, uint64_t their_hash) {
   hash_sync_in_flight_ = true;
-  syncs_.Begin({.reason = SyncReason::kHash, .member = member->name, .their_hash = hash},
-               member->alive);
+  syncs_.Begin({.reason = SyncReason::kHash, .member = member.name, .their_hash = their_hash},
+               member.alive);
 }
 
 void AntiEntropy::OnHashSyncFinished(const OpenSync& sync, SyncOutcome outcome) {

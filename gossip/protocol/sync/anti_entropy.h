@@ -46,6 +46,8 @@ class AntiEntropy {
   void SeekSync(std::string_view peer);
   // Records the set hash of an ack. True if the hashes of more members would help.
   [[nodiscard]] bool OnView(MemberEntry& from, uint64_t hash);
+  // The same on a node that gossip does not reach. Waiting would not help, so it syncs at once.
+  void OnViewWithoutGossip(MemberEntry& from, uint64_t hash);
   // Ignores syncs that other parts started. `reached` means that the peer was authenticated.
   void OnSyncFinished(const OpenSync& sync, SyncOutcome outcome, const Source* peer, bool reached);
   ViewAgreement Agreement() const;
@@ -53,6 +55,8 @@ class AntiEntropy {
  private:
   void StartRoutineSync(std::string_view peer);
   void ConsiderHashSync();
+  bool IsFruitless(uint64_t their_hash) const;
+  void StartHashSync(const MemberEntry& member, uint64_t their_hash);
   void OnHashSyncFinished(const OpenSync& sync, SyncOutcome outcome);
 
   ProtocolContext& ctx_;
@@ -63,6 +67,7 @@ class AntiEntropy {
   ContactDialer contacts_;
   Reconnector reconnector_;
   Instant seek_after_;
+  Instant catch_up_after_;  // paces OnViewWithoutGossip
   // Pairs of this node's hash and a peer's, for which a sync changed nothing.
   std::deque<std::pair<uint64_t, uint64_t>> fruitless_;
   Instant differ_since_ = Instant::Never();
