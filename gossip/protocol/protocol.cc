@@ -289,6 +289,7 @@ Standing Protocol::standing() const {
                   .left = self.left,
                   .broadcasts_queued = router_->gossip.queue().size()};
   router_->health.Describe(result);
+  result.relayed = router_->detector.prober().links().Confirmed();
   return result;
 }
 

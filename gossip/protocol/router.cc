@@ -276,6 +276,7 @@ Ack ProtocolRouter::MakeAck(uint64_t nonce) const {
 void ProtocolRouter::OnAck(MemberEntry& from, const Ack& ack) {
   Prober& prober = detector.prober();
   health.NoteDatagramAck();
+  prober.links().OnAck(from, ack.nonce);
   if (const std::optional<Relay> relay = detector.relay().OnAck(from, ack.nonce)) {
     prober.NoteReply();
     if (MemberEntry* requester = members.Find(relay->prober)) {
@@ -304,6 +305,7 @@ void ProtocolRouter::OnStreamAck(uint64_t nonce) {
 void ProtocolRouter::OnStreamDigests(const Source& from, const Ack& ack, bool is_complete) {
   MemberEntry* member = members.FindLiving(from.name);
   if (!member || !member->Runs(from.boot_id)) return;
+  detector.prober().links().Clear(*member);
   health.NoteStreamAck();
   if (!health.hearing().ReliesOnStreams()) return;
   sync.OnViewWithoutGossip(*member, ack.set_hash);

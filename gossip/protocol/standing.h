@@ -76,6 +76,8 @@ struct Standing {
   // Members that have found this node unreachable again and again in the last minutes, by datagram
   // and by stream, although it answers. Two or more, so that one alone can claim nothing; sorted.
   std::vector<std::string> doubted_by;
+  // Live members that reply only through relays, neither by UDP nor by TCP; sorted.
+  std::vector<std::string> relayed;
 };
 
 // How far the others' tables agree with ours, by the set hashes of their last acks.

@@ -60,6 +60,7 @@ class HealthMonitor {
   [[nodiscard]] bool NoteReply();
   // `accuser` reached this node neither by datagram nor by stream.
   void NoteUnreachableFrom(std::string_view accuser) { doubters_.Note(ctx_.now, accuser); }
+  void ForgetUnreachableFrom() { doubters_ = {}; }
   void OnIsolationTimer();
 
   // ---- sends that the kernel refuses

@@ -41,6 +41,9 @@ void Prober::OnRingTimer() {
   ctx_.Arm(TimerKind::kWatchTick, ctx_.now + WatchPace(ctx_.options));
   if (!ctx_.self.IsParticipating()) return;
   if (MemberEntry* successor = members_.NextOnRing()) StartProbe(*successor);
+  links_.Retest();
+  // Broken links explain why members fail to reach this node, so its address is not at fault.
+  if (!links_.Confirmed().empty()) health_.ForgetUnreachableFrom();
 }
 
 // When many members fail at once, those behind a silent successor have lost their watcher. Probing
@@ -160,17 +163,15 @@ void Prober::OnProbeTimeout(uint64_t nonce) {
   if (!target) return;
   if (probe.is_look_ahead) NoteProbed(*target);
   probe.indirect = true;
-  if (!probe.is_check) {
-    if (!target->knows_us && ctx_.now >= target->hello_after) {
-      target->must_hello = true;
-      gossip_.SendMessages(*target, {Ping{nonce}});
-    }
-    const auto relays = static_cast<size_t>(ctx_.options.indirect_probes);
-    for (MemberEntry* relay : members_.PickLiving(relays, target)) {
-      ++ctx_.counters.indirect_asked;
-      probe.relays.push_back({.relay = relay->number});
-      gossip_.SendMessages(*relay, {IndirectPing{nonce, target->name}});
-    }
+  if (!probe.is_check && !target->knows_us && ctx_.now >= target->hello_after) {
+    target->must_hello = true;
+    gossip_.SendMessages(*target, {Ping{nonce}});
+  }
+  const auto relays = static_cast<size_t>(probe.is_check ? 0 : ctx_.options.indirect_probes);
+  for (MemberEntry* relay : links_.PickRelays(*target, relays)) {
+    ++ctx_.counters.indirect_asked;
+    probe.relays.push_back({.relay = relay->number});
+    gossip_.SendMessages(*relay, {IndirectPing{nonce, target->name}});
   }
   ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
 }
@@ -198,6 +199,7 @@ void Prober::OnProbeEnd(uint64_t nonce) {
       member->answered < probe.started) {
     suspicions_.NoteHostSilent(*member);
   }
+  if (member->answered < probe.started) links_.NoteProbeFailed(*member);
   // An unhealthy node accuses only after asking relays, and a check asks none. In a large cluster,
   // an accusation after two verdicts adds nothing.
   const bool is_unhealthy = health_.local_health().score() > 0 && !is_refused;
@@ -276,6 +278,8 @@ bool Prober::OnAck(MemberEntry& from, uint64_t nonce) {
     ctx_.counters.probe_rtt.Add(ctx_.now - probe->started);
     health_.ClearSendRefused(from);
     from.probes_since_datagram = 0;
+  } else {
+    links_.NoteRelayed(probe->member, from);
   }
   Succeed(nonce);
   return true;

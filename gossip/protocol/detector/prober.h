@@ -1,7 +1,7 @@
 // SWIM's probe: a direct ping, then indirect pings and a stream, and a suspicion if all fail.
 // Probes may overlap. It also sends the pings that the application asks for.
 //
-// Ownership: it owns the probe order and the open probes. Threads: none.
+// Ownership: it owns the probe order, the open probes and BrokenLinks. Threads: none.
 // Errors: an ack with an unknown nonce is ignored.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBER_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBER_H_
@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "gossip/protocol/context.h"
+#include "gossip/protocol/detector/broken_links.h"
 #include "gossip/protocol/detector/health_monitor.h"
 #include "gossip/protocol/detector/probe_order.h"
 #include "gossip/protocol/detector/probes.h"
@@ -25,12 +26,14 @@ class Prober {
  public:
   Prober(ProtocolContext& ctx, Membership& members, Disseminator& gossip, HealthMonitor& health,
          Suspicions& suspicions)
-      : ctx_(ctx), members_(members), gossip_(gossip), health_(health), suspicions_(suspicions) {}
+      : ctx_(ctx), members_(members), gossip_(gossip), health_(health), suspicions_(suspicions), links_(ctx, members, gossip) {}
+
+  BrokenLinks& links() { return links_; }
 
   // ---- the schedule
   void Start();
   void AddTarget(const MemberEntry& member) { order_.Insert(member.number, ctx_.probe_rng); }
-  void RemoveTarget(const MemberEntry& member) { order_.Remove(member.number); }
+  void RemoveTarget(const MemberEntry& member) { order_.Remove(member.number); links_.Clear(member); }
   // Probes this node's successor on the ring.
   void OnRingTimer();
   // A probe has had no reply so far, so this probes the next members on the ring.
@@ -42,7 +45,7 @@ class Prober {
 
   // ---- one probe
   void StartProbe(MemberEntry& member);
-  // Pings a member that others accuse, without relays. False if no ping was sent.
+  // Pings a member that others accuse, without random relays. False if no ping was sent.
   bool Check(MemberEntry& member);
   void OnProbeTimeout(uint64_t nonce);
   void OnProbeEnd(uint64_t nonce);
@@ -88,6 +91,7 @@ class Prober {
   Disseminator& gossip_;
   HealthMonitor& health_;
   Suspicions& suspicions_;
+  BrokenLinks links_;
   ProbeOrder order_;
   Probes probes_;
   Instant random_probe_after_;

@@ -123,6 +123,15 @@ void AddInbound(const HealthFacts& s, Notes& notes) {
   }
 }
 
+void AddBrokenLinks(const HealthFacts& s, Notes& notes) {
+  const Standing& standing = s.view->standing;
+  if (standing.relayed.empty() || standing.isolated || standing.left) return;
+  Add(notes, NoteLevel::kYellow, "MEMBER_UNREACHABLE",
+      absl::StrCat("this node cannot reach ", absl::StrJoin(standing.relayed, ", "),
+                   " over UDP or TCP, although other members can. Services there stay listed, but "
+                   "may be unreachable from this host. Check the routes and firewalls in between"));
+}
+
 std::string WhyOf(const ContactInfo& contact) {
   const std::string code = ErrorCode(contact.failure);
   if (contact.failure.ok() || code == "DIAL_TIMEOUT") return "no answer";
@@ -347,6 +356,7 @@ bool HasContacts(const NodeView& view) {
 std::vector<HealthNote> DiagnoseMember(const HealthFacts& facts, std::vector<HealthNote> notes) {
   AddStanding(facts, notes);
   AddInbound(facts, notes);
+  AddBrokenLinks(facts, notes);
   AddContacts(facts, notes);
   AddAwaited(facts, notes);
   AddFlapping(facts, notes);

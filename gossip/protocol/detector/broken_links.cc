@@ -1,0 +1,95 @@
+#include "gossip/protocol/detector/broken_links.h"
+
+#include <algorithm>
+
+namespace sotto {
+namespace {
+
+constexpr size_t kBrokenLinksMax = 64;
+constexpr size_t kLinksPerRetest = 4;
+// They take longer than a slow TCP probe, whose ack would clear the record.
+constexpr int kPingsToConfirmLink = 6;
+
+}  // namespace
+
+BrokenLinks::Link* BrokenLinks::FindOrAdd(uint32_t member) {
+  const bool has_room = links_.size() < kBrokenLinksMax || links_.contains(member);
+  const bool is_tracked = has_room && ctx_.options.quick_checks && members_.FindLiving(member);
+  return is_tracked ? &links_[member] : nullptr;
+}
+
+MemberEntry* BrokenLinks::LivingRelay(std::optional<uint32_t> number) const {
+  return number ? members_.FindLiving(*number) : nullptr;
+}
+
+void BrokenLinks::NoteRelayed(uint32_t member, const MemberEntry& relay) {
+  if (Link* link = FindOrAdd(member)) link->relay = last_relay_ = relay.number;
+}
+
+void BrokenLinks::NoteProbeFailed(const MemberEntry& member) {
+  Link* link = FindOrAdd(member.number);
+  if (!link) return;
+  // After the first failure, PickRelays includes the known relay, so that relay has failed too.
+  if (link->failed_at) {
+    link->relay.reset();
+  } else {
+    link->failed_at = member.alive->incarnation;
+  }
+}
+
+void BrokenLinks::OnAck(const MemberEntry& from, uint64_t nonce) {
+  Clear(from);
+  for (auto& [number, link] : links_) {
+    if (link.search_nonce == nonce) link.relay = last_relay_ = from.number;
+  }
+}
+
+void BrokenLinks::Retest() {
+  bool may_search = true;
+  for (size_t i = 0; i < std::min(links_.size(), kLinksPerRetest); ++i) {
+    const auto next = links_.upper_bound(last_tested_);
+    auto& [number, link] = next == links_.end() ? *links_.begin() : *next;
+    last_tested_ = number;
+    MemberEntry& member = *members_.Find(number);
+    if (member.suspicion) continue;
+    const uint64_t nonce = ctx_.nonce_rng.Next();
+    gossip_.Send(member, {{Ping{nonce}}, {}});
+    link.unanswered = std::min(link.unanswered + 1, kPingsToConfirmLink);
+    if (!may_search || link.unanswered == 1 || LivingRelay(link.relay)) continue;
+    may_search = false;
+    link.search_nonce = nonce;
+    const auto count = static_cast<size_t>(ctx_.options.indirect_probes);
+    for (MemberEntry* relay : PickRelays(member, count)) {
+      gossip_.SendMessages(*relay, {IndirectPing{nonce, member.name}});
+    }
+  }
+}
+
+// A relay can forge acks for a dead member. It is therefore preferred only after the member has
+// signed a newer Alive since a failed probe, which proves that the link was at fault.
+std::vector<MemberEntry*> BrokenLinks::PickRelays(const MemberEntry& target, size_t count) {
+  std::vector<MemberEntry*> relays = members_.PickLiving(count, &target);
+  const auto found = links_.find(target.number);
+  if (found == links_.end()) return relays;
+  const Link& link = found->second;
+  if (!link.failed_at || target.alive->incarnation <= *link.failed_at) return relays;
+  MemberEntry* known = LivingRelay(link.relay ? link.relay : last_relay_);
+  if (known && known != &target && std::ranges::count(relays, known) == 0) {
+    if (!relays.empty()) relays.pop_back();
+    relays.push_back(known);
+  }
+  return relays;
+}
+
+std::vector<std::string> BrokenLinks::Confirmed() const {
+  std::vector<std::string> names;
+  for (const auto& [number, link] : links_) {
+    if (link.relay && link.unanswered == kPingsToConfirmLink) {
+      names.push_back(members_.Find(number)->name);
+    }
+  }
+  std::ranges::sort(names);
+  return names;
+}
+
+}  // namespace sotto
