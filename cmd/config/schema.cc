@@ -196,6 +196,10 @@ constexpr KeySpec kSchema[] = {
         "fast detects failures 1 to 2 seconds sooner, but reports a quick restart as a failure; "
         "use the same value on all nodes",
         "steady|fast"),
+    Time<&P::outage_tolerance>(
+        "gossip.outage_tolerance", 0, kHour / 6,
+        "longest freeze or network outage that must not count as a failure; real failures take "
+        "longer than this to detect; use the same value on all nodes"),
     Time<&P::probe_interval>("gossip.probe_interval", 10 * kMs, kHour,
                              "time between probes; each probe checks one member"),
     Time<&P::probe_timeout>("gossip.probe_timeout", kMs, kHour,

@@ -41,6 +41,9 @@ std::optional<OptionError> ValidateDetection(const ProtocolOptions& o) {
       {"suspicion_alpha", Within(o.suspicion_alpha, 1, 100), "must be from 1 to 100"},
       {"suspicion_beta", Within(o.suspicion_beta, 1, 100), "must be from 1 to 100"},
       {"suspicion_confirmations", Within(o.suspicion_confirmations, 0, 16), "must be from 0 to 16"},
+      {"outage_tolerance",
+       o.outage_tolerance >= Duration() && o.outage_tolerance <= Duration::Minutes(10),
+       "must be from 0 to 10 minutes"},
       {"health_score_max", Within(o.health_score_max, 0, 64), "must be from 0 to 64"},
   };
   return FirstBroken(rules);

@@ -128,6 +128,11 @@ struct ProtocolOptions {
   int accusation_burst = 16;
   int accusations_per_s = 2;
 
+  // ---- outages ----------------------------------------------------------------------------------
+  // A member that is frozen, cut off or down for at most this long is not declared dead. Real
+  // failures then take longer than this to detect. Zero leaves it to the suspicion timers.
+  Duration outage_tolerance;
+
   // A timer that comes later tells of a process that did not run.
   Duration late_max() const { return std::max(gossip_interval * 2, probe_timeout); }
 

@@ -54,6 +54,12 @@ inline Duration SilentPatience(const ProtocolOptions& options) {
   return options.probe_interval * options.suspicion_alpha / (options.hasty ? 4 : 2);
 }
 
+// No suspicion is shorter. After the longest tolerated outage, the member needs time to refute.
+inline Duration SuspicionFloor(const ProtocolOptions& options) {
+  if (options.outage_tolerance == Duration()) return {};
+  return options.outage_tolerance + options.probe_interval * 2;
+}
+
 }  // namespace sotto
 
 #endif  // SOTTO_GOSSIP_PROTOCOL_PROBE_TIMES_H_

@@ -39,6 +39,7 @@ TEST(Options, EachMistakeIsNamed) {
       {"probe_timeout", [](auto& o) { o.probe_timeout = o.probe_interval / 100 * 91; }},
       {"probe_timeout", [](auto& o) { o.nack_percent = 99; }},
       {"suspicion_alpha", [](auto& o) { o.suspicion_alpha = 0; }},
+      {"outage_tolerance", [](auto& o) { o.outage_tolerance = Duration::Hours(1); }},
       {"suspicion_beta", [](auto& o) { o.suspicion_beta = 0; }},
       {"suspicion_confirmations", [](auto& o) { o.suspicion_confirmations = -1; }},
       {"health_score_max", [](auto& o) { o.health_score_max = -1; }},

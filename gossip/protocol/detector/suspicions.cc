@@ -144,7 +144,8 @@ Instant Suspicions::DeadlineOf(const MemberEntry& member) const {
     end = std::max(end, suspicion.start() + suspicion.bounds().min * ctx_.options.suspicion_beta);
   }
   if (health_.IsMute()) end = std::max(end, ctx_.now + suspicion.bounds().min);
-  return std::min(end, EarlyDeadlineOf(member));
+  end = std::min(end, EarlyDeadlineOf(member));
+  return std::max(end, suspicion.start() + SuspicionFloor(ctx_.options));
 }
 
 // The host's response to a stream separates three cases. A refusal means that the process is gone.
@@ -265,10 +266,20 @@ bool Suspicions::RetriesHost(MemberEntry& member) {
 
 // ---- giving the accused a chance to refute ------------------------------------------------------
 
+// The pauses double, so they could skip the time between the longest tolerated outage and the
+// verdict. That time gets extra warnings.
+Instant Suspicions::NextWarning(Suspicion& suspicion) const {
+  const ProtocolOptions& options = ctx_.options;
+  const Instant outage_end = suspicion.start() + options.outage_tolerance;
+  if (ctx_.now < outage_end) return std::min(suspicion.NextWarning(), outage_end);
+  const Instant soon = ctx_.now + options.probe_interval / 2;
+  return soon < suspicion.start() + SuspicionFloor(options) ? soon : suspicion.NextWarning();
+}
+
 // Either the accusation or the refutation may have been lost. A ping carries the accusation to the
 // suspect again, and other members are asked for the refutation.
 void Suspicions::OnWarnTimer(MemberEntry& member) {
-  ctx_.Arm(TimerKind::kWarn, member.suspicion->NextWarning(), member.number);
+  ctx_.Arm(TimerKind::kWarn, NextWarning(*member.suspicion), member.number);
   if (!ctx_.self.IsParticipating()) return;
   // A suspicion that began without any traffic is unsigned. The suspect can refute only a signed
   // one, so sign it once traffic arrives.

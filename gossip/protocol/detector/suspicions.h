@@ -88,6 +88,7 @@ class Suspicions {
   Instant EarlyDeadlineOf(const MemberEntry& member) const;
   void RearmUnanimous(const MemberEntry& member);
   bool RetriesHost(MemberEntry& member);
+  Instant NextWarning(Suspicion& suspicion) const;
   void AskAbout(const MemberEntry& member, MemberEntry& other);
 
   ProtocolContext& ctx_;

@@ -109,7 +109,9 @@ AgentConfig WithEnrollment(AgentConfig config, const Enrollment& enrollment) {
                 PkiFile(config, "ca.crl")};
   if (!FileExists(config.tls.crl)) config.tls.crl.clear();
   if (!enrollment.profile.empty()) config.gossip.profile = enrollment.profile;
+  const Duration outage_tolerance = config.gossip.protocol.outage_tolerance;
   config.gossip.protocol = ProtocolOfProfile(config.gossip.profile);
+  config.gossip.protocol.outage_tolerance = outage_tolerance;
   config.gossip.protocol.hasty = config.gossip.patience == "fast";
   if (config.store.url.empty()) config.store.url = enrollment.store_url;
   if (config.store.url.empty()) config.store.url = OwnStoreUrl(config);
