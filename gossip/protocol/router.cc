@@ -126,7 +126,8 @@ void ProtocolRouter::Fire(TimerId timer) {
     case TimerKind::kLookAhead:
       return detector.prober().OnLookAheadTimer();
     case TimerKind::kRelayNack:
-      return detector.relay().OnNackTimer(timer.id);
+      if (detector.relay().OnNackTimer(timer.id)) health.minority().ConsiderCensus();
+      return;
     case TimerKind::kRelayEnd:
       detector.relay().Close(timer.id);
       return;
@@ -157,7 +158,14 @@ void ProtocolRouter::Fire(TimerId timer) {
     case TimerKind::kIsolation:
       return health.OnIsolationTimer();
     case TimerKind::kCensus:
-      return health.minority().OnTimer();
+      health.minority().OnTimer();
+      if (health.minority().census().IsMostlySilent()) detector.scan().Consider();
+      return;
+    case TimerKind::kScan:
+      for (MemberEntry* member : detector.scan().OnTimer()) peers.OnCutOff(*member);
+      return;
+    case TimerKind::kRecall:
+      return detector.scan().OnRecallTimer();
     case TimerKind::kBootRetry:
       return local.OnBootRetryTimer();
     case TimerKind::kLeaveEnd:
@@ -255,6 +263,7 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
     } else if (const auto* nack = std::get_if<Nack>(&message)) {
       from.answered = ctx.now;
       detector.prober().OnNack(from, nack->nonce);
+      detector.scan().OnNack(nack->nonce);
     } else if (const auto* want = std::get_if<WantOwner>(&message)) {
       if (spend(wants)) gossip.OnWantOwner(from, want->name);
     } else if (const auto* datagram = std::get_if<AppDatagram>(&message)) {
@@ -277,6 +286,7 @@ void ProtocolRouter::OnAck(MemberEntry& from, const Ack& ack) {
   Prober& prober = detector.prober();
   health.NoteDatagramAck();
   prober.links().OnAck(from, ack.nonce);
+  detector.scan().OnAck(ack.nonce);
   if (const std::optional<Relay> relay = detector.relay().OnAck(from, ack.nonce)) {
     prober.NoteReply();
     if (MemberEntry* requester = members.Find(relay->prober)) {

@@ -35,6 +35,8 @@ enum class TimerKind : uint8_t {
   kJoinAgain,
   kIsolation,
   kCensus,
+  kScan,
+  kRecall,
   kBootRetry,
   kLeaveEnd,
   kExtension,  // id: the extension's index and its own timer number (extension.h)

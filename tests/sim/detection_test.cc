@@ -81,6 +81,8 @@ const Mark kMarks[] = {
      Duration::Millis(5'500)},
     {"ThreeOf8CutOff", MinorityCutOff(3, 8, 20), Duration::Millis(4'700), Duration::Seconds(6)},
     {"TwoOf8CutOff", MinorityCutOff(2, 8, 20), Duration::Millis(4'700), Duration::Seconds(6)},
+    {"TwoOf32CutOff", MinorityCutOff(2, 32, 10), Duration::Seconds(7), Duration::Seconds(10)},
+    {"ThreeOf32CutOff", MinorityCutOff(3, 32, 10), Duration::Seconds(7), Duration::Seconds(10)},
     {"SplitInThirdsOf8", Case(Fault::kSplitInThirds, 8, 20), Duration::Seconds(5),
      Duration::Seconds(6)},
     {"SplitInThirdsOf8SoonAfterAHeal",

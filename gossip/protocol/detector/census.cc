@@ -34,6 +34,7 @@ bool Census::TakeStreams(bool is_answered) {
 }
 
 bool Census::EndRound(Instant now, const Heard& heard, size_t known) {
+  heard_ = heard.members;
   const size_t votes = heard.members - heard.ephemeral;
   const bool most =
       heard.members * 4 >= asked_.size() * 3 && votes * 4 >= voters_ * 3 && heard.answers;

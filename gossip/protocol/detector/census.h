@@ -66,6 +66,8 @@ class Census {
   void Answer() { is_unanswered_ = false; }
   // Less than half of those known answered the last one.
   bool few_answer() const { return few_answer_; }
+  // A census is running, and most of its sample has been silent so far.
+  bool IsMostlySilent() const { return IsOpen() && round_ > 0 && heard_ * 2 < asked_.size(); }
   // The next one need not wait for the pace of those that were answered.
   void HurryNext();
   Instant after() const { return after_; }
@@ -80,6 +82,7 @@ class Census {
   uint64_t nonce_ = 0;           // 0 while there is none
   uint64_t stream_nonce_ = 0;    // of the last one that asked over streams
   size_t voters_ = 0;
+  size_t heard_ = 0;  // of asked_, at the end of the last round
   int round_ = 0;
   bool counts_self_ = true;
   bool is_unanswered_ = false;

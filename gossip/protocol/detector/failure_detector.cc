@@ -109,6 +109,7 @@ void FailureDetector::OnWarnTimer(MemberEntry& member) {
 void FailureDetector::OnPause(Duration unseen) {
   prober_.OnPause(unseen);
   relay_.CloseAll();
+  scan_.Cancel();
   suspicions_.ExtendAll();
 }
 

@@ -1,13 +1,14 @@
 // The failure detector (docs/internals/protocol.md, Failure detection). It decides what another
 // member's accusation does: start or confirm a suspicion, trigger a direct check, or nothing.
 //
-// Ownership: it owns Suspicions, Prober and PingRelay. Threads: none.
+// Ownership: it owns Suspicions, Prober, PingRelay and PartitionScan. Threads: none.
 // Errors: an accusation from a discredited or rate-limited signer is counted and starts nothing.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_FAILURE_DETECTOR_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_FAILURE_DETECTOR_H_
 
 #include "gossip/protocol/context.h"
 #include "gossip/protocol/detector/health_monitor.h"
+#include "gossip/protocol/detector/partition_scan.h"
 #include "gossip/protocol/detector/ping_relay.h"
 #include "gossip/protocol/detector/prober.h"
 #include "gossip/protocol/detector/suspicions.h"
@@ -25,11 +26,13 @@ class FailureDetector {
         gossip_(gossip),
         suspicions_(ctx, members, gossip, health),
         prober_(ctx, members, gossip, health, suspicions_),
-        relay_(ctx, members, gossip) {}
+        relay_(ctx, members, gossip),
+ scan_(ctx, members, gossip, health) {}
 
   Suspicions& suspicions() { return suspicions_; }
   Prober& prober() { return prober_; }
   PingRelay& relay() { return relay_; }
+  PartitionScan& scan() { return scan_; }
 
   // Handles an accusation of a living member at its current incarnation. `source` sent it and may
   // be null. With `forward`, an accusation that has an effect is gossiped.
@@ -56,6 +59,7 @@ class FailureDetector {
   Suspicions suspicions_;
   Prober prober_;
   PingRelay relay_;
+  PartitionScan scan_;
 };
 
 }  // namespace sotto

@@ -3,6 +3,11 @@
 #include "gossip/protocol/probe_times.h"
 
 namespace sotto {
+namespace {
+
+constexpr int kSilentTargetsMax = 4;
+
+}  // namespace
 
 void PingRelay::OnIndirectPing(const MemberEntry& from, const IndirectPing& request) {
   MemberEntry* target = members_.FindOther(request.target);
@@ -22,14 +27,19 @@ void PingRelay::OnIndirectPing(const MemberEntry& from, const IndirectPing& requ
 std::optional<Relay> PingRelay::OnAck(const MemberEntry& from, uint64_t nonce) {
   const Relay* relay = relays_.Find(nonce);
   if (!relay || relay->target != from.number) return std::nullopt;
+  silent_targets_ = 0;
   return Close(nonce);
 }
 
-void PingRelay::OnNackTimer(uint64_t nonce) {
+bool PingRelay::OnNackTimer(uint64_t nonce) {
   const Relay& relay = relays_.Get(nonce);
   if (MemberEntry* prober = members_.Find(relay.prober)) {
     gossip_.SendMessages(*prober, {Nack{relay.nonce}});
   }
+  const MemberEntry* target = members_.FindLiving(relay.target);
+  if (!target || target->suspicion || ++silent_targets_ < kSilentTargetsMax) return false;
+  silent_targets_ = 0;
+  return true;
 }
 
 std::optional<Relay> PingRelay::Close(uint64_t nonce) {

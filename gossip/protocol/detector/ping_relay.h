@@ -23,7 +23,8 @@ class PingRelay {
   void OnIndirectPing(const MemberEntry& from, const IndirectPing& request);
   // Returns the request that the ack completes. The caller acks it to the prober.
   std::optional<Relay> OnAck(const MemberEntry& from, uint64_t nonce);
-  void OnNackTimer(uint64_t nonce);
+  // True if many unsuspected targets in a row were silent, which suggests a partition.
+  [[nodiscard]] bool OnNackTimer(uint64_t nonce);
   std::optional<Relay> Close(uint64_t nonce);
   void CloseAll();
 
@@ -32,6 +33,7 @@ class PingRelay {
   const Membership& members_;
   Disseminator& gossip_;
   Relays relays_;
+  int silent_targets_ = 0;  // since the last ack
 };
 
 }  // namespace sotto

@@ -88,6 +88,10 @@ std::optional<MemberState> Suspicions::OnTimer(MemberEntry& member) {
     return std::nullopt;
   }
   if (RetriesHost(member)) return std::nullopt;
+  return VerdictOn(member);
+}
+
+MemberState Suspicions::VerdictOn(const MemberEntry& member) {
   const bool forget = std::ranges::any_of(member.row.Effective(), [](const StatementRef& a) {
     return a->kind == StatementKind::kForget;
   });

@@ -48,6 +48,8 @@ class Suspicions {
   void OnProbeFailed(MemberEntry& member, const Evidence& evidence, bool may_sign);
   // Returns the member's new state if the suspicion has timed out.
   std::optional<MemberState> OnTimer(MemberEntry& member);
+  // The state of a suspect that does not refute: dead, or forgotten if a member asked for that.
+  static MemberState VerdictOn(const MemberEntry& member);
   // Does nothing unless the member is suspect. The caller then sets the member's new state.
   void End(MemberEntry& member, Outcome outcome);
 

@@ -113,6 +113,7 @@ void PeerLifecycle::OnAlive(MemberEntry& member, const StatementRef& previous, b
     if (was_dead) {
       detector_.suspicions().history().Returned(member.name, alive->incarnation);
       sync_.reconnector().Hurry();
+      detector_.scan().OnMemberReturned();
     }
   } else if (member.state == MemberState::kSuspect && risen) {
     // A restart does not prove the accusers wrong.
@@ -202,6 +203,12 @@ void PeerLifecycle::OnMemberTimer(MemberEntry& member) {
   members_.Hide(member);
   if (member.told) members_.Emit(EventKind::kReaped, member);
   health_.minority().Update();
+}
+
+// The verdict is not signed, because each node on this side runs its own scan.
+void PeerLifecycle::OnCutOff(MemberEntry& member) {
+  detector_.suspicions().OnProbeFailed(member, {.direct_failed = true}, /*may_sign=*/false);
+  Declare(member, Suspicions::VerdictOn(member), AccusersOf(member), "cut off by a partition");
 }
 
 bool PeerLifecycle::Forget(std::string_view name) {

@@ -39,6 +39,8 @@ class PeerLifecycle {
   // Follows Apply for an Alive that came without a packet, such as in a hello.
   void OnIntroduced(const StatementRef& alive, bool is_new_row);
   void OnMemberTimer(MemberEntry& member);
+  // A scan has found the live member on the other side of a partition.
+  void OnCutOff(MemberEntry& member);
   void OnWallClock(int64_t unix_s);
   // Drops all statements that these certificates signed about their own members.
   void OnUntrusted(std::span<const Hash256> certificates);

@@ -1,0 +1,72 @@
+// Extends a census that few members answer to all members, so that the small side of a partition
+// need not probe the others one by one (docs/protocol.md, Census).
+//
+// The members that reply are witnesses, and are asked to ping the silent ones. Any sign of a path
+// to a silent member cancels the scan, and leaves the decision to the ordinary probes.
+// Ownership: it owns the running scan. Threads: none. Errors: none.
+#ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PARTITION_SCAN_H_
+#define SOTTO_GOSSIP_PROTOCOL_DETECTOR_PARTITION_SCAN_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "gossip/protocol/detector/health_monitor.h"
+#include "gossip/protocol/context.h"
+#include "gossip/protocol/dissemination/disseminator.h"
+#include "gossip/protocol/membership/membership.h"
+
+namespace sotto {
+
+class PartitionScan {
+ public:
+  PartitionScan(ProtocolContext& ctx, Membership& members, Disseminator& gossip,
+                const HealthMonitor& health)
+      : ctx_(ctx), members_(members), gossip_(gossip), health_(health) {}
+
+  // Starts a scan unless one is running or was recent.
+  void Consider();
+  void Cancel();
+  // Returns the members that are cut off, once the scan is complete.
+  std::vector<MemberEntry*> OnTimer();
+  void OnAck(uint64_t nonce);
+  void OnNack(uint64_t nonce);
+
+  // A dead member has returned, so this pings the members that scans found to be cut off. They
+  // were never accused, and learn only through their acks that they must refute.
+  void OnMemberReturned();
+  void OnRecallTimer();
+
+ private:
+  struct Target {
+    uint32_t member = 0;
+    Incarnation incarnation;
+  };
+  struct Scan {
+    Instant started;
+    uint64_t relay_nonce = 0;
+    uint64_t sends_refused = 0;  // the counter at the start
+    std::vector<Target> silent;  // in random order
+    std::vector<uint32_t> witnesses;
+    size_t step = 0;
+    size_t requests = 0;  // sent to witnesses
+    size_t nacks = 0;
+  };
+
+  void CollectWitnesses(Scan& scan) const;
+  bool IsPlausible(const Scan& scan) const;
+  void SendStep(Scan& scan);
+
+  ProtocolContext& ctx_;
+  Membership& members_;
+  Disseminator& gossip_;
+  const HealthMonitor& health_;
+  std::optional<Scan> scan_;
+  Instant next_scan_;
+  std::vector<uint32_t> cut_off_;  // row numbers
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_DETECTOR_PARTITION_SCAN_H_
