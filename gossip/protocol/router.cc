@@ -123,6 +123,8 @@ void ProtocolRouter::Fire(TimerId timer) {
       return detector.prober().OnProbeTimeout(timer.id);
     case TimerKind::kProbeEnd:
       return detector.prober().OnProbeEnd(timer.id);
+    case TimerKind::kProbeRepeat:
+      return detector.prober().RepeatPing(timer.id);
     case TimerKind::kLookAhead:
       return detector.prober().OnLookAheadTimer();
     case TimerKind::kRelayNack:

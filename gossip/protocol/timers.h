@@ -19,6 +19,7 @@ namespace sotto {
 enum class TimerKind : uint8_t {
   kProbeTimeout,  // id: nonce of the probe
   kProbeEnd,      // id: nonce of the probe
+  kProbeRepeat,   // id: nonce of the probe
   kLookAhead,     // id: nonce of the probe
   kRelayNack,     // id: nonce of the relayed ping
   kRelayEnd,      // id: nonce of the relayed ping

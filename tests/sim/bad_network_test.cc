@@ -131,6 +131,18 @@ TEST(BrokenLink, LostDatagramsAreNotReportedAsOne) {
   });
 }
 
+TEST(PacketLoss, CausesFewAccusations) {
+  ForEachSeed(16, 3, [](World& world) {
+    world.network().SetAll({.loss_percent = 30});
+    world.RunFor(Duration::Minutes(2));
+    uint64_t refutations = 0;
+    for (uint32_t node = 0; node < world.size(); ++node) {
+      refutations += world.core(node).counters().refutations;
+    }
+    EXPECT_LE(refutations, 10U);
+  });
+}
+
 void ExpectOutagesAreTolerated(World& world) {
   const Duration tolerance = world.options().protocol.outage_tolerance;
   const auto outage = [&](const char* what, const std::function<void()>& end) {

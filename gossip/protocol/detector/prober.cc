@@ -14,6 +14,11 @@ constexpr Duration kAppPingTimeout = Duration::Minutes(1);
 constexpr size_t kLookAheadMembers = 16;
 // Probe intervals between two look-aheads. It limits their traffic under packet loss or overload.
 constexpr int kLookAheadIntervals = 5;
+constexpr int kRepeatsPerTimeout = 8;
+
+// A repeated ping has its own nonce, because its ack measures no round trip. Applying this function
+// again gives the probe's nonce.
+uint64_t RepeatNonce(uint64_t nonce) { return ~nonce; }
 
 // Updates what `_sotto/reach` reports.
 void NoteProbed(MemberEntry& member) {
@@ -108,6 +113,7 @@ uint64_t Prober::Open(const MemberEntry& member, bool is_check) {
 Probe Prober::Close(uint64_t nonce) {
   ctx_.Cancel(TimerKind::kProbeTimeout, nonce);
   ctx_.Cancel(TimerKind::kProbeEnd, nonce);
+  ctx_.Cancel(TimerKind::kProbeRepeat, nonce);
   ctx_.Cancel(TimerKind::kLookAhead, nonce);
   return probes_.Take(nonce).value();
 }
@@ -174,6 +180,16 @@ void Prober::OnProbeTimeout(uint64_t nonce) {
     gossip_.SendMessages(*relay, {IndirectPing{nonce, target->name}});
   }
   ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
+  if (ctx_.options.quick_checks && !probe.unsent && suspicions_.SuggestsLoss()) RepeatPing(nonce);
+}
+
+// A few more pings cost far less than an accusation, which every member checks and gossips.
+void Prober::RepeatPing(uint64_t nonce) {
+  MemberEntry* target = members_.FindLiving(probes_.Get(nonce).member);
+  if (!target) return;
+  gossip_.Send(*target, {{Ping{RepeatNonce(nonce)}}, {}});
+  const Duration pause = ctx_.options.probe_timeout * health_.TimeoutFactor() / kRepeatsPerTimeout;
+  ctx_.Arm(TimerKind::kProbeRepeat, ctx_.now + pause, nonce);
 }
 
 // A probe proves nothing if the member restarted or refuted since, or if this node was isolated.
@@ -265,6 +281,8 @@ void Prober::NoteRtt(MemberEntry& from, Duration rtt) {
 }
 
 bool Prober::OnAck(MemberEntry& from, uint64_t nonce) {
+  const bool is_repeat = probes_.Find(nonce) == nullptr;
+  if (is_repeat) nonce = RepeatNonce(nonce);
   const Probe* probe = probes_.Find(nonce);
   if (!probe) return false;  // late or forged
   const bool direct = probe->member == from.number;
@@ -273,9 +291,11 @@ bool Prober::OnAck(MemberEntry& from, uint64_t nonce) {
     return false;
   }
   NoteReply();
-  if (direct) {
+  if (direct && !is_repeat) {
     NoteRtt(from, ctx_.now - probe->started);
     ctx_.counters.probe_rtt.Add(ctx_.now - probe->started);
+  }
+  if (direct) {
     health_.ClearSendRefused(from);
     from.probes_since_datagram = 0;
   } else {

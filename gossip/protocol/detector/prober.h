@@ -48,6 +48,7 @@ class Prober {
   // Pings a member that others accuse, without random relays. False if no ping was sent.
   bool Check(MemberEntry& member);
   void OnProbeTimeout(uint64_t nonce);
+  void RepeatPing(uint64_t nonce);
   void OnProbeEnd(uint64_t nonce);
   // True if the ack completes a probe.
   bool OnAck(MemberEntry& from, uint64_t nonce);

@@ -12,6 +12,7 @@ namespace {
 
 // Intermittent connectivity must not extend a suspicion indefinitely.
 constexpr Duration kExtendMax = Duration::Minutes(10);
+constexpr Duration kLossRemembered = Duration::Minutes(2);
 
 // The members that are alive and not suspect, without this node.
 size_t CountUnsuspected(const Membership& members) {
@@ -103,6 +104,7 @@ void Suspicions::End(MemberEntry& member, Outcome outcome) {
   CloseCase(member, outcome);
   if (outcome != Outcome::kMoot) {
     const bool refuted = outcome == Outcome::kRefuted;
+    if (refuted) loss_likely_until_ = ctx_.now + kLossRemembered;
     (refuted ? ctx_.counters.refuted_after : ctx_.counters.died_after)
         .Add(ctx_.now - member.suspicion->start());
     for (const std::string& accuser : AccusersOf(member)) {

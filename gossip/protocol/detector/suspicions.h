@@ -52,6 +52,8 @@ class Suspicions {
   static MemberState VerdictOn(const MemberEntry& member);
   // Does nothing unless the member is suspect. The caller then sets the member's new state.
   void End(MemberEntry& member, Outcome outcome);
+  // A suspicion was refuted recently, so silence may only be packet loss.
+  bool SuggestsLoss() const { return ctx_.now < loss_likely_until_; }
 
   // ---- the deadline of a suspect
   Instant DeadlineOf(const MemberEntry& member) const;
@@ -100,6 +102,7 @@ class Suspicions {
   SignerRecords accusers_;
   CaseBook history_;
   std::map<std::pair<std::string, StatementKind>, Delivery> signing_;
+  Instant loss_likely_until_;
   uint32_t last_sender_ = 0;  // row number
 };
 
