@@ -31,8 +31,10 @@ class DoctorTest : public ::testing::Test {
     daemon_.Answer("GET /v1/status", kStatusJson);
     // The mtu check connects to each member.
     const std::string address = "127.0.0.1:" + std::to_string(peer_.local_endpoint().port());
-    daemon_.Answer("GET /v1/members", absl::StrReplaceAll(std::string(kMembersJson),
-        {{"10.0.3.12:7950", address}, {"10.0.4.13:7950", address}, {"10.0.4.14:7950", address}}));
+    daemon_.Answer("GET /v1/members",
+                   absl::StrReplaceAll(std::string(kMembersJson), {{"10.0.3.12:7950", address},
+                                                                   {"10.0.4.13:7950", address},
+                                                                   {"10.0.4.14:7950", address}}));
     daemon_.Answer("GET /v1/reach?timeout_s=3.000000", kReachJson);
     daemon_.Answer("GET /v1/keys/status?ask=1", kKeyStatusJson);
     daemon_.Answer("GET /v1/certs/members", kMemberCertsJson);
@@ -82,7 +84,8 @@ TEST_F(DoctorTest, FindsAnMtuBlackHole) {
                                        {BPF_RET, 0, 0, 0},
                                        {BPF_RET, 0, 0, 1'200}}};
   const sock_fprog filter{4, rules.data()};
-  ASSERT_EQ(setsockopt(peer_.native_handle(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter), 0);
+  ASSERT_EQ(setsockopt(peer_.native_handle(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter),
+            0);
   const RunResult result = Run({"doctor", "--only", "mtu"});
   EXPECT_EQ(result.exit, 1);
   EXPECT_TRUE(Has(result.out, "small TCP packets reach gw-2")) << result.out;

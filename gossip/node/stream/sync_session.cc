@@ -227,8 +227,9 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
   co_return result;
 }
 
-awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
-                                          uint64_t nonce, std::function<void(const Source&, const StreamAck&)> on_ack) {
+awaitable<StreamPingResult> RunStreamPing(
+    SessionPartsRef parts, StreamTarget target, uint64_t nonce,
+    std::function<void(const Source&, const StreamAck&)> on_ack) {
   absl::Status status;
   StreamPingResult result;
   std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &status);
@@ -325,7 +326,8 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     co_return co_await ApplyStatements(talk, std::move(*told));
   }
   if (const auto* ping = std::get_if<StreamPing>(&message)) {
-    StreamMessage ack = StreamAck{ping->nonce, protocol.set_hash().low, protocol.MakeAck(ping->nonce)};
+    StreamMessage ack =
+        StreamAck{ping->nonce, protocol.set_hash().low, protocol.MakeAck(ping->nonce)};
     co_return co_await talk->Send(std::move(ack));
   }
   if (auto* told = std::get_if<AppMessage>(&message)) {

@@ -34,9 +34,9 @@ struct StreamPingResult {
 };
 // A probe passes `on_ack`, which runs as soon as the ack arrives. If the member is suspect, the
 // same stream then fetches its refutation.
-boost::asio::awaitable<StreamPingResult> RunStreamPing(SessionPartsRef parts, StreamTarget target,
-                                                       uint64_t nonce,
-                                                       std::function<void(const Source&, const StreamAck&)> on_ack);
+boost::asio::awaitable<StreamPingResult> RunStreamPing(
+    SessionPartsRef parts, StreamTarget target, uint64_t nonce,
+    std::function<void(const Source&, const StreamAck&)> on_ack);
 // Dials and fetches certificates, into the node's cache.
 boost::asio::awaitable<void> RunCertificateFetch(SessionPartsRef parts, StreamTarget target,
                                                  std::vector<Hash256> hashes);

@@ -1,5 +1,5 @@
 // Tracks the live members that this node cannot reach directly, and a relay that reaches each
-// (docs/protocol.md, Broken links). Its own pings never cause a suspicion.
+// (docs/internals/protocol.md, Broken links). Its own pings never cause a suspicion.
 //
 // Ownership: it owns a bounded number of records. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_BROKEN_LINKS_H_

@@ -27,7 +27,7 @@ class FailureDetector {
         suspicions_(ctx, members, gossip, health),
         prober_(ctx, members, gossip, health, suspicions_),
         relay_(ctx, members, gossip),
- scan_(ctx, members, gossip, health) {}
+        scan_(ctx, members, gossip, health) {}
 
   Suspicions& suspicions() { return suspicions_; }
   Prober& prober() { return prober_; }

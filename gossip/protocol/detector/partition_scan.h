@@ -1,5 +1,5 @@
 // Extends a census that few members answer to all members, so that the small side of a partition
-// need not probe the others one by one (docs/protocol.md, Census).
+// need not probe the others one by one (docs/internals/protocol.md, Census).
 //
 // The members that reply are witnesses, and are asked to ping the silent ones. Any sign of a path
 // to a silent member cancels the scan, and leaves the decision to the ordinary probes.
@@ -12,8 +12,8 @@
 #include <optional>
 #include <vector>
 
-#include "gossip/protocol/detector/health_monitor.h"
 #include "gossip/protocol/context.h"
+#include "gossip/protocol/detector/health_monitor.h"
 #include "gossip/protocol/dissemination/disseminator.h"
 #include "gossip/protocol/membership/membership.h"
 

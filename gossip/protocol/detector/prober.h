@@ -26,14 +26,22 @@ class Prober {
  public:
   Prober(ProtocolContext& ctx, Membership& members, Disseminator& gossip, HealthMonitor& health,
          Suspicions& suspicions)
-      : ctx_(ctx), members_(members), gossip_(gossip), health_(health), suspicions_(suspicions), links_(ctx, members, gossip) {}
+      : ctx_(ctx),
+        members_(members),
+        gossip_(gossip),
+        health_(health),
+        suspicions_(suspicions),
+        links_(ctx, members, gossip) {}
 
   BrokenLinks& links() { return links_; }
 
   // ---- the schedule
   void Start();
   void AddTarget(const MemberEntry& member) { order_.Insert(member.number, ctx_.probe_rng); }
-  void RemoveTarget(const MemberEntry& member) { order_.Remove(member.number); links_.Clear(member); }
+  void RemoveTarget(const MemberEntry& member) {
+    order_.Remove(member.number);
+    links_.Clear(member);
+  }
   // Probes this node's successor on the ring.
   void OnRingTimer();
   // A probe has had no reply so far, so this probes the next members on the ring.
