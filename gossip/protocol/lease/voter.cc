@@ -285,7 +285,7 @@ Verdict Voter::VotingState() const {
   return state_.promised != 0 ? Verdict::kChanging : Verdict::kYes;
 }
 
-// Each promise has reported such a grant. A restart revives expired grants, so it freezes the voter.
+// Each promise has reported such a grant. A restart revives expired grants, so it ends renewals.
 bool Voter::MayRenewDuringChange(const Message& request) const {
   const StoredGrant* grant = FindLive(request.name);
   return VotingState() == Verdict::kChanging && stored_version_ < freeze_version_ &&
