@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include <boost/asio/post.hpp>
 #include <chrono>
 #include <optional>
 #include <set>
@@ -144,8 +143,34 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   return absl::OkStatus();
 }
 
-void MakeServices(boost::asio::io_context& timers, std::unique_ptr<PeerBook> peers,
-                  AgentParts& parts) {
+void MakeCertificateServices(AgentParts& parts) {
+  const AgentConfig::Node& own = parts.config.node;
+  const CertContext context{own.cluster,
+                            own.name,
+                            own.state_dir,
+                            parts.env.get(),
+                            std::bind_front(&ReconcilerRunner::Wake, &parts.runner),
+                            [&parts] { return parts.eviction_guard->is_evicted(); }};
+  parts.issuers = std::make_unique<IssuerService>(context, parts.tls->keeper().get());
+  const auto replace_secrets = [&parts]() -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(parts.tokens->RevokeAll().status());
+    return ResetClusterKey(*parts.keys->keeper(), parts.config.node.cluster);
+  };
+  // A stolen CA key may have evicted this node. Under its new CA, the node needs the database back.
+  const auto reload_tls = [&parts] {
+    absl::Status status = parts.tls->Reload();
+    parts.eviction_guard->Update();
+    return status;
+  };
+  parts.ca =
+      std::make_unique<CaKeeper>(context, CaReset::Parts{parts.config, replace_secrets, reload_tls},
+                                 &parts.roster(), [&parts] { parts.issuers->Wake(); });
+  parts.runner.Add(parts.issuers.get(), IssuerService::kPause);
+  parts.runner.Add(&parts.issuers->rounds());
+  parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
+}
+
+void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
   const AgentConfig& config = parts.config;
   Node* const node = parts.node.get();
   KeyKeeper* const keeper = parts.keys->keeper().get();
@@ -167,23 +192,7 @@ void MakeServices(boost::asio::io_context& timers, std::unique_ptr<PeerBook> pee
         DiscoveryKeeper::Options{config.node.cluster, config.node.name, interval, parts.log},
         keeper->database(), node);
   }
-  parts.issuers = std::make_unique<IssuerService>(
-      IssuerService::Options{config.node.cluster, config.node.name, config.node.state_dir, node,
-                             parts.tls->keeper().get(), parts.queries.get(), parts.log});
-  // A stolen CA key may have evicted this node. Under its new CA, the node needs the database back.
-  const auto reload_tls = [&parts] {
-    absl::Status status = parts.tls->Reload();
-    parts.eviction_guard->Update();
-    return status;
-  };
-  CaKeeper::Parts ca;
-  ca.host = {config, node, keeper, parts.tokens.get(), reload_tls};
-  ca.renew_soon = [&timers, issuers = parts.issuers.get()] {
-    issuers->WakeRounds();
-    boost::asio::post(timers, [issuers] { issuers->Tick(); });
-  };
-  ca.log = parts.log;
-  parts.ca = std::make_unique<CaKeeper>(std::move(ca));
+  MakeCertificateServices(parts);
   parts.reaper = std::make_unique<EphemeralReaper>(
       parts.env.get(), parts.roster().Get().gone,
       [&parts](const std::string& name) { return parts.evictor->Forget(name); });
@@ -194,8 +203,6 @@ void MakeServices(boost::asio::io_context& timers, std::unique_ptr<PeerBook> pee
 void TickServices(AgentParts& parts) {
   parts.callbacks.Tick();
   if (parts.env->IsResponsive()) parts.eviction_guard->Update();
-  if (!parts.eviction_guard->is_evicted()) parts.issuers->Tick();
-  parts.ca->Tick();
   parts.runner.Tick();
 }
 
@@ -210,10 +217,10 @@ absl::Status AgentParts::Start(const AgentHost& host,
   SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, OpenStorage(host.accept_rollback, *this, peers));
   MakeJoinServer(*this);
   SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, *this));
-  SOTTO_RETURN_IF_ERROR(tls->Begin(node.get()));
   if (host.io == nullptr) timer_loop = std::make_unique<PausedLoop>("sotto-agent");
   boost::asio::io_context& timers = host.io != nullptr ? *host.io : timer_loop->io();
-  MakeServices(timers, std::move(peers), *this);
+  MakeServices(std::move(peers), *this);
+  SOTTO_RETURN_IF_ERROR(tls->Begin(env.get()));
   ticker = std::make_unique<Ticker>(timers, kAgentTickInterval, [this] { TickServices(*this); });
 
   consumers.log = log;
@@ -226,7 +233,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
                                                                     const NodeView& view) {
     if (IsUrgent(event)) ticker->TickSoon();
     const bool is_alive = event.kind == EventKind::kJoined || event.kind == EventKind::kReturned;
-    if (is_alive && !eviction_guard->is_evicted()) issuers->OnMemberAlive(event.member);
+    if (is_alive) issuers->OnMemberAlive();
     const std::optional<Event> reported = hosts->WithoutRepeats(event, view);
     if (next && reported) next(*reported, view);
   };
@@ -248,7 +255,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
                       return AnswerTokenRevocation(*env, *tokens, body);
                     });
   eviction_guard->ReconcileTokens();
-  issuers->Begin();
+  issuers->Begin(queries.get());
   if (timer_loop) timer_loop->Release();
   return absl::OkStatus();
 }
@@ -269,7 +276,6 @@ AgentParts::~AgentParts() {
   hosts->Store();
   eviction_guard->Update();
   eviction_guard->Store();
-  ca->Stop();
   tls->Stop();
   if (discovery != nullptr) discovery->Stop(/*remove=*/has_left);
 }

@@ -55,7 +55,7 @@ class ReconcilerRunner {
   std::condition_variable_any stopped_;
   std::map<Reconciler*, Slot> slots_ ABSL_GUARDED_BY(mutex_);
   bool is_stopped_ ABSL_GUARDED_BY(mutex_) = false;
-  WorkerPool workers_{"sotto-reconcile", kStepsAtOnceMax};
+  WorkerPool workers_{"sotto-reconcile", kStepsAtOnceMax, std::chrono::milliseconds(100)};
 };
 
 }  // namespace sotto

@@ -1,5 +1,6 @@
 #include "store/certificates/certificate_keeper.h"
 
+#include <cstdlib>
 #include <span>
 #include <utility>
 
@@ -7,7 +8,6 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
-#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
@@ -18,10 +18,10 @@
 namespace sotto {
 namespace {
 
-// An authority that ends soon has nothing better to give; it may have been renewed by then.
-constexpr int64_t kRestNs = 86'400'000'000'000;
+// A CA that expires soon cannot sign a better certificate, so the node waits before it asks again.
+constexpr int64_t kPauseAfterRefusalS = 86'400;
 
-// Empty: it stands below an intermediate.
+// Empty if an intermediate CA signed it.
 std::string SignerNameOf(const Certificate& certificate, const TrustStore& trust) {
   const CertificateRef signer = SignerOf(certificate, trust.authorities());
   return signer == nullptr ? std::string() : AuthorityName(*signer);
@@ -51,11 +51,12 @@ void Replace(PemPair* pair, PemPair next) {
 }  // namespace
 
 CertificateKeeper::CertificateKeeper(std::string cluster, std::string name, std::string state_dir,
-                                     LogSink log)
+                                     LogSink log, std::function<int64_t()> unix_s)
     : cluster_(std::move(cluster)),
       name_(std::move(name)),
       state_dir_(std::move(state_dir)),
-      log_(std::move(log)) {}
+      log_(std::move(log)),
+      unix_s_(std::move(unix_s)) {}
 
 CertificateKeeper::~CertificateKeeper() {
   WipeText(&key_pem_);
@@ -64,12 +65,12 @@ CertificateKeeper::~CertificateKeeper() {
 }
 
 void CertificateKeeper::SetConfigured(std::string fingerprint) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   configured_ = std::move(fingerprint);
 }
 
 void CertificateKeeper::SetInUse(const std::string& certificate_pem, const std::string& key_pem) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (certificate_pem == in_use_.certificate_pem) return;
   Replace(&in_use_, {certificate_pem, key_pem});
   Replace(&unwritten_, {});
@@ -78,42 +79,39 @@ void CertificateKeeper::SetInUse(const std::string& certificate_pem, const std::
 }
 
 CredentialsRef CertificateKeeper::InUse() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return credentials_;
 }
 
 bool CertificateKeeper::UsesRenewed() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return in_use_fingerprint_ != configured_;
 }
 
 absl::Status CertificateKeeper::Problem() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return problem_;
 }
 
 void CertificateKeeper::Repair() {
+  const MutexLock file_lock(file_mutex_);
   bool must_apply = false;
   absl::Status status = RepairFile(&must_apply);
-  if (must_apply) {
-    const std::lock_guard lock(apply_mutex_);
-    if (apply_ != nullptr) {
-      status = WithAdvice(apply_(), "this node cannot load its renewed certificate: ",
-                          ". Run `sotto config check`");
-    }
+  if (must_apply && apply_ != nullptr) {
+    status = WithAdvice(
+        apply_(), "this node cannot load its renewed certificate: ", ". Run `sotto config check`");
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   problem_ = status;
 }
 
 absl::Status CertificateKeeper::RepairFile(bool* must_apply) {
-  const std::lock_guard file_lock(file_mutex_);
-  std::unique_lock lock(mutex_);
+  mutex_.lock();
   const std::string configured = configured_, in_use = in_use_fingerprint_;
   const CertificateRef present = credentials_->certificate();
   const bool has_unwritten = !unwritten_.key_pem.empty();
   PemPair pair = has_unwritten ? unwritten_ : in_use_;
-  lock.unlock();
+  mutex_.unlock();
   absl::StatusOr<PemPair> stored = ReadRenewedPair(state_dir_, configured);
   const absl::Cleanup wipe = [&] {
     WipeText(&pair.key_pem);
@@ -137,20 +135,20 @@ absl::Status CertificateKeeper::RepairFile(bool* must_apply) {
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef renewed,
                          Certificate::FromPem(stored->certificate_pem));
   // The clock or the file's permissions may have changed since the node chose its pair.
-  *must_apply = FingerprintOf(*stored) == in_use ? UnixSeconds() < present->not_before_unix_s()
-                                                 : IsValidAt(*renewed, UnixSeconds());
+  *must_apply = FingerprintOf(*stored) == in_use ? unix_s_() < present->not_before_unix_s()
+                                                 : IsValidAt(*renewed, unix_s_());
   return absl::OkStatus();
 }
 
 void CertificateKeeper::ApplyBy(std::function<absl::Status()> apply) {
-  const std::lock_guard lock(apply_mutex_);
+  const MutexLock lock(file_mutex_);
   apply_ = std::move(apply);
 }
 
 std::string CertificateKeeper::Request(const Certificate& used, bool succeeds) {
-  if (!succeeds && !NeedsRenewal(used, UnixSeconds())) return {};
-  const std::lock_guard lock(mutex_);
-  if (!succeeds && SteadyNanos() < rests_until_ns_) return {};
+  if (!succeeds && !NeedsRenewal(used, unix_s_())) return {};
+  const MutexLock lock(mutex_);
+  if (!succeeds && std::abs(unix_s_() - refused_unix_s_) < kPauseAfterRefusalS) return {};
   if (!request_.empty()) return request_;
   const bool is_ed25519 = used.KeyText() == "ED25519";
   absl::StatusOr<std::string> key =
@@ -171,21 +169,21 @@ std::string CertificateKeeper::Request(const Certificate& used, bool succeeds) {
 
 std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificate,
                                                    const TlsMaterial& used) {
-  Asked asked;
+  const MutexLock file_lock(file_mutex_);
+  std::string key_pem, configured;
+  const absl::Cleanup wipe = [&key_pem] { WipeText(&key_pem); };
   {
-    const std::lock_guard lock(mutex_);
-    // Answered already: by another issuer, say.
+    const MutexLock lock(mutex_);
+    // Another issuer may have answered first.
     if (request_.empty()) return std::nullopt;
-    asked.key_pem = key_pem_;
-    asked.configured = configured_;
+    key_pem = key_pem_;
+    configured = configured_;
   }
-  // Without the lock: Request() must not wait for the disk.
-  absl::StatusOr<PemPair> renewed = Judge(certificate, used, asked.key_pem);
+  absl::StatusOr<PemPair> renewed = Verify(certificate, used, key_pem);
   if (renewed.ok()) {
-    const std::lock_guard file_lock(file_mutex_);
-    const absl::Status kept = KeepRenewedPair(state_dir_, asked.configured, *renewed);
+    const absl::Status kept = KeepRenewedPair(state_dir_, configured, *renewed);
     if (!kept.ok()) {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       problem_ = NotStored(kept);
       Replace(&unwritten_, *std::move(renewed));
       renewed = kept;
@@ -196,7 +194,6 @@ std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificat
     LogRefusal(renewed.status());
     return std::nullopt;
   }
-  const std::lock_guard lock(apply_mutex_);
   if (apply_ == nullptr) {
     TlsMaterial next = used;
     next.cert_pem = std::move(renewed->certificate_pem);
@@ -204,7 +201,7 @@ std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificat
     return next;
   }
   WipeText(&renewed->key_pem);
-  // It is kept: the next start uses it in any case.
+  // The pair is stored, so the next start uses it even if this fails.
   if (const absl::Status status = apply_(); !status.ok()) LogRefusal(status);
   return std::nullopt;
 }
@@ -213,35 +210,33 @@ absl::Status CertificateKeeper::StoreRecord(const std::string& record) {
   return WriteEvicted(state_dir_, record);
 }
 
-CertificateKeeper::Asked::~Asked() { WipeText(&key_pem); }
-
 // After an answer to the open request.
 void CertificateKeeper::Close(const absl::Status& kept) {
-  const std::lock_guard lock(mutex_);
-  if (absl::IsOutOfRange(kept)) rests_until_ns_ = SteadyNanos() + kRestNs;
+  const MutexLock lock(mutex_);
+  if (absl::IsOutOfRange(kept)) refused_unix_s_ = unix_s_();
   if (!kept.ok()) return;
   WipeText(&key_pem_);
   request_.clear();
   Replace(&unwritten_, {});
 }
 
-absl::StatusOr<PemPair> CertificateKeeper::Judge(const std::string& der, const TlsMaterial& used,
-                                                 const std::string& key_pem) const {
+absl::StatusOr<PemPair> CertificateKeeper::Verify(const std::string& der, const TlsMaterial& used,
+                                                  const std::string& key_pem) const {
   const std::span bytes(reinterpret_cast<const uint8_t*>(der.data()), der.size());
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef offered, Certificate::FromDer(bytes));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef present, Certificate::FromPem(used.cert_pem));
   SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust,
                          TrustStore::Create(used.ca_pem, used.crl_pem, cluster_, 1));
-  // Behind it the intermediates of the former one: its issuer stands below them, too.
+  // The new certificate needs the same intermediate CAs as the present one.
   SOTTO_ASSIGN_OR_RETURN(
       const CredentialsRef pair,
       Credentials::FromPem(absl::StrCat(ToPem(*offered), used.cert_pem), key_pem));
   SOTTO_ASSIGN_OR_RETURN(
       const CertificateIdentity who,
-      trust->Verify(*pair->certificate(), pair->chain(), CertificateRole::kNode, UnixSeconds()));
+      trust->Verify(*pair->certificate(), pair->chain(), CertificateRole::kNode, unix_s_()));
   if (who.name != name_) return Refused("the new certificate is for node " + who.name);
   const bool succeeds = IsSuccessor(SignerNameOf(*offered, *trust), *present, trust->authorities());
-  SOTTO_RETURN_IF_ERROR(CheckRenewal(*present, *offered, succeeds, UnixSeconds()));
+  SOTTO_RETURN_IF_ERROR(CheckRenewal(*present, *offered, succeeds, unix_s_()));
   PemPair renewed{ToPem(*offered), key_pem};
   for (const CertificateRef& above : pair->chain()) renewed.certificate_pem += ToPem(*above);
   return renewed;

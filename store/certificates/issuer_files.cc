@@ -1,10 +1,16 @@
 #include "store/certificates/issuer_files.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "store/certificates/issuer.h"
+#include "store/certificates/renewed_pair.h"
 #include "store/files/checked_file.h"
 
 namespace sotto {
@@ -43,6 +49,21 @@ absl::Status WriteIssuerContact(const std::string& state_dir, const IssuerContac
   return WriteCheckedFile(
       state_dir + kContactFile, kContactHeader,
       absl::StrCat(contact.last_seen_unix_s, contact.is_lost ? "\nlost\n" : "\nknown\n"), 0600);
+}
+
+bool MayHaveCaKey(const std::string& state_dir) {
+  return access((AuthorityFolderIn(state_dir) + "/ca.key").c_str(), F_OK) == 0 || errno != ENOENT;
+}
+
+std::string CertificateFilesStamp(const std::string& state_dir) {
+  const std::string ca = AuthorityFolderIn(state_dir);
+  std::string stamp;
+  for (const std::string& path : {ca + "/ca.key", ca + "/ca.crt", RenewedPairPath(state_dir)}) {
+    struct stat info {};
+    if (stat(path.c_str(), &info) != 0) info = {};
+    absl::StrAppend(&stamp, info.st_ino, ":", info.st_ctim.tv_sec, ".", info.st_ctim.tv_nsec, " ");
+  }
+  return stamp;
 }
 
 }  // namespace sotto

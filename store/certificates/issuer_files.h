@@ -4,12 +4,24 @@
 #ifndef SOTTO_STORE_CERTIFICATES_ISSUER_FILES_H_
 #define SOTTO_STORE_CERTIFICATES_ISSUER_FILES_H_
 
+#include <cstdint>
 #include <string>
 
 #include "absl/status/status.h"
-#include "store/certificates/issuer_health.h"
 
 namespace sotto {
+
+// What a node stores about its contact with issuers, so that warnings survive a restart.
+struct IssuerContact {
+  int64_t last_seen_unix_s = 0;
+  bool is_lost = false;  // the last issuer was forgotten, evicted or withdrawn
+  friend bool operator==(const IssuerContact&, const IssuerContact&) = default;
+};
+
+// False only if the file of the CA key certainly does not exist.
+bool MayHaveCaKey(const std::string& state_dir);
+// Changes whenever the CA, its key or the renewed certificate does, or their owner or mode.
+std::string CertificateFilesStamp(const std::string& state_dir);
 
 // Empty if the file is missing or damaged.
 std::string ReadIssuerWithdrawal(const std::string& state_dir);

@@ -1,5 +1,5 @@
 // What a node announces about its CA key, and what members conclude from the record.
-#include "store/certificates/issuer_health.h"
+#include "store/agent/certs/issuer_health.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -57,7 +57,7 @@ class IssuerHealthTest : public ::testing::Test {
   std::vector<std::string> Codes() {
     facts_.contact = NextContact(facts_);
     std::vector<std::string> codes;
-    for (const IssuerWarning& one : FindIssuerWarnings(facts_)) codes.push_back(one.code);
+    for (const HealthNote& one : FindIssuerWarnings(facts_)) codes.push_back(one.code);
     return codes;
   }
 

@@ -1,5 +1,5 @@
 // Tests with real nodes that an issuer automatically renews the certificates that are due.
-#include "store/certificates/issuer_rounds.h"
+#include "store/agent/certs/issuer_rounds.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -58,15 +58,21 @@ class StubbornCourier final : public CertificateCourier {
   std::vector<std::string> brought_;
 };
 
-// Calls Tick() periodically, as a daemon does.
-class TickedRounds : public IssuerRounds {
+// Runs the rounds that are due, as a daemon does.
+class TickedRounds {
  public:
-  using IssuerRounds::IssuerRounds;
+  TickedRounds(const std::string& state_dir, Node* node)
+      : env_(node, [](const LogRecord&) {}),
+        rounds_({kCluster, "", state_dir, &env_, nullptr, [] { return false; }},
+                [](const IssuerRounds::Report&) {}) {}
+  ~TickedRounds() { env_.Stop(); }
 
  private:
+  NodeEnv env_;
+  IssuerRounds rounds_;
   std::jthread ticker_{[this](const std::stop_token& stop) {
     while (!stop.stop_requested()) {
-      Tick();
+      if (rounds_.IsDue()) rounds_.Step();
       std::this_thread::sleep_for(std::chrono::milliseconds(50));
     }
   }};
@@ -126,16 +132,13 @@ TEST_F(IssuerRoundsTest, RenewEachMembersCertificate) {
   ASSERT_TRUE(Eventually([&] { return Alive(*first) == 3; }));
 
   PutAuthority(folder_.File("gw-1"));
-  const LogSink silent = [](const LogRecord&) {};
-  const TickedRounds issuer(kCluster, folder_.File("gw-1"), first.get(), silent);
-  const TickedRounds other(kCluster, folder_.File("gw-2"), second.get(), silent);
+  TickedRounds issuer(folder_.File("gw-1"), first.get());
+  TickedRounds other(folder_.File("gw-2"), second.get());
   for (const Node* node : {first.get(), second.get()}) {
     EXPECT_TRUE(
         Eventually([&] { return node->View()->certificate_not_after_unix_s > now_ + 700 * kDayS; },
                    seconds(60)));
   }
-  EXPECT_TRUE(issuer.is_issuer());
-  EXPECT_FALSE(other.is_issuer());
   EXPECT_TRUE(Eventually([&] { return Alive(*first) == 3 && Alive(*second) == 3; }));
 
   // A member that does not accept its certificate is offered the same one again.
@@ -163,12 +166,11 @@ TEST_F(IssuerRoundsTest, ANewCaTakesOver) {
   ASSERT_TRUE(Eventually([&] { return Alive(*nodes[0]) == 3; }));
   authority_ = next;
   PutAuthority(folder_.File("gw-1"));
-  const LogSink silent = [](const LogRecord&) {};
   // The old CA keeps issuing on another node, but no member switches back to it.
   authority_ = former;
   PutAuthority(folder_.File("gw-2"));
-  const TickedRounds issuer(kCluster, folder_.File("gw-1"), nodes[0].get(), silent);
-  const TickedRounds old_issuer(kCluster, folder_.File("gw-2"), nodes[1].get(), silent);
+  TickedRounds issuer(folder_.File("gw-1"), nodes[0].get());
+  TickedRounds old_issuer(folder_.File("gw-2"), nodes[1].get());
   const std::vector<CertificateRef> only_next = {next_ca};
   EXPECT_TRUE(Eventually(
       [&] {
@@ -204,8 +206,7 @@ TEST_F(IssuerRoundsTest, NoMemberSwitchesToACaBeforeAllTrustIt) {
   ASSERT_TRUE(Eventually([&] { return Alive(*first) == 2; }));
   authority_ = next;
   PutAuthority(folder_.File("gw-1"));
-  const LogSink silent = [](const LogRecord&) {};
-  const TickedRounds issuer(kCluster, folder_.File("gw-1"), first.get(), silent);
+  TickedRounds issuer(folder_.File("gw-1"), first.get());
   // When the third round begins, two rounds have finished.
   ASSERT_TRUE(Eventually([&] { return ready->rounds() >= 3; }, seconds(60)));
   EXPECT_TRUE(ready->Brought().empty());

@@ -8,9 +8,10 @@
 
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/removal.h"
-#include "gossip/base/clock.h"
+#include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
 #include "store/agent/settings.h"
 #include "store/certificates/issuer.h"
@@ -19,15 +20,13 @@
 namespace sotto {
 namespace {
 
-// Passes follow each other quickly while hosts make progress. Otherwise there is one at each tick.
-constexpr std::chrono::milliseconds kPassPause{500};
-constexpr std::chrono::seconds kHurryFor{10};
-constexpr std::chrono::milliseconds kCaViewTimeout{200};
+// Steps follow each other quickly while hosts make progress. Otherwise there is one at each tick.
+constexpr Duration kHurryFor = Duration::Seconds(10);
 
-std::string PemOf(const TrustStore& trust) {
-  std::string pem;
-  for (const CertificateRef& ca : trust.authorities()) pem += ToPem(*ca);
-  return pem;
+std::string TrustedCas(const TrustStore& trust) {
+  std::string names;
+  for (const CertificateRef& ca : trust.authorities()) names += AuthorityName(*ca);
+  return names;
 }
 
 bool HaveSameSteps(const CaStatus& a, const CaStatus& b) {
@@ -52,99 +51,72 @@ std::vector<HealthNote> DamagedListNotes(const AwaitedHosts& rejoin, const Await
 
 CaKeeper::Prepared::~Prepared() { WipeText(&ca.key_pem); }
 
-CaKeeper::CaKeeper(Parts parts)
-    : parts_(std::move(parts)),
-      node_(parts_.host.node),
-      reset_(parts_.host),
-      rotator_(parts_.host.config.node.name, parts_.host.config.node.state_dir, node_,
-               parts_.renew_soon),
-      to_rejoin_(parts_.host.config.node.state_dir + "/ca-rejoin"),
-      to_renew_(parts_.host.config.node.state_dir + "/ca-renew"),
-      summarized_(PemOf(*node_->Trust())),
-      seen_(summarized_) {
+CaKeeper::CaKeeper(CertContext context, CaReset::Parts host, const Roster* roster,
+                   std::function<void()> renew_soon)
+    : context_(std::move(context)),
+      host_(std::move(host)),
+      roster_(*roster),
+      renew_soon_(std::move(renew_soon)),
+      reset_(&env_, host_),
+      rotator_(context_, renew_soon_),
+      to_rejoin_(context_.state_dir + "/ca-rejoin"),
+      to_renew_(context_.state_dir + "/ca-renew"),
+      summarized_(TrustedCas(*env_.Trust())),
+      awaited_(to_rejoin_.names()) {
   for (const HealthNote& note : DamagedListNotes(to_rejoin_, to_renew_)) {
-    parts_.log(
+    env_.Log(
         {LogLevel::kWarn, "state_file_damaged", {{"code", note.code}, {"message", note.text}}});
   }
-  is_due_ = reset_.is_unfinished() || !to_rejoin_.names().empty() || rotator_.has_staged_ca() ||
-            IsRotatingCa(*node_->Trust());
+  awaited_.insert(to_renew_.names().begin(), to_renew_.names().end());
+  const bool has_work = reset_.is_unfinished() || !awaited_.empty() || rotator_.has_staged_ca() ||
+                        IsRotatingCa(*env_.Trust());
+  if (!has_work) settled_ = summarized_;
 }
 
-CaKeeper::~CaKeeper() { Stop(); }
-
-void CaKeeper::Stop() {
-  {
-    const std::lock_guard lock(mutex_);
-    is_stopped_ = true;
-  }
-  stopped_.notify_all();
-  worker_.Join();
+bool CaKeeper::IsDue() {
+  if (!env_.IsResponsive()) return false;
+  const std::string trusted = TrustedCas(*env_.Trust());
+  const MutexLock lock(mutex_);
+  return trusted != settled_;
 }
 
-void CaKeeper::Tick() {
-  if (!node_->IsResponsive(kCaViewTimeout)) return;
-  const std::string trusted = PemOf(*node_->Trust());
-  {
-    const std::lock_guard lock(mutex_);
-    if (!is_due_ && trusted == seen_) return;
-  }
-  Start();
-}
-
-void CaKeeper::Start() {
-  const std::lock_guard lock(mutex_);
-  is_due_ = true;
-  if (!is_working_ && !is_stopped_) is_working_ = worker_.Post([this] { Work(); });
-}
-
-void CaKeeper::Work() {
-  while (true) {
-    std::unique_lock work(work_mutex_);
-    const bool is_hurried = Pass();
-    std::unique_lock lock(mutex_);
-    is_working_ = is_hurried;
-    work.unlock();
-    if (!is_hurried || stopped_.wait_for(lock, kPassPause, [this] { return is_stopped_; })) return;
-  }
-}
-
-bool CaKeeper::Pass() {
-  const absl::Status status = Continue(Hosts());
+bool CaKeeper::Step() {
+  const MutexLock work(work_mutex_);
+  absl::Status status = RemoveForgotten();
+  status.Update(Continue(Hosts()));
   if (!status.ok() && ErrorCode(status) != ErrorCode(problem_)) {
-    parts_.log({LogLevel::kWarn,
-                "ca_rotation_failed",
-                {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    env_.Log({LogLevel::kWarn,
+              "ca_rotation_failed",
+              {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
   }
   problem_ = status;
-  const CaStatus published = Publish(Hosts());
-  const std::lock_guard lock(mutex_);
-  const bool is_moving =
-      published.phase == CaPhase::kRotating || published.phase == CaPhase::kRetiring;
-  return is_moving && std::chrono::steady_clock::now() < hurry_until_;
+  const CaPhase phase = Publish(Hosts()).phase;
+  const bool is_moving = phase == CaPhase::kRotating || phase == CaPhase::kRetiring;
+  return is_moving && env_.Now() < hurry_until_ && !IsLargeCluster(*env_.View());
 }
 
 absl::Status CaKeeper::Continue(const CaHosts& hosts) {
   if (reset_.is_unfinished()) {
     SOTTO_RETURN_IF_ERROR(reset_.Finish());
-    parts_.renew_soon();  // this also lists the node as an issuer
+    renew_soon_();  // this also lists the node as an issuer
     return absl::OkStatus();
   }
   SOTTO_RETURN_IF_ERROR(UpdateAwaited(hosts));
   SOTTO_RETURN_IF_ERROR(rotator_.Continue(hosts));
-  const TrustStoreRef trust = node_->Trust();
-  const std::string trusted = PemOf(*trust);
+  const TrustStoreRef trust = env_.Trust();
+  const std::string trusted = TrustedCas(*trust);
   if (trusted == summarized_) return absl::OkStatus();
-  SOTTO_RETURN_IF_ERROR(parts_.host.reload_tls());
+  SOTTO_RETURN_IF_ERROR(host_.reload_tls());
   summarized_ = trusted;
-  parts_.log({LogLevel::kInfo,
-              "ca_trust_changed",
-              {{"newest", CaFingerprint(*NewestCa(*trust)).substr(0, 8)},
-               {"trusted", std::to_string(trust->authorities().size())}}});
+  env_.Log({LogLevel::kInfo,
+            "ca_trust_changed",
+            {{"newest", CaFingerprint(*NewestCa(*trust)).substr(0, 8)},
+             {"trusted", std::to_string(trust->authorities().size())}}});
   return absl::OkStatus();
 }
 
 absl::Status CaKeeper::UpdateAwaited(const CaHosts& hosts) {
-  const TrustStoreRef trust = node_->Trust();
+  const TrustStoreRef trust = env_.Trust();
   std::set<std::string> names;
   if (FindCa(*trust, to_rejoin_.ca()) != nullptr) {
     for (const std::string& name : to_rejoin_.names()) {
@@ -162,17 +134,18 @@ absl::Status CaKeeper::UpdateAwaited(const CaHosts& hosts) {
   return to_renew_.Set(CaFingerprint(*NewestCa(*trust)), std::move(names));
 }
 
-CaHosts CaKeeper::Hosts() const {
-  const Roster& roster = parts_.host.keys->reconciler().context().roster;
-  const Roster::Census census = roster.Get();
+CaHosts CaKeeper::Hosts() {
+  const Roster::Census census = roster_.Get();
   CaHosts hosts;
   for (const std::set<std::string>* names : {&census.dead, &census.left, &to_renew_.names()}) {
     for (const std::string& name : *names) {
-      if (!roster.IsEvicted(name)) hosts[name].is_earlier_release = census.legacy.contains(name);
+      if (!roster_.IsEvicted(name)) hosts[name].is_earlier_release = census.legacy.contains(name);
     }
   }
-  const std::map<std::string, CertificateRef> certificates = node_->MemberCertificates();
-  const std::shared_ptr<const NodeView> view = node_->View();
+  const std::map<std::string, CertificateRef> certificates = env_.MemberCertificates();
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const TrustStoreRef trust = env_.Trust();
+  std::map<Hash256, std::string> known = std::exchange(signers_, {});
   for (const MemberInfo& member : view->members) {
     const bool is_live = IsLiving(member.state);
     if (member.state == MemberState::kForgotten) {
@@ -181,17 +154,20 @@ CaHosts CaKeeper::Hosts() const {
     }
     if (!is_live && census.gone.contains(member.name) && !hosts.contains(member.name)) continue;
     const auto used = certificates.find(member.name);
-    if (used == certificates.end() && roster.IsEvicted(member.name)) continue;
-    hosts[member.name] = {is_live,
-                          !member.claims->addresses.empty() && member.claims->software.empty(),
-                          used == certificates.end() ? nullptr : used->second};
+    if (used == certificates.end() && roster_.IsEvicted(member.name)) continue;
+    CaHost& host = hosts[member.name] = {is_live, RunsEarlierRelease(member), nullptr, ""};
+    if (used == certificates.end()) continue;
+    host.certificate = used->second;
+    CertificateRef signer = FindCa(*trust, known[host.certificate->sha256()]);
+    if (signer == nullptr) signer = SignerOf(*host.certificate, trust->authorities());
+    if (signer != nullptr) host.ca = signers_[host.certificate->sha256()] = CaFingerprint(*signer);
   }
   return hosts;
 }
 
 CaStatus CaKeeper::Publish(const CaHosts& hosts) {
-  const AgentConfig& config = parts_.host.config;
-  const TrustStoreRef trust = node_->Trust();
+  const AgentConfig& config = host_.config;
+  const TrustStoreRef trust = env_.Trust();
   CaStatus status;
   status.cluster = config.node.cluster;
   status.phase = reset_.is_unfinished()                             ? CaPhase::kResetting
@@ -219,63 +195,84 @@ CaStatus CaKeeper::Publish(const CaHosts& hosts) {
   status.has_kek = !config.encryption.kek.empty();
   status.problem = problem_;
 
-  const std::lock_guard lock(mutex_);
-  if (!HaveSameSteps(status, status_)) hurry_until_ = std::chrono::steady_clock::now() + kHurryFor;
-  is_due_ = status.phase != CaPhase::kStable || !problem_.ok() || PemOf(*trust) != summarized_;
-  seen_ = PemOf(*trust);
+  const MutexLock lock(mutex_);
+  if (!HaveSameSteps(status, status_)) hurry_until_ = env_.Now() + kHurryFor;
+  settled_ = status.phase == CaPhase::kStable && problem_.ok() ? summarized_ : "";
+  awaited_ = to_rejoin_.names();
+  awaited_.insert(to_renew_.names().begin(), to_renew_.names().end());
   return status_ = std::move(status);
 }
 
 std::vector<HealthNote> CaKeeper::Notes() const {
   std::vector<HealthNote> notes = DamagedListNotes(to_rejoin_, to_renew_);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (HealthNote& note : CaNotes(status_)) notes.push_back(std::move(note));
   return notes;
 }
 
 absl::Status CaKeeper::CheckNotExpired() const {
-  const absl::StatusOr<CredentialsRef> ca = rotator_.OwnCa();
-  if (!ca.ok() || (*ca)->certificate()->not_after_unix_s() > UnixSeconds()) return absl::OkStatus();
+  const absl::StatusOr<Issuer> issuer = context_.OpenIssuer();
+  if (!issuer.ok() || issuer->credentials()->certificate()->not_after_unix_s() > env_.UnixS()) {
+    return absl::OkStatus();
+  }
   return CodedError(absl::StatusCode::kFailedPrecondition, "CA_EXPIRED",
                     "the CA has expired, so no host could join with a token");
 }
 
 bool CaKeeper::Forget(std::string_view name) {
-  const std::lock_guard work(work_mutex_);
-  const std::string host(name);
-  if (!to_rejoin_.names().contains(host) && !to_renew_.names().contains(host)) return false;
-  problem_ = to_rejoin_.Remove(host);
-  problem_.Update(to_renew_.Remove(host));
-  Start();
-  Publish(Hosts());
-  return true;
+  bool was_awaited = false;
+  {
+    const MutexLock lock(mutex_);
+    was_awaited = awaited_.contains(std::string(name));
+    // During a replacement, a running step may be about to add the host.
+    if (!was_awaited && !settled_.empty()) return false;
+    forgotten_.emplace(name);
+  }
+  if (was_awaited && work_mutex_.try_lock()) {
+    problem_ = RemoveForgotten();
+    Publish(Hosts());
+    work_mutex_.unlock();
+  }
+  context_.wake(this);
+  return was_awaited;
+}
+
+absl::Status CaKeeper::RemoveForgotten() {
+  mutex_.lock();
+  const std::set<std::string> names = forgotten_;
+  mutex_.unlock();
+  for (const std::string& name : names) {
+    SOTTO_RETURN_IF_ERROR(to_rejoin_.Remove(name));
+    SOTTO_RETURN_IF_ERROR(to_renew_.Remove(name));
+    const MutexLock lock(mutex_);
+    forgotten_.erase(name);
+  }
+  return absl::OkStatus();
 }
 
 CaStatus CaKeeper::Status() {
-  // A pass can wait seconds for a member that hangs. Its last result is recent enough.
-  std::unique_lock work(work_mutex_, std::try_to_lock);
-  if (!work.owns_lock()) {
-    std::unique_lock lock(mutex_);
-    if (status_.phase != CaPhase::kStable) return status_;
-    lock.unlock();
-    work.lock();
+  // A step can wait seconds for a member that hangs. Its last result is recent enough.
+  if (!work_mutex_.try_lock()) {
+    if (const MutexLock lock(mutex_); status_.phase != CaPhase::kStable) return status_;
+    work_mutex_.lock();
   }
-  const CaStatus status = Publish(Hosts());
-  if (status.phase == CaPhase::kRejoining) Start();
+  CaStatus status = Publish(Hosts());
+  work_mutex_.unlock();
+  if (status.phase == CaPhase::kRejoining) context_.wake(this);
   return status;
 }
 
 absl::StatusOr<CaRecovery> CaKeeper::Prepare(bool is_compromised) {
-  const std::lock_guard work(work_mutex_);
-  const TrustStoreRef trust = node_->Trust();
+  const MutexLock work(work_mutex_);
+  const TrustStoreRef trust = env_.Trust();
   if (!is_compromised) SOTTO_RETURN_IF_ERROR(rotator_.CheckBegin(Hosts()));
   // A repeated command gets the same CA, so the recovery file of its first run stays valid.
   const std::string newest = CaFingerprint(*NewestCa(*trust));
   if (!prepared_ || prepared_->is_compromised != is_compromised || prepared_->after != newest) {
     SOTTO_ASSIGN_OR_RETURN(
         PemPair ca, is_compromised
-                        ? CreateAuthority(trust->cluster(), SigningKeyKind::kP256, UnixSeconds())
-                        : CreateSuccessor(*trust, UnixSeconds()));
+                        ? CreateAuthority(trust->cluster(), SigningKeyKind::kP256, env_.UnixS())
+                        : CreateSuccessor(*trust, env_.UnixS()));
     SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
                            Certificate::FromPem(ca.certificate_pem));
     prepared_.emplace();
@@ -288,31 +285,28 @@ absl::StatusOr<CaRecovery> CaKeeper::Prepare(bool is_compromised) {
 }
 
 absl::Status CaKeeper::Rotate(const CaRotateOrder& order) {
-  const std::lock_guard work(work_mutex_);
+  const MutexLock work(work_mutex_);
   const CaHosts hosts = Hosts();
   for (const std::string& name : order.lock_out) {
     if (hosts.contains(name)) continue;
     return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
                       "no known host is named " + name + ", so nothing was changed");
   }
-  if (!order.fingerprint.empty() && FindCa(*node_->Trust(), order.fingerprint) == nullptr) {
+  if (!order.fingerprint.empty() && FindCa(*env_.Trust(), order.fingerprint) == nullptr) {
     SOTTO_RETURN_IF_ERROR(Commit(order.fingerprint, hosts));
   }
   const absl::Status locked_out =
-      IsRotatingCa(*node_->Trust()) ? rotator_.LockOut(order.lock_out) : absl::OkStatus();
+      IsRotatingCa(*env_.Trust()) ? rotator_.LockOut(order.lock_out) : absl::OkStatus();
   Publish(hosts);
-  {
-    const std::lock_guard lock(mutex_);
-    hurry_until_ = std::chrono::steady_clock::now() + kHurryFor;
-  }
-  Start();
+  hurry_until_ = env_.Now() + kHurryFor;
+  context_.wake(this);
   return locked_out;
 }
 
 absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hosts) {
   const bool is_current =
       prepared_ && prepared_->fingerprint == fingerprint &&
-      (prepared_->is_compromised || prepared_->after == CaFingerprint(*NewestCa(*node_->Trust())));
+      (prepared_->is_compromised || prepared_->after == CaFingerprint(*NewestCa(*env_.Trust())));
   if (!is_current) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
                       "the CA rotation was interrupted: sottod has restarted, or another rotation "
@@ -322,10 +316,10 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
     std::set<std::string> others = to_rejoin_.names();
     for (const auto& [name, host] : hosts) others.insert(name);
     // The new CA voids the old evictions. Health must keep naming hosts that can read the database.
-    for (const Removal& removal : Removals(node_->Trust()->record())) {
+    for (const Removal& removal : Removals(env_.Trust()->record())) {
       if (removal.has_store_access) others.insert(removal.name);
     }
-    others.erase(parts_.host.config.node.name);
+    others.erase(context_.name);
     SOTTO_RETURN_IF_ERROR(to_rejoin_.Set(fingerprint, std::move(others)));
     SOTTO_RETURN_IF_ERROR(reset_.Begin(prepared_->ca));
   } else {
@@ -337,13 +331,11 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
 }
 
 absl::StatusOr<CaRecovery> CaKeeper::Recovery() {
-  const std::lock_guard work(work_mutex_);
-  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer,
-                         Issuer::Require(parts_.host.config.node.state_dir, node_->Tls().ca_pem));
+  const MutexLock work(work_mutex_);
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, context_.RequireIssuer());
   const PemPair& ca = issuer.authority();
-  SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
-                         Certificate::FromPem(ca.certificate_pem));
-  return CaRecovery{CaFingerprint(*certificate), ca.certificate_pem + ca.key_pem};
+  return CaRecovery{CaFingerprint(*issuer.credentials()->certificate()),
+                    ca.certificate_pem + ca.key_pem};
 }
 
 }  // namespace sotto

@@ -1,49 +1,45 @@
 // Replaces the cluster's CA on request, continues an unfinished replacement without the CLI, and
 // reports what is unmet.
 //
-// Threads: safe. The work runs on a thread that exists only during a replacement.
-// Ownership: the parts are borrowed and outlive the keeper.
+// Threads: safe. Ownership: the roster is borrowed.
 #ifndef SOTTO_STORE_AGENT_CERTS_CA_KEEPER_H_
 #define SOTTO_STORE_AGENT_CERTS_CA_KEEPER_H_
 
 #include <chrono>
-#include <condition_variable>
 #include <functional>
-#include <mutex>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/log.h"
-#include "gossip/base/worker_pool.h"
+#include "gossip/base/mutex.h"
 #include "store/agent/certs/ca_admin.h"
 #include "store/agent/certs/ca_progress.h"
 #include "store/agent/certs/ca_reset.h"
 #include "store/agent/certs/ca_rotator.h"
 #include "store/certificates/awaited_hosts.h"
+#include "store/keys/roster.h"
 
 namespace sotto {
 
-class CaKeeper final : public CaAdmin {
+class CaKeeper final : public CaAdmin, public Reconciler {
  public:
-  struct Parts {
-    CaReset::Parts host;
-    std::function<void()> renew_soon;
-    LogSink log;
-  };
-  explicit CaKeeper(Parts parts);
-  ~CaKeeper() override;
+  static constexpr std::chrono::milliseconds kPause{500};  // between steps
 
-  // Starts the work if there is any. Call it every few seconds.
-  void Tick();
-  // Waits for the work in progress, and starts no more.
-  void Stop();
+  // `renew_soon` is IssuerService::Wake.
+  CaKeeper(CertContext context, CaReset::Parts host, const Roster* roster,
+           std::function<void()> renew_soon);
+
+  bool IsDue() override;
+  bool Step() override;
+
   // Does not block.
   std::vector<HealthNote> Notes() const;
   // CA_EXPIRED if this issuer's CA can no longer sign.
   absl::Status CheckNotExpired() const;
-  // Stops waiting for this host. Returns whether it was awaited.
+  // Stops waiting for this host. Returns whether it was awaited. Never waits for a step.
   bool Forget(std::string_view name);
 
   CaStatus Status() override;
@@ -60,38 +56,38 @@ class CaKeeper final : public CaAdmin {
     ~Prepared();
   };
 
-  void Start();
-  void Work();
-  // These need work_mutex_. Pass returns whether another pass should follow at once.
-  bool Pass();
-  absl::Status Continue(const CaHosts& hosts);
-  absl::Status Commit(const std::string& fingerprint, const CaHosts& hosts);
-  absl::Status UpdateAwaited(const CaHosts& hosts);
-  CaStatus Publish(const CaHosts& hosts);
-  CaHosts Hosts() const;
+  absl::Status Continue(const CaHosts& hosts) ABSL_EXCLUSIVE_LOCKS_REQUIRED(work_mutex_);
+  absl::Status Commit(const std::string& fingerprint, const CaHosts& hosts)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(work_mutex_);
+  absl::Status UpdateAwaited(const CaHosts& hosts) ABSL_EXCLUSIVE_LOCKS_REQUIRED(work_mutex_);
+  absl::Status RemoveForgotten() ABSL_EXCLUSIVE_LOCKS_REQUIRED(work_mutex_);
+  CaStatus Publish(const CaHosts& hosts) ABSL_EXCLUSIVE_LOCKS_REQUIRED(work_mutex_);
+  CaHosts Hosts() ABSL_EXCLUSIVE_LOCKS_REQUIRED(work_mutex_);
 
-  const Parts parts_;
-  Node* const node_;
+  const CertContext context_;
+  AgentEnv& env_ = *context_.env;
+  const CaReset::Parts host_;
+  const Roster& roster_;
+  const std::function<void()> renew_soon_;
 
-  std::mutex work_mutex_;  // guards the next seven; held while they block
-  CaReset reset_;
-  CaRotator rotator_;
+  Mutex work_mutex_;  // held while a step or a command blocks
+  CaReset reset_ ABSL_GUARDED_BY(work_mutex_);
+  CaRotator rotator_ ABSL_GUARDED_BY(work_mutex_);
+  // Only CheckFile may be called on these two without work_mutex_.
   AwaitedHosts to_rejoin_;  // after --compromised
   AwaitedHosts to_renew_;   // in a planned rotation
-  std::optional<Prepared> prepared_;
-  absl::Status problem_;
-  std::string summarized_;  // the CAs that the daemon's certificate summary shows
+  std::optional<Prepared> prepared_ ABSL_GUARDED_BY(work_mutex_);
+  absl::Status problem_ ABSL_GUARDED_BY(work_mutex_);
+  std::string summarized_ ABSL_GUARDED_BY(work_mutex_);  // the CAs in the certificate summary
+  Instant hurry_until_ ABSL_GUARDED_BY(work_mutex_);
+  // The CA's fingerprint by certificate. Verifying 10,000 signatures again would take seconds.
+  std::map<Hash256, std::string> signers_ ABSL_GUARDED_BY(work_mutex_);
 
-  mutable std::mutex mutex_;  // guards what follows; taken after work_mutex_
-  std::condition_variable stopped_;
-  bool is_stopped_ = false;
-  bool is_working_ = false;
-  bool is_due_ = true;  // the next tick runs a pass even if the trusted CAs are unchanged
-  std::string seen_;    // the trusted CAs at the last pass
-  CaStatus status_;     // of the last pass
-  std::chrono::steady_clock::time_point hurry_until_;
-
-  WorkerPool worker_{"sotto-ca", 1, std::chrono::milliseconds(100)};
+  mutable Mutex mutex_ ABSL_ACQUIRED_AFTER(work_mutex_);  // never held during I/O
+  std::string settled_ ABSL_GUARDED_BY(mutex_);  // the trusted CAs; empty while work remains
+  CaStatus status_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> awaited_ ABSL_GUARDED_BY(mutex_);    // the names in both lists
+  std::set<std::string> forgotten_ ABSL_GUARDED_BY(mutex_);  // to be removed from them
 };
 
 }  // namespace sotto

@@ -1,7 +1,6 @@
 #include "store/agent/certs/ca_key_exchange.h"
 
 #include <chrono>
-#include <thread>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
@@ -23,7 +22,7 @@ constexpr char kConfirmation = 'c';  // the receiver's issuer entry
 constexpr char kError = 'e';
 
 constexpr std::chrono::seconds kTimeout{3};
-constexpr std::chrono::seconds kRetryWithin{3};
+constexpr Duration kRetryWithin = Duration::Seconds(3);
 constexpr std::chrono::milliseconds kRetryPause{50};
 constexpr int kConfirmationRetriesMax = 3;
 constexpr size_t kErrorBytesMax = 400;
@@ -48,27 +47,25 @@ void CaKeyExchange::Serve(AgentQueries* queries) {
   });
 }
 
-bool CaKeyExchange::PauseForRetry(Deadline deadline) const {
-  if (is_stopped_ || std::chrono::steady_clock::now() >= deadline) return false;
-  std::this_thread::sleep_for(kRetryPause);
-  return true;
+bool CaKeyExchange::PauseForRetry(Instant deadline) const {
+  return env_.Now() < deadline && env_.Sleep(kRetryPause);
 }
 
 absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entry) {
   SOTTO_ASSIGN_OR_RETURN(const std::string line, Sign(issuer, entry));
-  return Store(line, std::chrono::steady_clock::now() + kRetryWithin);
+  return Store(line, env_.Now() + kRetryWithin);
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Sign(const Issuer& issuer,
                                                 const IssuerEntry& entry) const {
-  return issuer.SignEntry(options_.cluster, EntryFor(entry, options_.node->Trust()->record()));
+  return issuer.SignEntry(context_.cluster, EntryFor(entry, env_.Trust()->record()));
 }
 
-absl::Status CaKeyExchange::Store(const std::string& line, Deadline deadline) {
+absl::Status CaKeyExchange::Store(const std::string& line, Instant deadline) {
   RecordSpread spread;
   // If not even this node answers, the rate limit for events and queries has refused the query.
   do {
-    SOTTO_ASSIGN_OR_RETURN(spread, SpreadRecord(*options_.node, line, kTimeout));
+    SOTTO_ASSIGN_OR_RETURN(spread, env_.SpreadRecord(line, kTimeout));
   } while (spread.stored.empty() && spread.unwritable.empty() && PauseForRetry(deadline));
   if (!spread.stored.empty()) return absl::OkStatus();
   return CodedError(
@@ -77,11 +74,10 @@ absl::Status CaKeyExchange::Store(const std::string& line, Deadline deadline) {
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::string_view topic,
-                                               std::string_view body, Deadline deadline) {
-  if (is_stopped_) return Pending("this daemon is stopping");
-  auto answers = AskAgents(*options_.node, topic, body, {name}, kTimeout);
+                                               std::string_view body, Instant deadline) {
+  auto answers = env_.AskAgents(topic, body, {name}, kTimeout);
   while (ErrorCode(answers.status()) == "EVENT_RATE_LIMITED" && PauseForRetry(deadline)) {
-    answers = AskAgents(*options_.node, topic, body, {name}, kTimeout);
+    answers = env_.AskAgents(topic, body, {name}, kTimeout);
   }
   SOTTO_RETURN_IF_ERROR(answers.status());
   const std::string& answer = (*answers)[name];
@@ -93,24 +89,22 @@ absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::str
 // a late "sent" entry replaces the confirmation. In both cases the receiver has the key, so it
 // answers another request for an offer with a confirmation.
 absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiver) {
-  Node& node = *options_.node;
-  const Deadline deadline = std::chrono::steady_clock::now() + kRetryWithin;
-  // A crashed member delays each record past the deadline, so the first retry ignores it.
-  constexpr Deadline kAlways = Deadline::max();
+  const Instant deadline = env_.Now() + kRetryWithin;
   const auto ask_for_offer = [&] { return Ask(receiver.name, kOfferTopic, receiver.ca, deadline); };
   SOTTO_ASSIGN_OR_RETURN(std::string answer, ask_for_offer());
   if (answer.front() == kOffer) {
     SOTTO_ASSIGN_OR_RETURN(answer, SendKey(issuer, receiver, answer.substr(1), deadline));
-    if (answer.front() == kError && PauseForRetry(kAlways)) {
+    if (answer.front() == kError && env_.Sleep(kRetryPause)) {
       const absl::StatusOr<std::string> again = ask_for_offer();
       if (again.ok() && again->front() == kConfirmation) answer = *again;
     }
   }
   for (int retries = 0; answer.front() == kConfirmation; ++retries) {
-    SOTTO_RETURN_IF_ERROR(SpreadRecord(node, answer.substr(1), kTimeout).status());
-    if (StateOf(receiver, node.Trust()->record()) == IssuerState::kActive) return absl::OkStatus();
+    SOTTO_RETURN_IF_ERROR(env_.SpreadRecord(answer.substr(1), kTimeout).status());
+    if (StateOf(receiver, env_.Trust()->record()) == IssuerState::kActive) return absl::OkStatus();
     if (retries == kConfirmationRetriesMax) break;
-    if (!PauseForRetry(retries == 0 ? kAlways : deadline)) break;
+    // A crashed member delays each record past the deadline, so the first retry ignores it.
+    if (!(retries == 0 ? env_.Sleep(kRetryPause) : PauseForRetry(deadline))) break;
     SOTTO_ASSIGN_OR_RETURN(answer, ask_for_offer());
   }
   return Pending(receiver.name + (answer.front() == kError ? " reports: " + answer.substr(1)
@@ -119,16 +113,15 @@ absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiv
 
 absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
                                                    const IssuerEntry& receiver,
-                                                   const std::string& offer, Deadline deadline) {
-  Node& node = *options_.node;
-  const CertificateRef certificate = node.MemberCertificates()[receiver.name];
+                                                   const std::string& offer, Instant deadline) {
+  const CertificateRef certificate = env_.MemberCertificates()[receiver.name];
   if (certificate == nullptr || AdmittedMs(*certificate) != receiver.admitted_ms) {
     return Pending("another host now uses the name " + receiver.name);
   }
   SOTTO_ASSIGN_OR_RETURN(const std::string encrypted,
                          EncryptCaKey(issuer.authority(), *certificate, offer));
   // From here on, evicting the receiver must warn that it may have the key.
-  const TrustStoreRef trust = node.Trust();
+  const TrustStoreRef trust = env_.Trust();
   std::string line = trust->record().LineOf(kIssuerKind, SubjectOf(receiver));
   if (StateOf(receiver, trust->record()) != IssuerState::kSent) {
     IssuerEntry sent = receiver;
@@ -139,40 +132,37 @@ absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
   SOTTO_RETURN_IF_ERROR(Store(line, deadline));
   // An eviction may have arrived meanwhile.
   SOTTO_RETURN_IF_ERROR(
-      node.Trust()->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status());
+      env_.Trust()->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status());
   SOTTO_ASSIGN_OR_RETURN(std::string answer, Ask(receiver.name, kKeyTopic, encrypted, deadline));
   if (answer.front() != kError) {
-    options_.log({LogLevel::kInfo, "ca_key_sent", {{"member", receiver.name}}});
+    env_.Log({LogLevel::kInfo, "ca_key_sent", {{"member", receiver.name}}});
   }
   return answer;
 }
 
 std::string CaKeyExchange::HeldCa() const {
-  const auto issuer = Issuer::OpenTrusted(options_.state_dir, options_.node->Tls().ca_pem);
-  if (!issuer.ok()) return {};
-  const auto held =
-      Credentials::FromPem(issuer->authority().certificate_pem, issuer->authority().key_pem);
-  return held.ok() ? CaKeyId(*(*held)->certificate()) : std::string();
+  const auto issuer = context_.OpenIssuer();
+  return issuer.ok() ? CaKeyId(*issuer->credentials()->certificate()) : std::string();
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Confirmation(const std::string& ca) {
-  options_.announce();
-  const IssuerEntry self{options_.name, AdmittedMs(*options_.keeper->InUse()->certificate()), ca};
-  return kConfirmation + options_.node->Trust()->record().LineOf(kIssuerKind, SubjectOf(self));
+  announce_();
+  const IssuerEntry self{context_.name, AdmittedMs(*keeper_.InUse()->certificate()), ca};
+  return kConfirmation + env_.Trust()->record().LineOf(kIssuerKind, SubjectOf(self));
 }
 
 absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
   if (!ca.empty() && HeldCa() == ca) return Confirmation(ca);
-  if (FindTrustedCa(*options_.node->Trust(), ca) == nullptr) {
+  if (FindTrustedCa(*env_.Trust(), ca) == nullptr) {
     return Pending("it does not trust this CA");
   }
-  SOTTO_ASSIGN_OR_RETURN(const std::string offer, receiver_.Offer(*options_.keeper->InUse()));
+  SOTTO_ASSIGN_OR_RETURN(const std::string offer, receiver_.Offer(*keeper_.InUse()));
   return kOffer + offer;
 }
 
 absl::StatusOr<std::string> CaKeyExchange::AnswerKey(const std::string& from,
                                                      const std::string& encrypted) {
-  const TrustStoreRef trust = options_.node->Trust();
+  const TrustStoreRef trust = env_.Trust();
   SOTTO_ASSIGN_OR_RETURN(PemPair pair, receiver_.Accept(encrypted, trust->authorities()));
   const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef authority,
@@ -181,8 +171,8 @@ absl::StatusOr<std::string> CaKeyExchange::AnswerKey(const std::string& from,
   if (!held.empty() && held != ca && !IsYoungest(*authority, trust->authorities())) {
     return Pending("it already has the key of a newer CA");
   }
-  SOTTO_RETURN_IF_ERROR(InstallAuthority(options_.state_dir, pair));
-  options_.log({LogLevel::kInfo, "ca_key_received", {{"from", from}}});
+  SOTTO_RETURN_IF_ERROR(InstallAuthority(context_.state_dir, pair));
+  env_.Log({LogLevel::kInfo, "ca_key_received", {{"from", from}}});
   return Confirmation(ca);
 }
 

@@ -6,17 +6,14 @@
 #ifndef SOTTO_STORE_AGENT_CERTS_CA_KEY_EXCHANGE_H_
 #define SOTTO_STORE_AGENT_CERTS_CA_KEY_EXCHANGE_H_
 
-#include <atomic>
-#include <chrono>
 #include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/log.h"
-#include "gossip/node.h"
 #include "store/agent/agent_queries.h"
+#include "store/agent/certs/cert_context.h"
 #include "store/certificates/ca_key_transfer.h"
 #include "store/certificates/certificate_keeper.h"
 #include "store/certificates/issuer.h"
@@ -26,20 +23,12 @@ namespace sotto {
 
 class CaKeyExchange {
  public:
-  struct Options {
-    std::string cluster, name, state_dir;
-    Node* node = nullptr;
-    CertificateKeeper* keeper = nullptr;
-    LogSink log;
-    std::function<void()> announce;  // puts this node's issuer entry into its record
-  };
-
-  explicit CaKeyExchange(Options options) : options_(std::move(options)) {}
+  // `announce` puts this node's issuer entry into its record.
+  CaKeyExchange(CertContext context, CertificateKeeper* keeper, std::function<void()> announce)
+      : context_(std::move(context)), keeper_(*keeper), announce_(std::move(announce)) {}
 
   // Answers the queries of issuers from now on.
   void Serve(AgentQueries* queries);
-  // A running Send returns after its current step.
-  void Stop() { is_stopped_ = true; }
 
   // Signs `entry` and spreads it. STATE_UNWRITABLE: no member confirmed that it is on disk.
   absl::Status Record(const Issuer& issuer, const IssuerEntry& entry);
@@ -47,18 +36,16 @@ class CaKeyExchange {
   absl::Status Send(const Issuer& issuer, const IssuerEntry& receiver);
 
  private:
-  using Deadline = std::chrono::steady_clock::time_point;  // no step is retried after it
-
   // False, without a pause, if the deadline has passed or the daemon is stopping.
-  bool PauseForRetry(Deadline deadline) const;
+  bool PauseForRetry(Instant deadline) const;
   absl::StatusOr<std::string> Sign(const Issuer& issuer, const IssuerEntry& entry) const;
   // OK: at least one member has `line` on disk.
-  absl::Status Store(const std::string& line, Deadline deadline);
+  absl::Status Store(const std::string& line, Instant deadline);
   // Both return the receiver's answer, which is not empty. It may be a refusal.
   absl::StatusOr<std::string> Ask(const std::string& name, std::string_view topic,
-                                  std::string_view body, Deadline deadline);
+                                  std::string_view body, Instant deadline);
   absl::StatusOr<std::string> SendKey(const Issuer& issuer, const IssuerEntry& receiver,
-                                      const std::string& offer, Deadline deadline);
+                                      const std::string& offer, Instant deadline);
 
   absl::StatusOr<std::string> AnswerOffer(const std::string& ca);
   absl::StatusOr<std::string> AnswerKey(const std::string& from, const std::string& encrypted);
@@ -66,8 +53,10 @@ class CaKeyExchange {
   // The CaKeyId of the usable CA key on this node; empty if there is none.
   std::string HeldCa() const;
 
-  const Options options_;
-  std::atomic<bool> is_stopped_{false};
+  const CertContext context_;
+  AgentEnv& env_ = *context_.env;
+  CertificateKeeper& keeper_;
+  const std::function<void()> announce_;
   CaKeyReceiver receiver_;  // used by handlers only, which run one at a time
 };
 

@@ -6,7 +6,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "crypto/pki/ca_rotation.h"
-#include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {
@@ -58,9 +57,7 @@ std::vector<CaStatus::Host> CaSteps(const TrustStore& trust, const CaHosts& host
   const bool is_rotating = IsRotatingCa(trust);
   std::vector<CaStatus::Host> steps;
   for (const auto& [name, host] : hosts) {
-    const CertificateRef signer =
-        host.certificate ? SignerOf(*host.certificate, trust.authorities()) : nullptr;
-    CaStatus::Host step{name, signer ? CaFingerprint(*signer) : ""};
+    CaStatus::Host step{name, host.ca};
     if (step.ca == newest && !(is_rotating && host.is_live && host.is_earlier_release)) {
       step.step = CaStep::kDone;
     } else if (!host.is_live) {

@@ -19,6 +19,7 @@ struct CaHost {
   bool is_live = false;
   bool is_earlier_release = false;
   CertificateRef certificate;  // null: unknown, or no longer trusted
+  std::string ca;              // the fingerprint of the trusted CA that signed it, or empty
 };
 using CaHosts = std::map<std::string, CaHost>;
 

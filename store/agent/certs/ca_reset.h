@@ -1,33 +1,35 @@
 // `sotto ca rotate --compromised` on this host: a new CA and a new cluster key that owe nothing to
 // the old ones. Nothing is sent to other members, because the thief could send the same.
 //
-// Threads: one call at a time; the calls block. Ownership: the parts are borrowed.
+// Threads: one call at a time; the calls block. Ownership: `env` is borrowed.
 #ifndef SOTTO_STORE_AGENT_CERTS_CA_RESET_H_
 #define SOTTO_STORE_AGENT_CERTS_CA_RESET_H_
 
 #include <functional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "crypto/pki/authority.h"
-#include "gossip/node.h"
-#include "store/agent/admission/token_desk.h"
 #include "store/agent/agent_config.h"
+#include "store/agent/agent_env.h"
 #include "store/certificates/staged_ca.h"
 #include "store/keys/key_keeper.h"
 
 namespace sotto {
 
+// Replaces the cluster key at once, and destroys all older keys.
+absl::Status ResetClusterKey(KeyKeeper& keys, const std::string& cluster);
+
 class CaReset {
  public:
   struct Parts {
     AgentConfig config;
-    Node* node = nullptr;
-    KeyKeeper* keys = nullptr;
-    TokenDesk* tokens = nullptr;
+    // Revokes all join tokens, and calls ResetClusterKey.
+    std::function<absl::Status()> replace_secrets;
     // Makes the node read its certificates from the disk again.
     std::function<absl::Status()> reload_tls;
   };
-  explicit CaReset(Parts parts);
+  CaReset(AgentEnv* env, Parts parts);
 
   // Stores the intent. After OK, call Finish until it succeeds, also after a restart.
   absl::Status Begin(const PemPair& ca);
@@ -35,8 +37,7 @@ class CaReset {
   absl::Status Finish();
 
  private:
-  absl::Status ReplaceClusterKey();
-
+  AgentEnv& env_;
   const Parts parts_;
   const StagedCa staged_;
 };

@@ -9,9 +9,9 @@
 #include "absl/strings/str_join.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/succession.h"
-#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/ask_and_wait.h"
 #include "gossip/node/spread_record.h"
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/issuer.h"
@@ -21,15 +21,10 @@ namespace sotto {
 namespace {
 
 constexpr std::chrono::seconds kAskWithin{2};
-constexpr std::chrono::seconds kRoundPause{2};
+constexpr Duration kRoundPause = Duration::Seconds(2);
 
 absl::Status Refused(const std::string& why) {
   return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED", why);
-}
-
-absl::StatusOr<CredentialsRef> InstalledCa(const std::string& state_dir) {
-  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Open(state_dir));
-  return Credentials::FromPem(issuer.authority().certificate_pem, issuer.authority().key_pem);
 }
 
 bool IsNewest(const Credentials& ca, const TrustStore& trust) {
@@ -38,23 +33,20 @@ bool IsNewest(const Credentials& ca, const TrustStore& trust) {
 
 }  // namespace
 
-CaRotator::CaRotator(std::string name, std::string state_dir, Node* node,
-                     std::function<void()> renew_soon)
-    : name_(std::move(name)),
-      state_dir_(std::move(state_dir)),
-      node_(node),
+CaRotator::CaRotator(CertContext context, std::function<void()> renew_soon)
+    : context_(std::move(context)),
       renew_soon_(std::move(renew_soon)),
-      staged_(state_dir_, CaChange::kPlanned) {}
+      staged_(context_.state_dir, CaChange::kPlanned) {}
 
 absl::StatusOr<CredentialsRef> CaRotator::OwnCa() const {
-  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir_, node_->Tls().ca_pem));
-  return Credentials::FromPem(issuer.authority().certificate_pem, issuer.authority().key_pem);
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, context_.RequireIssuer());
+  return issuer.credentials();
 }
 
 bool CaRotator::HasNewestKey() const {
-  const TrustStoreRef trust = node_->Trust();
+  const TrustStoreRef trust = env_.Trust();
   const absl::StatusOr<CredentialsRef> staged = staged_.Read();
-  const absl::StatusOr<CredentialsRef> installed = InstalledCa(state_dir_);
+  const absl::StatusOr<CredentialsRef> installed = OwnCa();
   return (staged.ok() && IsNewest(**staged, *trust)) ||
          (installed.ok() && IsNewest(**installed, *trust));
 }
@@ -67,7 +59,7 @@ absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
         "this host signs certificates with an intermediate CA. Replace it at the CA that issued "
         "it");
   }
-  if (own.not_after_unix_s() <= UnixSeconds()) {
+  if (own.not_after_unix_s() <= env_.UnixS()) {
     return Refused(
         "the CA has expired, so members can no longer connect. If this host's clock is right, run "
         "sotto ca rotate --compromised and rejoin each host");
@@ -93,38 +85,38 @@ absl::Status CaRotator::Begin(const PemPair& successor) {
 
 absl::Status CaRotator::Introduce(const Certificate& successor) {
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, OwnCa());
-  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignSuccession(*ca, *node_->Trust(), successor));
-  return node_->MergeRecord(lines);
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignSuccession(*ca, *env_.Trust(), successor));
+  return env_.MergeRecord(lines);
 }
 
 absl::Status CaRotator::LockOut(const std::vector<std::string>& names) {
   if (names.empty()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, OwnCa());
-  const TrustStoreRef trust = node_->Trust();
+  const TrustStoreRef trust = env_.Trust();
   std::string lines;
   for (const std::string& name : names) {
     SOTTO_ASSIGN_OR_RETURN(const std::string line, SignLockOut(*ca, *trust, name));
     lines += line;
   }
-  return node_->MergeRecord(lines);
+  return env_.MergeRecord(lines);
 }
 
 absl::Status CaRotator::Continue(const CaHosts& hosts) {
   lagging_.clear();
   if (staged_.Exists()) SOTTO_RETURN_IF_ERROR(ContinueStaged());
-  if (!IsRotatingCa(*node_->Trust())) {
+  if (!IsRotatingCa(*env_.Trust())) {
     if (is_retiring_) {
       SOTTO_ASSIGN_OR_RETURN(const bool is_stored, Spread());
       is_retiring_ = !is_stored;
     }
     return absl::OkStatus();
   }
-  const absl::StatusOr<CredentialsRef> ca = InstalledCa(state_dir_);
-  if (!ca.ok() || !IsNewest(**ca, *node_->Trust())) return absl::OkStatus();
+  const absl::StatusOr<CredentialsRef> ca = OwnCa();
+  if (!ca.ok() || !IsNewest(**ca, *env_.Trust())) return absl::OkStatus();
 
   SOTTO_ASSIGN_OR_RETURN(const std::vector<std::string> keyless, CarryIssuers(**ca, hosts));
   SOTTO_RETURN_IF_ERROR(SignAgain(**ca));
-  const TrustStoreRef trust = node_->Trust();
+  const TrustStoreRef trust = env_.Trust();
   const std::vector<CaStatus::Host> steps = CaSteps(*trust, hosts);
   const auto count = [&](CaStep step) {
     return std::count_if(steps.begin(), steps.end(), [&](auto& host) { return host.step == step; });
@@ -139,16 +131,16 @@ absl::Status CaRotator::Continue(const CaHosts& hosts) {
   for (const std::string& name : keyless) {
     lagging_[name] = hosts.at(name).is_live ? CaStep::kNeedsKey : CaStep::kDown;
   }
-  const auto now = std::chrono::steady_clock::now();
+  const auto now = env_.Now();
   if ((count(CaStep::kRenewing) > 0 || !keyless.empty()) && now >= next_round_) {
     next_round_ = now + kRoundPause;
     renew_soon_();
   }
   if (!is_ready || !lagging_.empty()) return absl::OkStatus();
   // A line that arrived in the meantime may have only the old CA's signature.
-  if (node_->Trust()->record().Digest() != trust->record().Digest()) return absl::OkStatus();
+  if (env_.Trust()->record().Digest() != trust->record().Digest()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRetirement(**ca, *trust));
-  SOTTO_RETURN_IF_ERROR(node_->MergeRecord(lines));
+  SOTTO_RETURN_IF_ERROR(env_.MergeRecord(lines));
   is_retiring_ = true;
   return Spread().status();
 }
@@ -157,9 +149,9 @@ absl::Status CaRotator::Continue(const CaHosts& hosts) {
 absl::Status CaRotator::ContinueStaged() {
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef staged, staged_.Read());
   const std::string fingerprint = CaFingerprint(*staged->certificate());
-  if (FindCa(*node_->Trust(), fingerprint) == nullptr) {
+  if (FindCa(*env_.Trust(), fingerprint) == nullptr) {
     // The daemon stopped before it stored the record, or another rotation has finished since.
-    const bool is_superseded = !IsYoungest(*staged->certificate(), node_->Trust()->authorities()) ||
+    const bool is_superseded = !IsYoungest(*staged->certificate(), env_.Trust()->authorities()) ||
                                ErrorCode(OwnCa().status()) == "ISSUER_NOT_TRUSTED";
     if (is_superseded) {
       staged_.Discard();
@@ -167,53 +159,61 @@ absl::Status CaRotator::ContinueStaged() {
     }
     SOTTO_RETURN_IF_ERROR(Introduce(*staged->certificate()));
   }
-  if (!IsNewest(*staged, *node_->Trust())) {
+  if (!IsNewest(*staged, *env_.Trust())) {
     staged_.Discard();  // a concurrent rotation has won
     return absl::OkStatus();
   }
   SOTTO_RETURN_IF_ERROR(SignAgain(*staged));
   SOTTO_RETURN_IF_ERROR(Spread().status());
-  SOTTO_RETURN_IF_ERROR(node_->View()->record_status);
-  const std::string line = node_->Trust()->record().LineOf("ca-new", fingerprint);
-  const bool is_durable = ReadEvicted(state_dir_).find(line) != std::string::npos;
+  SOTTO_RETURN_IF_ERROR(env_.View()->record_status);
+  const std::string line = env_.Trust()->record().LineOf("ca-new", fingerprint);
+  const bool is_durable = ReadEvicted(context_.state_dir).find(line) != std::string::npos;
   return is_durable ? staged_.Install() : absl::OkStatus();
 }
 
 absl::Status CaRotator::SignAgain(const Credentials& ca) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRecordAgain(ca, *node_->Trust()));
-  return lines.empty() ? absl::OkStatus() : node_->MergeRecord(lines);
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRecordAgain(ca, *env_.Trust()));
+  return lines.empty() ? absl::OkStatus() : env_.MergeRecord(lines);
 }
 
 absl::StatusOr<bool> CaRotator::Spread() {
-  const uint64_t digest = node_->Trust()->record().Digest();
-  SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, SpreadRecord(*node_, "", kAskWithin));
+  const uint64_t digest = env_.Trust()->record().Digest();
+  SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env_.SpreadRecord("", kAskWithin));
   lagging_.clear();
-  for (const std::string& name : spread.pending) lagging_[name] = CaStep::kStoring;
+  // In a large cluster, some answer is lost in every query. An earlier answer then counts.
+  if (std::exchange(spread_digest_, digest) != digest || !IsLargeCluster(*env_.View()))
+    confirmed_.clear();
+  confirmed_.insert(spread.stored.begin(), spread.stored.end());
+  for (const std::string& name : spread.pending) {
+    if (!confirmed_.contains(name)) lagging_[name] = CaStep::kStoring;
+  }
   for (const std::string& name : spread.unwritable) lagging_[name] = CaStep::kStoring;
-  if (lagging_.empty()) stored_digest_ = digest;
-  return lagging_.empty();
+  if (!lagging_.empty()) return false;
+  stored_digest_ = digest;
+  confirmed_.clear();
+  return true;
 }
 
 absl::StatusOr<std::vector<std::string>> CaRotator::CarryIssuers(const Credentials& ca,
                                                                  const CaHosts& hosts) {
   const std::string key_id = CaKeyId(*ca.certificate());
-  const TrustStoreRef trust = node_->Trust();
+  const TrustStoreRef trust = env_.Trust();
   std::vector<IssuerEntry> issuers = Issuers(trust->record());
   for (IssuerEntry& one : PendingIssuers(trust->record())) issuers.push_back(std::move(one));
   std::vector<std::string> keyless;
   for (IssuerEntry& issuer : issuers) {
     const auto host = hosts.find(issuer.name);
-    if (issuer.ca == key_id || issuer.name == name_ || host == hosts.end()) continue;
+    if (issuer.ca == key_id || issuer.name == context_.name || host == hosts.end()) continue;
     const CertificateRef& used = host->second.certificate;
     if (used != nullptr && AdmittedMs(*used) != issuer.admitted_ms) continue;
     issuer.ca = key_id;
     issuer.state = IssuerState::kPending;
-    const std::optional<IssuerState> state = StateOf(issuer, node_->Trust()->record());
+    const std::optional<IssuerState> state = StateOf(issuer, env_.Trust()->record());
     if (!state) {
       SOTTO_ASSIGN_OR_RETURN(
           const std::string line,
-          SignRecordEntry(ca, trust->cluster(), EntryFor(issuer, node_->Trust()->record())));
-      SOTTO_RETURN_IF_ERROR(node_->MergeRecord(line));
+          SignRecordEntry(ca, trust->cluster(), EntryFor(issuer, env_.Trust()->record())));
+      SOTTO_RETURN_IF_ERROR(env_.MergeRecord(line));
     }
     // An issuer that looks down may be on the other side of a partition, and sign evictions there.
     const bool is_awaited = host->second.is_live || !IsLockedOut(*trust, issuer.name);

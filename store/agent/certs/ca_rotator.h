@@ -1,23 +1,23 @@
 // An issuer's steps in a planned CA rotation (decision 0030). Each step is derived from the cluster
 // record and the staged CA, so any issuer with the new key can continue at any point.
 //
-// Threads: one call at a time; the calls block. Ownership: the node is borrowed.
+// Threads: one call at a time; the calls block.
 #ifndef SOTTO_STORE_AGENT_CERTS_CA_ROTATOR_H_
 #define SOTTO_STORE_AGENT_CERTS_CA_ROTATOR_H_
 
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "gossip/node.h"
 #include "store/agent/certs/ca_admin.h"
 #include "store/agent/certs/ca_progress.h"
+#include "store/agent/certs/cert_context.h"
 #include "store/certificates/staged_ca.h"
 
 namespace sotto {
@@ -25,7 +25,7 @@ namespace sotto {
 class CaRotator {
  public:
   // `renew_soon` starts a round of certificate renewals.
-  CaRotator(std::string name, std::string state_dir, Node* node, std::function<void()> renew_soon);
+  CaRotator(CertContext context, std::function<void()> renew_soon);
 
   // The CA that this issuer signs with. NO_ISSUER, also if that CA is not trusted.
   absl::StatusOr<CredentialsRef> OwnCa() const;
@@ -56,14 +56,15 @@ class CaRotator {
   absl::StatusOr<std::vector<std::string>> CarryIssuers(const Credentials& ca,
                                                         const CaHosts& hosts);
 
-  const std::string name_;
-  const std::string state_dir_;
-  Node* const node_;
+  const CertContext context_;
+  AgentEnv& env_ = *context_.env;
   const std::function<void()> renew_soon_;
   const StagedCa staged_;
   bool is_retiring_ = false;
   uint64_t stored_digest_ = 0;  // of the last record that all live members confirmed
-  std::chrono::steady_clock::time_point next_round_;
+  uint64_t spread_digest_ = 0;
+  std::set<std::string> confirmed_;  // the members that have stored the record with that digest
+  Instant next_round_;
   std::map<std::string, CaStep> lagging_;
 };
 

@@ -2,53 +2,47 @@
 //
 // It keeps the node's issuer entry true, renews an issuer's own expired certificate, repairs
 // renewed.pem, runs the renewal rounds and the CA key transfers, and reports what is unmet.
-// Threads: safe. Ownership: the node and the keeper outlive it, and the owner clears `queries`
-// before destroying it.
+// Threads: safe. Ownership: the keeper outlives it, and the owner clears the queries first.
 #ifndef SOTTO_STORE_AGENT_CERTS_ISSUER_SERVICE_H_
 #define SOTTO_STORE_AGENT_CERTS_ISSUER_SERVICE_H_
 
 #include <atomic>
+#include <chrono>
 #include <map>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/log.h"
-#include "gossip/base/worker_pool.h"
-#include "gossip/node.h"
+#include "gossip/base/mutex.h"
 #include "store/agent/agent_queries.h"
 #include "store/agent/certs/ca_key_exchange.h"
+#include "store/agent/certs/issuer_health.h"
+#include "store/agent/certs/issuer_rounds.h"
 #include "store/agent/certs/member_certificate.h"
 #include "store/agent/health_note.h"
 #include "store/certificates/certificate_keeper.h"
-#include "store/certificates/issuer_health.h"
-#include "store/certificates/issuer_rounds.h"
 
 namespace sotto {
 
-class IssuerService {
+class IssuerService final : public Reconciler {
  public:
-  struct Options {
-    std::string cluster, name, state_dir;
-    Node* node = nullptr;
-    CertificateKeeper* keeper = nullptr;
-    AgentQueries* queries = nullptr;
-    LogSink log;
-  };
+  // The pause between steps. It limits the work when many members join.
+  static constexpr std::chrono::milliseconds kPause{200};
 
-  explicit IssuerService(Options options);
-  ~IssuerService();
+  IssuerService(CertContext context, CertificateKeeper* keeper);
+  // The runner needs it too. A round can take minutes, and must not delay a CA key transfer.
+  IssuerRounds& rounds() { return rounds_; }
 
   // Does the local work once, so that the first host to join already learns who is an issuer.
-  void Begin();
-  // Starts background work if something has changed or has failed. Call it every few seconds.
-  void Tick();
-  // Call it when a member becomes alive. A pending issuer then gets the CA key without waiting for
-  // the next Tick, because this node may have the only copy.
-  void OnMemberAlive(const std::string& name);
-  // Makes the next Tick start a round of renewals.
-  void WakeRounds() { rounds_.Wake(); }
+  void Begin(AgentQueries* queries);
+  // Call it when a member becomes alive. A pending issuer then gets the CA key before the next
+  // tick, because this node may have the only copy.
+  void OnMemberAlive();
+  // Starts a step and a round of renewals.
+  void Wake();
+
+  bool IsDue() override;
+  bool Step() override;
 
   // The next three wait for the node's strand.
   void AddNotes(std::vector<HealthNote>* notes) const;
@@ -60,34 +54,40 @@ class IssuerService {
 
  private:
   IssuerFacts Facts() const;
-  std::string Fingerprint(const IssuerFacts& facts) const;
-  void Work();
+  // Only for NextContact. It lists just the issuers, so it is cheap in a large cluster.
+  IssuerFacts ContactFacts() const;
+  bool NeedsMaintenance() const;
+  std::string Fingerprint() const;
   void SendToReceivers();
-  void Maintain();
+  void Maintain() ABSL_LOCKS_EXCLUDED(maintain_mutex_);
   absl::Status Announce(const Credentials* authority);
-  absl::Status RenewOwn(const Issuer& issuer, const Certificate& authority);
+  absl::Status RenewOwn(const Issuer& issuer);
   absl::Status StoreContact();
   absl::Status Transfer(const Issuer& issuer, const IssuerEntry& receiver);
   absl::StatusOr<IssuerEntry> AdmissionOf(const Issuer& issuer, const std::string& name) const;
 
-  const Options options_;
-  const int64_t started_ns_;
+  const CertContext context_;
+  AgentEnv& env_ = *context_.env;
+  CertificateKeeper& keeper_;
+  const Instant started_ = env_.Now();
   IssuerRounds rounds_;
   CaKeyExchange exchange_;
-  std::string fingerprint_;  // as of the last work; Tick's
-  std::atomic<bool> is_working_{false};
-  std::atomic<bool> is_stopping_{false};
+  std::atomic<bool> has_ca_key_{false};
+  std::atomic<bool> must_spread_{false};
 
-  std::mutex maintain_mutex_;  // held during Maintain, and never while waiting for a member
+  // As of the last step.
+  std::string fingerprint_;
+  Instant next_check_;
 
-  mutable std::mutex mutex_;  // guards what follows
-  bool has_ca_key_ = false;
-  bool must_spread_ = false;
-  IssuerContact contact_;
-  absl::Status key_problem_, renewal_problem_, write_problem_;
-  std::map<std::string, std::string> transfer_errors_;
+  Mutex maintain_mutex_;  // held during Maintain, and never while waiting for a member
 
-  WorkerPool worker_{"sotto-issuers", 1};  // last, so that it stops first
+  mutable Mutex mutex_;  // never held during I/O
+  IssuerContact contact_ ABSL_GUARDED_BY(mutex_);
+  absl::Status key_problem_ ABSL_GUARDED_BY(mutex_);
+  absl::Status renewal_problem_ ABSL_GUARDED_BY(mutex_);
+  absl::Status write_problem_ ABSL_GUARDED_BY(mutex_);
+  IssuerRounds::Report round_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, std::string> transfer_errors_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -4,16 +4,16 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
 
-TlsIdentity::TlsIdentity(AgentConfig config, TlsFiles files, LogSink log)
-    : log_(std::move(log)),
-      keeper_(std::make_shared<CertificateKeeper>(config.node.cluster, config.node.name,
-                                                  config.node.state_dir, log_)),
+TlsIdentity::TlsIdentity(AgentConfig config, TlsFiles files, LogSink log,
+                         std::function<int64_t()> unix_s)
+    : keeper_(std::make_shared<CertificateKeeper>(config.node.cluster, config.node.name,
+                                                  config.node.state_dir, std::move(log),
+                                                  std::move(unix_s))),
       config_(std::move(config)),
       files_(std::move(files)) {
   keeper_->SetConfigured(files_.configured);
@@ -22,10 +22,11 @@ TlsIdentity::TlsIdentity(AgentConfig config, TlsFiles files, LogSink log)
 
 TlsIdentity::~TlsIdentity() { WipeText(&files_.key_pem); }
 
-absl::Status TlsIdentity::Begin(Node* node) {
-  node_ = node;
-  SOTTO_ASSIGN_OR_RETURN(summaries_, SummarizeCertificates(files_, config_.node.cluster));
+absl::Status TlsIdentity::Begin(AgentEnv* env) {
+  env_ = env;
   keeper_->ApplyBy([this] { return UseRenewed(); });
+  const MutexLock lock(mutex_);
+  SOTTO_ASSIGN_OR_RETURN(summaries_, SummarizeCertificates(files_, config_.node.cluster));
   return absl::OkStatus();
 }
 
@@ -38,10 +39,10 @@ absl::Status TlsIdentity::Reload() {
 
 absl::Status TlsIdentity::UseRenewed() {
   SOTTO_RETURN_IF_ERROR(Reload());
-  const int64_t end = node_->View()->certificate_not_after_unix_s;
-  log_({LogLevel::kInfo,
-        "certificate_renewed",
-        {{"days", absl::StrCat((end - UnixSeconds()) / 86'400)}}});
+  const int64_t end = env_->View()->certificate_not_after_unix_s;
+  env_->Log({LogLevel::kInfo,
+             "certificate_renewed",
+             {{"days", absl::StrCat((end - env_->UnixS()) / 86'400)}}});
   return absl::OkStatus();
 }
 
@@ -50,24 +51,24 @@ absl::Status TlsIdentity::Apply(const TlsFiles& files) {
   SOTTO_RETURN_IF_ERROR(Credentials::FromPem(files.cert_pem, files.key_pem).status());
   // The node's record may have changed the CAs since it was last stored.
   TlsFiles current = files;
-  current.evicted += "\n" + node_->Tls().evicted;
+  current.evicted += "\n" + env_->Tls().evicted;
   absl::StatusOr<std::vector<CertificateSummary>> certificates =
       SummarizeCertificates(current, config_.node.cluster);
   WipeText(&current.key_pem);
   SOTTO_RETURN_IF_ERROR(certificates.status());
-  SOTTO_RETURN_IF_ERROR(node_->ReloadTls(ToMaterial(files)));
+  SOTTO_RETURN_IF_ERROR(env_->ReloadTls(ToMaterial(files)));
   // In this order, a concurrent repair cannot store the former pair in place of the new one.
   keeper_->SetInUse(files.cert_pem, files.key_pem);
   keeper_->SetConfigured(files.configured);
   WipeText(&files_.key_pem);
   files_ = files;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   summaries_ = *std::move(certificates);
   return absl::OkStatus();
 }
 
 std::vector<CertificateSummary> TlsIdentity::Summaries() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return summaries_;
 }
 

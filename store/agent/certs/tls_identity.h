@@ -1,18 +1,21 @@
 // Owns the certificates that an agent's node uses, and replaces them after a renewal, a CA change
 // or a reload.
 //
-// Threads: safe; one change runs at a time. Ownership: the node is borrowed from Begin to Stop.
+// Threads: safe; one change runs at a time. Ownership: `env` is borrowed from Begin to Stop.
 #ifndef SOTTO_STORE_AGENT_CERTS_TLS_IDENTITY_H_
 #define SOTTO_STORE_AGENT_CERTS_TLS_IDENTITY_H_
 
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/node.h"
+#include "gossip/base/mutex.h"
 #include "store/agent/agent_config.h"
+#include "store/agent/agent_env.h"
 #include "store/agent/certs/certificate_summary.h"
 #include "store/agent/certs/tls_files.h"
 #include "store/certificates/certificate_keeper.h"
@@ -22,13 +25,14 @@ namespace sotto {
 class TlsIdentity {
  public:
   // `files` are those that the node starts with.
-  TlsIdentity(AgentConfig config, TlsFiles files, LogSink log);
+  TlsIdentity(AgentConfig config, TlsFiles files, LogSink log,
+              std::function<int64_t()> unix_s = UnixSeconds);
   ~TlsIdentity();
 
   const std::shared_ptr<CertificateKeeper>& keeper() const { return keeper_; }
 
-  // Applies renewed certificates to `node` from now on.
-  absl::Status Begin(Node* node);
+  // Applies renewed certificates to the node from now on.
+  absl::Status Begin(AgentEnv* env);
   // Waits for a renewal that is being applied.
   void Stop() { keeper_->ApplyBy(nullptr); }
 
@@ -46,16 +50,15 @@ class TlsIdentity {
  private:
   absl::Status UseRenewed();
 
-  const LogSink log_;
   const std::shared_ptr<CertificateKeeper> keeper_;
-  Node* node_ = nullptr;
+  AgentEnv* env_ = nullptr;
 
   std::mutex change_mutex_;  // guards the next two; held while the disk and the node work
   AgentConfig config_;
   TlsFiles files_;
 
-  mutable std::mutex mutex_;  // guards summaries_
-  std::vector<CertificateSummary> summaries_;
+  mutable Mutex mutex_;
+  std::vector<CertificateSummary> summaries_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -1,4 +1,4 @@
-#include "store/certificates/issuer_health.h"
+#include "store/agent/certs/issuer_health.h"
 
 #include <algorithm>
 #include <set>
@@ -52,24 +52,24 @@ std::string IssuerNames(const IssuerFacts& facts) {
   return ListOf({names.begin(), names.end()});
 }
 
-void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<IssuerWarning>* out) {
+void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthNote>* out) {
   if (presence == Presence::kLive || presence == Presence::kNeverHadOne) return;
   const bool knows_members = facts.up_s >= kLearnMembersS;
   const std::string names = IssuerNames(facts);
   if (presence == Presence::kGone ||
       (presence == Presence::kUnknown && (knows_members || facts.contact.is_lost))) {
-    out->push_back(
-        {"NO_ISSUER", absl::StrCat("no member has the CA key, so nobody can renew certificates, "
-                                   "invite hosts or evict members. ",
-                                   names.empty() ? "To restore an issuer, "
-                                                 : "Start the missing issuer (" + names + "), or ",
-                                   kRecoveryAdvice)});
+    out->push_back({"NO_ISSUER", NoteLevel::kYellow,
+                    absl::StrCat("no member has the CA key, so nobody can renew certificates, "
+                                 "invite hosts or evict members. ",
+                                 names.empty() ? "To restore an issuer, "
+                                               : "Start the missing issuer (" + names + "), or ",
+                                 kRecoveryAdvice)});
     return;
   }
   const int64_t absent_s = facts.now_unix_s - facts.contact.last_seen_unix_s;
   if (!knows_members || absent_s < kIssuerPatienceS) return;
   out->push_back(
-      {"ISSUER_ABSENT",
+      {"ISSUER_ABSENT", NoteLevel::kYellow,
        absl::StrCat("no issuer (a host with the CA key) has been reachable for more than ",
                     kIssuerPatienceS / kDayS,
                     " days, so certificates are not being renewed. Start the issuer (", names,
@@ -83,7 +83,7 @@ bool IsOverdue(const Certificate& certificate, const IssuerFacts& facts) {
   return signer == nullptr || certificate.not_after_unix_s() < signer->not_after_unix_s();
 }
 
-void AddOverdue(const IssuerFacts& facts, Presence presence, std::vector<IssuerWarning>* out) {
+void AddOverdue(const IssuerFacts& facts, Presence presence, std::vector<HealthNote>* out) {
   if (presence == Presence::kNeverHadOne && !facts.was_renewed) return;
   std::vector<std::string> names;
   bool has_earlier_release = false;
@@ -102,7 +102,7 @@ void AddOverdue(const IssuerFacts& facts, Presence presence, std::vector<IssuerW
     absl::StrAppend(&text, "Check the clock and `sotto status` there and on an issuer",
                     has_earlier_release ? ". Upgrade members that run an earlier release" : "");
   }
-  out->push_back({"RENEWAL_OVERDUE", text});
+  out->push_back({"RENEWAL_OVERDUE", NoteLevel::kYellow, text});
 }
 
 }  // namespace
@@ -153,14 +153,14 @@ std::string ExplainPending(const IssuerFacts& facts, const IssuerEntry& issuer) 
          "see `sotto explain ISSUER_PENDING`";
 }
 
-std::vector<IssuerWarning> FindIssuerWarnings(const IssuerFacts& given) {
+std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
   IssuerFacts facts = given;
   facts.contact = NextContact(given);
   const ClusterRecord& record = facts.trust->record();
-  std::vector<IssuerWarning> out;
+  std::vector<HealthNote> out;
   if (const std::vector<std::string> names = EvictedIssuers(record); !names.empty()) {
     out.push_back(
-        {"EVICTED_ISSUER",
+        {"EVICTED_ISSUER", NoteLevel::kYellow,
          absl::StrCat("an evicted host still has the CA key (", ListOf(names),
                       "). Its copy can still sign certificates that this "
                       "cluster accepts. Replace the CA: `sotto ca rotate --compromised`")});
@@ -170,8 +170,9 @@ std::vector<IssuerWarning> FindIssuerWarnings(const IssuerFacts& given) {
   AddOverdue(facts, presence, &out);
   for (const IssuerEntry& issuer : PendingIssuers(record)) {
     if (FindMember(facts, issuer) == nullptr) continue;
-    out.push_back({"ISSUER_PENDING", absl::StrCat(issuer.name, " has not received the CA key yet. ",
-                                                  ExplainPending(facts, issuer))});
+    out.push_back({"ISSUER_PENDING", NoteLevel::kYellow,
+                   absl::StrCat(issuer.name, " has not received the CA key yet. ",
+                                ExplainPending(facts, issuer))});
   }
   return out;
 }

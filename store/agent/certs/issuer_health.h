@@ -1,7 +1,7 @@
 // The warnings about issuers and renewals that every member derives from the cluster record and
 // its member list. Threads: pure functions; times are arguments.
-#ifndef SOTTO_STORE_CERTIFICATES_ISSUER_HEALTH_H_
-#define SOTTO_STORE_CERTIFICATES_ISSUER_HEALTH_H_
+#ifndef SOTTO_STORE_AGENT_CERTS_ISSUER_HEALTH_H_
+#define SOTTO_STORE_AGENT_CERTS_ISSUER_HEALTH_H_
 
 #include <cstdint>
 #include <map>
@@ -11,6 +11,8 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/base/member.h"
 #include "gossip/protocol/event.h"
+#include "store/agent/health_note.h"
+#include "store/certificates/issuer_files.h"
 #include "store/certificates/issuer_list.h"
 
 namespace sotto {
@@ -27,13 +29,6 @@ struct MemberFacts {
   bool is_live() const { return IsLiving(state); }
 };
 
-// What a node stores about its contact with issuers, so that warnings survive a restart.
-struct IssuerContact {
-  int64_t last_seen_unix_s = 0;
-  bool is_lost = false;  // the last issuer was forgotten, evicted or withdrawn
-  friend bool operator==(const IssuerContact&, const IssuerContact&) = default;
-};
-
 struct IssuerFacts {
   TrustStoreRef trust;
   std::map<std::string, MemberFacts> members;  // this node and forgotten members included
@@ -43,11 +38,6 @@ struct IssuerFacts {
   std::map<std::string, std::string> transfer_errors;  // by receiver, from this node's attempts
   int64_t up_s = 0;
   int64_t now_unix_s = 0;
-};
-
-struct IssuerWarning {
-  std::string code;
-  std::string text;
 };
 
 // The member that `issuer` names. Null: it is unknown or forgotten, or another host has its name.
@@ -60,8 +50,8 @@ IssuerContact NextContact(const IssuerFacts& facts);
 std::string ExplainPending(const IssuerFacts& facts, const IssuerEntry& issuer);
 
 // EVICTED_ISSUER, NO_ISSUER, ISSUER_ABSENT, ISSUER_PENDING, RENEWAL_OVERDUE.
-std::vector<IssuerWarning> FindIssuerWarnings(const IssuerFacts& facts);
+std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& facts);
 
 }  // namespace sotto
 
-#endif  // SOTTO_STORE_CERTIFICATES_ISSUER_HEALTH_H_
+#endif  // SOTTO_STORE_AGENT_CERTS_ISSUER_HEALTH_H_
