@@ -1,0 +1,86 @@
+// Issuer changes, renewal and CA replacement under faults. SIM_SEED=N runs that seed instead of the
+// fixed ones, and SIM_SEEDS=M runs M seeds from there. SIM_MEMBERS sizes the large cluster.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <iostream>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/certificate_request.h"
+#include "tests/sim/ca_cluster.h"
+
+namespace sotto::rotation_sim {
+namespace {
+
+uint64_t Setting(const char* variable, uint64_t otherwise) {
+  const char* const text = std::getenv(variable);
+  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+}
+
+TEST(CaSim, KeepsEveryInvariant) {
+  const uint64_t chosen = Setting("SIM_SEED", 0);
+  const uint64_t first = chosen == 0 ? 1 : chosen;
+  const uint64_t seeds = Setting("SIM_SEEDS", chosen == 0 ? 45 : 1);
+  std::map<std::string, uint64_t> counts;
+  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+    const RotationSimResult run = RunCaSim(seed);
+    if (seeds == 1) std::cout << run.history;
+    if (!run.violation.empty()) {
+      ADD_FAILURE() << "SIM_SEED=" << seed << " shows the history of: " << run.violation;
+    }
+    if ((seed - first) % 100 == 99) std::cout << "done up to seed " << seed << "\n" << std::flush;
+    for (const auto& [kind, count] : run.counts) counts[kind] += count;
+  }
+  if (chosen != 0) return;
+  for (const char* kind :
+       {"ca_rotate", "ca_reset", "ca_key_received", "certificate_renewed", "evict", "key_deleted",
+        "blocker_named", "partition", "crash_in_step", "lost_power", "clock_jump"}) {
+    EXPECT_GT(counts[kind], 0u) << kind;
+  }
+}
+
+TEST(CaSim, RepeatsItselfBySeed) {
+  const std::string history = RunCaSim(4).history;
+  EXPECT_EQ(RunCaSim(4).history, history);
+}
+
+// One real issuer among members that only answer. The limit is one hour for 10,000 members.
+TEST(CaSim, ALargeClusterGetsThreeCertificatesASecondDespiteLoss) {
+  const uint64_t size = Setting("SIM_MEMBERS", 300);
+  CaCluster cluster(1, 1, 1);
+  CaNode& issuer = *cluster.NodeOf("gw-0");
+  for (uint64_t i = 1; i < size; ++i) {
+    const std::string name = absl::StrCat("web-", i);
+    issuer.SetMember(name,
+                     {true, 1, *Certificate::FromPem(cluster.Issue(name, 0).certificate_pem)});
+  }
+  const std::string request = *CreateCertificateRequest(*CreatePrivateKey(SigningKeyKind::kP256));
+  std::set<std::string> renewed;
+  cluster.loss_percent = 1;
+  cluster.answer_for_crowd = [&](const std::string& member, const QueryParams& query) {
+    if (query.name == kCertificateQueryName) {
+      const std::vector<uint8_t> der(query.payload.begin(), query.payload.end());
+      issuer.SetMember(member, {true, 1, *Certificate::FromDer(der)});
+      renewed.insert(member);
+    }
+    if (query.name == kEvictedQueryName) return std::string(kEvictedAnswer);
+    return renewed.contains(member) ? "" : request;
+  };
+  cluster.RotateCa(cluster.hosts[0]);
+  const int64_t limit_ms = 200'000 + 340 * static_cast<int64_t>(size);
+  EXPECT_TRUE(cluster.Wait(limit_ms, [&] {
+    return renewed.size() == size - 1 && issuer.ca().Notes().empty();
+  })) << issuer.Health();
+  EXPECT_LE(cluster.now_ms - kStartMs, limit_ms);
+  EXPECT_FALSE(IsRotatingCa(*issuer.Trust()));
+  EXPECT_EQ(cluster.result.counts["rate_limited"], 0u) << "other queries must still pass";
+  std::cout << size << " members took " << (cluster.now_ms - kStartMs) / 1'000 << " s\n";
+}
+
+}  // namespace
+}  // namespace sotto::rotation_sim
