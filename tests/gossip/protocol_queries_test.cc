@@ -241,6 +241,25 @@ TEST(ProtocolQueries, OnlyALargeClusterSpreadsItsAnswersOverTime) {
   EXPECT_LE(*delays.rbegin(), Duration::Millis(100));
 }
 
+TEST(ProtocolQueries, ALargeClusterGossipsACertificateOnlyIfTheDirectSendFails) {
+  CoreDriver me;
+  for (int i = 0; i < 260; ++i) {
+    me.Meet("m" + std::to_string(i));
+    me.Answer("m" + std::to_string(i));
+  }
+  QueryRequest request = Ask(std::string(kCertificateQueryName));
+  request.filter.names = {"m1"};
+  AskAll(me, request);
+  me.Tell("m2", QueryOf("m2", 9, request.name, {{"me"}, {}}));
+  me.RunFor(Duration::Seconds(1));
+  EXPECT_EQ(me.queries.size(), 1u);
+  EXPECT_EQ(me.SentStatements(StatementKind::kQuery, "me", "m1").size(), 1u);
+  EXPECT_EQ(me.SentStatements(StatementKind::kQuery, "me").size(), 1u);
+  me.RunFor(Duration::Seconds(60));
+  EXPECT_GT(me.SentStatements(StatementKind::kQuery, "me").size(), 3u);
+  EXPECT_TRUE(me.SentStatements(StatementKind::kQuery, "m2").empty());
+}
+
 TEST(ProtocolQueries, AShortQueryThatArrivesLateIsAnsweredAtOnce) {
   for (const std::string name : {"a", "b", "c"}) {
     EXPECT_EQ(DelayOfAnswer(name, 456, 500), Duration());

@@ -66,10 +66,10 @@ void RunBlockedRotation(CaCluster& cluster) {
   cluster.RotateCa(cluster.hosts[0]);
   const uint64_t kind = cluster.rng.Below(3);
   cluster.After(cluster.Between(0, 2'000), [&cluster, &blocker, kind] {
-  cluster.Note("blocker", absl::StrCat(blocker.name, " ", kind));
-  if (kind == 0) cluster.Crash(blocker);
-  if (kind == 1) blocker.side = 1;
-  if (kind == 2) blocker.storage.writes_left = 0;
+    cluster.Note("blocker", absl::StrCat(blocker.name, " ", kind));
+    if (kind == 0) cluster.Crash(blocker);
+    if (kind == 1) blocker.side = 1;
+    if (kind == 2) blocker.storage.writes_left = 0;
   });
   cluster.Wait(cluster.Between(2'001, 5'000));
   if (cluster.rng.Chance(1, 2)) cluster.Crash(cluster.hosts[0]);

@@ -1,6 +1,5 @@
 #include "tests/sim/ca_node.h"
 
-
 #include <algorithm>
 #include <exception>
 #include <utility>
@@ -9,8 +8,8 @@
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
-#include "tests/sim/ca_openssl.h"
 #include "gossip/base/status_macros.h"
+#include "tests/sim/ca_openssl.h"
 
 namespace sotto::rotation_sim {
 namespace {
@@ -20,7 +19,6 @@ constexpr int64_t kDetectionMs = 5'000;
 
 // Unwinds a waiting step whose process has crashed.
 struct ProcessEnded : std::exception {};
-
 
 std::string DigestLine(const TrustStore& trust) {
   return absl::StrCat(std::string(kRecordDigestPrefix), trust.record().Digest());

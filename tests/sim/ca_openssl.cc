@@ -22,7 +22,8 @@ struct OpenSslResults {
   std::map<std::string, internal::X509Ptr> certificates;
   std::map<std::string, internal::EvpPkeyPtr> keys;
   // Each entry holds its key, so that no other key gets the same address.
-  std::map<std::tuple<EVP_PKEY*, std::string, std::string>, std::pair<internal::EvpPkeyPtr, int>> signatures;
+  std::map<std::tuple<EVP_PKEY*, std::string, std::string>, std::pair<internal::EvpPkeyPtr, int>>
+      signatures;
 };
 
 // Never destroyed, because OpenSSL may shut down first.
@@ -31,10 +32,13 @@ OpenSslResults& Cached() {
   return *results;
 }
 
-std::string TextOf(Byte* bytes, size_t size) { return {reinterpret_cast<const char*>(bytes), size}; }
+std::string TextOf(Byte* bytes, size_t size) {
+  return {reinterpret_cast<const char*>(bytes), size};
+}
 
 template <typename Pointer>
-auto* ParseOnce(std::map<std::string, Pointer>& cache, Byte** in, long size, auto parse, auto add_reference) {
+auto* ParseOnce(std::map<std::string, Pointer>& cache, Byte** in, long size, auto parse,
+                auto add_reference) {
   Byte* const end = *in + size;
   Pointer& parsed = cache[TextOf(*in, static_cast<size_t>(size))];
   if (parsed == nullptr) parsed.reset(parse());
@@ -73,9 +77,11 @@ EVP_PKEY* __wrap_d2i_PrivateKey(int kind, EVP_PKEY** out, Byte** in, long size) 
   return ParseOnce(Cached().keys, in, size, parse, EVP_PKEY_up_ref);
 }
 
-int __wrap_EVP_DigestVerify(EVP_MD_CTX* context, Byte* signature, size_t signature_size, Byte* text, size_t size) {
+int __wrap_EVP_DigestVerify(EVP_MD_CTX* context, Byte* signature, size_t signature_size, Byte* text,
+                            size_t size) {
   EVP_PKEY* const key = EVP_PKEY_CTX_get0_pkey(EVP_MD_CTX_get_pkey_ctx(context));
-  auto& [held, verdict] = Cached().signatures[{key, TextOf(signature, signature_size), TextOf(text, size)}];
+  auto& [held, verdict] =
+      Cached().signatures[{key, TextOf(signature, signature_size), TextOf(text, size)}];
   if (held != nullptr) return verdict;
   EVP_PKEY_up_ref(key);
   held.reset(key);

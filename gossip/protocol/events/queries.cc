@@ -50,6 +50,13 @@ BuiltInQuery FindBuiltInQuery(std::string_view name) {
   return nullptr;
 }
 
+// A CA replacement sends each member one certificate. Gossip would carry every certificate to every
+// member, so a large cluster gossips only those that a direct datagram has failed to deliver.
+bool IsSentDirectly(const SaidQuery& query, const Membership& members) {
+  return query.name == kCertificateQueryName && query.filter.names.size() == 1 &&
+         members.LivingCount() > kUnpacedMembersMax;
+}
+
 }  // namespace
 
 Queries::Queries(const ExtensionHost& host, UserMessageGate& gate)
@@ -140,7 +147,11 @@ void Queries::OnQuerySigned(const StatementRef& statement) {
   if (matches_self) expected.push_back(self.name());
   const Instant ends_at = host_.now() + Duration::Millis(query.timeout_ms);
   own_.Open(host_.now(), statement, std::move(expected), ends_at, GossipTime(kResendRounds));
-  host_.Broadcast(statement);
+  if (!IsSentDirectly(query, host_.members())) {
+    host_.Broadcast(statement);
+  } else if (MemberEntry* receiver = host_.members().FindOther(query.filter.names.front())) {
+    host_.Send(*receiver, statement);
+  }
   if (matches_self) Deliver(statement, ends_at);
   EndQueries();
 }
@@ -176,7 +187,9 @@ void Queries::ResendQueries() {
       host_.Send(*member, again.query);
     }
     // The direct link may be down, so relays broadcast the query again.
-    host_.SendToSome(std::get<SaidQuery>(*again.query->said).relays, nullptr, again.query);
+    const auto& query = std::get<SaidQuery>(*again.query->said);
+    host_.SendToSome(query.relays, nullptr, again.query);
+    if (IsSentDirectly(query, host_.members())) host_.Broadcast(again.query);
   }
 }
 
@@ -207,7 +220,9 @@ void Queries::OnQuery(const StatementRef& statement, const MemberEntry* source) 
     return;
   }
   if (!gate_.Admit(*statement, query.lamport)) return;
-  host_.Broadcast(statement);
+  if (!IsSentDirectly(query, host_.members()) || query.filter.names.front() != self.name()) {
+    host_.Broadcast(statement);
+  }
   if (self.IsParticipating() && Matches(query.filter, self.name(), self.alive->alive->tags)) {
     Deliver(statement, host_.now() + Duration::Millis(query.timeout_ms));
   }
