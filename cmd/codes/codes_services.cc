@@ -43,13 +43,11 @@ constexpr CodeInfo kServicePages[] = {
     {"SERVICE_UNKNOWN", "This node has no service instance with that id.",
      "The id is misspelled, or the instance is on another member. Only its own node can change it.",
      "List this node's instances with `sotto services local`."},
-    {"STATE_FILE_DAMAGED", "A file in this node's state directory could not be read.",
-     "The file `document` or `services` in the state directory was damaged or unreadable, so the "
-     "node started without its content. A damaged file is renamed to end in .corrupt. "
-     "A damaged `ca-rejoin` or `ca-renew` keeps its name. It listed the hosts with the old CA.",
-     "If the file is unreadable, repair its owner and mode, and restart sottod. If it was renamed, "
-     "set the keys, services and drain flags again, then delete the .corrupt file. "
-     "For `ca-rejoin` or `ca-renew`, check that every host has the new CA, then delete the file."},
+    {"STATE_FILE_DAMAGED", "A file in this node's state directory was damaged or missing.",
+     "The node started without the file's content. It renames a damaged file to NAME.corrupt. For "
+     "a missing file, it creates an empty NAME.corrupt.",
+     "If the file is unreadable, repair its owner and mode, and restart sottod. Otherwise follow "
+     "the advice in the message, then delete the .corrupt file."},
     {"STATE_KEY_INVALID", "The state key is invalid.",
      "A key has 1 to 128 characters: letters, digits and any of . _ : / -",
      "Choose another key, and put other text in the value."},

@@ -30,6 +30,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/kek_source.h"
 #include "store/files/secret_source.h"
+#include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
 #include "store/sql/store_url.h"
 
@@ -222,7 +223,8 @@ class Loader {
     if (config().admin.socket.empty()) config().admin.socket = DefaultSocketPath();
     WorkOutKekPath();
     std::string& url = config().store.url;
-    if (url.empty()) url = "sqlite:" + JoinPath(config().node.state_dir, "sotto.db");
+    if (url.empty())
+      url = "sqlite:" + JoinPath(config().node.state_dir, FileNameOf(StateFile::kDatabase));
     // An SQLite file serves one host: nobody elsewhere could read addresses in it.
     if (!IsSet("discovery.enabled")) config().discovery.enabled = !url.starts_with("sqlite:");
     const auto found = chosen_.find(FindKey("store.url"));
@@ -408,7 +410,7 @@ class Loader {
     const absl::StatusOr<StoreUrl> url = ParseStoreUrl(store.url);
     if (!url.ok()) {
       Error("store.url", ErrorCode(url.status()), std::string(url.status().message()),
-            StoreUrlFix(store.url, absl::StrCat("sqlite:", config().node.state_dir, "/sotto.db")));
+            StoreUrlFix(store.url, StateDirectory(config().node.state_dir).DatabaseUrl()));
     } else if (url->hosts.size() > 1) {
       result_.findings.push_back(
           {FindingLevel::kNote, "STORE_SERVERS", Where("store.url"),

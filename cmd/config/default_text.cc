@@ -3,6 +3,7 @@
 #include "cmd/config/config.h"
 #include "cmd/config/first_config.h"
 #include "cmd/config/schema.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -50,9 +51,8 @@ std::string DefaultConfigText(const DefaultConfigParams& params) {
 
 std::string FirstConfigText(const FirstConfig& first) {
   const DefaultConfigParams& params = first.params;
-  const std::string url = params.store_url.empty()
-                              ? absl::StrCat("sqlite:", params.state_dir, "/sotto.db")
-                              : params.store_url;
+  const std::string url =
+      params.store_url.empty() ? StateDirectory(params.state_dir).DatabaseUrl() : params.store_url;
   const std::string name_line = params.name.empty()
                                     ? "# name    = \"gw-1\"              # default: the host name\n"
                                     : absl::StrCat("name      = ", QuoteToml(params.name), "\n");

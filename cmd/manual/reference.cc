@@ -5,12 +5,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "cmd/codes/codes.h"
 #include "cmd/sotto/cli.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sottod/command_line.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -108,6 +110,28 @@ std::string ErrorCodeReference() {
   for (const CodeInfo& info : AllCodes()) {
     absl::StrAppend(&page, "| `", std::string(info.code), "` | ", MarkdownCell(info.what), " | ",
                     MarkdownCell(info.why), " | ", MarkdownCell(info.fix), " |\n");
+  }
+  return page;
+}
+
+std::string StateFileReference() {
+  constexpr const char* kLoss[] = {"none", "error", "log", "relearn", "warn", "warn", "stop"};
+  constexpr const char* kBackupAndReset[] = {"no | keeps", "yes | deletes",
+                                             "snapshot | deletes unless shared", "no | deletes"};
+  constexpr const char* kRejoin[] = {"keeps", "deletes", "updates"};
+  std::string page = absl::StrCat(
+      "# State files\n\n", kGenerated,
+      "These are the files in `node.state_dir`. Those in **bold** contain secrets. "
+      "[Backup and restore](../backup-restore.md#the-state-directory) explains the loss "
+      "policies.\n\n"
+      "| File | Content | Mode | Backup | Reset | Rejoin | Loss policy | Effect of a loss |\n"
+      "|---|---|---|---|---|---|---|---|\n");
+  for (const StateFileInfo& info : AllStateFiles()) {
+    const char* bold = info.access == StateFileInfo::Access::kSecret ? "**" : "";
+    absl::StrAppendFormat(
+        &page, "| %s`%s`%s | %s | %04o | %s | %s | %s | %s. |\n", bold, info.name, bold,
+        info.content, info.mode(), kBackupAndReset[static_cast<int>(info.kind)],
+        kRejoin[static_cast<int>(info.rejoin)], kLoss[static_cast<int>(info.loss)], info.effect);
   }
   return page;
 }

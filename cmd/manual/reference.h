@@ -12,6 +12,7 @@ namespace sotto {
 
 std::string CommandReference();    // docs/reference/cli.md
 std::string ErrorCodeReference();  // docs/reference/error-codes.md
+std::string StateFileReference();  // docs/reference/state-files.md
 
 // Escapes `text` so that it renders literally in one table cell. Backticks keep their meaning.
 std::string MarkdownCell(std::string_view text);

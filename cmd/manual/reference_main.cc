@@ -12,12 +12,15 @@ int main(int argc, char** argv) {
     std::cout << sotto::CommandReference();
   } else if (file == "error-codes.md") {
     std::cout << sotto::ErrorCodeReference();
+  } else if (file == "state-files.md") {
+    std::cout << sotto::StateFileReference();
   } else if (file == "api.schema.json") {
     std::cout << sotto::api::JsonPretty(sotto::api::ResponseSchema()) << '\n';
   } else if (file == "openapi.json") {
     std::cout << sotto::api::JsonPretty(sotto::api::OpenApiDocument()) << '\n';
   } else {
-    std::cerr << "usage: reference cli.md|error-codes.md|api.schema.json|openapi.json\n";
+    std::cerr
+        << "usage: reference cli.md|error-codes.md|state-files.md|api.schema.json|openapi.json\n";
     return 2;
   }
   return std::cout.flush() ? 0 : 1;

@@ -23,6 +23,7 @@
 #include "store/certificates/issuer.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 #include "store/schema.h"
 
 namespace sotto {
@@ -61,6 +62,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
   for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
   parts.hosts->AddNotes(parts.config.gossip.protocol.show_dead, &notes);
   parts.document->AddNotes(&notes);
+  for (const RecoverableFile& file : parts.checked_files) file.AddNotes(&notes);
   return notes;
 }
 
@@ -95,9 +97,10 @@ absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout)
     return status;
   }
   // While this file exists, sottod.service does not start at boot. The next start deletes it.
-  const absl::Status marked = parts_.config.gossip.rejoin_after_leave
-                                  ? absl::OkStatus()
-                                  : AtomicWrite(parts_.config.node.state_dir + "/left", "", 0600);
+  const absl::Status marked =
+      parts_.config.gossip.rejoin_after_leave
+          ? absl::OkStatus()
+          : StateDirectory(parts_.config.node.state_dir).WriteBytes(StateFile::kLeft, "");
   if (!marked.ok()) {
     parts_.log({LogLevel::kWarn,
                 "leave_not_recorded",

@@ -21,6 +21,7 @@
 #include "store/agent/settings.h"
 #include "store/agent/ticker_internal.h"
 #include "store/certificates/issuer.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -53,6 +54,7 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   const AgentConfig& config = parts.config;
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
   SOTTO_ASSIGN_OR_RETURN(parts.state, OpenState(config, parts.log));
+  SOTTO_ASSIGN_OR_RETURN(parts.checked_files, CheckStateFiles(*parts.state, parts.log));
   parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log);
   parts.env = std::make_unique<NodeEnv>(nullptr, parts.log);
   parts.tokens = std::make_unique<TokenDesk>(parts.env.get(), config.node.state_dir, [&parts] {
@@ -64,7 +66,8 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   parts.runner.Add(parts.eviction_guard.get());
   // A node cannot start without a key, and a server has the key that replaced the evicted node's.
   if (IsServerStore(config)) SOTTO_RETURN_IF_ERROR(parts.eviction_guard->CheckMayUseDatabase());
-  unlink((config.node.state_dir + "/left").c_str());  // a start undoes `sotto leave`
+  // A start undoes `sotto leave`.
+  StateDirectory(config.node.state_dir).Remove(StateFile::kLeft).IgnoreError();
   peers = OpenPeers(config, parts.log);
   SOTTO_ASSIGN_OR_RETURN(parts.keys, KeyService::Open({config, parts.state, peers->Peers(),
                                                        parts.log, accept_rollback}));

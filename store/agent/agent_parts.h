@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "gossip/node.h"
@@ -33,6 +34,7 @@
 #include "store/agent/keys/key_service.h"
 #include "store/agent/lease/lease_service.h"
 #include "store/agent/reconciler.h"
+#include "store/agent/state_loss.h"
 #include "store/enroll/join_server.h"
 #include "store/files/node_state.h"
 
@@ -69,6 +71,7 @@ struct AgentParts {
   std::unique_ptr<NodeEnv> env;
   ReconcilerRunner runner;
   std::shared_ptr<NodeState> state;
+  std::vector<RecoverableFile> checked_files;
   std::unique_ptr<DocumentFile> document;
   std::unique_ptr<KeyService> keys;
   std::unique_ptr<TlsIdentity> tls;

@@ -17,6 +17,7 @@
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
 
 namespace sotto {
@@ -110,7 +111,7 @@ NodeFiles NodeFiles::In(const std::string& folder) {
   files.ca = absl::StrCat(folder, "/pki/ca.crt");
   files.cert = absl::StrCat(folder, "/pki/node.crt");
   files.key = absl::StrCat(folder, "/pki/node.key");
-  files.store = absl::StrCat("sqlite:", folder, "/state/sotto.db");
+  files.store = StateDirectory(folder + "/state").DatabaseUrl();
   files.state = absl::StrCat(folder, "/state");
   return files;
 }

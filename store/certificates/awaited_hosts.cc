@@ -6,19 +6,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/status_macros.h"
-#include "store/files/checked_file.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
-namespace {
 
 // The body is the CA's fingerprint, then one name on each line.
-constexpr char kAwaitedHostsHeader[] = "sotto-awaited-hosts 1";
-
-}  // namespace
-
-AwaitedHosts::AwaitedHosts(std::string path) : path_(std::move(path)) {
-  const absl::StatusOr<std::string> body = ReadCheckedFile(path_, kAwaitedHostsHeader);
-  was_damaged_ = absl::IsDataLoss(body.status());
+AwaitedHosts::AwaitedHosts(const std::string& state_dir, StateFile file)
+    : directory_(state_dir), file_(file) {
+  const absl::StatusOr<std::string> body = directory_.Read(file_);
   if (!body.ok()) return;
   const std::vector<std::string> lines = absl::StrSplit(*body, '\n', absl::SkipEmpty());
   if (lines.empty()) return;
@@ -26,17 +21,11 @@ AwaitedHosts::AwaitedHosts(std::string path) : path_(std::move(path)) {
   names_.insert(lines.begin() + 1, lines.end());
 }
 
-absl::Status AwaitedHosts::CheckFile() const {
-  if (!was_damaged_) return absl::OkStatus();
-  const absl::Status status = ReadCheckedFile(path_, kAwaitedHostsHeader).status();
-  return absl::IsDataLoss(status) ? status : absl::OkStatus();
-}
-
 absl::Status AwaitedHosts::Set(std::string ca, std::set<std::string> names) {
   if (names == names_ && (ca == ca_ || names.empty())) return absl::OkStatus();
   std::string body = ca + "\n";
   for (const std::string& name : names) absl::StrAppend(&body, name, "\n");
-  SOTTO_RETURN_IF_ERROR(WriteCheckedFile(path_, kAwaitedHostsHeader, body, 0600));
+  SOTTO_RETURN_IF_ERROR(directory_.Write(file_, body));
   ca_ = std::move(ca);
   names_ = std::move(names);
   return absl::OkStatus();

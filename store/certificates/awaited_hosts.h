@@ -9,27 +9,26 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
 class AwaitedHosts {
  public:
   // A missing or damaged file is an empty list.
-  explicit AwaitedHosts(std::string path);
-  // STATE_CORRUPT if the file was damaged at the start and still is. Any thread can call it.
-  absl::Status CheckFile() const;
+  AwaitedHosts(const std::string& state_dir, StateFile file);
 
   // The fingerprint of the new CA that the list belongs to.
   const std::string& ca() const { return ca_; }
   const std::set<std::string>& names() const { return names_; }
 
-  // Both write the file if the list changes. Codes of WriteCheckedFile.
+  // Both write the file if the list changes. STATE_UNWRITABLE.
   absl::Status Set(std::string ca, std::set<std::string> names);
   absl::Status Remove(const std::string& name);
 
  private:
-  const std::string path_;
-  bool was_damaged_ = false;  // constant after the constructor
+  const StateDirectory directory_;
+  const StateFile file_;
   std::string ca_;
   std::set<std::string> names_;
 };

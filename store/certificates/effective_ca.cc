@@ -14,14 +14,10 @@
 #include "store/certificates/evicted_file.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
-
-// The body has one line for each replaced certificate, then the CA, the certificate and its key.
-constexpr char kReplacedCaHeader[] = "sotto-replaced-ca 1";
-
-std::string ReplacedCaPath(const std::string& state_dir) { return state_dir + "/replaced-ca.pem"; }
 
 std::vector<CertificateRef> CertificatesIn(std::string_view pem) {
   return Certificate::AllFromPem(pem).value_or(std::vector<CertificateRef>());
@@ -57,6 +53,7 @@ std::string EffectiveCaPem(const std::string& state_dir, std::string_view cluste
   return effective;
 }
 
+// The body has one line for each replaced certificate, then the CA, the certificate and its key.
 absl::Status KeepReplacedCa(const std::string& state_dir, std::string_view configured_ca_pem,
                             std::string_view configured_cert_pem, std::string_view ca_pem,
                             const PemPair& pair) {
@@ -65,8 +62,8 @@ absl::Status KeepReplacedCa(const std::string& state_dir, std::string_view confi
     for (const CertificateRef& replaced : CertificatesIn(pem)) body += LineFor(*replaced);
   }
   absl::StrAppend(&body, std::string(ca_pem), pair.certificate_pem, pair.key_pem);
-  std::string text = WithChecksum(kReplacedCaHeader, body);
-  const absl::Status written = AtomicWrite(ReplacedCaPath(state_dir), text, 0600);
+  std::string text = WithChecksum(InfoOf(StateFile::kReplacedCa).header, body);
+  const absl::Status written = StateDirectory(state_dir).WriteBytes(StateFile::kReplacedCa, text);
   WipeText(&body);
   WipeText(&text);
   return written;
@@ -74,11 +71,11 @@ absl::Status KeepReplacedCa(const std::string& state_dir, std::string_view confi
 
 absl::Status UseReplacedCa(const std::string& state_dir, std::string* ca_pem, PemPair* pair,
                            std::optional<uid_t> also_owner) {
-  const std::string path = ReplacedCaPath(state_dir);
+  const std::string path = StateDirectory(state_dir).PathOf(StateFile::kReplacedCa);
   // A user who cannot enter the state directory cannot run the node either.
   if (access(path.c_str(), F_OK) != 0) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes file, ReadSecretFile(path, {.also_owner = also_owner}));
-  std::string body = CheckedBody(kReplacedCaHeader,
+  std::string body = CheckedBody(InfoOf(StateFile::kReplacedCa).header,
                                  {reinterpret_cast<const char*>(file.view().data()), file.size()})
                          .value_or("");
   const absl::Cleanup wipe = [&body] { WipeText(&body); };

@@ -6,21 +6,16 @@
 #include "gossip/base/coded_error.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kHeader[] = "sotto-record 1";
 // More than a full record needs.
 constexpr size_t kBytesMax = 16 << 20;
 
-std::string PathIn(const std::string& state_dir) { return state_dir + "/evicted"; }
-
-// A second copy of the entries that replace CAs (crypto/pki/ca_rotation.h). The loss of one file
-// must neither make a retired CA trusted again nor leave the node without the CA of its
-// certificate.
-std::string CaCopyIn(const std::string& state_dir) { return state_dir + "/ca-history"; }
-
+// The entries that replace CAs (crypto/pki/ca_rotation.h) have a second copy. The loss of one file
+// must neither make a retired CA trusted again nor leave the node without its own CA.
 std::string CaLinesOf(const std::string& text) {
   std::string lines;
   for (const absl::string_view line : absl::StrSplit(text, '\n')) {
@@ -32,7 +27,8 @@ std::string CaLinesOf(const std::string& text) {
 }
 
 std::string ReadCaCopy(const std::string& state_dir) {
-  return CaLinesOf(ReadPlainFile(CaCopyIn(state_dir)).value_or(""));
+  return CaLinesOf(
+      ReadPlainFile(StateDirectory(state_dir).PathOf(StateFile::kCaHistory)).value_or(""));
 }
 
 // Release de741cc wrote one or more lines of three printable words. When it joined through a newer
@@ -59,7 +55,8 @@ bool IsFormat2(const std::string& text) {
 std::string ReadEvicted(const std::string& state_dir, absl::Status* problem) {
   absl::Status ignored;
   if (problem == nullptr) problem = &ignored;
-  const absl::StatusOr<std::string> text = ReadPlainFile(PathIn(state_dir), kBytesMax);
+  const std::string path = StateDirectory(state_dir).PathOf(StateFile::kEvicted);
+  const absl::StatusOr<std::string> text = ReadPlainFile(path, kBytesMax);
   if (!text.ok()) {
     *problem = ErrorCode(text.status()) == "FILE_MISSING"
                    ? text.status()
@@ -67,18 +64,18 @@ std::string ReadEvicted(const std::string& state_dir, absl::Status* problem) {
                                 std::string(text.status().message()));
     return ReadCaCopy(state_dir);
   }
-  const absl::StatusOr<std::string> body = CheckedBody(kHeader, *text);
+  const absl::StatusOr<std::string> body = CheckedBody(InfoOf(StateFile::kEvicted).header, *text);
   const bool is_whole = body.ok() || IsFormat2(*text);
-  *problem = is_whole ? absl::OkStatus() : WithContext(body.status(), PathIn(state_dir));
+  *problem = is_whole ? absl::OkStatus() : WithContext(body.status(), path);
   return (is_whole ? "" : ReadCaCopy(state_dir)) + body.value_or(*text);
 }
 
 absl::Status WriteEvicted(const std::string& state_dir, const std::string& lines) {
   if (const std::string cas = CaLinesOf(lines); cas != ReadCaCopy(state_dir)) {
-    const absl::Status copied = WriteCheckedFile(CaCopyIn(state_dir), kHeader, cas, 0644);
+    const absl::Status copied = StateDirectory(state_dir).Write(StateFile::kCaHistory, cas);
     if (!copied.ok()) return copied;
   }
-  return WriteCheckedFile(PathIn(state_dir), kHeader, lines, 0644);
+  return StateDirectory(state_dir).Write(StateFile::kEvicted, lines);
 }
 
 }  // namespace sotto

@@ -16,10 +16,13 @@
 #include "store/certificates/evicted_file.h"
 #include "store/certificates/renewal_rules.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
-std::string AuthorityFolderIn(const std::string& state_dir) { return state_dir + "/authority"; }
+std::string AuthorityFolderIn(const std::string& state_dir) {
+  return StateDirectory(state_dir).PathOf(StateFile::kAuthority);
+}
 
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority) {
   const std::string folder = AuthorityFolderIn(state_dir);

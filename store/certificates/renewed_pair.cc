@@ -12,6 +12,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -28,7 +29,9 @@ CertificateRef LeafOf(const PemPair& pair) {
 
 }  // namespace
 
-std::string RenewedPairPath(const std::string& state_dir) { return state_dir + "/renewed.pem"; }
+std::string RenewedPairPath(const std::string& state_dir) {
+  return StateDirectory(state_dir).PathOf(StateFile::kRenewed);
+}
 
 std::string FingerprintOf(const Certificate& certificate) {
   const auto& hash = certificate.sha256().bytes;
@@ -86,7 +89,7 @@ absl::Status KeepRenewedPair(const std::string& state_dir, const std::string& co
                              const PemPair& renewed) {
   std::string text = absl::StrCat(kFor, configured, "\n", renewed.certificate_pem, renewed.key_pem);
   AppendChecksum(&text);
-  const absl::Status written = AtomicWrite(RenewedPairPath(state_dir), text, 0600);
+  const absl::Status written = StateDirectory(state_dir).WriteBytes(StateFile::kRenewed, text);
   WipeText(&text);
   return written;
 }

@@ -14,6 +14,7 @@
 #include "store/enroll/invite.pb.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -35,7 +36,8 @@ std::string HashOf(std::string_view bytes) {
 
 // An empty book where there is none. In the file its hash stands behind it: of a book that was cut
 // off, a part would be a book as well, with places that are taken free again.
-absl::StatusOr<invite::InvitationBook> ReadBook(const std::string& path) {
+absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory) {
+  const std::string path = directory.PathOf(StateFile::kInvitations);
   invite::InvitationBook book;
   const absl::StatusOr<SecretBytes> read = ReadSecretFile(path, {.bytes_max = kBookBytesMax});
   if (ErrorCode(read.status()) == "FILE_MISSING") return book;
@@ -52,10 +54,10 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const std::string& path) {
   return book;
 }
 
-absl::Status WriteBook(const std::string& path, const invite::InvitationBook& book) {
+absl::Status WriteBook(const StateDirectory& directory, const invite::InvitationBook& book) {
   std::string bytes = book.SerializeAsString();
   bytes += HashOf(bytes);
-  const absl::Status written = AtomicWrite(path, bytes, 0600);
+  const absl::Status written = directory.WriteBytes(StateFile::kInvitations, bytes);
   WipeText(&bytes);
   return written;
 }
@@ -305,7 +307,7 @@ std::string StateOf(const invite::Invitation& invitation, int64_t now_unix_s) {
 
 }  // namespace
 
-Invitations::Invitations(std::string state_dir) : path_(std::move(state_dir) + "/invitations") {}
+Invitations::Invitations(std::string state_dir) : directory_(std::move(state_dir)) {}
 
 absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
                                              std::vector<Endpoint> addresses, int64_t now_unix_s,
@@ -319,7 +321,7 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
                                    "advertised address on this node"));
   }
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
   FollowClock(&book, now_unix_s);
   DropOld(&book, now_unix_s);
   const auto open = std::count_if(
@@ -342,29 +344,29 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
   made->set_ends_unix_s(now_unix_s + params.valid_s);
   made->set_uses(params.uses);
   made->set_name(params.name);
-  SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
+  SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
   return token;
 }
 
 absl::StatusOr<size_t> Invitations::EndAll(int64_t now_unix_s) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
   size_t ended = 0;
   for (invite::Invitation& one : *book.mutable_invitations()) {
     if (Revoke(&one, "", now_unix_s)) ++ended;
   }
-  if (ended > 0) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
+  if (ended > 0) SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
   return ended;
 }
 
 absl::StatusOr<bool> Invitations::End(std::string_view id, int64_t now_unix_s) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
   for (invite::Invitation& one : *book.mutable_invitations()) {
     if (TokenIdOfHash(one.secret_hash()) != id) continue;
     // Also if it has expired, because this host's clock may be ahead.
     if (Revoke(&one, "", std::min(now_unix_s, one.ends_unix_s() - 1))) {
-      SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
+      SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
     }
     return true;
   }
@@ -373,7 +375,7 @@ absl::StatusOr<bool> Invitations::End(std::string_view id, int64_t now_unix_s) {
 
 absl::StatusOr<std::vector<TokenInfo>> Invitations::List(int64_t now_unix_s) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(directory_));
   std::vector<TokenInfo> tokens;
   for (const invite::Invitation& one : book.invitations()) {
     TokenInfo& token = tokens.emplace_back();
@@ -396,7 +398,7 @@ absl::StatusOr<std::vector<TokenInfo>> Invitations::List(int64_t now_unix_s) {
 absl::StatusOr<std::vector<RecordEntry>> Invitations::Reconcile(const ClusterRecord& record,
                                                                 int64_t now_unix_s) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
   bool changed = false;
   std::vector<RecordEntry> missing;
   for (invite::Invitation& one : *book.mutable_invitations()) {
@@ -406,13 +408,13 @@ absl::StatusOr<std::vector<RecordEntry>> Invitations::Reconcile(const ClusterRec
     missing.push_back(
         RevokedTokenEntry(one.secret_hash(), one.revoked_ends_unix_s(), one.revoked_for()));
   }
-  if (changed) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
+  if (changed) SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
   return missing;
 }
 
 absl::StatusOr<RevokedTokens> Invitations::RevokedFor(const std::string& name) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(directory_));
   RevokedTokens revoked;
   std::set<std::string> admitted;
   for (const invite::Invitation& one : book.invitations()) {
@@ -433,8 +435,8 @@ absl::StatusOr<RevokedTokens> Invitations::RevokedFor(const std::string& name) {
 absl::StatusOr<Invitations::Grant> Invitations::Inspect(std::string_view secret, Guest guest,
                                                         int64_t now_unix_s) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
-  if (FollowClock(&book, now_unix_s)) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
+  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
+  if (FollowClock(&book, now_unix_s)) SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
   guest.reuses_name = true;
   SOTTO_ASSIGN_OR_RETURN(const invite::Invitation* found, Find(&book, secret, guest, now_unix_s));
   Grant grant;
@@ -461,15 +463,15 @@ absl::StatusOr<Invitations::Grant> Invitations::Inspect(std::string_view secret,
 absl::StatusOr<bool> Invitations::Check(std::string_view secret, const Guest& guest,
                                         int64_t now_unix_s) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
-  if (FollowClock(&book, now_unix_s)) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
+  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
+  if (FollowClock(&book, now_unix_s)) SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
   SOTTO_ASSIGN_OR_RETURN(const invite::Invitation* found, Find(&book, secret, guest, now_unix_s));
   return !found->name().empty();
 }
 
 absl::Status Invitations::Use(std::string_view secret, const Guest& guest, int64_t now_unix_s) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
   FollowClock(&book, now_unix_s);
   SOTTO_ASSIGN_OR_RETURN(invite::Invitation * found, Find(&book, secret, guest, now_unix_s));
   auto* guests = found->mutable_guests();
@@ -482,12 +484,12 @@ absl::Status Invitations::Use(std::string_view secret, const Guest& guest, int64
   const bool is_new = same == guests->end();
   if (is_new && guest.reuses_name) ReleaseName(&book, *found, guest.name);
   SetGuest(guest, is_new ? found->add_guests() : &*same);
-  return WriteBook(path_, book);
+  return WriteBook(directory_, book);
 }
 
 absl::StatusOr<PemPair> Invitations::HostKey() {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(directory_));
   return PemPair{book.host_certificate(), book.host_key()};
 }
 
@@ -496,7 +498,7 @@ absl::StatusOr<std::vector<std::string>> Invitations::CopyGroupTokens(
     const std::function<std::string(const invite::GroupToken&)>& decrypt,
     const std::vector<GroupHost>& members, int64_t now_unix_s) {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
   std::string before = book.SerializeAsString();
   const auto copies = AddCopies(&book, tokens, decrypt, now_unix_s);
   NoteGroupHosts(&book, copies, members);
@@ -505,13 +507,13 @@ absl::StatusOr<std::vector<std::string>> Invitations::CopyGroupTokens(
   const bool has_changed = before != after;
   WipeText(&before);
   WipeText(&after);
-  if (has_changed) SOTTO_RETURN_IF_ERROR(WriteBook(path_, book));
+  if (has_changed) SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
   return dropped;
 }
 
 absl::StatusOr<std::map<std::string, Invitations::GroupCopy>> Invitations::GroupCopies() {
   const MutexLock lock(mutex_);
-  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(path_));
+  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(directory_));
   std::map<std::string, GroupCopy> copies;
   for (const invite::Invitation& one : book.invitations()) {
     if (one.group().empty()) continue;
@@ -520,6 +522,8 @@ absl::StatusOr<std::map<std::string, Invitations::GroupCopy>> Invitations::Group
   return copies;
 }
 
-std::string Invitations::Stamp() const { return FileStamp(path_); }
+std::string Invitations::Stamp() const {
+  return FileStamp(directory_.PathOf(StateFile::kInvitations));
+}
 
 }  // namespace sotto

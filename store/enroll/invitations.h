@@ -21,6 +21,7 @@
 #include "gossip/base/mutex.h"
 #include "store/enroll/invite_params.h"
 #include "store/enroll/token.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -124,7 +125,7 @@ class Invitations {
   std::string Stamp() const;
 
  private:
-  const std::string path_;
+  const StateDirectory directory_;
   Mutex mutex_;  // held while the file is read or written
 };
 

@@ -23,6 +23,7 @@
 #include "store/certificates/issuer.h"
 #include "store/enroll/group_tokens.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -93,8 +94,15 @@ absl::StatusOr<std::string> CertificateForHostKey(std::string_view key_pem) {
 absl::Status RegisterPresharedTokens(const std::string& state_dir, const CertificateIdentity& self,
                                      const std::string& ca_pem,
                                      const std::vector<PresharedToken>& tokens) {
-  const std::string seen_path = state_dir + "/preshared-tokens";
-  const std::string seen = ReadPlainFile(seen_path).value_or("");
+  const StateDirectory directory(state_dir);
+  constexpr StateFile kFile = StateFile::kPresharedTokens;
+  const std::string seen = ReadPlainFile(directory.PathOf(kFile)).value_or("");
+  // The file has one hexadecimal id on each line. The agent reports a file that was set aside.
+  const bool is_whole =
+      seen.ends_with('\n') && seen.find_first_not_of("0123456789abcdef\n") == std::string::npos;
+  if (!is_whole && (directory.Has(kFile) || directory.HasLost(kFile))) {
+    SOTTO_RETURN_IF_ERROR(directory.SetAside(kFile));
+  }
   const absl::StatusOr<Issuer> issuer = Issuer::Open(state_dir);
   const std::string stored = ReadEvicted(state_dir);
   ClusterRecord record;
@@ -105,8 +113,9 @@ absl::Status RegisterPresharedTokens(const std::string& state_dir, const Certifi
   std::string lines, ids;
   for (const PresharedToken& token : tokens) {
     const std::string& id = token.mark().token;
-    if (seen.find(id) != std::string::npos) continue;
-    if (record.Find(kGroupTokenKind, id) == nullptr) {
+    const bool was_seen = seen.find(id) != std::string::npos;
+    if (was_seen && is_whole) continue;
+    if (!was_seen && record.Find(kGroupTokenKind, id) == nullptr) {
       if (!issuer.ok()) continue;
       SOTTO_ASSIGN_OR_RETURN(const std::string line, PresharedTokenLine(*issuer, self, token));
       lines += line;
@@ -114,7 +123,7 @@ absl::Status RegisterPresharedTokens(const std::string& state_dir, const Certifi
     absl::StrAppend(&ids, id, "\n");
   }
   if (!lines.empty()) SOTTO_RETURN_IF_ERROR(WriteEvicted(state_dir, lines + stored));
-  return ids.empty() ? absl::OkStatus() : AtomicWrite(seen_path, seen + ids, 0600);
+  return ids.empty() ? absl::OkStatus() : directory.WriteBytes(kFile, is_whole ? seen + ids : ids);
 }
 
 }  // namespace sotto

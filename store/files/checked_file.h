@@ -1,10 +1,8 @@
-// A text file in the state directory with a header line and a CRC-32 line, replaced atomically.
+// The format of most state files: a header line, a body and a CRC-32 line.
 //
-// Threads: as plain functions; they block on the disk.
+// Threads: as plain functions.
 #ifndef SOTTO_STORE_FILES_CHECKED_FILE_H_
 #define SOTTO_STORE_FILES_CHECKED_FILE_H_
-
-#include <sys/types.h>
 
 #include <optional>
 #include <string>
@@ -24,12 +22,6 @@ std::optional<std::string_view> StripChecksum(std::string_view text);
 std::string WithChecksum(std::string_view header, std::string_view body);
 // The body of such a text. DATA_LOSS STATE_CORRUPT: the header or the checksum is wrong.
 absl::StatusOr<std::string> CheckedBody(std::string_view header, std::string_view text);
-
-// The body of such a file. NOT_FOUND FILE_MISSING; every other failure is STATE_CORRUPT.
-absl::StatusOr<std::string> ReadCheckedFile(const std::string& path, std::string_view header);
-// Durable on return. STATE_UNWRITABLE: the former file is unchanged.
-absl::Status WriteCheckedFile(const std::string& path, std::string_view header,
-                              std::string_view body, mode_t mode);
 
 }  // namespace sotto
 

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -21,13 +20,12 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kFileName[] = "node.state";
-constexpr char kLockName[] = "lock";
 constexpr size_t kStateBytesMax = 16'384;
 
 absl::Status Unwritable(const absl::Status& cause) {
@@ -37,7 +35,7 @@ absl::Status Unwritable(const absl::Status& cause) {
 
 // The lock's descriptor.
 absl::StatusOr<Descriptor> TakeLock(const std::string& folder) {
-  const std::string path = absl::StrCat(folder, "/", kLockName);
+  const std::string path = StateDirectory(folder).PathOf(StateFile::kLock);
   Descriptor fd(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!fd.ok()) {
     return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
@@ -127,18 +125,16 @@ absl::StatusOr<std::unique_ptr<NodeState>> NodeState::Open(const std::string& fo
   CloseStateFolder(folder);
   SOTTO_ASSIGN_OR_RETURN(state->lock_fd_, TakeLock(folder));
 
+  const StateDirectory directory(folder);
+  state->recovered_ = directory.CheckNotLost(StateFile::kNodeState);
   absl::StatusOr<Memory> memory = Read(folder, cluster, name);
   if (ErrorCode(memory.status()) != "STATE_CORRUPT") {
     SOTTO_ASSIGN_OR_RETURN(state->memory_, std::move(memory));
     return state;
   }
-  const std::string path = absl::StrCat(folder, "/", kFileName), aside = path + ".corrupt";
-  if (rename(path.c_str(), aside.c_str()) != 0) {
-    return CodedError(
-        absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
-        absl::StrCat(path, ": the state file is damaged and cannot be renamed (errno ", errno,
-                     ")"));
-  }
+  const std::string path = directory.PathOf(StateFile::kNodeState);
+  const std::string aside = directory.CorruptPathOf(StateFile::kNodeState);
+  SOTTO_RETURN_IF_ERROR(directory.SetAside(StateFile::kNodeState));
   state->recovered_ =
       CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
                  absl::StrCat(path, ": the state file is damaged and was moved to ", aside,
@@ -149,7 +145,7 @@ absl::StatusOr<std::unique_ptr<NodeState>> NodeState::Open(const std::string& fo
 
 absl::StatusOr<NodeState::Memory> NodeState::Read(const std::string& folder,
                                                   std::string_view cluster, std::string_view name) {
-  const std::string path = absl::StrCat(folder, "/", kFileName);
+  const std::string path = StateDirectory(folder).PathOf(StateFile::kNodeState);
   const absl::StatusOr<std::string> text = ReadPlainFile(path, kStateBytesMax);
   if (ErrorCode(text.status()) == "FILE_MISSING") return Memory();
   const bool is_damaged_size = ErrorCode(text.status()) == "FILE_TOO_LONG";
@@ -174,7 +170,7 @@ absl::StatusOr<NodeState::Memory> NodeState::Read(const std::string& folder,
 }
 
 bool NodeState::IsInUse(const std::string& folder) {
-  const std::string path = absl::StrCat(folder, "/", kLockName);
+  const std::string path = StateDirectory(folder).PathOf(StateFile::kLock);
   const Descriptor fd(open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
   return fd.ok() && flock(fd.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 }
@@ -195,8 +191,10 @@ KeyGenerations NodeState::removed_keys() const {
 }
 
 absl::Status NodeState::Write(Memory memory) {
+  const StateDirectory directory(folder_);
+  SOTTO_RETURN_IF_ERROR(directory.NoteBootNumber(memory_.boot_number, memory.boot_number));
   const absl::Status written =
-      AtomicWrite(absl::StrCat(folder_, "/", kFileName), Format(cluster_, name_, memory), 0600);
+      directory.WriteBytes(StateFile::kNodeState, Format(cluster_, name_, memory));
   if (!written.ok()) return Unwritable(written);
   memory_ = std::move(memory);
   return absl::OkStatus();

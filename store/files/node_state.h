@@ -59,7 +59,7 @@ class NodeState {
 
   // The last number that was written; 0 before the first Bump of a fresh folder.
   uint32_t boot_number() const;
-  // OK, or DATA_LOSS STATE_CORRUPT when Open had to move a damaged file aside.
+  // OK, or DATA_LOSS STATE_CORRUPT if the file was damaged or has disappeared.
   const absl::Status& recovered() const { return recovered_; }
   const std::string& folder() const { return folder_; }
 

@@ -1,8 +1,6 @@
 #include "store/files/peer_book.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstdio>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -14,12 +12,10 @@
 #include "gossip/protocol/statement.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
-
-constexpr char kPeersFileName[] = "peers";
-constexpr char kHead[] = "sotto-peers 1";
 
 std::string AddressesText(const std::vector<Endpoint>& addresses) {
   return absl::StrJoin(addresses, ",", [](std::string* out, const Endpoint& address) {
@@ -30,7 +26,10 @@ std::string AddressesText(const std::vector<Endpoint>& addresses) {
 }  // namespace
 
 PeerBook::PeerBook(const std::string& folder, std::string_view cluster, std::string_view name)
-    : path_(absl::StrCat(folder, "/", kPeersFileName)), cluster_(cluster), name_(name) {
+    : directory_(folder),
+      path_(directory_.PathOf(StateFile::kPeers)),
+      cluster_(cluster),
+      name_(name) {
   const absl::StatusOr<std::string> text = ReadPlainFile(path_, kFileBytesMax);
   const std::string code = ErrorCode(text.status());
   if (code == "FILE_MISSING") return;
@@ -78,7 +77,7 @@ absl::Status PeerBook::Save() {
   if (!may_write_) return recovered_;
   std::string text = Format();
   if (text == on_disk_) return absl::OkStatus();
-  const absl::Status written = AtomicWrite(path_, text, 0600);
+  const absl::Status written = directory_.WriteBytes(StateFile::kPeers, text);
   if (!written.ok()) {
     return CodedError(written.code(), "PEERS_UNWRITABLE",
                       absl::StrCat("cannot save the peers file: ", written.message()));
@@ -94,7 +93,7 @@ std::string PeerBook::Format() const {
     absl::StrAppend(&body, "peer ", name, " ", peer.seen_unix_s, " ", AddressesText(peer.addresses),
                     "\n");
   }
-  return WithChecksum(kHead, body);
+  return WithChecksum(InfoOf(StateFile::kPeers).header, body);
 }
 
 // One line of what follows the head; false if it says nothing that could be meant.
@@ -123,7 +122,7 @@ bool PeerBook::ParseLine(const std::string& line) {
 
 absl::Status PeerBook::Parse(const std::string& text) {
   std::vector<std::string> lines = absl::StrSplit(text, '\n');
-  const bool is_ours = lines.size() > 2 && lines[0] == kHead &&
+  const bool is_ours = lines.size() > 2 && lines[0] == InfoOf(StateFile::kPeers).header &&
                        lines[1] == absl::StrCat("cluster ", cluster_) &&
                        lines[2] == absl::StrCat("node ", name_);
   if (!is_ours) {
@@ -148,15 +147,16 @@ absl::Status PeerBook::Parse(const std::string& text) {
 
 // Without that, a first save would destroy what a person might still want to look at.
 absl::Status PeerBook::MoveAside(absl::Status why) {
-  const std::string aside = path_ + ".corrupt";
-  if (std::rename(path_.c_str(), aside.c_str()) == 0) {
+  const std::string aside = directory_.CorruptPathOf(StateFile::kPeers);
+  const absl::Status moved = directory_.SetAside(StateFile::kPeers);
+  if (moved.ok()) {
     return CodedError(why.code(), ErrorCode(why),
                       absl::StrCat(why.message(), "; moved to ", aside));
   }
   may_write_ = false;
-  return CodedError(why.code(), ErrorCode(why),
-                    absl::StrCat(why.message(), "; the file cannot be renamed (errno ", errno,
-                                 "), so the peer list will not be saved"));
+  return CodedError(
+      why.code(), ErrorCode(why),
+      absl::StrCat(why.message(), "; ", moved.message(), ", so the peer list will not be saved"));
 }
 
 }  // namespace sotto

@@ -20,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/member.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -66,6 +67,7 @@ class PeerBook {
   bool ParseLine(const std::string& line);
   absl::Status MoveAside(absl::Status why);
 
+  const StateDirectory directory_;
   const std::string path_, cluster_, name_;
   absl::Status recovered_;
   bool may_write_ = true;

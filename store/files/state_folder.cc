@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/descriptor.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -26,7 +27,8 @@ off_t SizeOf(const std::string& path) {
 
 // An empty database is what a start leaves behind that was refused.
 bool HasState(const std::string& folder) {
-  return SizeOf(folder + "/node.state") >= 0 || SizeOf(folder + "/sotto.db") > 0;
+  return SizeOf(StateDirectory(folder).PathOf(StateFile::kNodeState)) >= 0 ||
+         SizeOf(StateDirectory(folder).PathOf(StateFile::kDatabase)) > 0;
 }
 
 bool IsOpen(const std::string& folder) {
@@ -63,7 +65,8 @@ void CloseStateFolder(const std::string& folder) {
   if (!path.ends_with(kOwnName) || !fd.ok() || fstat(fd.get(), &info) != 0) return;
   // What everybody may write is nobody's mount.
   if (info.st_uid != geteuid() || (info.st_mode & 020) == 0 || (info.st_mode & 002) != 0) return;
-  if (faccessat(fd.get(), "lock", F_OK, 0) != 0 || !IsOpen(FolderOf(path))) return;
+  if (faccessat(fd.get(), InfoOf(StateFile::kLock).name, F_OK, 0) != 0 || !IsOpen(FolderOf(path)))
+    return;
   if (fchmod(fd.get(), 0700) != 0) return;
   // From here on nobody else puts anything into the place of a file.
   const std::unique_ptr<DIR, int (*)(DIR*)> list(opendir(path.c_str()), &closedir);

@@ -1,9 +1,8 @@
 // Whom a node has met that keeps its keys in another store (rotation_plan.h, StoreSharing::apart),
 // kept on disk: a node that starts alone must not make a key that they would never learn.
 //
-// One text file, apart, in the node's state folder (0600), replaced whole and flushed: a line that
-// says what it is, then a name a line. No name, no file. Of a damaged one the lines that are names
-// count. Threads: none; the owner serialises calls. The folder's lock is NodeState's.
+// The file has one name on each line, and exists only while there are names. In a damaged file,
+// the lines that are names still count. Threads: none; the owner serialises calls.
 #ifndef SOTTO_STORE_KEYS_KEY_APART_H_
 #define SOTTO_STORE_KEYS_KEY_APART_H_
 
@@ -13,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/protocol/options.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -25,15 +25,18 @@ class KeyApart {
   explicit KeyApart(const std::string& folder);
 
   const std::set<std::string>& names() const { return names_; }
+  // STATE_CORRUPT if the file was damaged or had disappeared. Constant.
+  const absl::Status& damage() const { return damage_; }
 
   // Durable on return; does nothing where the file says the same. The names count in any case.
   // STATE_UNWRITABLE.
   absl::Status Set(std::set<std::string> names);
 
  private:
-  const std::string path_;
+  const StateDirectory directory_;
+  absl::Status damage_;
   std::set<std::string> names_;
-  std::string on_disk_;  // what the file holds
+  bool is_stored_ = true;  // the file holds `names_`
 };
 
 }  // namespace sotto

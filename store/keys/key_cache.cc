@@ -17,6 +17,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -160,7 +161,9 @@ const ClusterKeyRef& KeyCache::active() const {
       ->key;
 }
 
-std::string KeyCachePlace::path() const { return absl::StrCat(folder, "/key.cache"); }
+std::string KeyCachePlace::path() const {
+  return StateDirectory(folder).PathOf(StateFile::kKeyCache);
+}
 
 absl::Status WriteKeyCache(const KeyCachePlace& place, const KekRing& keks, const KeyCache& cache) {
   if (!IsRing(cache.keys)) {
@@ -180,7 +183,8 @@ absl::Status WriteKeyCache(const KeyCachePlace& place, const KekRing& keks, cons
       SealUnderKek(kek, KekUse::kKeyCache, {head.cluster, head.node, head.kek},
                    {reinterpret_cast<const uint8_t*>(text.data()), text.size()}));
   head.box = EncodeBase64(box);
-  const absl::Status written = AtomicWrite(place.path(), Format(head), 0600);
+  const absl::Status written =
+      StateDirectory(place.folder).WriteBytes(StateFile::kKeyCache, Format(head));
   if (written.ok()) return written;
   return CodedError(written.code(), "KEY_CACHE_UNWRITABLE",
                     absl::StrCat("cannot write the key cache: ", written.message()));

@@ -5,6 +5,7 @@
 
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/state_directory.h"
 #include "store/keys/rotation_plan.h"
 
 namespace sotto {
@@ -36,9 +37,11 @@ KeyContext::KeyContext(KeyOptions key_options, KeyHost* key_host,
       roster(WithClock(options.roster, key_host)),
       sharing(options.sharing) {
   ledger.NoteDamage(roster.damage());
+  ledger.NoteDamage(sharing.damage());
   const std::string& state_dir = options.roster.state_dir;
   if (ledger.had_history() && !state_dir.empty() && !Roster::Exists(state_dir)) {
-    ledger.NoteDamage(absl::DataLossError(state_dir + "/roster is missing"));
+    ledger.NoteDamage(
+        absl::DataLossError(StateDirectory(state_dir).PathOf(StateFile::kRoster) + " is missing"));
   }
   // From now on each of the files proves that the others existed. A step reports a failure.
   if (ledger.Save().ok()) roster.Save().IgnoreError();

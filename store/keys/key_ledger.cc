@@ -16,15 +16,13 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/evicted_file.h"
-#include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 #include "store/keys/roster.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kHeader[] = "sotto-key-history 1";
-constexpr char kFileName[] = "/key-history";
 // No schedule is longer. The limit keeps a member's claim from overflowing the arithmetic.
 constexpr int64_t kAgeMaxMs = int64_t{100} * 365 * 86'400'000;
 // A smaller difference is the time that the message took, and is not worth a write.
@@ -448,7 +446,7 @@ bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view la
 // ---- on disk ------------------------------------------------------------------------------------
 
 KeyLabels ReadStoredLabels(const std::string& state_dir) {
-  const std::string body = ReadCheckedFile(state_dir + kFileName, kHeader).value_or("");
+  const std::string body = StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or("");
   for (const std::string& line : Split(body, '\n')) {
     if (std::string bytes; ParseLabelsLine(Split(line, ' '), &bytes)) return DecodeLabels(bytes);
   }
@@ -463,7 +461,7 @@ void KeyLedger::Load() {
   if (lineage.ok() && stored == agent_->lineage()) {
     lineage_saved_ = agent_->lineage_changes();
   }
-  const absl::StatusOr<std::string> body = ReadCheckedFile(folder + kFileName, kHeader);
+  const absl::StatusOr<std::string> body = StateDirectory(folder).Read(StateFile::kKeyHistory);
   if (body.ok()) {
     // A first start writes an empty history, and may crash before it writes the roster.
     had_history_ = !body->empty();
@@ -472,6 +470,7 @@ void KeyLedger::Load() {
     NoteDamage(lineage);
     return;
   }
+  NoteDamage(StateDirectory(folder).CheckNotLost(StateFile::kKeyHistory));
   // A new host has none of the three files, and `sotto join` removes them from one that rejoins.
   if (IsMissing(body.status()) && IsMissing(lineage) && !Roster::Exists(folder)) {
     on_disk_ = "none";  // Save must write even an empty history, because the roster implies one.
@@ -485,7 +484,9 @@ void KeyLedger::Load() {
 void KeyLedger::CheckRecordFile() {
   absl::Status problem;
   const std::string lines = ReadEvicted(state_->folder(), &problem);
-  if (problem.ok() || (IsMissing(problem) && !has_record_)) return;
+  const bool had_record =
+      has_record_ || StateDirectory(state_->folder()).HasLost(StateFile::kEvicted);
+  if (problem.ok() || (IsMissing(problem) && !had_record)) return;
   NoteDamage(problem);
   has_lost_record_ = true;
   // The damage is on disk before the file looks whole again.
@@ -556,7 +557,7 @@ absl::Status KeyLedger::Save() {
     status.Update(saved);
   }
   if (state_ != nullptr && text != on_disk_) {
-    const absl::Status saved = WriteCheckedFile(state_->folder() + kFileName, kHeader, text, 0600);
+    const absl::Status saved = StateDirectory(state_->folder()).Write(StateFile::kKeyHistory, text);
     if (saved.ok()) on_disk_ = text;
     status.Update(saved);
   }

@@ -14,15 +14,14 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kKnownKeysHeader[] = "sotto-known-keys 1";
-constexpr char kKnownKeysFileName[] = "/known-keys";
-
 absl::Status Damaged() {
-  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", "the file known-keys is damaged");
+  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+                    "the file " + FileNameOf(StateFile::kKnownKeys) + " is damaged");
 }
 
 }  // namespace
@@ -103,7 +102,7 @@ bool KeyLineage::operator==(const KeyLineage& other) const {
 }
 
 std::string KeyLineage::Format() const {
-  std::string text = absl::StrCat(kKnownKeysHeader, "\n");
+  std::string text = absl::StrCat(InfoOf(StateFile::kKnownKeys).header, "\n");
   for (const KeyId id : ids()) {
     const Known& known = keys_.at(id);
     absl::StrAppend(&text, ToString(id), " ", known.number, " ",
@@ -133,7 +132,8 @@ absl::StatusOr<KeyLineage> KeyLineage::Parse(const std::string& text) {
 
 KeyLineage KeyLineage::Load(const std::string& folder, absl::Status* problem) {
   if (folder.empty()) return {};
-  const absl::StatusOr<SecretBytes> bytes = ReadSecretFile(folder + kKnownKeysFileName);
+  const absl::StatusOr<SecretBytes> bytes =
+      ReadSecretFile(StateDirectory(folder).PathOf(StateFile::kKnownKeys));
   absl::StatusOr<KeyLineage> lineage = bytes.ok() ? Damaged() : bytes.status();
   if (bytes.ok()) {
     std::string text(bytes->view().begin(), bytes->view().end());
@@ -145,10 +145,9 @@ KeyLineage KeyLineage::Load(const std::string& folder, absl::Status* problem) {
 }
 
 absl::Status KeyLineage::Save(const std::string& folder, const std::string& text) {
-  const absl::Status written = AtomicWrite(folder + kKnownKeysFileName, text, 0600);
+  const absl::Status written = StateDirectory(folder).WriteBytes(StateFile::kKnownKeys, text);
   if (written.ok()) return written;
-  return CodedError(written.code(), "STATE_UNWRITABLE",
-                    absl::StrCat("cannot write the file known-keys: ", written.message()));
+  return CodedError(written.code(), "STATE_UNWRITABLE", std::string(written.message()));
 }
 
 }  // namespace sotto

@@ -1,7 +1,5 @@
 #include "store/keys/roster.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -10,30 +8,27 @@
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
-#include "store/files/checked_file.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kRosterHeader[] = "sotto-roster 1";
 // The stored time of absence is this coarse, so that a node rarely writes while a host is down.
 constexpr int64_t kAbsenceStepMs = 600'000;
 // One such host is enough to pause the schedule, and the key history must fit into one message.
 constexpr size_t kLegacyBytesMax = 1'024;
 constexpr size_t kTombstonesMax = 1'024;
 
-std::string PathIn(const std::string& state_dir) { return state_dir + "/roster"; }
-
 }  // namespace
 
 bool Roster::Exists(const std::string& state_dir) {
-  return access(PathIn(state_dir).c_str(), F_OK) == 0;
+  return StateDirectory(state_dir).Has(StateFile::kRoster);
 }
 
 Roster::Roster(Options options) : options_(std::move(options)) {
   if (!options_.state_dir.empty()) {
     const absl::StatusOr<std::string> body =
-        ReadCheckedFile(PathIn(options_.state_dir), kRosterHeader);
+        StateDirectory(options_.state_dir).Read(StateFile::kRoster);
     if (body.ok()) {
       Parse(*body);
       is_new_ = hosts_.empty();
@@ -412,7 +407,7 @@ absl::Status Roster::Save() {
     }
   }
   if (text == on_disk_) return absl::OkStatus();
-  absl::Status status = WriteCheckedFile(PathIn(options_.state_dir), kRosterHeader, text, 0600);
+  absl::Status status = StateDirectory(options_.state_dir).Write(StateFile::kRoster, text);
   if (status.ok()) on_disk_ = std::move(text);
   return status;
 }

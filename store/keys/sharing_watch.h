@@ -57,6 +57,7 @@ class SharingWatch {
 
   // Whether it matters whom this node meets.
   bool is_kept() const { return options_.one_machine || options_.local_server; }
+  const absl::Status& damage() const { return apart_.damage(); }
   bool IsApart(const std::string& name) const;
   // For what happens by itself. Without the roster's counts (KeyContext::Sharing).
   StoreSharing Get() const;

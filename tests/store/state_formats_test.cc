@@ -30,16 +30,13 @@ SecretBytes SecretFrom(uint8_t first) {
 KekRef TestKek() { return *Kek::Create(SecretFrom(0), /*allow_weak=*/true); }
 
 TEST(StateFormats, CheckedFile) {
-  const TempDir dir;
-  const std::string path = dir.File("file");
-  SOTTO_ASSERT_OK(WriteCheckedFile(path, "sotto-test 1", "a\nb\n", 0600));
-  const std::string text = ReadFile(path);
+  const std::string text = WithChecksum("sotto-test 1", "a\nb\n");
   EXPECT_EQ(text,
             "sotto-test 1\n"
             "a\n"
             "b\n"
             "crc32 72ad569a\n");
-  EXPECT_EQ(ReadCheckedFile(path, "sotto-test 1").value_or(""), "a\nb\n");
+  EXPECT_EQ(CheckedBody("sotto-test 1", text).value_or(""), "a\nb\n");
   EXPECT_EQ(CheckedBody("h", WithChecksum("h", "")).value_or("error"), "");
   for (const char* header : {"sotto-test 2", "sotto-test", "sotto-test 1\na\nb\nc"}) {
     EXPECT_THAT(CheckedBody(header, text), HasCode("STATE_CORRUPT")) << header;

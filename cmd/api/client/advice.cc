@@ -5,12 +5,13 @@
 #include <cerrno>
 
 #include "cmd/config/config.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::api {
 namespace {
 
 // sottod writes this file when it leaves. While it exists, sottod.service does not start at boot.
-constexpr char kLeftMarker[] = "/var/lib/sotto/left";
+std::string LeftMarker() { return StateDirectory("/var/lib/sotto").PathOf(StateFile::kLeft); }
 
 }  // namespace
 
@@ -35,7 +36,7 @@ std::string StartAdvice(DaemonSetup setup) {
       return "This host is not set up. Create a cluster with `sotto init NAME`, or join one with "
              "`sotto join TOKEN`. For a node in another directory, pass --config FILE.";
     case DaemonSetup::kService:
-      if (access(kLeftMarker, F_OK) == 0) {
+      if (access(LeftMarker().c_str(), F_OK) == 0) {
         return "This node left its cluster with `sotto leave`. To rejoin, run `systemctl start "
                "sottod`.";
       }
@@ -57,7 +58,7 @@ std::string LeaveAdvice(DaemonSetup setup) {
   if (setup != DaemonSetup::kService) {
     return "The node can rejoin the cluster when sottod starts again." + reset;
   }
-  if (access(kLeftMarker, F_OK) != 0 && errno == ENOENT) {
+  if (access(LeftMarker().c_str(), F_OK) != 0 && errno == ENOENT) {
     return "The node rejoins at the next boot unless you run `systemctl disable sottod`." + reset;
   }
   return "The node stays out after a reboot. To rejoin, run `systemctl start sottod`." + reset;

@@ -16,6 +16,7 @@
 #include "store/enroll/bootstrap.h"
 #include "store/files/file_info.h"
 #include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 namespace {
@@ -33,7 +34,8 @@ bool IsDaemonLockedOut(const Config& config) {
   const auto has = [&](std::string_view code) {
     return std::ranges::count(status->data.notes, code, &api::Note::code) > 0;
   };
-  if (!has("EVICTED") && !FileExists(config.node.state_dir + "/revoked")) return has("LOCKED_OUT");
+  if (!has("EVICTED") && !StateDirectory(config.node.state_dir).Has(StateFile::kRevoked))
+    return has("LOCKED_OUT");
   // An issuer revokes the old certificate before it replies, and that reply can be lost. The key
   // of the interrupted request is then still there.
   return FileExists(config.tls.key + ".join");
@@ -105,7 +107,7 @@ bool LockoutWatch::ShouldRejoin() {
 }
 
 bool IsRejoinUnfinished(const Config& config) {
-  return FileExists(config.node.state_dir + "/rejoin-unfinished");
+  return StateDirectory(config.node.state_dir).Has(StateFile::kRejoinUnfinished);
 }
 
 absl::Status RejoinWithSecret(const Config& config, const ClusterAccess& access) {

@@ -8,10 +8,10 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "cmd/sotto/lifecycle/node_layout.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 namespace {
@@ -37,7 +37,9 @@ bool IsKnownEntry(const std::string& name, std::string_view content) {
   if (!std::all_of(parts.begin(), parts.end(), IsPlainName)) return false;
   if (parts.size() == 1) return name == "settings" || name == "sottod.toml";
   const std::string& file = parts[1];
-  if (parts[0] == "state" && file == "authority") return parts.size() == 3 || parts.size() == 4;
+  if (parts[0] == "state" && file == FileNameOf(StateFile::kAuthority)) {
+    return parts.size() == 3 || parts.size() == 4;
+  }
   if (parts.size() != 2) return false;
   if (parts[0] == "conf.d") {
     return absl::AsciiStrToLower(file).ends_with(".toml") && file != kRestoreDropIn;
@@ -45,8 +47,8 @@ bool IsKnownEntry(const std::string& name, std::string_view content) {
   if (parts[0] == "pki") {
     return file == "ca.crt" || file == "ca.crl" || file == "node.crt" || file == "node.key";
   }
-  return parts[0] == "state" &&
-         (file == "sotto.db" || KindOfState(file, content) == StateKind::kData);
+  return parts[0] == "state" && (file == FileNameOf(StateFile::kDatabase) ||
+                                 KindOfState(file, content) == StateFileInfo::Kind::kData);
 }
 
 // Moves the first entry of `rest` to `archive`.

@@ -15,11 +15,15 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 
 inline constexpr size_t kArchiveBytesMax = size_t{256} << 20;
 inline constexpr std::string_view kArchiveMagic = "sotto backup, format ";
+
+// The file in conf.d with the settings that `sotto restore` had to change.
+inline constexpr char kRestoreDropIn[] = "zz-restore.toml";
 
 // The content of each entry, by name:
 //   settings                      "KEY = VALUE" lines for settings that no file holds
@@ -27,6 +31,8 @@ inline constexpr std::string_view kArchiveMagic = "sotto backup, format ";
 //   pki/{ca.crt,ca.crl,node.crt,node.key}
 //   state/NAME, state/authority/…  the state directory; state/sotto.db is the SQLite database
 using Archive = std::map<std::string, std::string>;
+
+inline std::string EntryOf(StateFile file) { return "state/" + FileNameOf(file); }
 
 std::string EncodeArchive(const Archive& archive);
 // BACKUP_INVALID: the framing, the checksum or a name is wrong, or a required entry is missing.

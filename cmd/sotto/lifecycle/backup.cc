@@ -29,6 +29,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 #include "store/sql/sqlite_snapshot.h"
 #include "store/sql/store_url.h"
 
@@ -101,7 +102,7 @@ absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& p
   }
   SOTTO_ASSIGN_OR_RETURN(const std::vector<StateEntry> entries, ListState(config.node.state_dir));
   for (const StateEntry& entry : entries) {
-    if (entry.name == "rejoin-unfinished") {
+    if (entry.name == FileNameOf(StateFile::kRejoinUnfinished)) {
       return CodedError(absl::StatusCode::kFailedPrecondition, "REJOIN_UNFINISHED",
                         "the last `sotto join` on this host did not finish");
     }
@@ -128,7 +129,7 @@ absl::StatusOr<Archive> Snapshot(const ConfigResult& loaded, const HostPlace& pl
     }
     SOTTO_ASSIGN_OR_RETURN(const Archive after, ReadFiles(loaded, place));
     if (before == after) {
-      if (database.ok()) before["state/sotto.db"] = std::move(image);
+      if (database.ok()) before[EntryOf(StateFile::kDatabase)] = std::move(image);
       return before;
     }
     std::this_thread::sleep_for(kRetryPause);
@@ -170,7 +171,7 @@ std::vector<std::string> NotIncluded(const Config& config) {
 
 void Report(Context& context, const BackupFlags& flags, const Config& config,
             const Archive& archive) {
-  const bool has_ca_key = archive.contains("state/authority/ca.key");
+  const bool has_ca_key = archive.contains(EntryOf(StateFile::kAuthority) + "/ca.key");
   const std::vector<std::string> missing = NotIncluded(config);
   if (flags.file != "-") {
     const boost::json::object data{

@@ -21,42 +21,11 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
+#include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
 
 namespace sotto::cli {
 namespace {
-
-constexpr std::string_view kDataFiles[] = {
-    "apart",       "authority",        "ca-history",      "ca-rejoin",      "ca-renew",
-    "evicted",     "handled-events",   "invitations",     "issuer-contact", "issuer-withdrawal",
-    "key-history", "key.cache",        "known-keys",      "lock-voters",    "node.state",
-    "peers",       "renewed.pem",      "replaced-ca.pem", "revoked",        "roster",
-    "setup",       "preshared-tokens", "document",        "services"};
-constexpr std::string_view kDatabaseFiles[] = {"sotto.db", "sotto.db-journal", "sotto.db-shm",
-                                               "sotto.db-wal"};
-// A lock voter that was restored with old "leases" could grant a lock twice.
-constexpr std::string_view kTransientFiles[] = {"last-served",
-                                                "leases",
-                                                "left",
-                                                "lock",
-                                                "node.state.corrupt",
-                                                "peers.corrupt",
-                                                "rejoin-unfinished",
-                                                "sottod.log",
-                                                "document.corrupt",
-                                                "services.corrupt"};
-
-bool IsOneOf(std::string_view name, const auto& names) {
-  return std::find(std::begin(names), std::end(names), name) != std::end(names);
-}
-
-// The first line of a file from store/files/checked_file.h, such as "sotto-roster 1".
-bool HasStateHeader(std::string_view content) {
-  const std::string_view line = content.substr(0, content.find('\n'));
-  const size_t space = line.find_first_not_of("abcdefghijklmnopqrstuvwxyz-");
-  return line.starts_with("sotto-") && space < line.size() - 1 && line[space] == ' ' &&
-         line.find_first_not_of("0123456789", space + 1) == std::string_view::npos;
-}
 
 std::string StartOf(const std::string& path) {
   std::array<char, 80> start{};
@@ -135,19 +104,6 @@ absl::Status CheckTarget(const Context& context, const std::string& dir,
                   "do", "Select the node with --dir DIR or --config FILE instead of --target.");
 }
 
-StateKind KindOfState(std::string_view name, std::string_view content) {
-  if (IsOneOf(name, kDataFiles)) return StateKind::kData;
-  if (IsOneOf(name, kDatabaseFiles)) return StateKind::kDatabase;
-  const bool is_unfinished_write = name.starts_with('.') && name.ends_with(".new");
-  if (IsOneOf(name, kTransientFiles) || name.starts_with("authority.replaced-") ||
-      is_unfinished_write) {
-    return StateKind::kTransient;
-  }
-  // A name with a dot, such as "evicted.old", is an operator's copy.
-  const bool is_state = name.find('.') == std::string_view::npos && HasStateHeader(content);
-  return is_state ? StateKind::kData : StateKind::kForeign;
-}
-
 absl::StatusOr<std::vector<std::string>> ListDirectory(const std::string& path) {
   std::vector<std::string> names;
   const std::unique_ptr<DIR, int (*)(DIR*)> directory(opendir(path.c_str()), &closedir);
@@ -170,7 +126,8 @@ absl::StatusOr<std::vector<StateEntry>> ListState(const std::string& state_dir) 
     if (kind == StateKind::kForeign) kind = KindOfState(name, StartOf(prefix + name));
     // Only the CA has a directory. Another one, such as "setup", belongs to the operator.
     std::error_code ignored;
-    if (!name.starts_with("authority") && std::filesystem::is_directory(prefix + name, ignored)) {
+    if (!name.starts_with(FileNameOf(StateFile::kAuthority)) &&
+        std::filesystem::is_directory(prefix + name, ignored)) {
       kind = StateKind::kForeign;
     }
     entries.push_back({name, kind});

@@ -4,7 +4,6 @@
 #ifndef SOTTO_CMD_SOTTO_LIFECYCLE_NODE_LAYOUT_H_
 #define SOTTO_CMD_SOTTO_LIFECYCLE_NODE_LAYOUT_H_
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,11 +14,10 @@
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/context.h"
+#include "cmd/sotto/lifecycle/archive.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
-
-// The file in conf.d with the settings that `sotto restore` had to change.
-inline constexpr char kRestoreDropIn[] = "zz-restore.toml";
 
 // The paths that `sotto init` would use for --dir, --config or the package. It creates nothing.
 // PERMISSION_DENIED FILE_UNREADABLE: this user cannot read the configuration.
@@ -39,15 +37,7 @@ absl::StatusOr<LocalNode> LoadNode(const HostPlace& place);
 // USAGE if only --target selects a node, and its socket is not `socket`.
 absl::Status CheckTarget(const Context& context, const std::string& dir, const std::string& socket);
 
-enum class StateKind : uint8_t {
-  kForeign,    // sotto did not create it
-  kData,       // part of a backup
-  kDatabase,   // the default SQLite database and its journals
-  kTransient,  // locks, logs, markers and files that were set aside
-};
-
-// Classifies an entry of the state directory by its name and the start of its content.
-StateKind KindOfState(std::string_view name, std::string_view content);
+using StateKind = StateFileInfo::Kind;
 
 struct StateEntry {
   std::string name;

@@ -24,6 +24,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 namespace {
@@ -95,7 +96,8 @@ absl::StatusOr<bool> StopNode(const Host& host) {
                     "do", "Run the command with sudo.");
   }
   const Config::Node& node = host.config.node;
-  bool is_known = FileExists(node.state_dir + "/left") || !FileExists(node.state_dir + "/peers");
+  bool is_known = StateDirectory(node.state_dir).Has(StateFile::kLeft) ||
+                  !StateDirectory(node.state_dir).Has(StateFile::kPeers);
   HostDaemon daemon = host.daemon;
   if (daemon.pid != 0) {
     const auto left = ApiClient(host.config.admin.socket, 2 * kLeaveWithinS)

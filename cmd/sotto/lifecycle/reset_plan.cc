@@ -14,6 +14,7 @@
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
 #include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
@@ -98,7 +99,8 @@ bool HasOtherUsers(const Config& config) {
 absl::Status PlanState(const Config& config, ResetPlan* plan) {
   const std::string prefix = config.node.state_dir + "/";
   const absl::StatusOr<std::string> sqlite = SqlitePath(config.store.url);
-  const bool is_default = sqlite.ok() && IsSamePath(*sqlite, prefix + "sotto.db");
+  const bool is_default =
+      sqlite.ok() && IsSamePath(*sqlite, prefix + FileNameOf(StateFile::kDatabase));
   const bool is_shared = is_default && HasOtherUsers(config);
   if (!sqlite.ok()) {
     plan->kept.push_back({RedactStoreUrl(config.store.url), "a database server"});
@@ -108,10 +110,11 @@ absl::Status PlanState(const Config& config, ResetPlan* plan) {
   }
   SOTTO_ASSIGN_OR_RETURN(const std::vector<StateEntry> entries, ListState(config.node.state_dir));
   for (const StateEntry& entry : entries) {
-    if (entry.kind == StateKind::kForeign || entry.name == "lock") continue;
+    if (entry.kind == StateKind::kForeign || entry.name == FileNameOf(StateFile::kLock)) continue;
     if (entry.kind != StateKind::kDatabase || !is_shared) Delete(prefix + entry.name, plan);
   }
-  Delete(prefix + "lock", plan);  // last, so that an interrupted reset still has leftovers
+  // Last, so that an interrupted reset still has leftovers.
+  Delete(prefix + FileNameOf(StateFile::kLock), plan);
   return absl::OkStatus();
 }
 
@@ -156,7 +159,7 @@ Config AssumedConfig(const HostPlace& place) {
   Config config;
   config.node.state_dir = place.state_dir;
   config.admin.socket = place.socket;
-  config.store.url = "sqlite:" + place.state_dir + "/sotto.db";
+  config.store.url = StateDirectory(place.state_dir).DatabaseUrl();
   config.tls = {place.Pki("ca.crt"), place.Pki("node.crt"), place.Pki("node.key"),
                 place.Pki("ca.crl")};
   const auto certificate = Certificate::FromPem(ReadPemFile(config.tls.cert).value_or(""));
@@ -170,11 +173,11 @@ Config AssumedConfig(const HostPlace& place) {
 
 bool HasLeftovers(const HostPlace& place) {
   const std::string state = place.state_dir + "/";
-  const std::vector<std::string> paths = {state + "node.state", state + "sotto.db",
-                                          place.Pki("node.key.join"),
-                                          place.folder + "/conf.d/" + kRestoreDropIn};
-  const bool has_only_lock =
-      ListDirectory(state).value_or(std::vector<std::string>()) == std::vector<std::string>{"lock"};
+  const std::vector<std::string> paths = {
+      state + FileNameOf(StateFile::kNodeState), state + FileNameOf(StateFile::kDatabase),
+      place.Pki("node.key.join"), place.folder + "/conf.d/" + kRestoreDropIn};
+  const bool has_only_lock = ListDirectory(state).value_or(std::vector<std::string>()) ==
+                             std::vector<std::string>{FileNameOf(StateFile::kLock)};
   return has_only_lock || std::any_of(paths.begin(), paths.end(), FileExists) ||
          !AssumedConfig(place).node.name.empty() || !UnfinishedSetupWrites(place).empty() ||
          (place.is_service && FileExists(AuthorityFolderIn(place.state_dir)));

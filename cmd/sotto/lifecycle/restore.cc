@@ -27,6 +27,7 @@
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
+#include "store/files/state_directory.h"
 #include "store/sql/store_url.h"
 
 namespace sotto::cli {
@@ -64,10 +65,12 @@ bool IsPartOf(const RestorePlan& plan, const std::string& path) {
   const std::string name = std::filesystem::path(path).filename();
   if (name.starts_with('.') && name.ends_with(".new")) return true;
   // The check of the restored configuration opens the database.
-  if (name == "sotto.db-shm") return true;
+  if (name == FileNameOf(StateFile::kDatabase) + "-shm") return true;
   const absl::StatusOr<std::string> content = ReadPlainFile(path, kArchiveBytesMax);
   if (!content.ok()) return false;
-  if (name == "lock" || name == "sotto.db-wal") return content->empty();
+  if (name == FileNameOf(StateFile::kLock) || name == FileNameOf(StateFile::kDatabase) + "-wal") {
+    return content->empty();
+  }
   return std::any_of(plan.files.begin(), plan.files.end(), [&](const auto& file) {
     return file.first == path && file.second == *content;
   });
@@ -79,11 +82,12 @@ absl::Status CheckVacant(const HostPlace& place, const RestorePlan& plan) {
   for (const char* file : {"node.key", "node.crt"}) paths.push_back(place.Pki(file));
   SOTTO_ASSIGN_OR_RETURN(const std::vector<StateEntry> entries, ListState(place.state_dir));
   for (const StateEntry& entry : entries) {
-    const bool is_harmless = entry.kind == StateKind::kForeign || entry.name == "sottod.log";
+    const bool is_harmless =
+        entry.kind == StateKind::kForeign || entry.name == FileNameOf(StateFile::kLog);
     if (!is_harmless) paths.push_back(place.state_dir + "/" + entry.name);
   }
   const bool may_resume =
-      FileExists(place.state_dir + "/lock") && !NodeState::IsInUse(place.state_dir);
+      StateDirectory(place.state_dir).Has(StateFile::kLock) && !NodeState::IsInUse(place.state_dir);
   const auto found = std::find_if(paths.begin(), paths.end(), [&](const std::string& path) {
     return FileExists(path) && !(may_resume && IsPartOf(plan, path));
   });
@@ -142,7 +146,8 @@ absl::Status WriteFiles(const RestorePlan& plan, const HostPlace& place) {
   const AuthorityLock one_command_at_a_time(place.folder);
   SOTTO_RETURN_IF_ERROR(CheckVacant(place, plan));
   // With this file, `reset` and `restore` recognize what an interrupted restore has left.
-  std::vector<std::pair<std::string, std::string>> files = {{place.state_dir + "/lock", ""}};
+  std::vector<std::pair<std::string, std::string>> files = {
+      {StateDirectory(place.state_dir).PathOf(StateFile::kLock), ""}};
   files.insert(files.end(), plan.files.begin(), plan.files.end());
   std::vector<std::string> written;
   for (const auto& [path, content] : files) {

@@ -18,6 +18,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
 #include "store/sql/sqlite_snapshot.h"
 
 namespace sotto::cli {
@@ -35,7 +36,8 @@ absl::Status Stage(const Archive& archive, const HostPlace& place, const std::st
   SOTTO_RETURN_IF_ERROR(MakeFolders(stage + "/conf.d", 0700));
   SOTTO_RETURN_IF_ERROR(MakeFolders(stage + "/state", 0700));
   for (const auto& [name, content] : archive) {
-    if (name == "sottod.toml" || name == "state/node.state" || name.starts_with("conf.d/")) {
+    if (name == "sottod.toml" || name == EntryOf(StateFile::kNodeState) ||
+        name.starts_with("conf.d/")) {
       SOTTO_RETURN_IF_ERROR(AtomicWrite(absl::StrCat(stage, "/", name), content, 0600));
     }
   }
@@ -64,8 +66,8 @@ absl::StatusOr<SettingValues> WantedSettings(const Archive& archive, const HostP
   wanted["sync.tls.cert"] = QuoteToml(place.Pki("node.crt"));
   wanted["sync.tls.key"] = QuoteToml(place.Pki("node.key"));
   wanted["sync.tls.crl"] = QuoteToml(archive.contains("pki/ca.crl") ? place.Pki("ca.crl") : "");
-  if (archive.contains("state/sotto.db")) {
-    wanted["store.url"] = QuoteToml("sqlite:" + place.state_dir + "/sotto.db");
+  if (archive.contains(EntryOf(StateFile::kDatabase))) {
+    wanted["store.url"] = QuoteToml(StateDirectory(place.state_dir).DatabaseUrl());
   }
   return wanted;
 }
@@ -118,7 +120,7 @@ absl::Status CheckContent(const Archive& archive, const Config& config, const st
   if (ErrorCode(state) == "STATE_OTHER_NODE") {
     return InvalidBackup("its state and its configuration are for different nodes");
   }
-  const auto database = archive.find("state/sotto.db");
+  const auto database = archive.find(EntryOf(StateFile::kDatabase));
   if (database != archive.end()) return Judge(database->first, CheckSqliteImage(database->second));
   return IsServerStore(config) ? absl::OkStatus() : InvalidBackup("its database is missing");
 }

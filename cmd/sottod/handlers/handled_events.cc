@@ -9,12 +9,11 @@
 #include "absl/strings/str_split.h"
 #include "cmd/sottod/text.h"
 #include "gossip/base/coded_error.h"
-#include "store/files/checked_file.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kHeader[] = "sotto-handled-events 1";
 constexpr size_t kIdBytes = 16;
 
 std::string LineOf(const UserEvent& event) {
@@ -24,8 +23,8 @@ std::string LineOf(const UserEvent& event) {
 }  // namespace
 
 HandledEvents::HandledEvents(const std::string& state_dir, LogSink log)
-    : path_(state_dir + "/handled-events"), log_(std::move(log)) {
-  const absl::StatusOr<std::string> body = ReadCheckedFile(path_, kHeader);
+    : directory_(state_dir), log_(std::move(log)) {
+  const absl::StatusOr<std::string> body = directory_.Read(StateFile::kHandledEvents);
   if (!body.ok()) {
     if (ErrorCode(body.status()) != "FILE_MISSING") Warn("handled_events_lost", body.status());
     return;
@@ -72,7 +71,7 @@ absl::Status HandledEvents::Write() {
     const std::lock_guard lock(mutex_);
     body = absl::StrJoin(lines_, "\n") + "\n";
   }
-  absl::Status written = WriteCheckedFile(path_, kHeader, body, 0600);
+  absl::Status written = directory_.Write(StateFile::kHandledEvents, body);
   has_failed_write_ = !written.ok();
   return written;
 }
@@ -85,7 +84,7 @@ void HandledEvents::Warn(const std::string& event, const absl::Status& status) c
          {"hint",
           absl::StrCat(
               "Handlers may run again for recent user events. Make sure that sottod can write ",
-              path_, ".")}}});
+              directory_.PathOf(StateFile::kHandledEvents), ".")}}});
 }
 
 }  // namespace sotto

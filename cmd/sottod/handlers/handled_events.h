@@ -17,6 +17,7 @@
 #include "gossip/base/log.h"
 #include "gossip/protocol/events/event_store.h"
 #include "gossip/protocol/said.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -38,7 +39,7 @@ class HandledEvents {
   absl::Status Write();  // with file_mutex_ held
   void Warn(const std::string& event, const absl::Status& status) const;
 
-  const std::string path_;
+  const StateDirectory directory_;
   const LogSink log_;
   std::mutex file_mutex_;          // held during a write; taken before mutex_
   mutable std::mutex mutex_;       // guards lines_

@@ -9,19 +9,21 @@
 #include "cmd/sottod/services/service_json.h"
 #include "gossip/base/endpoint_text.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
 LastServedFile::~LastServedFile() {
   writer_.Join();
-  if (is_dirty_) AtomicWrite(path_, bytes_, 0600).IgnoreError();
+  if (is_dirty_) directory_.WriteBytes(StateFile::kLastServed, bytes_).IgnoreError();
 }
 
 std::vector<ServiceInstance> LastServedFile::Load() {
+  const std::string path = directory_.PathOf(StateFile::kLastServed);
   std::error_code error;
-  const auto written = std::filesystem::last_write_time(path_, error);
+  const auto written = std::filesystem::last_write_time(path, error);
   if (error || written < std::filesystem::file_time_type::clock::now() - kAgeMax) return {};
-  bytes_ = ReadPlainFile(path_, api::kInstanceListsBytesMax).value_or("");
+  bytes_ = ReadPlainFile(path, api::kInstanceListsBytesMax).value_or("");
   std::vector<ServiceInstance> instances;
   for (const auto& [name, list] : api::DecodeInstanceLists(bytes_)) {
     for (const api::Instance& stored : list) {
@@ -58,7 +60,7 @@ void LastServedFile::Save(const std::vector<ServiceInstance>& instances) {
     is_writing_ = false;
   };
   const auto write = [this, finish, bytes = bytes_] {
-    finish(AtomicWrite(path_, bytes, 0600).ok());
+    finish(directory_.WriteBytes(StateFile::kLastServed, bytes).ok());
   };
   if (!writer_.Post(write)) finish(false);
 }

@@ -13,6 +13,7 @@
 
 #include "gossip/base/worker_pool.h"
 #include "gossip/state/cluster_state.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -21,7 +22,7 @@ class LastServedFile {
   // The addresses in an older file may belong to other hosts by now.
   static constexpr std::chrono::hours kAgeMax{24};
 
-  explicit LastServedFile(const std::string& state_dir) : path_(state_dir + "/last-served") {}
+  explicit LastServedFile(const std::string& state_dir) : directory_(state_dir) {}
   // Completes the last Save.
   ~LastServedFile();
   LastServedFile(const LastServedFile&) = delete;
@@ -33,7 +34,7 @@ class LastServedFile {
   void Save(const std::vector<ServiceInstance>& instances);
 
  private:
-  const std::string path_;
+  const StateDirectory directory_;
   std::string bytes_;  // of the last Load or Save
   std::chrono::steady_clock::time_point next_refresh_;
   std::atomic<bool> is_dirty_ = false;

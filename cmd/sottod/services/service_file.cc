@@ -13,6 +13,7 @@
 #include "cmd/api/codec.h"
 #include "cmd/api/json_text.h"
 #include "cmd/sottod/services/service_json.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -62,9 +63,7 @@ std::optional<LocalService> ParseServiceLine(const std::string& line, bool has_h
 }  // namespace
 
 ServiceFile::ServiceFile(const std::string& state_dir, HostBoot boot)
-    : boot_(std::move(boot)),
-      file_(state_dir + "/services", "sotto-services 1",
-            "its drain flags and the services that were added through the API") {}
+    : boot_(std::move(boot)), file_(state_dir, StateFile::kServices) {}
 
 StoredServices ServiceFile::Load(const LogSink& log) {
   StoredServices services;

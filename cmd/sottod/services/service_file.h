@@ -22,7 +22,7 @@
 #include "absl/status/status.h"
 #include "cmd/sottod/services/local_service.h"
 #include "gossip/base/log.h"
-#include "store/agent/document/recoverable_file.h"
+#include "store/agent/state_loss.h"
 
 namespace sotto {
 

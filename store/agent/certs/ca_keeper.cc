@@ -16,6 +16,7 @@
 #include "store/agent/settings.h"
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -35,18 +36,6 @@ bool HaveSameSteps(const CaStatus& a, const CaStatus& b) {
                     [](auto& x, auto& y) { return x.name == y.name && x.step == y.step; });
 }
 
-std::vector<HealthNote> DamagedListNotes(const AwaitedHosts& rejoin, const AwaitedHosts& renew) {
-  std::vector<HealthNote> notes;
-  for (const absl::Status& status : {rejoin.CheckFile(), renew.CheckFile()}) {
-    if (status.ok()) continue;
-    notes.push_back({"STATE_FILE_DAMAGED", NoteLevel::kYellow,
-                     std::string(status.message()) +
-                         ". This node no longer knows which hosts still trust the old CA. Check "
-                         "that every host has the new CA, then delete the file"});
-  }
-  return notes;
-}
-
 }  // namespace
 
 CaKeeper::Prepared::~Prepared() { WipeText(&ca.key_pem); }
@@ -59,14 +48,10 @@ CaKeeper::CaKeeper(CertContext context, CaReset::Parts host, const Roster* roste
       renew_soon_(std::move(renew_soon)),
       reset_(&env_, host_),
       rotator_(context_, renew_soon_),
-      to_rejoin_(context_.state_dir + "/ca-rejoin"),
-      to_renew_(context_.state_dir + "/ca-renew"),
+      to_rejoin_(context_.state_dir, StateFile::kCaRejoin),
+      to_renew_(context_.state_dir, StateFile::kCaRenew),
       summarized_(TrustedCas(*env_.Trust())),
       awaited_(to_rejoin_.names()) {
-  for (const HealthNote& note : DamagedListNotes(to_rejoin_, to_renew_)) {
-    env_.Log(
-        {LogLevel::kWarn, "state_file_damaged", {{"code", note.code}, {"message", note.text}}});
-  }
   awaited_.insert(to_renew_.names().begin(), to_renew_.names().end());
   const bool has_work = reset_.is_unfinished() || !awaited_.empty() || rotator_.has_staged_ca() ||
                         IsRotatingCa(*env_.Trust());
@@ -204,10 +189,8 @@ CaStatus CaKeeper::Publish(const CaHosts& hosts) {
 }
 
 std::vector<HealthNote> CaKeeper::Notes() const {
-  std::vector<HealthNote> notes = DamagedListNotes(to_rejoin_, to_renew_);
   const MutexLock lock(mutex_);
-  for (HealthNote& note : CaNotes(status_)) notes.push_back(std::move(note));
-  return notes;
+  return CaNotes(status_);
 }
 
 absl::Status CaKeeper::CheckNotExpired() const {

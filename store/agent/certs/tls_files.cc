@@ -17,6 +17,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
@@ -100,7 +101,7 @@ TlsMaterial ToMaterial(const TlsFiles& files) {
 
 absl::Status PrepareIdentity(const AgentConfig& config) {
   const std::string& state_dir = config.node.state_dir;
-  if (access((state_dir + "/rejoin-unfinished").c_str(), F_OK) == 0) {
+  if (StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, "REJOIN_UNFINISHED",
                       "the last `sotto join` on this host did not finish");
   }

@@ -7,11 +7,11 @@
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/state/state_update.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
-DocumentFile::DocumentFile(const std::string& state_dir)
-    : file_(state_dir + "/document", "sotto-document 1", "its state keys") {}
+DocumentFile::DocumentFile(const std::string& state_dir) : file_(state_dir, StateFile::kDocument) {}
 
 StateEntries DocumentFile::Load(const LogSink& log) {
   StateEntries entries;

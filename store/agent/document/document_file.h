@@ -11,8 +11,8 @@
 #include "absl/status/status.h"
 #include "gossip/base/log.h"
 #include "gossip/protocol/state/document.h"
-#include "store/agent/document/recoverable_file.h"
 #include "store/agent/health_note.h"
+#include "store/agent/state_loss.h"
 
 namespace sotto {
 

@@ -23,6 +23,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
 #include "store/sql/store_url.h"
 
@@ -45,7 +46,7 @@ bool HasOwnCertificates(const AgentOptions& options) {
   const AgentConfig::Tls& tls = options.tls;
   if (!tls.cert.empty() || !tls.key.empty() || !tls.crl.empty()) return true;
   return !tls.ca.empty() && options.token.empty() &&
-         !FileExists(StateFolderIn(options.node.state_dir) + "/enrollment");
+         !StateDirectory(StateFolderIn(options.node.state_dir)).Has(StateFile::kEnrollment);
 }
 
 // Runs first, so that bad options do not use up a token.
@@ -94,11 +95,11 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
 }
 
 std::string OwnStoreUrl(const AgentConfig& config) {
-  return "sqlite:" + config.node.state_dir + "/sotto.db";
+  return StateDirectory(config.node.state_dir).DatabaseUrl();
 }
 
 std::string PkiFile(const AgentConfig& config, const char* name) {
-  return absl::StrCat(config.node.state_dir, "/pki/", name);
+  return absl::StrCat(StateDirectory(config.node.state_dir).PathOf(StateFile::kPki), "/", name);
 }
 
 // The program's settings, completed with those of the cluster.
@@ -226,16 +227,18 @@ absl::Status WithLostEnrollment(const AgentConfig& config, const absl::Status& r
   // After other errors, the token may still be valid.
   if (!absl::StartsWith(ErrorCode(error), "TOKEN_")) return error;
   if (read.ok() || (is_missing && !FileExists(PkiFile(config, "node.crt")))) return error;
-  const std::string reason = absl::StrCat(
-      "The agent must enroll again, because ", config.node.state_dir, "/enrollment is ",
-      is_missing ? "missing" : "damaged or unreadable", ". Restore that file, or");
+  const std::string reason =
+      absl::StrCat("The agent must enroll again, because ",
+                   StateDirectory(config.node.state_dir).PathOf(StateFile::kEnrollment), " is ",
+                   is_missing ? "missing" : "damaged or unreadable", ". Restore that file, or");
   return WithNewTokenAdvice(error, reason);
 }
 
 absl::Status NotEnrolled(const std::string& state_dir, const absl::Status& read) {
   const bool is_missing = ErrorCode(read) == "FILE_MISSING";
   const bool is_unfinished =
-      read.ok() || (is_missing && FileExists(state_dir + "/pki/node.key.join"));
+      read.ok() || (is_missing && FileExists(StateDirectory(state_dir).PathOf(StateFile::kPki) +
+                                             "/node.key.join"));
   const char* const advice =
       is_unfinished ? " holds an unfinished enrollment. Start with the same token or a new one"
       : is_missing  ? " holds no enrollment. Start with a token from `sotto invite`"
@@ -250,8 +253,8 @@ bool MayResume(const AgentConfig& config, const absl::Status& error) {
   const std::string& state_dir = config.node.state_dir;
   // A token for another cluster is a mistake that the operator must see.
   return !absl::StartsWith(ErrorCode(error), "JOIN_OTHER_") &&
-         !FileExists(state_dir + "/rejoin-unfinished") && !FileExists(state_dir + "/revoked") &&
-         HasValidCertificate(config);
+         !StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished) &&
+         !StateDirectory(state_dir).Has(StateFile::kRevoked) && HasValidCertificate(config);
 }
 
 absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
@@ -270,7 +273,8 @@ absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
                           ". Stop it, or give each node its own node.state_dir");
   }
   absl::StatusOr<Enrollment> stored = ReadEnrollment(state_dir);
-  const bool is_complete = stored.ok() && !FileExists(state_dir + "/rejoin-unfinished");
+  const bool is_complete =
+      stored.ok() && !StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished);
   if (is_complete && !token) return stored;
   if (is_complete && TokenIdOf(*token) == stored->token_id) {
     // A crash at the end of Enroll leaves this copy of the private key behind.

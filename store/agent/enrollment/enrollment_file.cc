@@ -6,19 +6,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/status_macros.h"
-#include "store/files/checked_file.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
-namespace {
-
-constexpr char kEnrollmentFile[] = "/enrollment";
-constexpr char kEnrollmentHeader[] = "sotto-enrollment 1";
-
-}  // namespace
 
 absl::StatusOr<Enrollment> ReadEnrollment(const std::string& state_dir) {
   SOTTO_ASSIGN_OR_RETURN(const std::string body,
-                         ReadCheckedFile(state_dir + kEnrollmentFile, kEnrollmentHeader));
+                         StateDirectory(state_dir).Read(StateFile::kEnrollment));
   Enrollment out;
   for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
     const std::pair<std::string, std::string> field = absl::StrSplit(line, absl::MaxSplits(' ', 1));
@@ -47,7 +41,7 @@ absl::Status WriteEnrollment(const std::string& state_dir, const Enrollment& enr
   add("store", enrollment.store_url);
   add("kek", enrollment.uses_kek ? "yes" : "no");
   for (const std::string& contact : enrollment.contacts) add("contact", contact);
-  return WriteCheckedFile(state_dir + kEnrollmentFile, kEnrollmentHeader, body, 0600);
+  return StateDirectory(state_dir).Write(StateFile::kEnrollment, body);
 }
 
 }  // namespace sotto

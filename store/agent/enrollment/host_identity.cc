@@ -36,25 +36,14 @@
 #include "store/files/node_state.h"
 #include "store/files/peer_book.h"
 #include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-// The state files that belong to the former certificate and the former keys. The tokens in
-// `invitations` must not become valid again when an evicted issuer rejoins. A host that rejoins
-// is not a lock voter until it is named again.
-constexpr const char* kReplacedStateFiles[] = {
-    "renewed.pem", "known-keys", "key-history", "key.cache", "invitations", "revoked",
-    "roster",      "ca-renew",   "ca-rejoin",   "left",      "leases"};
-
 absl::Status FileError(const std::string& action, const std::string& path) {
   return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
                     absl::StrCat("cannot ", action, " ", path, ": ", std::strerror(errno)));
-}
-
-absl::Status DeleteFile(const std::string& path) {
-  return unlink(path.c_str()) == 0 || errno == ENOENT ? absl::OkStatus()
-                                                      : FileError("delete", path);
 }
 
 absl::Status SyncDirectory(const std::string& path) {
@@ -288,21 +277,22 @@ absl::Status InstallIdentity(const AgentConfig& config, const Joined& joined,
                              const std::string& key_pem) {
   const std::string& state_dir = config.node.state_dir;
   SOTTO_RETURN_IF_ERROR(MakeFolders(state_dir, 0700));
+  const StateDirectory directory(state_dir);
   // NodeState would create the lock as root, and sottod's user could not open it.
-  if (!FileExists(state_dir + "/lock")) {
-    SOTTO_RETURN_IF_ERROR(AtomicCreate(state_dir + "/lock", "", 0600));
+  if (!directory.Has(StateFile::kLock)) {
+    SOTTO_RETURN_IF_ERROR(AtomicCreate(directory.PathOf(StateFile::kLock), "", 0600));
   }
   // The lock keeps a supervisor from starting sottod on half of the files.
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<NodeState> state,
                          NodeState::Open(state_dir, config.node.cluster, config.node.name));
   // sottod does not start while this file exists: it could mix the new key with the former CA.
-  const std::string unfinished = state_dir + "/rejoin-unfinished";
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(unfinished, "", 0600));
+  SOTTO_RETURN_IF_ERROR(directory.WriteBytes(StateFile::kRejoinUnfinished, ""));
   SOTTO_RETURN_IF_ERROR(WriteKek(config, joined.gift.kek));
   SOTTO_ASSIGN_OR_RETURN(const bool has_new_keys, ReplaceClusterKeys(config, joined));
   if (has_new_keys) SOTTO_RETURN_IF_ERROR(state->AcceptRollbackTo(0));
-  for (const char* file : kReplacedStateFiles) {
-    SOTTO_RETURN_IF_ERROR(DeleteFile(absl::StrCat(state_dir, "/", file)));
+  for (const StateFileInfo& info : AllStateFiles()) {
+    if (info.rejoin != StateFileInfo::Rejoin::kDelete) continue;
+    SOTTO_RETURN_IF_ERROR(directory.Remove(info.file));
   }
   SOTTO_RETURN_IF_ERROR(SetUntrustedCaAside(config, joined));
   SOTTO_RETURN_IF_ERROR(AddPeers(config, joined));
@@ -312,9 +302,9 @@ absl::Status InstallIdentity(const AgentConfig& config, const Joined& joined,
   // Members accept the node only after its old keys are gone.
   SOTTO_RETURN_IF_ERROR(WriteTlsFiles(config, joined, key_pem));
   // Until here, this file has kept the node from trusting a compromised CA in its configured files.
-  SOTTO_RETURN_IF_ERROR(DeleteFile(state_dir + "/replaced-ca.pem"));
+  SOTTO_RETURN_IF_ERROR(directory.Remove(StateFile::kReplacedCa));
   SOTTO_RETURN_IF_ERROR(SyncDirectory(state_dir));
-  SOTTO_RETURN_IF_ERROR(DeleteFile(unfinished));
+  SOTTO_RETURN_IF_ERROR(directory.Remove(StateFile::kRejoinUnfinished));
   return SyncDirectory(state_dir);
 }
 

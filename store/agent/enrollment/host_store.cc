@@ -13,6 +13,7 @@
 #include "store/agent/settings.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 #include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
@@ -82,7 +83,7 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
 
 // Only the default file in the state directory is certain to hold nothing but this node's keys.
 bool DeleteDefaultStore(const AgentConfig& config) {
-  const std::string path = config.node.state_dir + "/sotto.db";
+  const std::string path = StateDirectory(config.node.state_dir).PathOf(StateFile::kDatabase);
   if (config.store.url != "sqlite:" + path) return false;
   for (const char* suffix : {"-wal", "-shm", "-journal", ""}) unlink((path + suffix).c_str());
   return true;

@@ -10,6 +10,7 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
+#include "store/files/state_directory.h"
 #include "store/keys/key_host.h"
 
 namespace sotto {
@@ -184,7 +185,8 @@ std::string EvictionGuard::EvictedText() const {
   std::vector<std::string> members = self_.RejectedBy();
   if (members.size() > kNamesShownMax) members.resize(kNamesShownMax);
   const std::string reason =
-      members.empty() ? absl::StrCat("according to the damaged file ", state_dir_, "/revoked")
+      members.empty() ? absl::StrCat("according to the damaged file ",
+                                     StateDirectory(state_dir_).PathOf(StateFile::kRevoked))
                       : absl::StrCat("its certificate is rejected as revoked by ",
                                      absl::StrJoin(members, ", "));
   return absl::StrCat("this node has been evicted (", reason,

@@ -1,9 +1,6 @@
 #include "store/agent/eviction/self_eviction.h"
 
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <cstdlib>
 #include <set>
 #include <utility>
@@ -12,23 +9,20 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
-#include "store/files/checked_file.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kHeader[] = "sotto-revoked 1";
 // Stands for the unreadable content of a damaged file, which is left in place.
 constexpr char kDamaged[] = "damaged";
-
-std::string PathIn(const std::string& state_dir) { return state_dir + "/revoked"; }
 
 }  // namespace
 
 // The body is the admission, then one line "MEMBER UNIX_MS" for each rejection.
 SelfEviction::SelfEviction(const std::string& state_dir, std::string admission)
     : admission_(std::move(admission)) {
-  const absl::StatusOr<std::string> body = ReadCheckedFile(PathIn(state_dir), kHeader);
+  const absl::StatusOr<std::string> body = StateDirectory(state_dir).Read(StateFile::kRevoked);
   if (ErrorCode(body.status()) == "FILE_MISSING") return;
   stored_text_ = body.value_or(kDamaged);
   is_evicted_ = is_file_damaged_ = !body.ok();
@@ -97,11 +91,9 @@ std::string SelfEviction::Text() const {
 }
 
 absl::Status SelfEviction::Store(const std::string& state_dir, const std::string& text) {
-  const std::string path = PathIn(state_dir);
-  if (!text.empty()) return WriteCheckedFile(path, kHeader, text, 0600);
-  if (unlink(path.c_str()) == 0 || errno == ENOENT) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
-                    absl::StrCat("cannot delete ", path, " (errno ", errno, ")"));
+  const StateDirectory directory(state_dir);
+  return text.empty() ? directory.Remove(StateFile::kRevoked)
+                      : directory.Write(StateFile::kRevoked, text);
 }
 
 }  // namespace sotto

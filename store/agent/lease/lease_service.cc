@@ -16,16 +16,14 @@
 #include "store/agent/lease/boot_clock.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kLeaseFileHeader[] = "sotto-leases 1";
-constexpr char kLeaseFile[] = "/leases";
-constexpr char kVotersMarker[] = "/lock-voters";
-
 std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::string>& text) {
-  const absl::StatusOr<std::string> body = CheckedBody(kLeaseFileHeader, text.value_or(""));
+  const absl::StatusOr<std::string> body =
+      CheckedBody(InfoOf(StateFile::kLeases).header, text.value_or(""));
   std::string bytes;
   if (!body.ok() || !absl::Base64Unescape(*body, &bytes)) return std::nullopt;
   return lease::DecodeState(bytes);
@@ -34,13 +32,15 @@ std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::strin
 }  // namespace
 
 bool IsStoredLockVoter(const std::string& state_dir, const std::string& name) {
-  const auto state = ParseLeaseFile(ReadPlainFile(state_dir + kLeaseFile));
+  const auto state =
+      ParseLeaseFile(ReadPlainFile(StateDirectory(state_dir).PathOf(StateFile::kLeases)));
   const lease::NamedVoter* voter = state ? state->list.Find(name) : nullptr;
   return voter != nullptr && voter->id == state->id;
 }
 
 LeaseService::LeaseService(Options options)
-    : options_(std::move(options)), path_(options_.state_dir + kLeaseFile) {
+    : options_(std::move(options)),
+      path_(StateDirectory(options_.state_dir).PathOf(StateFile::kLeases)) {
   LeaseDriver::Host host{
       .name = options_.name,
       .seed = options_.seed,
@@ -69,7 +69,7 @@ void LeaseService::Begin() {
 // ---- the file -----------------------------------------------------------------------------------
 
 lease::StoredState LeaseService::Load() {
-  has_marker_ = !absl::IsNotFound(ReadPlainFile(options_.state_dir + kVotersMarker).status());
+  has_marker_ = StateDirectory(options_.state_dir).Has(StateFile::kLockVoters);
   const absl::StatusOr<std::string> text = ReadPlainFile(path_);
   if (absl::IsNotFound(text.status())) return {.had_voters = has_marker_};
   read_failure_ = text.status();
@@ -88,12 +88,11 @@ lease::StoredState LeaseService::Load() {
 absl::Status LeaseService::Write(const lease::StoredState& state) {
   SOTTO_RETURN_IF_ERROR(read_failure_);
   if (!has_marker_ && (state.had_voters || state.list.exists())) {
-    SOTTO_RETURN_IF_ERROR(
-        WriteCheckedFile(options_.state_dir + kVotersMarker, "sotto-lock-voters 1", "", 0600));
+    SOTTO_RETURN_IF_ERROR(StateDirectory(options_.state_dir).Write(StateFile::kLockVoters, ""));
     has_marker_ = true;
   }
-  return WriteCheckedFile(path_, kLeaseFileHeader,
-                          absl::Base64Escape(lease::EncodeState(state)) + "\n", 0600);
+  return StateDirectory(options_.state_dir)
+      .Write(StateFile::kLeases, absl::Base64Escape(lease::EncodeState(state)) + "\n");
 }
 
 void LeaseService::Store(const lease::StoredState& state) {

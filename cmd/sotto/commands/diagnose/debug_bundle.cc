@@ -34,6 +34,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/member.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 namespace {
@@ -110,7 +111,7 @@ std::string EndOf(const std::string& path) {
 std::string LogText(const Config& config) {
   if (!config.log.file.empty()) return EndOf(config.log.file);
   // Where `sotto init --dir` has started it.
-  const std::string beside = config.node.state_dir + "/sottod.log";
+  const std::string beside = StateDirectory(config.node.state_dir).PathOf(StateFile::kLog);
   if (std::filesystem::exists(beside)) return EndOf(beside);
   const Descriptor memory(memfd_create("journal", MFD_CLOEXEC));
   const std::string journal = "/proc/self/fd/" + std::to_string(memory.get());

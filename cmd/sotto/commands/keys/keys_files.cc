@@ -24,6 +24,7 @@
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
+#include "store/files/state_directory.h"
 #include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "store/schema.h"
@@ -158,7 +159,7 @@ absl::StatusOr<std::unique_ptr<UsedStore>> OpenUsed(const StoreTarget& target) {
 // What the node of this configuration remembers of removed keys. Null where no node ran here yet.
 absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context) {
   SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
-  if (!FileExists(config.node.state_dir + "/node.state")) return nullptr;
+  if (!StateDirectory(config.node.state_dir).Has(StateFile::kNodeState)) return nullptr;
   auto state = NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name);
   if (ErrorCode(state.status()) != "STATE_IN_USE") return state;
   return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",

@@ -13,6 +13,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
+#include "store/files/state_directory.h"
 #include "store/sql/store_url.h"
 
 namespace sotto::cli {
@@ -26,7 +27,9 @@ absl::StatusOr<Config> Load(const std::string& path, const std::vector<std::stri
   return std::move(loaded.config);
 }
 
-std::string RecordPath(const Config& config) { return config.node.state_dir + "/setup"; }
+std::string RecordPath(const Config& config) {
+  return StateDirectory(config.node.state_dir).PathOf(StateFile::kSetup);
+}
 
 std::string HashLine(const std::vector<std::string>& parts) {
   const Hash256 hash = Sha256(absl::StrJoin(parts, "\n"));
@@ -79,7 +82,8 @@ absl::StatusOr<ConfiguredHost> FindConfiguredHost(const std::string& config_path
 }
 
 absl::Status RecordSetup(const Config& config, const SetupRequest& request) {
-  return AtomicWrite(RecordPath(config), RecordText(config, request), 0600);
+  return StateDirectory(config.node.state_dir)
+      .WriteBytes(StateFile::kSetup, RecordText(config, request));
 }
 
 bool WasSetUpBy(const Config& config, const SetupRequest& request) {

@@ -38,6 +38,7 @@
 #include "gossip/base/subprocess.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
 
@@ -118,7 +119,9 @@ std::vector<std::string> StartLine(const HostPlace& place) {
   return words;
 }
 
-std::string LogOf(const HostPlace& place) { return place.state_dir + "/sottod.log"; }
+std::string LogOf(const HostPlace& place) {
+  return StateDirectory(place.state_dir).PathOf(StateFile::kLog);
+}
 
 // Its process id. It goes on when this command has ended.
 absl::StatusOr<pid_t> Detach(const HostPlace& place) {
@@ -258,8 +261,9 @@ absl::Status WriteFirstConfig(const FirstConfig& first, const std::string& path,
   const DefaultConfigParams& params = first.params;
   SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(path), 0755));
   if (create_store) {
-    const std::string url =
-        params.store_url.empty() ? "sqlite:" + params.state_dir + "/sotto.db" : params.store_url;
+    const std::string url = params.store_url.empty()
+                                ? StateDirectory(params.state_dir).DatabaseUrl()
+                                : params.store_url;
     SOTTO_ASSIGN_OR_RETURN(const StoreUrl parsed, ParseStoreUrl(url));
     SOTTO_RETURN_IF_ERROR(MakeFolders(params.state_dir, 0700));
     StoreOptions options;

@@ -36,6 +36,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
 #include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
@@ -142,14 +143,14 @@ void RemoveUnfinishedWrites(const HostPlace& place, const InitFlags& flags) {
   for (const char* file : {"/ca.key", "/ca.crt"}) {
     RemoveFiles(UnfinishedWritesOf(AuthorityFolderIn(place.state_dir) + file));
   }
-  RemoveFiles(UnfinishedWritesOf(place.state_dir + "/setup"));
+  RemoveFiles(UnfinishedWritesOf(StateDirectory(place.state_dir).PathOf(StateFile::kSetup)));
 }
 
 // A second CA on the database of an existing cluster would share that cluster's key.
 absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster,
                               const std::string& url, const std::string& password_file) {
   const bool has_run_as_issuer = FileExists(AuthorityFolderIn(place.state_dir) + "/ca.crt") &&
-                                 FileExists(place.state_dir + "/node.state");
+                                 StateDirectory(place.state_dir).Has(StateFile::kNodeState);
   const absl::StatusOr<std::string> file = SqlitePath(url);
   if (url.empty() || has_run_as_issuer || (file.ok() && !FileExists(*file)))
     return absl::OkStatus();

@@ -30,6 +30,7 @@
 #include "store/enroll/token.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 namespace {
@@ -144,7 +145,7 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   first.params.password_file = password.path();
   PendingKey key(place.Pki("node.key"));
   SOTTO_RETURN_IF_ERROR(key.Open());
-  const bool has_run = FileExists(place.state_dir + "/node.state");
+  const bool has_run = StateDirectory(place.state_dir).Has(StateFile::kNodeState);
   if (has_run || !flags.cluster.empty()) {
     SOTTO_ASSIGN_OR_RETURN(Joined offer, Ask(token, place, name, &key, /*check_only=*/true));
     WipeGift(&offer);

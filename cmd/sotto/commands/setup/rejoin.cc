@@ -23,6 +23,7 @@
 #include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 #include "store/files/peer_book.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 namespace {
@@ -143,7 +144,7 @@ bool NeedsRejoin(const Host& host) {
   for (const std::string& path : {config.tls.key, config.tls.cert, config.tls.ca}) {
     if (!FileExists(path)) return true;
   }
-  if (FileExists(config.node.state_dir + "/rejoin-unfinished")) return true;
+  if (StateDirectory(config.node.state_dir).Has(StateFile::kRejoinUnfinished)) return true;
   if (host.daemon.pid == 0 || host.daemon.has_peers) return false;
   const auto status = ApiClient(config.admin.socket, 2).Call(api::kGetStatus);
   if (!status.ok()) return false;
@@ -158,12 +159,13 @@ bool NeedsRejoin(const Host& host) {
 bool IsMember(const Host& host) {
   if (NeedsRejoin(host)) return false;
   return host.daemon.has_peers ||
-         (!FileExists(host.config.node.state_dir + "/revoked") && HasValidCertificate(host.config));
+         (!StateDirectory(host.config.node.state_dir).Has(StateFile::kRevoked) &&
+          HasValidCertificate(host.config));
 }
 
 bool HasLeft(const Host& host) {
   const Config::Node& node = host.config.node;
-  if (FileExists(node.state_dir + "/left")) return true;
+  if (StateDirectory(node.state_dir).Has(StateFile::kLeft)) return true;
   // Release de741cc records a leave only in the peers file.
   return host.daemon.pid == 0 && !host.config.gossip.rejoin_after_leave &&
          PeerBook(node.state_dir, node.cluster, node.name).left();

@@ -1,0 +1,134 @@
+#include "store/files/state_files.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <iterator>
+
+namespace sotto {
+namespace state_table {
+namespace {
+
+using Access = StateFileInfo::Access;
+using Kind = StateFileInfo::Kind;
+using Loss = StateFileInfo::Loss;
+using Rejoin = StateFileInfo::Rejoin;
+
+constexpr StateFileInfo kRows[] = {
+    {StateFile::kDatabase, "sotto.db", nullptr, Access::kSecret, Loss::kReader, Kind::kDatabase,
+     Rejoin::kUpdate, "The cluster keys, with SQLite", "The node does not start. Rejoin it"},
+    {StateFile::kKeyCache, "key.cache", nullptr, Access::kSecret, Loss::kHarmless, Kind::kData,
+     Rejoin::kDelete, "The cluster keys, encrypted with the KEK",
+     "The node needs its database for the next start"},
+    {StateFile::kKnownKeys, "known-keys", "sotto-known-keys 1", Access::kSecret, Loss::kRelearn,
+     Kind::kData, Rejoin::kDelete, "The numbers and hand-over secrets of the last 64 keys",
+     "The node may be unable to update a host that missed rotations"},
+    {StateFile::kKeyHistory, "key-history", "sotto-key-history 1", Access::kPrivate, Loss::kRelearn,
+     Kind::kData, Rejoin::kDelete, "Leak orders, key labels and the active key's age",
+     "The node recovers them from the members"},
+    {StateFile::kRoster, "roster", "sotto-roster 1", Access::kPrivate, Loss::kRelearn, Kind::kData,
+     Rejoin::kDelete, "The known and the forgotten hosts", "The node can miss a host that is down"},
+    {StateFile::kEvicted, "evicted", "sotto-record 1", Access::kPublic, Loss::kRelearn, Kind::kData,
+     Rejoin::kUpdate, "The cluster record", "The node sends no key until it reaches a known host"},
+    {StateFile::kApart, "apart", "sotto-apart 2", Access::kPrivate, Loss::kRelearn, Kind::kData,
+     Rejoin::kKeep, "The hosts that use another database",
+     "The node relearns the hosts that it sees"},
+    {StateFile::kNodeState, "node.state", nullptr, Access::kPrivate, Loss::kRelearn, Kind::kData,
+     Rejoin::kUpdate, "The node's name, boot number, highest key generation and removed keys",
+     "The node accepts an old database backup once"},
+    {StateFile::kPeers, "peers", "sotto-peers 1", Access::kPrivate, Loss::kLog, Kind::kData,
+     Rejoin::kUpdate, "The addresses of known members", "The node uses its other contacts"},
+    {StateFile::kRenewed, "renewed.pem", nullptr, Access::kSecret, Loss::kLog, Kind::kData,
+     Rejoin::kDelete, "The renewed certificate and private key",
+     "The node uses its configured certificate. Rejoin it if that is no longer valid"},
+    {StateFile::kAuthority, "authority", nullptr, Access::kSecret, Loss::kReader, Kind::kData,
+     Rejoin::kUpdate, "A directory with an issuer's CA key",
+     "The node issues no certificates. Run `sotto issuer add`"},
+    // The tokens of an evicted issuer must not become valid again when it rejoins.
+    {StateFile::kInvitations, "invitations", nullptr, Access::kSecret, Loss::kWarn, Kind::kData,
+     Rejoin::kDelete, "Hashes of join tokens, and the TLS keys for joins",
+     "This issuer's own tokens no longer work. Create new ones with `sotto invite`"},
+    {StateFile::kPresharedTokens, "preshared-tokens", nullptr, Access::kPrivate, Loss::kWarn,
+     Kind::kData, Rejoin::kKeep, "The join secrets that this issuer has registered",
+     "A secret that a CA replacement dropped can be valid again. Check `sotto invite --list`"},
+    {StateFile::kIssuerContact, "issuer-contact", "sotto-issuer-contact 1", Access::kPrivate,
+     Loss::kLog, Kind::kData, Rejoin::kKeep, "The last contact with an issuer",
+     "The warning about a missing issuer can come early or late"},
+    {StateFile::kIssuerWithdrawal, "issuer-withdrawal", "sotto-issuer-withdrawal 1",
+     Access::kPrivate, Loss::kHarmless, Kind::kData, Rejoin::kKeep,
+     "An issuer's presigned withdrawal", "The issuer rewrites it"},
+    {StateFile::kCaHistory, "ca-history", "sotto-record 1", Access::kPublic, Loss::kLog,
+     Kind::kData, Rejoin::kUpdate, "A copy of the CA replacements in the cluster record",
+     "The node uses the cluster record"},
+    {StateFile::kReplacedCa, "replaced-ca.pem", "sotto-replaced-ca 1", Access::kSecret,
+     Loss::kRefuse, Kind::kData, Rejoin::kUpdate,
+     "The CA and certificate from `sotto ca rotate --compromised`",
+     "The node would trust the compromised CA again. Restore the file, or rejoin the node"},
+    {StateFile::kCaRenew, "ca-renew", "sotto-awaited-hosts 1", Access::kPrivate, Loss::kWarn,
+     Kind::kData, Rejoin::kDelete, "The hosts that a CA rotation waits for",
+     "The rotation can miss a host. Check that every host has the new CA"},
+    {StateFile::kCaRejoin, "ca-rejoin", "sotto-awaited-hosts 1", Access::kPrivate, Loss::kWarn,
+     Kind::kData, Rejoin::kDelete, "The hosts that still trust a compromised CA",
+     "The node no longer reports hosts with the old CA. Check that every host has the new CA"},
+    {StateFile::kRevoked, "revoked", "sotto-revoked 1", Access::kPrivate, Loss::kLog, Kind::kData,
+     Rejoin::kDelete, "The members that reject this node as evicted",
+     "The node learns from the members whether it is evicted"},
+    {StateFile::kDocument, "document", "sotto-document 1", Access::kPrivate, Loss::kStartEmpty,
+     Kind::kData, Rejoin::kKeep, "This member's state keys",
+     "The node starts without its state keys. Set them again"},
+    {StateFile::kServices, "services", "sotto-services 1", Access::kPrivate, Loss::kStartEmpty,
+     Kind::kData, Rejoin::kKeep, "Drain flags, and services from the API",
+     "The node starts without its drain flags and added services. Set them again"},
+    {StateFile::kLastServed, "last-served", nullptr, Access::kPrivate, Loss::kHarmless,
+     Kind::kTransient, Rejoin::kKeep, "A cache of other members' service instances",
+     "A node that starts while it is cut off lists only its own instances"},
+    {StateFile::kHandledEvents, "handled-events", "sotto-handled-events 1", Access::kPrivate,
+     Loss::kLog, Kind::kData, Rejoin::kKeep, "User events for which handlers have run",
+     "Handlers can run again for recent events"},
+    {StateFile::kLockVoters, "lock-voters", "sotto-lock-voters 1", Access::kPrivate, Loss::kLog,
+     Kind::kData, Rejoin::kKeep, "A marker that the cluster has had lock voters",
+     "If all voter lists are lost too, fencing tokens can restart at 1"},
+    // A voter that was restored with old grants could grant a lock twice.
+    {StateFile::kLeases, "leases", "sotto-leases 1", Access::kSecret, Loss::kLog, Kind::kTransient,
+     Rejoin::kDelete, "The voter list, grants and the key for lease handles",
+     "The node does not vote until it is named again. See `sotto lock voters`"},
+    {StateFile::kSetup, "setup", nullptr, Access::kPrivate, Loss::kHarmless, Kind::kData,
+     Rejoin::kUpdate, "Hashes of the `init` or `join` request",
+     "A repeated command may not be recognized"},
+    {StateFile::kEnrollment, "enrollment", "sotto-enrollment 1", Access::kPrivate, Loss::kReader,
+     Kind::kData, Rejoin::kUpdate, "An embedded agent's cluster and name",
+     "The agent needs a new token to start"},
+    {StateFile::kPki, "pki", nullptr, Access::kSecret, Loss::kReader, Kind::kForeign,
+     Rejoin::kUpdate, "A directory with an embedded agent's certificates and keys",
+     "The agent needs a new token to start"},
+    {StateFile::kInventory, "inventory", "sotto-inventory 1", Access::kPrivate, Loss::kHarmless,
+     Kind::kData, Rejoin::kUpdate, "Which of these files should exist",
+     "The node cannot tell whether other files were deleted too"},
+    {StateFile::kLeft, "left", nullptr, Access::kPrivate, Loss::kHarmless, Kind::kTransient,
+     Rejoin::kDelete, "A marker of `sotto leave`", "systemd starts the node at the next boot"},
+    {StateFile::kRejoinUnfinished, "rejoin-unfinished", nullptr, Access::kPrivate, Loss::kHarmless,
+     Kind::kTransient, Rejoin::kUpdate, "A marker of an interrupted rejoin",
+     "It no longer prevents a start"},
+    {StateFile::kLock, "lock", nullptr, Access::kPrivate, Loss::kHarmless, Kind::kTransient,
+     Rejoin::kKeep, "The directory's lock", "The next start creates it"},
+    {StateFile::kLog, "sottod.log", nullptr, Access::kPrivate, Loss::kHarmless, Kind::kTransient,
+     Rejoin::kKeep, "The log of a node with `--dir`", "Earlier lines are lost"},
+};
+
+constexpr bool IsInEnumOrder() {
+  size_t index = 0;
+  return std::all_of(std::begin(kRows), std::end(kRows), [&](const StateFileInfo& row) {
+    return static_cast<size_t>(row.file) == index++;
+  });
+}
+static_assert(IsInEnumOrder() && std::rbegin(kRows)->file == StateFile::kLog);
+
+}  // namespace
+}  // namespace state_table
+
+std::span<const StateFileInfo> AllStateFiles() { return state_table::kRows; }
+
+const StateFileInfo& InfoOf(StateFile file) { return AllStateFiles()[static_cast<size_t>(file)]; }
+
+std::string FileNameOf(StateFile file) { return InfoOf(file).name; }
+
+}  // namespace sotto
