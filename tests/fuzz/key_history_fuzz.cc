@@ -5,8 +5,10 @@
 #include <string_view>
 
 #include "gossip/base/check.h"
+#include "store/keys/key_answers.h"
 #include "store/keys/key_ledger.h"
 #include "store/keys/key_query.h"
+#include "store/keys/passed_key.h"
 
 namespace sotto {
 namespace {
@@ -29,6 +31,16 @@ void CheckLedger(std::string_view bytes) {
   SOTTO_CHECK(agent.ring().Find(key->id()) != nullptr);
 }
 
+// An answer can confirm only the generation that this node's own table gives the key.
+void CheckAnswer(const KeyClaim& claim) {
+  KeyRows rows;
+  rows.keys.push_back({.generation = 7, .id = claim.sealing_id, .state = KeyState::kActive});
+  rows.members.push_back({.name = "n2"});
+  const KeyAnswers answers = {{"n2", {claim, kNowMs}}};
+  SOTTO_CHECK(WithAnswers({"n2"}, rows, answers, "n1", 7).front().held.value_or(7) == 7);
+  SOTTO_CHECK(RecordsFrom(answers, rows, "n1").empty() == (claim.held_id != claim.sealing_id));
+}
+
 void CheckRoundTrips(std::string_view bytes) {
   const KeyLabels labels = DecodeLabels(bytes);
   if (labels.keys.size() <= KeyLabels::kKeysMax) {
@@ -39,6 +51,10 @@ void CheckRoundTrips(std::string_view bytes) {
   if (const std::optional<KeyClaim> claim = DecodeKeyClaim(bytes)) {
     const std::optional<KeyClaim> again = DecodeKeyClaim(EncodeKeyClaim(*claim));
     SOTTO_CHECK(again && again->held_id == claim->held_id);
+    CheckAnswer(*claim);
+  }
+  if (const absl::StatusOr<PassedKey> key = DecodePassedKey(bytes); key.ok()) {
+    SOTTO_CHECK(DecodePassedKey(EncodePassedKey(*key)).value().wrapped == key->wrapped);
   }
 }
 
