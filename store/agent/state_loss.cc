@@ -19,6 +19,10 @@ std::string LossText(const StateDirectory& directory, StateFile file) {
   return absl::StrCat(directory.PathOf(file), " was damaged or missing. ", InfoOf(file).effect);
 }
 
+bool IsDamaged(const StateDirectory& directory, StateFile file) {
+  return InfoOf(file).header != nullptr && absl::IsDataLoss(directory.Read(file).status());
+}
+
 }  // namespace
 
 void RecoverableFile::Load(const std::function<bool(const std::string&)>& parse,
@@ -73,7 +77,7 @@ absl::StatusOr<std::vector<RecoverableFile>> CheckStateFiles(const NodeState& st
                                                              const LogSink& log) {
   using Loss = StateFileInfo::Loss;
   const StateDirectory directory(state.folder());
-  if (absl::IsDataLoss(directory.Read(StateFile::kInventory).status())) {
+  if (IsDamaged(directory, StateFile::kInventory)) {
     LogLoss(log, LossText(directory, StateFile::kInventory));
   }
   SOTTO_RETURN_IF_ERROR(directory.TakeInventory(state.boot_number()));
@@ -84,6 +88,8 @@ absl::StatusOr<std::vector<RecoverableFile>> CheckStateFiles(const NodeState& st
     } else if (info.loss == Loss::kLog && directory.HasLost(info.file)) {
       LogLoss(log, LossText(directory, info.file));
       SOTTO_RETURN_IF_ERROR(directory.Remove(info.file));
+    } else if (info.loss == Loss::kLog && IsDamaged(directory, info.file)) {
+      LogLoss(log, LossText(directory, info.file));
     } else if (info.loss == Loss::kRefuse && directory.HasLost(info.file)) {
       return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
                         absl::StrCat(LossText(directory, info.file),

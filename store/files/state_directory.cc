@@ -170,21 +170,20 @@ absl::Status StateDirectory::NoteBootNumber(uint32_t from, uint32_t to) const {
   });
 }
 
-StateFileInfo::Kind KindOfState(std::string_view name, std::string_view content) {
-  using Kind = StateFileInfo::Kind;
+StateKind KindOfState(std::string_view name, std::string_view content) {
   for (const StateFileInfo& info : AllStateFiles()) {
     if (!name.starts_with(info.name)) continue;
     const std::string_view suffix = name.substr(std::string_view(info.name).size());
     const bool is_journal = suffix == "-journal" || suffix == "-shm" || suffix == "-wal";
-    if (suffix.empty() || (info.kind == Kind::kDatabase && is_journal)) return info.kind;
-    if (suffix == kCorruptSuffix && info.kind == Kind::kData) return Kind::kTransient;
+    if (suffix.empty() || (info.kind == StateKind::kDatabase && is_journal)) return info.kind;
+    if (suffix == kCorruptSuffix && info.kind == StateKind::kData) return StateKind::kTransient;
     if (suffix.starts_with(".replaced-") && info.file == StateFile::kAuthority)
-      return Kind::kTransient;
+      return StateKind::kTransient;
   }
-  if (name.starts_with('.') && name.ends_with(".new")) return Kind::kTransient;  // AtomicWrite
+  if (name.starts_with('.') && name.ends_with(".new")) return StateKind::kTransient;  // AtomicWrite
   // A later release may add files. A name with a dot, such as "evicted.old", is an operator's copy.
   const bool is_state = name.find('.') == std::string_view::npos && HasStateHeader(content);
-  return is_state ? Kind::kData : Kind::kForeign;
+  return is_state ? StateKind::kData : StateKind::kForeign;
 }
 
 }  // namespace sotto

@@ -50,8 +50,10 @@ class StateDirectory {
   std::string path_;
 };
 
+using StateKind = StateFileInfo::Kind;
+
 // Classifies a directory entry by its name and the start of its content.
-StateFileInfo::Kind KindOfState(std::string_view name, std::string_view content);
+StateKind KindOfState(std::string_view name, std::string_view content);
 
 }  // namespace sotto
 

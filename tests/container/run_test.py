@@ -173,6 +173,18 @@ class RunTest(unittest.TestCase):
         self.assertEqual(code, 6, text)
         self.assertIn("error CLUSTER_NOT_CREATED", text)
 
+    def test_a_lost_list_of_registered_secrets_is_reported(self) -> None:
+        self.start_single_issuer()
+        path = self.directory / "a/state/preshared-tokens"
+        for fault in (path.unlink, lambda: os.truncate(path, 5)):
+            self.wait_for("a runs", lambda: self.ask("a", "status"))
+            self.assertNotIn("STATE_FILE_DAMAGED", str(self.ask("a", "status")))
+            self.stop("a")
+            fault()
+            self.start("a", self.issuer("a"))
+            self.wait_for("a warns", lambda: "STATE_FILE_DAMAGED" in str(self.ask("a", "status")))
+            path.with_suffix(".corrupt").unlink()
+
     def test_bootstrap_needs_the_issuer_secret_and_distinct_issuers(self) -> None:
         self.start("a", self.issuer("ab"))
         self.wait_for("a waits", lambda: "CLUSTER_NOT_CREATED" in self.log("a"))

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
-"""Nodes of this tree in one cluster with a release without state, and with release 0.2.0.
+"""This tree in one cluster with each release, and on the files that each release stored.
 
   tests/discovery/released_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 
-SOTTO_RELEASED and SOTTO_RELEASED_0_2 each name a directory with that release's sotto and sottod.
+SOTTO_RELEASED_FIRST, SOTTO_RELEASED and SOTTO_RELEASED_0_2 name directories with the sotto and
+sottod of the three releases.
 Without them, this test builds the programs, which takes minutes.
 """
 
@@ -18,7 +19,7 @@ import unittest
 from examples import PROGRAMS, ROOT
 
 sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/package"]
-from discovering.cluster import ServiceCluster, wait_for  # noqa: E402
+from discovering.cluster import JoinedCluster, ServiceCluster, wait_for  # noqa: E402
 from first_week import PREVIOUS_RELEASE  # noqa: E402
 from fresh_debian import pack_older  # noqa: E402
 
@@ -123,6 +124,68 @@ class BesideRelease020(unittest.TestCase):
         self.assertEqual([row["id"] for row in cluster.data(1, "services", "local")],
                          ["job", "web"])
         self.assertFalse(list(pathlib.Path(work).rglob("*.corrupt")))
+
+
+class StoredState(unittest.TestCase):
+    """Each test upgrades both nodes of a cluster that a release has set up."""
+
+    def start(self, kind, *release):
+        work = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-old-"))
+        self.cluster = kind(f"{work}/c", 2, PROGRAMS, released_programs(work, *release))
+        self.addCleanup(self.cluster.close)
+        self.cluster.start()
+        return self.cluster
+
+    def switch(self, upgraded, while_stopped=lambda node: None):
+        cluster = self.cluster
+        for node in (0, 1):
+            cluster.kill(node)
+        cluster.upgraded = upgraded
+        for node in (0, 1):
+            while_stopped(node)
+            cluster.start_node(node)
+        for node in (0, 1):
+            cluster.run(node, "wait", "--members", "2", "--healthy", "--key-agreed",
+                        "--timeout", "50s")
+            self.assertNotRegex(cluster.log(node), "CORRUPT|DAMAGED")
+
+    def test_first_release(self):
+        cluster = self.start(ServiceCluster, "SOTTO_RELEASED_FIRST", "4a81758")
+        self.switch((0, 1))
+        cluster.run(0, "keys", "rotate", "--yes")
+
+    def test_second_release(self):
+        cluster = self.start(JoinedCluster)
+        cluster.run(0, "keys", "rotate", "--yes")
+        token = cluster.invite()
+        self.switch((0, 1))
+        cluster.local(0, "join", token, "--dir", "late", "--name", "late", "--no-start",
+                      "--bind", f"{cluster.addresses[0]}:7960")
+
+    def test_0_2_with_rollbacks_and_backups(self):
+        cluster = self.start(JoinedCluster, "SOTTO_RELEASED_0_2", "eec99be")
+        cluster.run(0, "services", "add", "web", "8080")
+
+        def restore(node):
+            home = cluster.home(node)
+            cluster.local(node, "reset", "--dir", home, "--yes")
+            self.assertEqual(list(home.glob("state/*")), [])
+            cluster.local(node, "restore", f"{home}.backup", "--dir", home, "--no-start")
+
+        # An upgrade and a rollback in place, then both from the other version's backups.
+        for step, upgraded in enumerate([(0, 1), (), (0, 1), ()]):
+            cluster.run(0, "state", "set", "step", f"value{step}")
+            cluster.run(0, "keys", "rotate", "--now", "--yes")
+            cluster.invite()
+            tokens = [row["id"] for row in cluster.data(0, "invite", "--list")]
+            for node in (0, 1):
+                cluster.local(node, "backup", f"{cluster.home(node)}.backup",
+                              "--dir", cluster.home(node))
+            self.switch(upgraded, restore if step >= 2 else lambda node: None)
+            wait_for("the state key", lambda: f"value{step}" in cluster.attempt(
+                1, "state", "ls").stdout)
+            self.assertIn("web", cluster.run(0, "services", "local"))
+            self.assertEqual([row["id"] for row in cluster.data(0, "invite", "--list")], tokens)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What real daemons report about dead hosts and damaged host lists after a restart.
+"""What real daemons report about dead hosts after a restart.
 
   tests/discovery/restart_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
@@ -137,15 +137,6 @@ class Restart(unittest.TestCase):
         self.cluster.run(2, "leave", "--yes")
         self.restart(0, 1)
         self.assert_dead([])
-
-    def test_a_damaged_ca_host_list_is_reported_until_it_is_deleted(self):
-        for name in ("ca-rejoin", "ca-renew"):
-            self.file(0, name).write_text("sotto-awaited-hosts 1\n")
-            self.restart(0, 0)
-            self.assertIn("STATE_FILE_DAMAGED", self.cluster.attempt(0, "status").stdout)
-            self.assertRegex(self.cluster.log(0), f"state_file_damaged .*{name}")
-            self.file(0, name).unlink()
-            self.assertNotIn("STATE_FILE_DAMAGED", self.cluster.attempt(0, "status").stdout)
 
 
 if __name__ == "__main__":

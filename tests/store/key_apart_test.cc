@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <fstream>
 #include <string>
 
@@ -41,6 +42,22 @@ TEST_F(KeyApartTest, RemembersNamesUntilThereIsNone) {
 TEST_F(KeyApartTest, OfADamagedFileCountsWhatIsAName) {
   std::ofstream(file_) << "sotto-apa\ngw-2\n\x01\x02 \ngw-";
   EXPECT_THAT(KeyApart(dir_.path()).names(), ElementsAre("gw-", "gw-2", "sotto-apa"));
+}
+
+TEST_F(KeyApartTest, ReportsEveryTruncation) {
+  SOTTO_ASSERT_OK(KeyApart(dir_.path()).Set({"gw-2", "gw-3"}));
+  SOTTO_EXPECT_OK(KeyApart(dir_.path()).damage());
+  for (auto size = std::filesystem::file_size(file_); size-- > 0;) {
+    std::filesystem::resize_file(file_, size);
+    EXPECT_THAT(KeyApart(dir_.path()).damage(), HasCode("STATE_CORRUPT")) << size;
+  }
+}
+
+TEST_F(KeyApartTest, ReadsTheFormatWithoutAChecksum) {
+  std::ofstream(file_) << "sotto-apart 1\ngw-2\n";
+  const KeyApart apart(dir_.path());
+  SOTTO_EXPECT_OK(apart.damage());
+  EXPECT_THAT(apart.names(), ElementsAre("gw-2"));
 }
 
 TEST_F(KeyApartTest, NamesCountWhereTheDiskRefusesThem) {

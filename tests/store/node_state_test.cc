@@ -3,11 +3,13 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
+#include <cstdio>
 #include <fstream>
 #include <limits>
 #include <string>
 
 #include "gossip/base/coded_error.h"
+#include "store/files/state_directory.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
@@ -205,6 +207,26 @@ TEST(NodeState, KeepsTheOldNumberWhenAWriteFails) {
   EXPECT_EQ((*state)->boot_number(), 1u);
   ASSERT_EQ(rename(dir.File("away").c_str(), dir.File("state").c_str()), 0);
   EXPECT_THAT((*state)->Bump(), IsOkAndHolds(testing::Eq(2u)));
+}
+
+TEST(Inventory, TellsALostFileFromARemovedOne) {
+  const TempDir dir;
+  const StateDirectory directory(dir.path());
+  SOTTO_ASSERT_OK(directory.TakeInventory(0));
+  EXPECT_FALSE(directory.HasLost(StateFile::kCaRejoin));
+  SOTTO_ASSERT_OK(directory.Write(StateFile::kCaRejoin, ""));
+  SOTTO_ASSERT_OK(directory.Write(StateFile::kCaRenew, ""));
+  ASSERT_EQ(std::remove(dir.File("ca-rejoin").c_str()), 0);
+  SOTTO_ASSERT_OK(directory.Remove(StateFile::kCaRenew));
+  SOTTO_ASSERT_OK(NodeState::Open(dir.path(), "edge", "n1").value()->RaiseTo(9));
+  SOTTO_ASSERT_OK(directory.TakeInventory(9));
+  EXPECT_TRUE(directory.HasLost(StateFile::kCaRejoin));
+  EXPECT_FALSE(directory.HasLost(StateFile::kCaRenew));
+
+  // Boot 10 was a start of an earlier release, which may have removed the file.
+  SOTTO_ASSERT_OK(directory.NoteBootNumber(10, 11));
+  SOTTO_ASSERT_OK(directory.TakeInventory(11));
+  EXPECT_FALSE(directory.HasLost(StateFile::kCaRejoin));
 }
 
 }  // namespace

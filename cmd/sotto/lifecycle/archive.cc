@@ -48,7 +48,7 @@ bool IsKnownEntry(const std::string& name, std::string_view content) {
     return file == "ca.crt" || file == "ca.crl" || file == "node.crt" || file == "node.key";
   }
   return parts[0] == "state" && (file == FileNameOf(StateFile::kDatabase) ||
-                                 KindOfState(file, content) == StateFileInfo::Kind::kData);
+                                 KindOfState(file, content) == StateKind::kData);
 }
 
 // Moves the first entry of `rest` to `archive`.

@@ -37,8 +37,6 @@ absl::StatusOr<LocalNode> LoadNode(const HostPlace& place);
 // USAGE if only --target selects a node, and its socket is not `socket`.
 absl::Status CheckTarget(const Context& context, const std::string& dir, const std::string& socket);
 
-using StateKind = StateFileInfo::Kind;
-
 struct StateEntry {
   std::string name;
   StateKind kind = StateKind::kForeign;

@@ -6,6 +6,8 @@ import ctypes
 import itertools
 import json
 import os
+import pathlib
+import re
 import signal
 import socket
 import struct
@@ -117,6 +119,38 @@ class ServiceCluster(Sotto):
             wait_for(f"{self.names[observer]} resolves {name} to {sorted(wanted)}",
                      lambda: self.resolve(observer, name) == wanted)
         return time.monotonic() - began
+
+
+class JoinedCluster(ServiceCluster):
+    """Set up by `sotto init` and `sotto join`, so n1 is an issuer."""
+
+    def home(self, node: int) -> pathlib.Path:
+        return pathlib.Path(self.folder, self.names[node])
+
+    def socket_path(self, node: int) -> str:
+        return f"{self.home(node)}/admin.sock"
+
+    def exit_code(self, node: int) -> int | None:
+        code: int | None = self._processes[node].poll()
+        return code
+
+    def local(self, node: int, *words: str) -> None:
+        """Runs a command that works on files, with this node's version of sotto."""
+        done = subprocess.run([self.cli(node)[0], *words], env=ENVIRONMENT, cwd=self.folder,
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise AssertionError(f"sotto {words[0]}: exit {done.returncode}\n{done.stderr}")
+
+    def invite(self) -> str:
+        return str(re.findall(r"sotto1-\w+", self.run(0, "invite"))[0])
+
+    def launch(self) -> None:
+        for node, name in enumerate(self.names):
+            setup = ("join", self.invite()) if node else ("init", "bench")
+            self.local(node, *setup, "--dir", str(self.home(node)), "--name", name,
+                       "--bind", f"{self.addresses[node]}:7950", "--no-start")
+            self.start_node(node)
+            wait_for("the API", lambda: self.attempt(node, "members").returncode == 0)
 
 
 def _enter_network(descriptor: int) -> None:
