@@ -1,4 +1,4 @@
-// Findings as people read them, from `sotto config check` and from sottod alike.
+// Formats configuration findings for `sotto config check` and sottod.
 #ifndef SOTTO_CMD_CONFIG_FINDING_TEXT_H_
 #define SOTTO_CMD_CONFIG_FINDING_TEXT_H_
 
@@ -9,10 +9,10 @@
 
 namespace sotto {
 
-// Errors first, then warnings, then notes; each kind in the order it had.
+// Sorts errors first, then warnings, then notes. The sort is stable.
 std::vector<ConfigFinding> WorstFirst(std::vector<ConfigFinding> findings);
 
-// "error   /etc/sotto/sottod.toml:14:1: unknown key "encription"", the places below each other.
+// "error   /etc/sotto/sottod.toml:14:1: unknown key "encription"". Padding aligns the locations.
 std::string FindingLine(const ConfigFinding& finding);
 
 }  // namespace sotto

@@ -1,4 +1,4 @@
-// The address in http.bind: a port alone is on loopback, any other address is written out.
+// Parses http.bind. A port without an address means loopback.
 #ifndef SOTTO_CMD_CONFIG_HTTP_BIND_H_
 #define SOTTO_CMD_CONFIG_HTTP_BIND_H_
 
@@ -12,14 +12,14 @@
 
 namespace sotto {
 
-// "7951", ":7951" and "localhost:7951" are 127.0.0.1:7951; "10.0.3.11:7951" and "[::1]:7951" are
-// themselves. ADDRESS_INVALID.
+// "7951", ":7951" and "localhost:7951" mean 127.0.0.1:7951. "10.0.3.11:7951" and "[::1]:7951" are
+// used as given. Errors: ADDRESS_INVALID.
 absl::StatusOr<Endpoint> ParseHttpBind(std::string_view text);
 
-// Whether `name` can stand in http.hosts: "gw-1.internal", "*.internal". ADDRESS_INVALID.
+// Checks an entry of http.hosts, such as "gw-1.internal" or "*.internal". Errors: ADDRESS_INVALID.
 absl::Status CheckHttpHost(std::string_view name);
 
-// The domains of the hosts among `contacts` ("gw-2.internal:7950"), without those of IP addresses.
+// Returns the domains of the host names in `contacts` ("gw-2.internal:7950"). Skips IP addresses.
 std::vector<std::string> DomainsOf(const std::vector<std::string>& contacts);
 
 }  // namespace sotto

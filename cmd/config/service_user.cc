@@ -29,7 +29,7 @@ std::optional<Account> FindAccount(uid_t user) {
   return Account{found->pw_name, found->pw_gid};
 }
 
-// The first is the main one.
+// Returns the groups of the directory's owner, with the primary group first.
 std::vector<gid_t> GroupsOf(const struct stat& folder) {
   const std::optional<Account> account = FindAccount(folder.st_uid);
   if (!account.has_value()) return {folder.st_gid};
@@ -58,7 +58,7 @@ ServiceUser::ServiceUser(const std::string& state_dir) {
   root_groups_.resize(static_cast<size_t>(std::max(count, 0)));
   const std::vector<gid_t> groups = GroupsOf(folder);
   if (setgroups(groups.size(), groups.data()) != 0) return;
-  // The saved user stays root, which is the way back.
+  // The saved user ID stays root, so that BecomeRoot() can switch back.
   is_active_ = setresgid(groups[0], groups[0], root_group_) == 0 &&
                setresuid(folder.st_uid, folder.st_uid, 0) == 0;
   if (!is_active_) BecomeRoot();

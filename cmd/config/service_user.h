@@ -1,7 +1,7 @@
-// Root looks at a service: for a while this process has the rights of the user that the service
-// runs as, so that the same code judges the same files as its start will.
+// Lets root temporarily run as the service's user, so that a check sees the same file permissions
+// as the service will at startup.
 //
-// Threads: the whole process changes; nothing that needs root may run beside it.
+// Threads: the change affects the whole process. Nothing that needs root may run concurrently.
 #ifndef SOTTO_CMD_CONFIG_SERVICE_USER_H_
 #define SOTTO_CMD_CONFIG_SERVICE_USER_H_
 
@@ -12,13 +12,13 @@
 
 namespace sotto {
 
-// "sotto"; the number where no user has it.
+// Returns the user's name, or the numeric ID if there is no such user.
 std::string UserName(uid_t user);
 
 class ServiceUser {
  public:
-  // Becomes the owner of `state_dir`, until destruction. Changes nothing where this process is not
-  // root's, root owns the folder, there is none, or the system does not let root change.
+  // Switches to the owner of `state_dir` until destruction. Does nothing if the process is not
+  // root, the directory is missing or owned by root, or the system refuses the switch.
   explicit ServiceUser(const std::string& state_dir);
   ~ServiceUser();
   ServiceUser(const ServiceUser&) = delete;

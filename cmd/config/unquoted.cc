@@ -36,16 +36,16 @@ std::string Message(std::string_view word) {
       return absl::StrCat(std::string(word), " is not a valid TOML value; expected true or false");
     }
   }
-  // Not repeated: it may be a secret.
+  // The message omits the value, which may be a secret.
   return "this string must be in quotes: \"…\"";
 }
 
-// The values of one line, in which brackets may be open from above.
+// Scans the values on one line. The line may continue a list from earlier lines.
 class Line {
  public:
   Line(std::string_view code, bool is_in_list) : code_(code), open_(is_in_list ? "[" : "") {}
 
-  // The first that is none, and could be a text; empty if there is no such.
+  // Returns the first invalid value that could be an unquoted string. Empty if there is none.
   std::string_view FindBareWord() {
     bool is_value = !open_.empty();
     while (at_ < code_.size() && code_[at_] != '#') {
@@ -62,7 +62,7 @@ class Line {
         if (at_ == std::string_view::npos) return {};
         is_value = false;
       } else if (c == '[' || c == '{') {
-        if (!is_value) return {};  // a section's head
+        if (!is_value) return {};  // a section header
         open_ += c;
         is_value = c == '[';
       } else if (c == ']' || c == '}') {
@@ -78,14 +78,14 @@ class Line {
   }
 
  private:
-  // An IPv6 address in its brackets is a word, and no list.
+  // A bracketed IPv6 address is a word, not a list.
   bool IsWordHere() const {
     const std::string_view rest = code_.substr(at_);
     if (rest.starts_with('[')) return open_.empty() && rest.find("]:") != std::string_view::npos;
     return rest.find_first_of(" \t\r\"'{]},") != 0;
   }
 
-  // Outside of brackets it goes as far as the line does: a URL has nearly every character.
+  // Outside brackets, a word runs to the comment or line end: a URL can contain most characters.
   std::string_view TakeWord() {
     const size_t end =
         std::min(code_.find_first_of(open_.empty() ? "#" : ",]}#", at_), code_.size());
@@ -96,10 +96,10 @@ class Line {
 
   const std::string_view code_;
   size_t at_ = 0;
-  std::string open_;  // brackets
+  std::string open_;  // the unclosed brackets
 };
 
-// Whether a list that began in `above` goes on behind it.
+// Whether `above` ends inside a list.
 bool IsInList(std::string_view above) {
   while (!above.empty()) {
     above.remove_suffix(1);  // the newline

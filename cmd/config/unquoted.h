@@ -1,4 +1,4 @@
-// The commonest slip in TOML: a text without its quotes.
+// Detects the most common TOML mistake: a string without quotes.
 #ifndef SOTTO_CMD_CONFIG_UNQUOTED_H_
 #define SOTTO_CMD_CONFIG_UNQUOTED_H_
 
@@ -10,8 +10,8 @@
 
 namespace sotto {
 
-// The first value on `line` (from 1) of `text` that is none for lack of quotes; nothing where that
-// is not what a parser fails at there. `text` as CleanToml gives it.
+// Finds the first unquoted string on `line` (1-based) of `text`. Returns nullopt if the parse error
+// has another cause. `text` must come from CleanToml.
 std::optional<TomlFault> FindUnquoted(std::string_view text, uint32_t line);
 
 }  // namespace sotto
