@@ -15,7 +15,7 @@
 namespace sotto {
 namespace {
 
-// "gw-1.internal" of "GW-1.internal.:7951", "::1" of "[::1]:7951".
+// Returns "gw-1.internal" for "GW-1.internal.:7951", and "::1" for "[::1]:7951".
 std::string HostOf(std::string_view header) {
   if (header.starts_with('[')) {
     const size_t end = header.find(']');

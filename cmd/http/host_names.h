@@ -1,6 +1,5 @@
-// Under which names a server may be asked. A web page can have its own name lead to this machine
-// (DNS rebinding), and read through a browser what is meant for others; but the request says that
-// name.
+// The host names that a server accepts. With DNS rebinding, a web page can point its own name at
+// this machine and read private data through the browser. The Host header reveals that name.
 #ifndef SOTTO_CMD_HTTP_HOST_NAMES_H_
 #define SOTTO_CMD_HTTP_HOST_NAMES_H_
 
@@ -12,20 +11,19 @@ namespace sotto {
 
 class HostNames {
  public:
-  // "gw-1.internal", or "*.internal" for all below it; letters of either case.
+  // Each name is exact ("gw-1.internal") or a wildcard ("*.internal"). Case is ignored.
   explicit HostNames(std::vector<std::string> names);
 
-  // `host` is a request's header, with or without a port. IP addresses and localhost always may,
-  // for no page has such a name; nor does a request without the header come from a browser.
+  // `host` is the Host header, with or without a port. IP addresses and localhost are always
+  // allowed, since they cannot be rebound. So is a missing header, since browsers always send it.
   bool Allows(std::string_view host) const;
 
  private:
   std::vector<std::string> names_;
 };
 
-// The names that others have for this machine, as far as it can tell without asking anybody: each
-// of `own` and the host's name, alone and below each of `domains` and of the domains that
-// /etc/resolv.conf searches.
+// Guesses this machine's names without a DNS query. Returns the host name and each of `own`, both
+// alone and qualified with each of `domains` and each search domain in /etc/resolv.conf.
 std::vector<std::string> NamesOfThisHost(const std::vector<std::string>& own,
                                          std::vector<std::string> domains);
 

@@ -7,9 +7,9 @@
 
 namespace sotto {
 
-// Listening, close-on-exec: for HttpServer::Listen, or for close() where it was only a question.
-// Connections wait until then. By the code that a node binds its own with: ADDRESS_IN_USE,
-// ADDRESS_NOT_LOCAL, ADDRESS_NOT_PERMITTED.
+// Returns a listening, close-on-exec socket. Pass it to HttpServer::Listen, or close it if you only
+// tested the address. Connections queue until then. The errors are the same as for a node's
+// sockets: ADDRESS_IN_USE, ADDRESS_NOT_LOCAL, ADDRESS_NOT_PERMITTED.
 absl::StatusOr<int> OpenHttpListener(const Endpoint& endpoint);
 // The same, but [::] also serves IPv4, even on a kernel without IPv6.
 absl::StatusOr<int> OpenDualStackListener(const Endpoint& endpoint);

@@ -44,13 +44,13 @@ constexpr size_t kReadBufferBytes = 16 * 1024;
 constexpr size_t kLargeBodyReadBytes = size_t{64} * 1024;
 constexpr size_t kFirstReadBytes = 512;  // most requests are shorter
 constexpr std::chrono::milliseconds kAcceptBackOff{100};
-// A connection on which nothing has come for that long gives way to a new one.
+// A connection that has been idle this long may be closed to make room for a new one.
 constexpr std::chrono::milliseconds kIdleAfter{100};
-// Where none is idle, one whose request has been under way for that long does.
+// If none is idle, a connection whose request has been incomplete this long may be closed.
 constexpr std::chrono::seconds kSlowAfter{1};
-// For a client to take the last answer, and for one who is turned away to send its request.
+// Time for a client to read the last response, or for a rejected client to send its request.
 constexpr std::chrono::seconds kPartingTime{1};
-// Beyond that many who are turned away, others wait a little to be heard.
+// With this many rejected connections open, the listener pauses between accepts.
 constexpr size_t kTurnedAwayMax = 256;
 // X-Accel-Buffering makes nginx pass each event on at once.
 constexpr std::string_view kStreamHead =
@@ -82,29 +82,29 @@ class Loop final : public HttpLoop {
 
 class Session;
 
-// What the sessions of one listener share.
+// State shared by the sessions of one listener.
 struct Door {
   HttpLimits limits;
   HttpHandler* handler = nullptr;
-  TlsContextSource tls;         // null: plain
-  std::set<Session*> sessions;  // those that are served
-  std::set<Session*> streams;   // of them
+  TlsContextSource tls;         // null for plain HTTP
+  std::set<Session*> sessions;  // admitted sessions
+  std::set<Session*> streams;   // sessions that hold a stream slot
   std::set<Session*> waits;     // sessions that do not count against connections_max
-  size_t turned_away = 0;       // those that only hear that there is no room
+  size_t turned_away = 0;       // connections that will only get API_BUSY
 };
 
 struct Shared {
   std::mutex mutex;
   std::condition_variable idle;
-  size_t busy = 0;  // requests whose answer is not out yet
+  size_t busy = 0;  // requests whose response is not sent yet
   bool stopping = false;
 
-  std::list<Door> doors;  // the list under the mutex, each door the server's thread's
-  // Last, so that it goes first: the handlers it holds end sessions, which use what stands above.
+  std::list<Door> doors;  // The mutex guards the list. Only the server's thread uses the entries.
+  // Declared last, so it is destroyed first. Its handlers own sessions, which use the fields above.
   asio::io_context io{1};
 };
 
-// One request between its reading and the end of its answer.
+// Counts a request as busy from when it is read until its response is sent.
 class Busy {
  public:
   explicit Busy(Shared* shared) : shared_(shared) { Count(1); }
@@ -125,7 +125,7 @@ class Busy {
 // answered.
 class Session final : public HttpCall, public std::enable_shared_from_this<Session> {
  public:
-  // `has_room`: else its one request is answered with API_BUSY.
+  // If `has_room` is false, the session answers one request with API_BUSY.
   Session(Shared* shared, Door* door, stream_protocol::socket socket, bool has_room)
       : shared_(shared),
         door_(door),
@@ -144,13 +144,13 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   }
 
   void Begin();
-  // Since when nothing has come from this client, and nothing is owed to it.
+  // When the connection became idle: no input from the client, and no response pending.
   std::optional<std::chrono::steady_clock::time_point> IdleSince();
-  // Since when a request has been coming that is not whole yet.
+  // When the current request began to arrive, if it is still incomplete.
   std::optional<std::chrono::steady_clock::time_point> UnfinishedSince() const {
     return unfinished_since_;
   }
-  // Gives its place to another one.
+  // Closes the connection to free its slot.
   void GiveWay() {
     door_->sessions.erase(this);
     stream_.plain().close();
@@ -169,7 +169,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   void ReadRequest();
   void OnHeader(error_code error);
   void OnRead(error_code error);
-  // Of what has not become a request; the connection ends with it.
+  // Responds with an error without calling Handle(), then closes the connection.
   void Refuse(int http_status, std::string_view code, std::string_view message);
   void RefuseAsBusy() { Refuse(503, "API_BUSY", "too many connections are open"); }
   void Close();
@@ -186,13 +186,13 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   std::optional<http::request_parser<http::string_body>> parser_;
   uint64_t body_bytes_max_ = 0;
   bool keep_alive_ = false;
-  bool is_head_ = false;  // the answer goes out without its body
+  bool is_head_ = false;  // the response is sent without its body
   bool is_watched_ = false;
-  std::optional<std::chrono::steady_clock::time_point> waits_since_;  // for a request, or the end
+  std::optional<std::chrono::steady_clock::time_point> waits_since_;  // for a request or EOF
   std::optional<std::chrono::steady_clock::time_point> unfinished_since_;
   std::optional<Busy> busy_;
 
-  std::shared_ptr<HttpStream> events_;  // null: requests and answers
+  std::shared_ptr<HttpStream> events_;  // null unless the session is streaming
   asio::steady_timer comment_timer_;
   bool writing_ = false;
   std::string out_;
@@ -214,8 +214,8 @@ void Session::Read() {
   parser_->body_limit(UINT64_MAX);  // until the target is known
   waits_since_ = std::chrono::steady_clock::now();
   stream_.plain().expires_after(has_room_ ? door_->limits.deadline : kPartingTime);
-  if (buffer_.size() > 0) return ReadRequest();  // it came with the one before
-  // The first bytes by themselves, for they tell since when the request has been coming.
+  if (buffer_.size() > 0) return ReadRequest();  // a pipelined request
+  // Read the first bytes separately, to record when the request began to arrive.
   stream_.async_read_some(buffer_.prepare(kFirstReadBytes),
                           [self = shared_from_this()](error_code error, size_t bytes) {
                             if (error) return self->OnRead(error);
@@ -321,7 +321,7 @@ void Session::OnRead(error_code error) {
   door_->handler->Handle(std::move(request), shared_from_this());
 }
 
-// By hand, as that of a stream: Beast's writer takes long to compile.
+// Formats the header manually, as for streams, because Beast's serializer is slow to compile.
 std::string HeadOf(const HttpResponse& reply, bool keep_alive) {
   const auto status = http::int_to_status(static_cast<unsigned>(reply.http_status));
   std::string more;
@@ -354,7 +354,7 @@ void Session::Answer(const HttpResponse& reply) {
                     });
 }
 
-// To close while something of the client's is unread would take the answer away from it.
+// Drains the input first. Closing with unread input sends a reset, which can discard the response.
 void Session::Close() {
   error_code ignored;
   stream_.plain().socket().shutdown(asio::socket_base::shutdown_send, ignored);
@@ -401,7 +401,7 @@ void Session::Stream(std::shared_ptr<HttpStream> stream) {
 }
 
 void Session::Pump() {
-  if (events_ == nullptr) return;  // reserved, and not begun
+  if (events_ == nullptr) return;  // reserved, but not started
   const HttpStream::State state = events_->state();
   if (state == HttpStream::State::kBroken) return Cut();
   if (writing_) return;
@@ -424,7 +424,7 @@ void Session::WriteStream() {
                     });
 }
 
-// Tells a client, and what lies between, that the stream still stands.
+// Sends periodic comments, so that the client and proxies know that the stream is alive.
 void Session::WaitForComment() {
   comment_timer_.expires_after(door_->limits.comment_interval);
   comment_timer_.async_wait([weak = weak_from_this()](error_code error) {
@@ -438,7 +438,7 @@ void Session::WaitForComment() {
   });
 }
 
-// Nothing more is expected from this client; reading shows when it goes.
+// Reads and discards input, to detect when the client disconnects.
 void Session::WatchForEnd() {
   is_watched_ = true;
   stream_.async_read_some(asio::buffer(ignored_),
@@ -467,11 +467,11 @@ class Listener {
       if (error == asio::error::operation_aborted || !acceptor_.is_open()) return;
       stream_protocol::socket socket(shared_->io);
       if (!error) {
-        // Handlers' programs inherit none of them.
+        // SOCK_CLOEXEC keeps event handler processes from inheriting the socket.
         TakeDescriptor(socket, protocol_,
                        accept4(acceptor_.native_handle(), nullptr, nullptr, SOCK_CLOEXEC), error);
       }
-      if (error == asio::error::would_block) return Accept();  // it has gone again
+      if (error == asio::error::would_block) return Accept();  // the client has disconnected
       if (!error) {
         const bool has_room =
             door_->sessions.size() < door_->limits.connections_max + door_->waits.size() ||
@@ -501,8 +501,8 @@ class Listener {
     return result == 0 ? address.ss_family : AF_UNIX;
   }
 
-  // Ends the connection that has been idle for longest, or else the one whose request has been
-  // coming for longest; false if there is neither.
+  // Closes the longest idle connection, or else the one with the oldest incomplete request. Returns
+  // false if none qualifies.
   bool MakeRoom() {
     Session* last = Oldest(kIdleAfter, [](Session& session) { return session.IdleSince(); });
     if (last == nullptr) {
@@ -512,7 +512,7 @@ class Listener {
     return last != nullptr;
   }
 
-  // The session that `since` gives the earliest moment for, at least `age` ago; or null.
+  // Returns the session with the earliest `since` time that is at least `age` ago, or null.
   template <typename Since>
   Session* Oldest(std::chrono::milliseconds age, Since since) const {
     auto oldest = std::chrono::steady_clock::now() - age;
@@ -565,7 +565,7 @@ class HttpServer::Impl {
     if (wake_pending_.exchange(true)) return;
     loop_->Post([this] {
       wake_pending_ = false;
-      // One that ends leaves its set meanwhile.
+      // Iterate over a copy, because a stream that finishes removes itself from its set.
       for (Session* session : Streams()) session->Pump();
     });
   }

@@ -1,11 +1,11 @@
-// HTTP/1.1 on Unix and TCP sockets, also under TLS: framing, limits, deadlines and event streams.
-// What the requests mean is their handler's.
+// An HTTP/1.1 server for Unix and TCP sockets, with optional TLS. It handles framing, limits,
+// deadlines and event streams. Handlers interpret the requests.
 //
-// Threads: one for all connections of all listeners, which never blocks. Made, told to listen,
-// stopped and destroyed by one thread.
-// Ownership: handlers are borrowed and outlive the server.
-// Invariant: memory is bounded, whatever clients do: connections, header, body, and what one stream
-// has not taken yet.
+// Threads: one thread serves all connections and never blocks. The owner must create the server,
+// call Listen() and Stop(), and destroy it from a single thread.
+// Ownership: handlers are borrowed and must outlive the server.
+// Invariant: clients cannot make memory grow without bound. Connections, headers, bodies and each
+// stream's backlog are limited.
 #ifndef SOTTO_CMD_HTTP_HTTP_SERVER_H_
 #define SOTTO_CMD_HTTP_HTTP_SERVER_H_
 
@@ -23,24 +23,24 @@ class context;
 
 namespace sotto {
 
-// What the next connection is secured with: another answer takes effect without a restart. On the
-// server's thread; must not block.
+// Returns the TLS context for the next connection, so that a change needs no restart. Runs on the
+// server's thread and must not block.
 using TlsContextSource = std::function<std::shared_ptr<boost::asio::ssl::context>()>;
 
-// Of one listener.
+// The limits of one listener.
 struct HttpLimits {
-  // Beyond it a new one takes the place of one that is idle or slow to send, or hears API_BUSY.
+  // At this limit, a new connection replaces an idle or slow one, or else gets API_BUSY.
   size_t connections_max = 64;
-  size_t streams_max = 32;  // of the connections, so that requests always get through
+  size_t streams_max = 32;  // part of connections_max; the rest stays free for requests
   uint64_t body_bytes_max = 64 * 1024;
-  // For a client to send its whole request, and to take the answer.
+  // Time for a client to send its whole request, and to read the response.
   std::chrono::milliseconds deadline = std::chrono::seconds(10);
-  // For a stream's client to take what was written to it.
+  // Time for a stream's client to read one write.
   std::chrono::milliseconds stream_deadline = std::chrono::seconds(60);
   std::chrono::milliseconds comment_interval = std::chrono::seconds(15);
 };
 
-// The way to the server's thread. Threads: any, also when the server is gone: then nothing is run.
+// Posts work to the server's thread. Thread-safe. Work is dropped once the server is destroyed.
 class HttpLoop {
  public:
   virtual ~HttpLoop() = default;
@@ -53,22 +53,22 @@ class HttpServer {
   static constexpr uint32_t kHeaderBytesMax = 8 * 1024;
 
   HttpServer();
-  // Cuts all connections.
+  // Closes all connections.
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // Takes over a listening socket, which others may have connected to before. `tls`: null for plain
-  // HTTP.
+  // Takes ownership of a listening socket, which may already have queued connections. `tls` is null
+  // for plain HTTP.
   void Listen(int listener, const HttpLimits& limits, HttpHandler* handler,
               TlsContextSource tls = nullptr);
 
-  // Any thread: the streams have something new to take. A burst of calls wakes them once.
+  // Signals that streams have new data. Thread-safe. Calls in a burst are coalesced.
   void WakeStreams();
   std::shared_ptr<HttpLoop> loop() const;
 
-  // Accepts nobody any more, lets answers that are under way go out for up to `grace`, then ends
-  // the thread. No handler is called afterwards.
+  // Stops accepting connections, waits up to `grace` for pending responses, then joins the thread.
+  // No handler is called afterwards.
   void Stop(std::chrono::milliseconds grace);
 
  private:

@@ -1,5 +1,5 @@
-// The bytes of one HTTP connection, plain or under TLS, with deadlines. For http_server.cc, where
-// Beast is compiled.
+// The byte stream of one HTTP connection, plain or TLS, with deadlines. Only for http_server.cc,
+// which compiles Beast.
 #ifndef SOTTO_CMD_HTTP_HTTP_WIRE_INTERNAL_H_
 #define SOTTO_CMD_HTTP_HTTP_WIRE_INTERNAL_H_
 
@@ -34,7 +34,7 @@ class HttpWire {
   Plain& plain() { return tls_ ? tls_->next_layer() : *plain_; }
   executor_type get_executor() { return plain().get_executor(); }
 
-  // Secure ones begin with it.
+  // Must be the first operation on a TLS connection.
   template <typename Handler>
   void async_handshake(Handler&& handler) {
     tls_->async_handshake(boost::asio::ssl::stream_base::server, std::forward<Handler>(handler));
