@@ -1,4 +1,4 @@
-// sotto mkpasswd: lines for web.toml, which hold hashes alone.
+// sotto mkpasswd: prints account lines for web.toml. They contain only hashes.
 #include <termios.h>
 #include <unistd.h>
 
@@ -25,7 +25,7 @@ namespace {
 
 constexpr size_t kPipedBytesMax = 4096;
 constexpr size_t kPasswordLetters = 20;
-constexpr size_t kTokenLetters = 43;  // more than 2^240 of them
+constexpr size_t kTokenLetters = 43;  // over 240 bits of entropy
 
 struct MkpasswdFlags {
   std::string name;
@@ -33,7 +33,7 @@ struct MkpasswdFlags {
   bool token = false;
 };
 
-// The terminal shows nothing of what is typed, as long as this lives.
+// Disables terminal echo for its lifetime.
 class HiddenInput {
  public:
   HiddenInput() {
@@ -73,7 +73,7 @@ absl::StatusOr<std::string> ReadPipedPassword(std::istream& in) {
   return std::string(meant.view().begin(), end);
 }
 
-// Asked twice on a terminal; else the first line of the input.
+// Prompts twice on a terminal. Otherwise reads the first line of the input.
 absl::StatusOr<std::string> AskPassword(Context& context, const std::string& name) {
   if (!context.streams().in_is_terminal) return ReadPipedPassword(context.in());
   std::string password;
@@ -113,7 +113,7 @@ int Make(Context& context, const MkpasswdFlags& flags) {
   if (is_drawn) data[flags.token ? "token" : "password"] = *secret;
   const int printed =
       PrintOne(context, LocalEnvelope("sotto.account/1", std::move(data)), [&](std::ostream& out) {
-        // TOML, with the name quoted as whatever it is.
+        // JSON quoting makes the name a valid TOML key.
         out << JsonLine(boost::json::value(flags.name)) << " = \"" << *hash << "\"\n";
       });
   if (is_drawn && context.format() == Format::kTable) {

@@ -1,4 +1,4 @@
-// Other programs that a verb needs: systemctl, tar, a browser.
+// Runs the external programs that commands need, such as systemctl.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_RUN_PROGRAM_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_RUN_PROGRAM_H_
 
@@ -7,9 +7,9 @@
 
 namespace sotto::cli {
 
-// Found by PATH, without a shell; waits for it. Its exit code; -1: it could not be started, or was
-// killed.
-// `output`: a new file for what it prints, its errors left out; empty: this process's own.
+// Runs a program from PATH without a shell and waits for it. Returns its exit code, or -1 if it
+// could not start or was killed. If `output` is set, stdout goes to that new file and stderr is
+// discarded. Otherwise the program inherits both.
 int RunProgram(const std::vector<std::string>& words, const std::string& output = "");
 
 }  // namespace sotto::cli

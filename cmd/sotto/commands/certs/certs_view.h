@@ -1,4 +1,4 @@
-// How certificates look in a table.
+// Table views of certificates.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_CERTS_CERTS_VIEW_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_CERTS_CERTS_VIEW_H_
 

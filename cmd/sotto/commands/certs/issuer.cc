@@ -71,7 +71,7 @@ void SplitRecovery(std::string_view text, PemPair* pair) {
   }
 }
 
-// The authority's two files, or the one of `sotto init`, which holds both.
+// Reads the CA from its directory, or from the recovery file of `sotto init`.
 absl::Status ReadAuthority(Context& context, const IssuerFlags& flags, Authority* authority) {
   if (flags.recovery.empty()) return LoadAuthority(flags.dir, authority);
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadRecovery(context, flags.recovery));

@@ -1,5 +1,5 @@
-// sotto check: a plugin for Nagios, Icinga and their kin. One line, performance data behind a "|",
-// and 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.
+// sotto check: a plugin for Nagios, Icinga and compatible systems. It prints one line, with
+// performance data after a "|". Exit codes: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.
 #include "cmd/sotto/commands/diagnose/check.h"
 
 #include <algorithm>
@@ -35,7 +35,7 @@ namespace {
 namespace json = boost::json;
 using Clock = std::chrono::steady_clock;
 
-// By rank: what is wrong counts for more than what is not known.
+// Ordered by severity. A known problem outranks an unknown state.
 enum State : size_t { kOk, kUnknown, kWarning, kCritical };
 struct StateInfo {
   const char* name;
@@ -43,11 +43,11 @@ struct StateInfo {
 };
 constexpr StateInfo kStates[] = {{"OK", 0}, {"UNKNOWN", 3}, {"WARNING", 1}, {"CRITICAL", 2}};
 
-// NRPE cuts a line at 1 KiB, and the performance data stand at its end.
+// NRPE truncates a line at 1 KiB, and the performance data comes last.
 constexpr size_t kProblemsShown = 3;
 constexpr size_t kProblemColumns = 200;
 
-// Text of others on a line whose performance data begin at the first "|".
+// Escapes and shortens untrusted text. An unescaped "|" would start the performance data.
 std::string Shown(const std::string& text) {
   const std::string line = absl::StrReplaceAll(Escape(text), {{"|", "\\x7c"}});
   const std::string cut = CutToWidth(line, kProblemColumns);
@@ -58,7 +58,7 @@ std::string Shown(const std::string& text) {
 
 struct Limits {
   std::optional<int64_t> warning, critical;
-  bool at_least = true;  // values below are bad; otherwise those above
+  bool at_least = true;  // true: the limits are minimums; false: maximums
 
   State Judge(int64_t value) const {
     const auto is_beyond = [&](const std::optional<int64_t>& limit) {
@@ -67,7 +67,7 @@ struct Limits {
     return is_beyond(critical) ? kCritical : is_beyond(warning) ? kWarning : kOk;
   }
 
-  // The range of good values as plugins write it: "4:" from 4 on, "4" up to 4.
+  // The acceptable range in plugin syntax: "4:" means at least 4, and "4" at most 4.
   std::string Range(const std::optional<int64_t>& limit) const {
     return limit.has_value() ? absl::StrCat(*limit, at_least ? ":" : "") : "";
   }
@@ -128,9 +128,9 @@ absl::StatusOr<Thresholds> ParseThresholds(const CheckFlags& flags) {
   return out;
 }
 
-// ---- what the node says -------------------------------------------------------------------------
+// ---- node status --------------------------------------------------------------------------------
 
-// The age of the key that the cluster seals with, where the store tells.
+// The age of the active key in seconds, if its activation time is known.
 std::optional<int64_t> KeyAgeOf(const api::Response<std::vector<api::Key>>& keys) {
   const std::optional<int64_t> now = ParseUtc(keys.as_of);
   for (const api::Key& key : keys.data) {
@@ -143,14 +143,14 @@ std::optional<int64_t> KeyAgeOf(const api::Response<std::vector<api::Key>>& keys
 
 class Report {
  public:
-  // `text` may hold what others wrote.
+  // `text` may be untrusted.
   void Add(State state, const std::string& text) {
     state_ = std::max(state_, state);
     if (state != kOk) problems_.push_back({state, Shown(text)});
   }
 
-  // A value of the performance data. Where it is beyond a limit, `problem` tells that one; `what`
-  // is its name for people.
+  // Adds a value to the performance data. If it violates a limit, `problem` gets that limit and
+  // returns the message. `what` names the value in messages.
   void AddValue(const std::string& name, const std::optional<int64_t>& value, const Limits& limits,
                 const std::string& what, const std::function<std::string(int64_t)>& problem) {
     std::string entry =
@@ -199,7 +199,7 @@ class Report {
   json::object values_;
 };
 
-// The node's own judgement. What --cert-within decides is left to it.
+// Adds the node's health findings. --cert-within overrides the node's own expiry warning.
 void AddNotes(const api::Status& status, const Thresholds& thresholds, Report* report) {
   for (const api::Note& note : status.notes) {
     const std::string& level = note.level;
@@ -264,7 +264,7 @@ int RunCheck(Context& context, const CheckFlags& flags) {
   const auto deadline = Clock::now() + std::chrono::duration<double>(client->timeout_s());
   const auto status = client->Call(api::kGetStatus);
   if (!status.ok()) {
-    // A daemon that does not run is a fault; whatever else keeps its answer back may be none.
+    // A stopped daemon is CRITICAL. Other errors do not prove a fault, so they are UNKNOWN.
     const Complaint complaint = ComplaintOf(status.status());
     return TellFailure(context, complaint.code == "DAEMON_UNREACHABLE" ? kCritical : kUnknown,
                        complaint);
@@ -275,7 +275,7 @@ int RunCheck(Context& context, const CheckFlags& flags) {
                      ComplaintOf(CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
                                             "sottod's status response has no \"health\" field")));
   }
-  // Its store may be slow or away, which is no reason to keep the rest back.
+  // A slow or unreachable database must not prevent the rest of the report.
   std::optional<int64_t> key_age;
   const std::chrono::duration<double> left = deadline - Clock::now();
   if (left.count() > 0) {

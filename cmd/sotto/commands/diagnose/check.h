@@ -1,4 +1,4 @@
-// What `sotto check` says and ends with where nothing can be judged.
+// The output and exit code of `sotto check` when it cannot determine the state.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_DIAGNOSE_CHECK_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_DIAGNOSE_CHECK_H_
 
@@ -6,8 +6,8 @@
 
 namespace sotto::cli {
 
-// "SOTTO UNKNOWN: …" on standard output, and 3: also for a command line without a meaning, whose
-// usual 2 would be CRITICAL to a monitoring system.
+// Prints "SOTTO UNKNOWN: …" to standard output and returns 3. Usage errors also use this, because a
+// monitoring system would read their usual exit code 2 as CRITICAL.
 int FailCheck(Context& context, const Complaint& complaint);
 
 }  // namespace sotto::cli

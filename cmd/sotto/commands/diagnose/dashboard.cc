@@ -1,4 +1,4 @@
-// sotto dashboard: the cluster's page (cmd/web) in this machine's browser, for as long as it runs.
+// sotto dashboard: serves the web UI (cmd/web) to a local browser until the command exits.
 #include <cstdlib>
 #include <memory>
 #include <ostream>

@@ -1,4 +1,4 @@
-// sotto debug bundle: what somebody who helps from afar would ask for, in one file without secrets.
+// sotto debug bundle: collects diagnostics for remote support into one archive, without secrets.
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
@@ -41,7 +41,7 @@ namespace {
 
 namespace json = boost::json;
 
-// Of one file; of a log the end.
+// The limit for each file. A longer file keeps only its end.
 constexpr size_t kFileBytesMax = size_t{4} << 20;
 
 // The name of each file in the bundle, and the request that fills it.
@@ -58,7 +58,7 @@ std::vector<std::pair<const char*, std::string>> BundleRequests() {
 
 class Bundle {
  public:
-  // Without what looks like a key, a token or a password.
+  // Adds a file after redacting anything that looks like a key, a token or a password.
   void Add(const std::string& name, std::string text) {
     const size_t whole = text.size();
     if (text.size() > kFileBytesMax) text = text.substr(text.size() - kFileBytesMax);
@@ -81,8 +81,8 @@ class Bundle {
 std::string ConfigText(const ConfigResult& loaded) {
   std::string text;
   for (const ConfigValue& value : loaded.values) {
-    // Arguments of handlers may be anything: of a list the program alone.
-    // The commands and URL paths of service checks may contain secrets too.
+    // Handler arguments may contain secrets, so only the program is kept. The commands and URL
+    // paths of service checks may contain secrets too.
     const bool is_list = (value.key.starts_with("handler") || value.key == "service") &&
                          value.value.starts_with('[');
     const size_t comma = is_list ? value.value.find(',') : std::string::npos;
@@ -107,7 +107,7 @@ std::string EndOf(const std::string& path) {
   return text.str();
 }
 
-// Of log.file, or of the journal.
+// Returns the end of the log file or of the journal.
 std::string LogText(const Config& config) {
   if (!config.log.file.empty()) return EndOf(config.log.file);
   // Where `sotto init --dir` has started it.
@@ -121,7 +121,7 @@ std::string LogText(const Config& config) {
   return "No log was found: log.file is not set, and journalctl is missing or failed.\n";
 }
 
-// An application's own bytes could be anything.
+// Replaces each payload with its size, because application data may contain secrets.
 void DropPayloads(json::value* events) {
   json::value* const data =
       events->is_object() ? events->get_object().if_contains("data") : nullptr;
@@ -194,7 +194,7 @@ int Collect(Context& context, std::string out) {
     auto got = (is_query ? patient : *client).Get(target);
     if (got.ok()) DropPayloads(&*got);
     if (!got.ok()) failed.emplace_back(file);
-    // A node that does not answer is what one wants to know, too.
+    // A failed request is useful for diagnosis too, so its error goes into the bundle.
     bundle.Add(file, got.ok() ? JsonPretty(*got) : std::string(got.status().message()));
     if (got.ok() && status.json.is_null()) status = api::ReadResponse(api::kGetStatus, *got);
   }

@@ -1,5 +1,5 @@
-// sotto doctor: what a cluster needs, looked at one by one from this host, each fault with what to
-// do. It changes nothing.
+// sotto doctor: checks the cluster's prerequisites from this host, and suggests a fix for each
+// problem. It changes nothing.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -38,7 +38,7 @@ namespace {
 
 namespace json = boost::json;
 
-// The longest datagram by default, with the headers of UDP and IPv6.
+// The default maximum datagram size, plus the UDP and IPv6 headers.
 constexpr int kWholeFrameBytes = 1'232 + 8 + 40;
 constexpr std::string_view kNames =
     "config, sottod, ports, mtu, key, certificates, database, clock";
@@ -148,7 +148,7 @@ class Doctor {
     return finding;
   }
 
-  // UDP and TCP, each way between any two.
+  // Checks UDP and TCP reachability between members, in both directions.
   Finding LookAtPorts() {
     const auto reach = client_.Call(api::kGetReach, {.timeout_s = 3});
     if (!reach.ok()) return FailureOf(reach.status());
@@ -377,7 +377,7 @@ Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
 
 int Examine(Context& context, const std::string& only) {
   const auto client = context.Client();
-  // Without a configuration nobody knows whom to ask.
+  // Without a readable configuration, the daemon's socket is unknown.
   Doctor doctor(context, client.ok() ? *client : ApiClient("", 1));
   std::vector<Check> checks = doctor.Checks();
   if (!client.ok()) {

@@ -16,8 +16,8 @@ bool IsBase64Letter(char c) {
          c == '/';
 }
 
-// Of 16, 24 or 32 bytes, with what precedes it without a gap. Those of 24 have no padding: 32
-// letters, of which no name or hash in hexadecimal is made.
+// Whether `letters` could be a Base64 key of 16, 24 or 32 bytes. A padded key may have a prefix
+// attached. A 24-byte key has no padding, so mixed case distinguishes it from a name or a hex hash.
 bool IsKey(std::string_view letters, size_t padding) {
   if (padding == 2) return letters.size() >= 22;
   if (padding == 1) return letters.size() >= 43;
@@ -29,7 +29,7 @@ bool IsKey(std::string_view letters, size_t padding) {
          std::any_of(letters.begin(), letters.end(), is_lower);
 }
 
-// The bytes of a private key's block at the text's beginning; 0 if there is none.
+// Returns the length of the PEM private key at the start of `text`, or 0 if there is none.
 size_t KeyBlock(std::string_view text) {
   if (!text.starts_with(kKeyBegin)) return 0;
   std::string_view title = text.substr(0, kTitleBytesMax);
@@ -40,7 +40,7 @@ size_t KeyBlock(std::string_view text) {
   return std::min(text.find("-----", end + kKeyEnd.size()), text.size() - 5) + 5;
 }
 
-// The password of "scheme://user:password@" at `text`, which begins behind "://".
+// Returns the password's length in "scheme://user:password@", or 0. `text` starts after "://".
 size_t PasswordAt(std::string_view text, size_t* begin) {
   const size_t at = text.find_first_of("@/ \t\n\"'");
   if (at == std::string_view::npos || text[at] != '@') return 0;
@@ -114,7 +114,7 @@ Redacted Redact(std::string_view text) {
     size_t padding = 0;
     while (padding < 2 && size + padding < text.size() && text[size + padding] == '=') ++padding;
     if (size == 0) {
-      // An escape in JSON is one letter: "\nKEY" does not begin with an n.
+      // Skip a JSON escape as a unit, so that the n in "\nKEY" does not count as part of the key.
       const size_t letters = text.front() == '\\' && text.size() > 1 ? 2 : 1;
       out.text += text.substr(0, letters);
       text.remove_prefix(letters);

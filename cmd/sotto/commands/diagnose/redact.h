@@ -1,4 +1,4 @@
-// Takes out of a text what looks like a secret of a cluster, whatever wrote it.
+// Removes anything that looks like a cluster secret from arbitrary text.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_DIAGNOSE_REDACT_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_DIAGNOSE_REDACT_H_
 
@@ -10,7 +10,7 @@ namespace sotto::cli {
 
 struct Redacted {
   std::string text;
-  size_t count = 0;  // of what was taken out
+  size_t count = 0;  // number of secrets removed
 };
 
 // Tokens (sotto1-…), private keys in PEM, Base64 of 16, 24 or 32 bytes, and passwords in URLs.

@@ -12,7 +12,7 @@ constexpr size_t kCutOffNamesMax = 8;
 
 bool Has(const KeyHolder& member, const KeyStatus& status, const std::string& id) {
   if (member.held_id == id || member.sealing_id == id) return true;
-  // An older daemon tells numbers alone.
+  // An older daemon reports only generation numbers.
   return status.next.id == id && member.held.value_or(0) >= status.next.generation;
 }
 
@@ -29,7 +29,7 @@ std::vector<std::string> CutOffBy(const Context& context, const StoreTarget& tar
     return ApiKeyCalls(*std::move(client)).Look(/*ask=*/true);
   };
   absl::StatusOr<KeyStatus> status = look(context.Client());
-  // --target or its variable may name another node than the one whose store this is.
+  // --target or its environment variable may name a node that uses another database.
   const absl::StatusOr<Config> config = LoadSettings(context);
   if (!is_of_target(status) && config.ok()) status = look(ApiClient(config->admin.socket, 5));
   if (!is_of_target(status) || status->active.id == id) return {};

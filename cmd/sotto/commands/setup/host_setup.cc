@@ -104,7 +104,7 @@ const passwd* ServiceUserOf(const HostPlace& place) {
   return owner == 0 ? nullptr : getpwuid(owner);
 }
 
-// What starts sottod without a service manager: for the package's node as its own user.
+// The command that starts sottod without a service manager. Root runs it as the service's user.
 std::vector<std::string> StartLine(const HostPlace& place) {
   std::vector<std::string> words;
   if (place.is_service && geteuid() == 0) {
@@ -123,7 +123,7 @@ std::string LogOf(const HostPlace& place) {
   return StateDirectory(place.state_dir).PathOf(StateFile::kLog);
 }
 
-// Its process id. It goes on when this command has ended.
+// Starts sottod in a new session, so that it outlives this command. Returns its process ID.
 absl::StatusOr<pid_t> Detach(const HostPlace& place) {
   const std::vector<std::string> words = StartLine(place);
   const auto failed = [&words](int error) {
@@ -146,7 +146,7 @@ absl::StatusOr<pid_t> Detach(const HostPlace& place) {
   return child.pid;
 }
 
-// What a log says last of an error; else its last line.
+// Returns the last error in a log, or else its last line.
 std::string LastError(const std::string& path) {
   std::ifstream file(path);
   std::string line, last, error;
@@ -268,7 +268,7 @@ absl::Status WriteFirstConfig(const FirstConfig& first, const std::string& path,
     SOTTO_RETURN_IF_ERROR(MakeFolders(params.state_dir, 0700));
     StoreOptions options;
     options.create = true;
-    std::string holder = params.password_file;  // of what may belong to the service's user
+    std::string holder = params.password_file;  // a file that the service's user may own
     if (!holder.empty()) options.password = "file:" + holder;
     if (parsed.dialect == SqlDialect::kSqlite) {
       holder = parsed.path;

@@ -1,5 +1,5 @@
-// What `sotto init` and `sotto join` put on a host: certificates, configuration, store and key, and
-// a sottod that runs. Each step can be done again after one that failed.
+// The setup steps of `sotto init` and `sotto join`: certificates, configuration, database, key and
+// starting sottod. Each step can be repeated after a failure.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_SETUP_HOST_SETUP_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_SETUP_HOST_SETUP_H_
 
@@ -13,10 +13,10 @@
 
 namespace sotto::cli {
 
-// Where a node's files lie: those of the package, or all of them below one folder.
+// The locations of a node's files: the package's standard paths, or all in one directory.
 struct HostPlace {
   std::string config;  // sottod.toml
-  std::string folder;  // of it; certificates lie in folder/pki
+  std::string folder;  // the directory of `config`; certificates are in its pki/
   std::string state_dir;
   std::string socket;                  // empty: the default
   bool is_service = false;             // the package's node, which runs as the user sotto
@@ -29,34 +29,34 @@ struct HostPlace {
 
 bool HasSystemd();
 
-// With an empty `dir`, a program from the release tarball first installs the service.
-// `dir` empty: the package's. FAILED_PRECONDITION NOT_INSTALLED: the package is missing.
+// An empty `dir` selects the package's paths. A program from the release tarball then first
+// installs the service. FAILED_PRECONDITION NOT_INSTALLED: the package is missing.
 // FAILED_PRECONDITION NEEDS_ROOT. ALREADY_EXISTS HOST_SET_UP: a configuration exists there.
 absl::StatusOr<HostPlace> PlaceFor(const std::string& dir);
 
-// This host's name as a member's; MEMBER_NAME_INVALID where it cannot be one.
+// Returns the host name as a member name, or MEMBER_NAME_INVALID if it is not a valid one.
 absl::StatusOr<std::string> OwnName();
 
-// The private key of the node, made and written at the first call. Secret: the caller wipes it.
+// Returns the node's private key, and creates its file on first use. The caller must wipe it.
 absl::StatusOr<std::string> KeyOnDisk(const HostPlace& place);
 
-// The database and its folders, which `first` names, then the configuration: FILE_EXISTS, codes of
-// OpenSystemsTable and AtomicCreate. (`config init` and the two above.)
+// Creates the database and its directories if `create_store` is set, then writes the configuration.
+// Also used by `sotto config init`. Errors: FILE_EXISTS, and those of OpenSystemsTable and
+// AtomicCreate.
 absl::Status WriteFirstConfig(const FirstConfig& first, const std::string& path, bool create_store);
 
-// Whether sottod would start with it here, as far as addresses and files tell; else the first
-// error. Nothing is written.
+// Checks the addresses and files that sottod needs. Returns the first error, and writes nothing.
 absl::Status CheckFirstConfig(const FirstConfig& first, const std::string& path);
 
-// Starts sottod, now and at each boot where it is a service, and waits until it answers.
-// UNAVAILABLE START_FAILED with the last error of its log. If sottod has exited, a configuration
+// Starts sottod and waits until it responds. A service is also enabled at boot.
+// UNAVAILABLE START_FAILED has the last error of its log. If sottod has exited, a configuration
 // that this command wrote is removed, so that the command can be repeated.
 absl::Status StartHost(Context& context, const HostPlace& place);
 
 // The command with which a user starts the node.
 std::string StartCommand(const HostPlace& place);
 
-// How a user calls `sotto` for this place: "sotto", or "sotto --target unix:…".
+// The command prefix that addresses this node: "sotto", or "sotto --target unix:…".
 std::string ToolFor(const HostPlace& place);
 
 }  // namespace sotto::cli

@@ -1,4 +1,4 @@
-// sotto init: founds a cluster on this host, and says how others join.
+// sotto init: creates a cluster on this host, and prints how other hosts join it.
 #include "cmd/sotto/commands/setup/init.h"
 
 #include <unistd.h>
@@ -60,7 +60,7 @@ SetupRequest RequestOf(const InitFlags& flags) {
   return {"init", flags, flags.store_url, flags.profile};
 }
 
-// One that was left here may be all that its members have.
+// Another cluster's CA is never replaced, because this may be its only copy.
 absl::Status CheckAuthorityOf(const std::string& cluster, const std::string& folder) {
   Authority authority;
   SOTTO_RETURN_IF_ERROR(LoadAuthority(folder, &authority));
@@ -72,7 +72,7 @@ absl::Status CheckAuthorityOf(const std::string& cluster, const std::string& fol
                       ShellQuote(folder + "-" + authority.cluster));
 }
 
-// The authority below the state folder, as an issuer has it. One of an earlier try stays.
+// Creates the issuer's CA in the state directory. A CA from an earlier attempt is kept.
 absl::Status MakeAuthority(const HostPlace& place, const std::string& cluster) {
   const std::string folder = AuthorityFolderIn(place.state_dir);
   if (FileExists(folder + "/ca.crt")) return CheckAuthorityOf(cluster, folder);
@@ -100,7 +100,7 @@ absl::Status MakeCertificate(const HostPlace& place, const std::string& cluster,
   return AtomicWrite(place.Pki("ca.crt"), issuer.authority().certificate_pem, 0644);
 }
 
-// The authority once more, for the day on which this host's disk is gone.
+// Writes a copy of the CA, for recovery after this host's disk is lost.
 absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const InitFlags& flags) {
   if (!flags.writes_recovery) return "";
   std::string path = flags.recovery;
@@ -191,7 +191,7 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
       CheckStoreUnused(place, flags.cluster, first.params.store_url, password.path()));
   SOTTO_RETURN_IF_ERROR(MakeFolders(place.state_dir, 0700));
   const std::string authority = AuthorityFolderIn(place.state_dir);
-  // What comes to nothing leaves no authority, which the next try might not want.
+  // A failed attempt removes its new CA, which may not suit the next attempt.
   absl::Cleanup undo = [&authority, is_new = !FileExists(authority)] {
     std::error_code ignored;
     if (is_new) std::filesystem::remove_all(authority, ignored);
@@ -207,7 +207,7 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   if (!checked.ok()) return checked.status();
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
   SOTTO_ASSIGN_OR_RETURN(const std::string recovery, WriteRecovery(place, flags));
-  std::move(undo).Cancel();  // the recovery file is worth something from here on
+  std::move(undo).Cancel();  // keep the CA, because the recovery file now contains it
   SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
   SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));

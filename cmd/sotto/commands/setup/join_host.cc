@@ -177,8 +177,8 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   return host;
 }
 
-// The living members, once this node has met another one, and nobody who has been heard since holds
-// another table. Others are heard one by one, for as many seconds as there are.
+// Waits until this node has met another member and no known view differs from its own, then returns
+// the live members. Waiting for all views would take about one second per member.
 absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost& host) {
   if (!host.place.socket.empty()) context.flags().target = "unix:" + host.place.socket;
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
@@ -233,7 +233,7 @@ absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostO
 }
 
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags) {
-  std::signal(SIGPIPE, SIG_IGN);  // the other end may go while we speak
+  std::signal(SIGPIPE, SIG_IGN);  // the peer may disconnect during a write
   const std::string config = ExistingConfig(context, flags);
   if (config.empty()) IgnoreOtherConfig(context, flags);
   const absl::StatusOr<JoinedHost> host =
