@@ -1,4 +1,4 @@
-// What the command line of sottod takes, and what `--help` and the man page tell of it.
+// The command-line options of sottod, with their text for `--help` and the man page.
 #ifndef SOTTO_CMD_SOTTOD_COMMAND_LINE_H_
 #define SOTTO_CMD_SOTTOD_COMMAND_LINE_H_
 

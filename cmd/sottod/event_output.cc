@@ -67,11 +67,11 @@ void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query) {
   const std::chrono::steady_clock::time_point deadline{
       std::chrono::nanoseconds(query.deadline.nanos())};
   const auto answer = [node = &agent.node(), id = query.id](const std::string& payload) {
-    // Too late is no fault: the query may have ended while the program ran.
+    // An error is harmless: the query may have expired while the handler ran.
     const absl::Status ignored = node->Answer(id, payload);
     static_cast<void>(ignored);
   };
-  // Who asks need not wait for a node that has no program for it.
+  // Without a handler, send an empty answer so that the querying node does not wait.
   const HandlerMessage message{query.from, query.name, query.payload, 0, false};
   if (!handlers_.OnQuery(message, deadline, answer)) answer("");
 }

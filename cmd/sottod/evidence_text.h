@@ -1,4 +1,4 @@
-// What an accuser saw, as a sentence.
+// Formats an accuser's evidence as a sentence.
 #ifndef SOTTO_CMD_SOTTOD_EVIDENCE_TEXT_H_
 #define SOTTO_CMD_SOTTOD_EVIDENCE_TEXT_H_
 
@@ -9,11 +9,10 @@
 
 namespace sotto {
 
-// "its ping was not answered; 3 others were asked, 1 heard nothing either, 2 did not say; TCP did
-// not answer either; it had heard nothing from it for 2.1 s".
+// Describes the results of the direct, indirect and TCP probes, and how long the member was silent.
 std::string EvidenceText(const Accuser& accuser);
 
-// The same of the newest accuser, with its name, for the line of an event; empty if there is none.
+// The latest accuser's name and evidence, for an event line. Empty if there is no accuser.
 std::string LastEvidence(const std::vector<SuspicionCase>& cases);
 
 }  // namespace sotto

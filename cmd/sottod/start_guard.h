@@ -1,8 +1,8 @@
-// Lets a signal end the process during its start, which may wait for a database for long.
+// Lets a signal terminate the process during startup, which may wait a long time for a database.
 //
-// The node has said nothing yet, so that nobody has to hear a goodbye. A start that ends by itself
-// within a second goes on as if the signal came after it.
-// Threads: one of its own, from the constructor to the destructor.
+// The node has not announced itself yet, so it needs no graceful leave. If startup completes within
+// a second of the signal, the daemon handles the signal normally.
+// Threads: the guard runs one thread for its lifetime.
 #ifndef SOTTO_CMD_SOTTOD_START_GUARD_H_
 #define SOTTO_CMD_SOTTOD_START_GUARD_H_
 
@@ -17,10 +17,10 @@ namespace sotto {
 
 class StartGuard {
  public:
-  // `end` is called on the guard's thread a second after the first of `signals`, and ends the
+  // `end` runs on the guard's thread one second after the first of `signals`. It must terminate the
   // process.
   StartGuard(std::initializer_list<int> signals, std::function<void()> end);
-  // The start is over.
+  // Marks startup as complete.
   ~StartGuard();
   StartGuard(const StartGuard&) = delete;
   StartGuard& operator=(const StartGuard&) = delete;

@@ -21,7 +21,7 @@ using Labels = MetricFamily::Labels;
 constexpr std::array kStates = {MemberState::kAlive, MemberState::kSuspect, MemberState::kDead,
                                 MemberState::kLeft, MemberState::kForgotten};
 
-// Families in the order in which they are made; a series belongs to the last one.
+// Collects metric families in creation order. Add() appends a series to the latest family.
 class Families {
  public:
   Families& Gauge(std::string_view name, std::string_view help) {
@@ -121,7 +121,7 @@ void AddNode(const DaemonSnapshot& s, Families& out) {
       .Add({}, !reload_refused);
 }
 
-// Those that have series of their own.
+// Selects the members that get their own series (see kMemberSeriesMax).
 std::vector<const MemberInfo*> MembersWithSeries(std::vector<const MemberInfo*> shown) {
   if (shown.size() <= kMemberSeriesMax) return shown;
   const auto gone = std::stable_partition(
@@ -257,11 +257,11 @@ void AddKeys(const DaemonSnapshot& s, Families& out) {
       .Add({{"key_id", ToString(sealing)}}, s.stats.frames_sealed);
 }
 
-// When the first certificate between the node's own and its root ends; nothing without one.
+// The earliest expiry among the CAs in the node's chain, or nullopt if there is no such CA.
 std::optional<int64_t> FirstAuthorityEnd(const std::vector<CertificateSummary>& certificates,
                                          std::string issuer) {
   std::optional<int64_t> first;
-  // Where an authority was renewed, the one that lives longer counts.
+  // If a CA was renewed, the certificate that expires later counts.
   for (size_t depth = 0; depth <= certificates.size(); ++depth) {
     const CertificateSummary* above = nullptr;
     for (const CertificateSummary& one : certificates) {
@@ -296,7 +296,7 @@ void AddCertificateMetrics(const std::vector<CertificateSummary>& certificates, 
 
 void AddHost(const DaemonSnapshot& s, Families& out) {
   const StoreSummary& store = s.store;
-  // A key that cannot be used was read from a database that is there.
+  // A key or KEK error means that the database itself responded.
   const bool is_up = store.ok || store.code.starts_with("KEY") || store.code.starts_with("KEK");
   out.Gauge("sotto_sql_up", "1 if the database answered the last request, otherwise 0")
       .Add({}, is_up);

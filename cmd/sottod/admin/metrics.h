@@ -1,9 +1,9 @@
-// The daemon's state as Prometheus reads it, version 0.0.4 of the text format.
+// The daemon's metrics in the Prometheus text format, version 0.0.4.
 //
-// Every series is there from the start, at 0 where nothing was counted. Values of labels are known
-// when this is compiled, but for members, the key's id, and the names of cluster, node and release.
-// A moment is a timestamp, no age, so that alerts hold while a process hangs.
-// docs/monitoring.md has the table. Pure. Threads: none.
+// Series with fixed labels exist from startup, at 0. Label values are fixed at compile time, except
+// for identifiers such as the key ID, the version, and member, lock and service names. Times are
+// timestamps, not ages, so that alerts still work while a process hangs. docs/monitoring.md lists
+// the metrics. Threads: pure functions.
 #ifndef SOTTO_CMD_SOTTOD_ADMIN_METRICS_H_
 #define SOTTO_CMD_SOTTOD_ADMIN_METRICS_H_
 
@@ -18,11 +18,12 @@ namespace sotto {
 
 inline constexpr char kMetricsContentType[] = "text/plain; version=0.0.4; charset=utf-8";
 
-// Members that sotto_member_state tells of, for each node tells of each: beyond it those that are
-// gone are left out, the longest gone first; where more live, all.
+// Limits sotto_member_state, which grows quadratically because every node reports every member.
+// Above the limit, members that died or left are omitted, oldest first. If the live members alone
+// exceed it, the metric is omitted.
 inline constexpr size_t kMemberSeriesMax = 200;
 
-// `watch_clients`: how many follow the events.
+// `watch_clients` is the number of clients on the event stream.
 std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t watch_clients = 0);
 std::string MetricsText(const DaemonSnapshot& snapshot, size_t watch_clients = 0);
 

@@ -102,8 +102,8 @@ HttpResponse MonitorHandler::Refusal(int http_status, std::string_view code,
   return Problem(http_status, code, message);
 }
 
-// A sum over the handlers would fall when a reload takes one away, which Prometheus takes for a
-// restart: what it had counted by the last look stays.
+// Keeps the last counts of handlers that a reload removed. Otherwise the sum would decrease, which
+// Prometheus treats as a counter reset.
 void MonitorHandler::KeepCounts(std::vector<HandlerStats>* handlers) {
   for (const HandlerStats& before : last_handlers_) {
     if (std::any_of(handlers->begin(), handlers->end(),
@@ -137,7 +137,7 @@ void MonitorHandler::Look() {
       if (!waiting_.empty()) Look();
     });
   };
-  // Who asks whether this process lives hears it also where the system grants no thread.
+  // If no thread can be created, run inline so that liveness checks still get a response.
   if (!looks_->Post(look)) look();
 }
 

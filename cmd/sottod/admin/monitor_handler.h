@@ -1,10 +1,9 @@
-// The read-only door for monitoring, on the address of http.bind: GET /metrics, /livez, /readyz.
+// The read-only monitoring endpoint on http.bind: GET /metrics, /livez, /readyz.
 // With http.service_discovery, it also serves /sd.
 //
-// However many ask at once, one look at the node answers them all: nobody who reaches this door
-// can keep `sotto status` waiting.
-// Threads: the server's; looks are taken on `looks`, which is joined before the server ends.
-// Ownership: all parts are borrowed and outlive the handler.
+// Concurrent requests share one snapshot, so clients of this endpoint cannot starve `sotto status`.
+// Threads: the server's thread. Snapshots are taken on `looks`, which must be joined before the
+// server is destroyed. Ownership: all parts are borrowed and must outlive the handler.
 #ifndef SOTTO_CMD_SOTTOD_ADMIN_MONITOR_HANDLER_H_
 #define SOTTO_CMD_SOTTOD_ADMIN_MONITOR_HANDLER_H_
 
@@ -23,7 +22,7 @@
 
 namespace sotto {
 
-// The answer to one of the three paths, from one snapshot.
+// Builds the response for a metrics or health path from one snapshot.
 HttpResponse AnswerMonitor(std::string_view path, const DaemonSnapshot& snapshot,
                            size_t watch_clients);
 
@@ -54,9 +53,9 @@ class MonitorHandler final : public HttpHandler {
   std::vector<Waiting> waiting_;
   bool looking_ = false;
 
-  // By the look under way alone.
+  // Used only by the running snapshot task.
   std::vector<HandlerStats> last_handlers_;
-  HandlerStats removed_handlers_;  // the sum of those that reloads took away
+  HandlerStats removed_handlers_;  // totals of the handlers that reloads removed
 };
 
 }  // namespace sotto

@@ -15,7 +15,7 @@
 
 namespace sotto {
 
-// The user id of an application. Nothing stands for an operator.
+// The user id of an application, or nullopt for an operator.
 using AppUser = std::optional<int64_t>;
 
 struct LocalService {
