@@ -27,7 +27,7 @@ constexpr size_t kPasswordHashBytes = 60;
 constexpr std::string_view kTokenPrefix = "sha256:";
 constexpr size_t kTokenHashDigits = 64;
 
-// By their hashes: how long this takes says nothing about either.
+// Compares hashes, so that the timing reveals nothing about either string.
 bool IsSame(std::string_view a, std::string_view b) { return Sha256(a) == Sha256(b); }
 
 }  // namespace
@@ -107,7 +107,7 @@ bool CheckToken(std::string_view token, std::string_view hash) {
 
 absl::StatusOr<std::string> DrawPassword(size_t length) {
   constexpr std::string_view kLetters = "abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789";
-  // Those beyond the last whole multiple would make some letters likelier.
+  // Bytes of kFair and above are rejected to avoid modulo bias.
   constexpr size_t kFair = 256 / kLetters.size() * kLetters.size();
   std::string password;
   while (password.size() < length) {

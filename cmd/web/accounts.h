@@ -1,6 +1,6 @@
-// Who may look: users by a password, of which bcrypt's hash is kept, and programs by a token, of
-// which SHA-256 is. A token is 32 random bytes, so that a fast hash gives nothing away.
-// Threads: no state; CheckPassword takes some hundred milliseconds of a processor.
+// Credentials for the web UI. Users have passwords, stored as bcrypt hashes. Programs have tokens,
+// stored as SHA-256 hashes. A fast hash is safe for tokens because they are long and random.
+// Threads: stateless. CheckPassword takes a few hundred milliseconds of CPU time.
 #ifndef SOTTO_CMD_WEB_ACCOUNTS_H_
 #define SOTTO_CMD_WEB_ACCOUNTS_H_
 
@@ -12,13 +12,13 @@
 
 namespace sotto {
 
-// bcrypt looks at no more, and NUL ends what it looks at.
+// bcrypt ignores input beyond this length, and after a NUL.
 inline constexpr size_t kPasswordBytesMax = 72;
 
 // "$2b$12$…"; also "$2a$" and "$2y$", as other tools write them. The cost is 4 to 17, as in
 // htpasswd: a higher one takes too long for a login.
 bool IsPasswordHash(std::string_view text);
-// "sha256:" and 64 digits.
+// "sha256:" followed by 64 hex digits.
 bool IsTokenHash(std::string_view text);
 
 // PASSWORD_INVALID: empty, longer than kPasswordBytesMax, or with a NUL.
@@ -35,7 +35,7 @@ bool CheckLogin(const std::string& password, const std::string& hash, int highes
 std::string HashToken(std::string_view token);
 bool CheckToken(std::string_view token, std::string_view hash);
 
-// Letters and digits that nobody mistakes for others, of the system's generator.
+// Generates a cryptographically random password of unambiguous letters and digits.
 absl::StatusOr<std::string> DrawPassword(size_t length);
 
 }  // namespace sotto

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Writes the files of the page as C++ text, for page_files.h.
+"""Converts the web UI's files to C++ source that implements page_files.h.
 
-  embed_page.py FILE...        to standard output; a file's name is its path on the server
+  embed_page.py FILE...        writes to standard output; a file's name is its URL path
 """
 
 import os
@@ -15,7 +15,7 @@ PIECE = 2000
 
 
 def literal(text: str) -> str:
-    """`text` as string literals side by side, plain ASCII."""
+    """Returns `text` as adjacent ASCII string literals."""
     data = text.encode()
     pieces = []
     for begin in range(0, len(data), PIECE):

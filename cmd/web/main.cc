@@ -1,4 +1,4 @@
-// sotto-web: the page of a cluster, for browsers and programs (docs/web-ui.md).
+// sotto-web: serves the cluster's web UI to browsers and programs (docs/web-ui.md).
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -30,7 +30,7 @@ namespace sotto {
 namespace {
 
 constexpr int kExitBadConfig = 78;
-// A certificate that something else renews is taken over by itself.
+// The reload interval, so that an externally renewed certificate is picked up automatically.
 constexpr timespec kLookAgain{60, 0};
 
 constexpr char kHelpFooter[] = R"(Examples:

@@ -1,5 +1,4 @@
-// The files of cmd/web/page, as the browser asks for them. Made at build time
-// by embed_page.py.
+// The files of cmd/web/page, by URL path. embed_page.py embeds them at build time.
 #ifndef SOTTO_CMD_WEB_PAGE_FILES_H_
 #define SOTTO_CMD_WEB_PAGE_FILES_H_
 

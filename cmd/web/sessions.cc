@@ -35,7 +35,7 @@ std::string Hex(std::span<const uint8_t> bytes) {
 
 }  // namespace
 
-// user in hex "." end "." random number "." seal
+// Cookie format: user in hex "." expiry "." random number "." MAC
 absl::StatusOr<std::string> Sessions::Begin(std::string_view user, std::string_view proof,
                                             int64_t now_unix_s) {
   std::array<uint8_t, 16> number;
@@ -76,7 +76,7 @@ bool Sessions::Check(std::string_view cookie, std::string_view proof, int64_t no
     return false;
   const size_t dot = cookie.rfind('.');
   const std::string seal = SealOf(cookie.substr(0, dot), proof);
-  // By their hashes: how long this takes says nothing about the seal.
+  // Compare hashes, so that the timing reveals nothing about the MAC.
   return !seal.empty() && Sha256(seal) == Sha256(cookie.substr(dot + 1));
 }
 

@@ -1,7 +1,6 @@
-// Who is logged in: a cookie that says so, sealed with the cookie secret, so that a restart of the
-// program ends nobody's session. A cookie ends with its time, with a log-out, and with the change
-// of its user's password.
-// Threads: none; the server's.
+// Login sessions. Each is a cookie signed with the cookie secret, so it survives a restart. It
+// becomes invalid when it expires, the user logs out or the password changes.
+// Threads: only the server's thread.
 #ifndef SOTTO_CMD_WEB_SESSIONS_H_
 #define SOTTO_CMD_WEB_SESSIONS_H_
 
@@ -23,14 +22,14 @@ class Sessions {
   Sessions(SecretBytes secret, std::chrono::seconds lifetime, Logouts ended = {})
       : secret_(std::move(secret)), lifetime_(lifetime), ended_(std::move(ended)) {}
 
-  // `proof`: what ends the session once it changes, such as the hash of the user's password.
+  // Returns a cookie. A change of `proof`, such as the user's password hash, invalidates it.
   absl::StatusOr<std::string> Begin(std::string_view user, std::string_view proof,
                                     int64_t now_unix_s);
   struct Session {
     std::string user;
     int64_t ends_unix_s = 0;
   };
-  // Of whom a cookie claims to be; only Check() believes it.
+  // Parses a cookie without verifying it. Call Check() before trusting the result.
   static std::optional<Session> Read(std::string_view cookie);
   bool Check(std::string_view cookie, std::string_view proof, int64_t now_unix_s) const;
   void End(std::string_view cookie, int64_t now_unix_s);
@@ -55,8 +54,8 @@ class Sessions {
   Logouts ended_;
 };
 
-// The cookie secret where `source` names it; a file that is missing is made, mode 0600.
-// WEB_SECRET_INVALID, and the codes of ReadSecretSource and AtomicCreate.
+// Reads the cookie secret from `source`. For a plain path, a missing file is created with mode
+// 0600. Errors: WEB_SECRET_INVALID, and those of ReadSecretSource and AtomicCreate.
 absl::StatusOr<SecretBytes> LoadCookieSecret(const std::string& source);
 
 }  // namespace sotto

@@ -27,12 +27,12 @@
 namespace sotto {
 namespace {
 
-constexpr size_t kLoginsMax = 32;  // that wait for their password check
+constexpr size_t kLoginsMax = 32;  // logins waiting for their password check
 constexpr size_t kMemberLookupsMax = 16;
 constexpr size_t kMemberNameMax = 255;
 constexpr char kLinkUser[] = "the link";
 
-// What every answer says to a browser: nothing from elsewhere, in nobody's frame.
+// Adds the security headers, which forbid content from other origins and framing.
 void AddRules(HttpResponse* reply) {
   reply->headers.emplace_back("Content-Security-Policy",
                               "default-src 'none'; script-src 'self'; style-src 'self'; "
@@ -161,7 +161,7 @@ WebHandler::WebHandler(WebSettings settings, SecretBytes cookie_secret, std::str
     : settings_(std::move(settings)),
       once_(std::move(once)),
       has_link_(!once_.empty()),
-      // Cookies don't know of ports: two programs on one machine must not log each other out.
+      // Cookies ignore ports. The suffix keeps two servers on one host from sharing a cookie.
       cookie_name_(absl::StrCat("sotto_", settings_.bind.port)),
       feed_(feed),
       loop_(std::move(loop)),
@@ -185,7 +185,7 @@ void WebHandler::Configure(WebSettings settings, SecretBytes cookie_secret) {
 
 void WebHandler::Handle(HttpRequest request, Call call) {
   const std::string path = request.target.substr(0, request.target.find('?'));
-  // A page of elsewhere could lead its own name to this machine, and read what nobody guards.
+  // Without authentication, another site could read the data through DNS rebinding.
   if (IsOpen() && !hosts_.Allows(request.host)) {
     return call->Answer(Say(
         403, "Without authentication, the web UI must be opened as localhost or by IP address."));
@@ -275,7 +275,7 @@ void WebHandler::ServeMember(const std::string& name, const Call& call) {
   });
 }
 
-// ---- who asks -----------------------------------------------------------------------------------
+// ---- authentication -----------------------------------------------------------------------------
 
 std::optional<std::string> WebHandler::ProofOf(std::string_view user) const {
   if (has_link_ && user == kLinkUser) return std::string(kLinkUser);
@@ -328,7 +328,7 @@ std::string WebHandler::AddressOf(const HttpRequest& request, const Call& call) 
   return LoginLimit::ClientOf(text).value_or("");
 }
 
-// ---- in and out ---------------------------------------------------------------------------------
+// ---- login and logout ---------------------------------------------------------------------------
 
 void WebHandler::Welcome(const std::string& user, const Call& call) {
   const std::optional<std::string> proof = ProofOf(user);

@@ -1,6 +1,6 @@
-// What a browser or a program gets: the page, a log-in, and the state of the nodes as it changes.
+// Serves the web UI's files, the login, and live updates of the nodes' state.
 //
-// It only shows. Whoever is not logged in sees the log-in page and its style.
+// It is read-only. Unauthenticated clients get only the login page and its assets.
 // Threads: the HTTP server's; passwords and member details each have a worker thread.
 #ifndef SOTTO_CMD_WEB_WEB_HANDLER_INTERNAL_H_
 #define SOTTO_CMD_WEB_WEB_HANDLER_INTERNAL_H_
@@ -28,8 +28,8 @@ namespace sotto {
 
 class WebHandler final : public HttpHandler {
  public:
-  // `once`: a word that logs in by the address /open?once=WORD, a single time; empty: none.
-  // `feed` and `loop` outlive the handler's last call.
+  // `once` is a single-use login token for /open?once=TOKEN, or empty for none.
+  // `feed` and `loop` must outlive the handler's last call.
   WebHandler(WebSettings settings, SecretBytes cookie_secret, std::string once,
              const NodeFeed* feed, std::shared_ptr<HttpLoop> loop);
   ~WebHandler() override;
@@ -37,7 +37,7 @@ class WebHandler final : public HttpHandler {
   void Handle(HttpRequest request, std::shared_ptr<HttpCall> call) override;
   HttpResponse Refusal(int http_status, std::string_view code, std::string_view message) override;
 
-  // A reload's; on the server's thread.
+  // Applies reloaded settings. Call it on the server's thread.
   void Configure(WebSettings settings, SecretBytes cookie_secret);
 
  private:
@@ -48,9 +48,9 @@ class WebHandler final : public HttpHandler {
   };
 
   bool IsOpen() const { return settings_.is_open() && !has_link_; }
-  // Who asks, by cookie or token; nothing if nobody that may.
+  // Authenticates the request by cookie or token. Returns nullopt if that fails.
   std::optional<std::string> UserOf(const HttpRequest& request) const;
-  // What a session of this user depends on; nothing if there is no such user.
+  // The value that this user's sessions are bound to, or nullopt for an unknown user.
   std::optional<std::string> ProofOf(std::string_view user) const;
   void ServeApi(const HttpRequest& request, const std::string& user, const Call& call);
   void ServeStream(const HttpRequest& request, const std::string& query, const Call& call);
@@ -63,7 +63,7 @@ class WebHandler final : public HttpHandler {
   void OpenOnce(std::string_view word, const Call& call);
   void Welcome(const std::string& user, const Call& call);
   std::string CookieOf(const HttpRequest& request) const;
-  // Of the client, or as the proxy before it says.
+  // The client's address, from the socket or from the reverse proxy's header.
   std::string AddressOf(const HttpRequest& request, const Call& call) const;
 
   WebSettings settings_;

@@ -30,7 +30,7 @@ uint16_t PortOf(int listener) {
   sockaddr_in6 address{};
   socklen_t size = sizeof address;
   getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size);
-  return ntohs(address.sin6_port);  // at the same place for IPv4
+  return ntohs(address.sin6_port);  // sockaddr_in has the port at the same offset
 }
 
 using Tls = std::shared_ptr<boost::asio::ssl::context>;
@@ -63,7 +63,7 @@ class WebServer::Impl {
         tls_(std::move(tls)),
         feed_(settings.nodes, [this] { http_.WakeStreams(); }),
         handler_(std::move(settings), std::move(secret), std::move(once), &feed_, http_.loop()) {
-    // The source is asked on the server's thread, where Use() changes it.
+    // Both this callback and the update in Use() run on the server's thread.
     http_.Listen(listener, kLimits, &handler_, [this] { return tls_; });
   }
   ~Impl() { http_.Stop(std::chrono::milliseconds(500)); }
@@ -79,7 +79,7 @@ class WebServer::Impl {
       done->set_value();
     });
     applied.wait();
-    http_.WakeStreams();  // ends those whose user was removed
+    http_.WakeStreams();  // closes the streams of removed users
   }
 
   WebSettings runs_with;
@@ -114,7 +114,7 @@ absl::StatusOr<std::unique_ptr<WebServer>> WebServer::StartWithLink(
     const std::vector<std::string>& nodes) {
   WebSettings settings;
   SOTTO_ASSIGN_OR_RETURN(settings.bind, ParseHttpBind("127.0.0.1:1"));
-  settings.bind.port = 0;  // whichever is free
+  settings.bind.port = 0;  // any free port
   settings.nodes = nodes;
   SOTTO_ASSIGN_OR_RETURN(const std::string once, DrawPassword(kLinkLetters));
   return Open(settings, once);

@@ -1,6 +1,6 @@
-// The page of a cluster, served: for sotto-web, `sotto dashboard` and `sotto demo`.
+// The web UI's server, used by sotto-web, `sotto dashboard` and `sotto demo`.
 //
-// Threads: the server's own. Made, reloaded and destroyed by one thread.
+// Threads: the server runs its own. Create, reload and destroy it from a single thread.
 #ifndef SOTTO_CMD_WEB_WEB_SERVER_H_
 #define SOTTO_CMD_WEB_WEB_SERVER_H_
 
@@ -16,9 +16,9 @@ namespace sotto {
 
 class WebServer {
  public:
-  // ADDRESS_*, WEB_TLS_INVALID, WEB_SECRET_INVALID, and the codes of the files.
+  // Errors: ADDRESS_*, WEB_TLS_INVALID, WEB_SECRET_INVALID, and file errors.
   static absl::StatusOr<std::unique_ptr<WebServer>> Start(const WebSettings& settings);
-  // On loopback, at a free port, for whoever opens link() first.
+  // Listens on a free loopback port. Only the first client to open link() is logged in.
   static absl::StatusOr<std::unique_ptr<WebServer>> StartWithLink(
       const std::vector<std::string>& nodes);
   ~WebServer();
@@ -27,7 +27,7 @@ class WebServer {
 
   // "https://10.0.3.11:7980".
   std::string address() const;
-  // address() with the word that logs in once; empty after Start().
+  // The single-use login URL. Empty for a server created by Start().
   std::string link() const;
 
   // Applies the settings, all or nothing. Returns the changed settings that need a restart.

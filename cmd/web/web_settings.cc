@@ -64,7 +64,7 @@ std::string DefaultLogoutFile(const std::string& cookie_secret,
   return path.starts_with('/') ? path + ".logouts" : kDefaultLogouts;
 }
 
-// One setting, from the file or a variable.
+// Applies one setting from the file or an environment variable.
 absl::Status Set(WebSettings* out, std::string_view key, const std::string& value,
                  const std::string& where, const std::string& base) {
   if (key == "bind") {
@@ -99,7 +99,7 @@ absl::Status Set(WebSettings* out, std::string_view key, const std::string& valu
   return absl::OkStatus();
 }
 
-// A value as Set() takes it; nothing for what is neither text, yes or no, nor a list of texts.
+// Converts a string, a boolean or a list of strings for Set(). Returns nullopt for other values.
 std::optional<std::string> TextOf(const toml::node& node) {
   if (const auto text = node.value_exact<std::string>()) return *text;
   if (const auto yes = node.value_exact<bool>()) return *yes ? "true" : "false";
@@ -182,7 +182,7 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
   settings.cookie_secret = kDefaultSecret;
   SOTTO_RETURN_IF_ERROR(Set(&settings, "bind", kDefaultBind, "bind", "."));
   const absl::Status read = ReadFile(path, &settings);
-  // One that is there and can't be read may name users.
+  // An unreadable file is an error, because ignoring its users would disable authentication.
   const bool may_lack = path == kDefaultWebConfig && ErrorCode(read) == "FILE_MISSING";
   if (ErrorCode(read) == "FILE_MISSING" && !may_lack)
     return Invalid(path, "the file does not exist");

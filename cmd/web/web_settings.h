@@ -1,4 +1,4 @@
-// What sotto-web is told: web.toml, and variables of the same names (docs/web-ui.md).
+// The settings of sotto-web, from web.toml and environment variables (docs/web-ui.md).
 #ifndef SOTTO_CMD_WEB_WEB_SETTINGS_H_
 #define SOTTO_CMD_WEB_WEB_SETTINGS_H_
 
@@ -16,32 +16,30 @@ namespace sotto {
 
 struct WebSettings {
   Endpoint bind;
-  std::vector<std::string> nodes;  // sockets, each of one node on this machine
+  std::vector<std::string> nodes;  // socket paths of local nodes
   // "/path", "file:/path", "credential:NAME" or "env:NAME"; both or neither.
   std::string certificate, key;
-  std::string cookie_secret;  // 32 bytes, Base64; a file is made where it is missing
+  std::string cookie_secret;  // source of 32 Base64-encoded bytes; a missing file is created
   std::string logout_file;    // empty: logouts are kept in memory only
   std::chrono::seconds session = std::chrono::hours(12);
-  bool behind_proxy = false;  // which ends TLS, and names the client in X-Forwarded-For
+  bool behind_proxy = false;                  // a proxy terminates TLS and sets X-Forwarded-For
   std::map<std::string, std::string> users;   // name to bcrypt hash
   std::map<std::string, std::string> tokens;  // name to "sha256:…"
 
-  // Whether nobody has to log in.
+  // Whether authentication is disabled.
   bool is_open() const { return users.empty() && tokens.empty(); }
 };
 
 inline constexpr char kDefaultWebConfig[] = "/etc/sotto-web/web.toml";
 
-// Reads the file (the default one may be missing: then all is as by default), then `env`, which
-// wins:
-// SOTTO_WEB_BIND, _NODES, _CERTIFICATE, _KEY, _COOKIE_SECRET, _LOGOUT_FILE, _SESSION,
-// _BEHIND_PROXY. Relative paths in the file start at its directory.
-// WEB_CONFIG_INVALID with file and line; WEB_OPEN_TO_ALL: beyond loopback, and nobody has to log
-// in.
+// Reads the file, then applies the overrides in `env`: SOTTO_WEB_BIND, _NODES, _CERTIFICATE, _KEY,
+// _COOKIE_SECRET, _LOGOUT_FILE, _SESSION, _BEHIND_PROXY. Only the default file may be missing.
+// Relative paths in the file start at its directory.
+// Errors: WEB_CONFIG_INVALID with file and line; WEB_OPEN_TO_ALL (see CheckOpen).
 absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
                                             const std::map<std::string, std::string>& env);
 
-// WEB_OPEN_TO_ALL: nobody has to log in, and others than this machine's users reach the page.
+// Returns WEB_OPEN_TO_ALL if other hosts could reach the web UI without authentication.
 absl::Status CheckOpen(const WebSettings& settings);
 
 }  // namespace sotto

@@ -21,7 +21,7 @@ namespace {
 
 namespace ssl = boost::asio::ssl;
 
-// Mozilla's intermediate configuration, without what lacks forward secrecy.
+// Mozilla's intermediate configuration, limited to ECDHE for forward secrecy.
 constexpr char kCiphers[] =
     "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384:"
     "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305";

@@ -1,4 +1,4 @@
-// What a browser's connection is secured with: the certificate and key of sotto-web.
+// Builds the TLS context of sotto-web from its certificate and key.
 #ifndef SOTTO_CMD_WEB_WEB_TLS_H_
 #define SOTTO_CMD_WEB_WEB_TLS_H_
 
@@ -13,8 +13,9 @@ class context;
 
 namespace sotto {
 
-// TLS 1.2 with forward secrecy and AEAD alone, or 1.3. Each source is a path, or "file:", "env:" or
-// "credential:" (store/files/secret_source.h). WEB_TLS_INVALID, and the codes of ReadSecretSource.
+// Allows TLS 1.3, and TLS 1.2 with forward secrecy and AEAD. Each source is a path, or starts with
+// "file:", "env:" or "credential:" (store/files/secret_source.h).
+// Errors: WEB_TLS_INVALID, and those of ReadSecretSource.
 absl::StatusOr<std::shared_ptr<boost::asio::ssl::context>> MakeWebTls(
     const std::string& certificate, const std::string& key);
 
