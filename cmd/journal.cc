@@ -10,7 +10,7 @@
 namespace sotto {
 
 bool IsJournal() {
-  // systemd names the device and inode of the stream it gave; a redirected stderr is another one.
+  // JOURNAL_STREAM has the device and inode of systemd's stream. A redirected stderr differs.
   const char* stream = std::getenv("JOURNAL_STREAM");
   struct stat info {};
   if (stream == nullptr || fstat(STDERR_FILENO, &info) != 0) return false;

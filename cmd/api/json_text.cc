@@ -19,7 +19,7 @@ void AppendNumber(double value, std::string* out) {
     *out += "null";
     return;
   }
-  // 0.0004, not 4e-04, wherever people would write it out.
+  // Prefer fixed notation for ordinary magnitudes: 0.0004, not 4e-04.
   const double size = std::fabs(value);
   const bool plain = size == 0 || (size >= 1e-7 && size < 1e16);
   char buffer[64];

@@ -1,4 +1,4 @@
-// Pages about founding a cluster, tokens, joining and renewed certificates. Sorted by code.
+// Pages about cluster creation, tokens, joining and certificate renewal. Sorted by code.
 #include "cmd/codes/code_pages_internal.h"
 
 namespace sotto::internal {

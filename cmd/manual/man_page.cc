@@ -26,7 +26,7 @@ std::string_view EscapeOf(char c) {
   }
 }
 
-// No line of it is a request, and no letter of it is changed.
+// Escapes `text` so that troff reads no line as a request and substitutes no character.
 std::string Escape(std::string_view text, bool mark_code) {
   std::string out;
   bool is_code = false;
@@ -49,7 +49,7 @@ std::string Escape(std::string_view text, bool mark_code) {
 
 std::string Flowing(std::string_view text) { return Escape(text, /*mark_code=*/true) + "\n"; }
 
-// The one argument of a macro.
+// Quotes `text` as the only argument of a macro.
 std::string Argument(std::string_view text) {
   return absl::StrCat("\"", Escape(text, /*mark_code=*/false), "\"\n");
 }

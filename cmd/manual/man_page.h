@@ -1,6 +1,6 @@
-// A man page in the making: text goes in, troff with the man macros comes out.
+// Builds a man page from plain text. The output is troff with the man macros.
 //
-// Text is taken as it is, whatever troff would read in it; words between backticks become bold.
+// Characters that are special to troff are escaped. Words between backticks become bold.
 #ifndef SOTTO_CMD_MANUAL_MAN_PAGE_H_
 #define SOTTO_CMD_MANUAL_MAN_PAGE_H_
 
@@ -17,11 +17,11 @@ class ManPage {
   ManPage& Section(std::string_view title);
   ManPage& Subsection(std::string_view title);
   ManPage& Paragraph(std::string_view text);
-  // `tag` stands out, `text` is indented below it.
+  // Adds a highlighted `tag` with `text` indented below it.
   ManPage& Item(std::string_view tag, std::string_view text);
-  // A line of its own below what came last.
+  // Adds a separate line below the previous element.
   ManPage& Detail(std::string_view text);
-  // Line by line, as code.
+  // Adds preformatted lines, such as code.
   ManPage& Lines(std::string_view text);
 
   const std::string& text() const { return text_; }

@@ -35,7 +35,7 @@ constexpr struct {
     {cli::kExitBadConfig, "Invalid configuration"},
 };
 
-// Words and flags of one verb, or of a whole program.
+// Adds the arguments and flags of a command or a program.
 void AddOptions(const CLI::App& app, ManPage* page) {
   for (const CLI::Option* option : app.get_options()) {
     const std::string tag =
@@ -62,7 +62,7 @@ std::string SectionOf(const std::string& key) {
                                                           : "[" + section + "]";
 }
 
-// What `--help` shows on several lines is one paragraph here.
+// Joins lines of `--help` text into one paragraph.
 std::string Joined(std::string_view lines) {
   return absl::StrReplaceAll(std::string(lines), {{"\n  ", " "}, {"\n", ""}});
 }

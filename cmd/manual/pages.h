@@ -1,5 +1,5 @@
-// The pages of the manual that a package installs. They are written from what the programs
-// themselves parse: the command lines' trees and the table of settings.
+// The man pages that the package installs. They are generated from the programs' own command
+// definitions and the settings table.
 #ifndef SOTTO_CMD_MANUAL_PAGES_H_
 #define SOTTO_CMD_MANUAL_PAGES_H_
 

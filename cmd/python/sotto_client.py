@@ -23,10 +23,10 @@ import urllib.parse
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 
-SILENCE_S = 35.0  # the longest on a stream; sottod sends a comment every 15 s
+SILENCE_S = 35.0  # read timeout of a stream; sottod sends a comment every 15 s
 _DEFAULT_SOCKETS = ("/run/sotto/admin.sock", "/run/sotto-app/app.sock")
 PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
-           "STATE_NOT_READY")  # while it restarts
+           "STATE_NOT_READY")  # transient errors while sottod restarts
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "API_BUSY", "DAEMON_TIMEOUT", "DAEMON_GONE")
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
@@ -244,7 +244,7 @@ class Client:
         An "events_missed" event means that some user events did not reach this node.
         """
         boot_id = ""
-        ended = float("-inf")  # when the last stream did; until the first one there is no patience
+        ended = float("-inf")  # when the last stream closed; the first connect is not retried
         while True:
             is_missing = False
             try:
@@ -265,7 +265,7 @@ class Client:
                             yield {"seq": piece.number, "t": piece.data["as_of"], "event": "resync",
                                    "member": piece.data["observer"], "by": [],
                                    "detail": "some events were missed"}
-                        if is_new:  # its numbers begin at 1
+                        if is_new:  # a restarted sottod numbers its events from 1
                             since = 1
                             break
                 else:

@@ -30,7 +30,7 @@ def program(name):
 
 
 class Cluster:
-    """Nodes in a folder, each with the socket `path(name)`."""
+    """Runs nodes in one directory. Each has its socket at `path(name)`."""
 
     def __init__(self, folder):
         self.folder, self.daemons = folder, {}
@@ -82,7 +82,7 @@ class Cluster:
 
 
 class Told:
-    """The events of watch(), read by a thread of their own."""
+    """Collects the events of watch() on a separate thread."""
 
     def __init__(self, client, **options):
         self.events, self.error = [], None
@@ -187,14 +187,14 @@ class RealDaemons(unittest.TestCase):
         self.assertEqual(self.one.events(since=seq)[0], told.events[-1])
 
     def test_watching_outlives_a_restart(self):
-        # By number: the thread may begin to watch after the change.
+        # Pass a sequence number, because the thread may start watching after the change.
         told = Told(self.two, since=self.two.events(limit=1)[-1]["seq"] + 1)
         self.one.set_tags({"round": "1"})
         told.expect_event(event="updated", member="gw-1")
         self.cluster.kill("gw-2")
         self.cluster.start("gw-2")
         told.expect_event(event="resync", member="gw-2")
-        Told(self.two, since=1).expect_event(event="announced")  # it cannot send before
+        Told(self.two, since=1).expect_event(event="announced")  # it cannot send earlier
         self.two.say("after", "restart")
         told.expect_event(event="user_event", name="after")
 
@@ -223,8 +223,8 @@ class NoDaemon(unittest.TestCase):
         self.assertTrue(caught.exception.what and caught.exception.do)
 
     def answer(self, *texts, after=0.0):
-        """Gives each caller the next of `texts`, at the end the last one, and hangs up `after`
-        seconds later; None: says nothing."""
+        """Sends each client the next of `texts`, repeating the last, and disconnects `after`
+        seconds later. For None, it keeps the connection open and sends nothing."""
         listener = socket.socket(socket.AF_UNIX)
         listener.bind(self.path)
         listener.listen()

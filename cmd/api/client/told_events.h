@@ -1,5 +1,5 @@
-// The user events that a reader of the daemon's stream has been told: a new process tells those of
-// before anew, as history, and nobody wants to read them twice.
+// Remembers the user events that a reader of the daemon's stream has received. A restarted daemon
+// replays earlier events, and the reader should not see them twice.
 #ifndef SOTTO_CMD_API_CLIENT_TOLD_EVENTS_H_
 #define SOTTO_CMD_API_CLIENT_TOLD_EVENTS_H_
 
@@ -14,16 +14,16 @@ namespace sotto::api {
 
 class ToldEvents {
  public:
-  // Takes note of one as the API writes it (JSON). True if it is history that was told already.
+  // Records an event, given as the API's JSON. Returns true if it replays a recorded event.
   bool IsRepeated(std::string_view event);
 
  private:
-  // Lamport time, sender, name, payload. The time alone begins anew where all nodes do.
+  // Lamport time, sender, name, payload. The time alone repeats after all nodes have restarted.
   using Told = std::tuple<uint64_t, std::string, std::string, std::string>;
 
   static constexpr size_t kToldMax = 1024;
 
-  std::deque<Told> told_;  // in the order they came
+  std::deque<Told> told_;  // in order of arrival
 };
 
 }  // namespace sotto::api
