@@ -1,4 +1,4 @@
-// Why frames are refused.
+// The reasons for dropping a received frame.
 #ifndef SOTTO_CRYPTO_FRAME_DROP_REASON_H_
 #define SOTTO_CRYPTO_FRAME_DROP_REASON_H_
 
@@ -8,7 +8,7 @@
 
 namespace sotto {
 
-// Why a frame, or what it carried, was refused. One counter each.
+// Why a frame or its payload was dropped. Each reason has a counter.
 enum class DropReason : uint8_t {
   kNone = 0,
   kTooShort,

@@ -17,7 +17,7 @@ absl::Status Invalid(std::string_view what) {
   return CodedError(absl::StatusCode::kInvalidArgument, "REQUEST_INVALID", what);
 }
 
-// Empty: there is none, or not one text.
+// Returns the challenge password. Empty if it is missing or not a UTF-8 string.
 std::string ChallengeOf(const X509_REQ* request) {
   const int at = X509_REQ_get_attr_by_NID(request, NID_pkcs9_challengePassword, -1);
   X509_ATTRIBUTE* attribute = at < 0 ? nullptr : X509_REQ_get_attr(request, at);

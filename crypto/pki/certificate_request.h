@@ -1,5 +1,5 @@
-// Requests for certificates (PKCS#10): who asks keeps the private key where it was made, and proves
-// with the request's signature that it has it. Names and dates are the issuer's to say.
+// Certificate signing requests (PKCS#10). The private key stays with the requester, whose signature
+// proves possession of it. The issuer chooses the names and the validity period.
 #ifndef SOTTO_CRYPTO_PKI_CERTIFICATE_REQUEST_H_
 #define SOTTO_CRYPTO_PKI_CERTIFICATE_REQUEST_H_
 
@@ -13,16 +13,17 @@ namespace sotto {
 
 enum class SigningKeyKind : uint8_t { kP256, kEd25519 };
 
-// A new private key as PEM: secret, to be wiped. INTERNAL: OpenSSL refused.
+// Generates a private key as PEM. The caller must wipe it. Errors: INTERNAL if OpenSSL fails.
 absl::StatusOr<std::string> CreatePrivateKey(SigningKeyKind kind);
 
-// A request for that key, as DER. `challenge` is signed with it: what only this request can know,
-// such as the session that it is sent in; at most 128 printable characters. KEY_FILE_UNREADABLE.
+// Creates a DER request for the key. The signature covers `challenge`, which binds the request to a
+// context such as its TLS session. It has at most 128 printable characters.
+// Errors: KEY_FILE_UNREADABLE.
 absl::StatusOr<std::string> CreateCertificateRequest(std::string_view key_pem,
                                                      std::string_view challenge = {});
 
-// The public key that signed the request with this challenge, as DER. INVALID_ARGUMENT
-// REQUEST_INVALID.
+// Verifies the request's signature and challenge, and returns its public key as DER.
+// Errors: INVALID_ARGUMENT REQUEST_INVALID.
 absl::StatusOr<std::string> PublicKeyOf(std::string_view request_der,
                                         std::string_view challenge = {});
 

@@ -1,4 +1,4 @@
-// The key inside a request. For crypto/'s .cc files.
+// OpenSSL helpers for keys and certificate requests. Only for .cc files in crypto/.
 #ifndef SOTTO_CRYPTO_PKI_CERTIFICATE_REQUEST_INTERNAL_H_
 #define SOTTO_CRYPTO_PKI_CERTIFICATE_REQUEST_INTERNAL_H_
 
@@ -13,15 +13,15 @@ namespace sotto::internal {
 
 using X509ReqPtr = std::unique_ptr<X509_REQ, OpenSslFree<X509_REQ_free>>;
 
-// "<what>: <OpenSSL's reasons>", for what is made here.
+// Returns CERT_MAKE_FAILED with the message "<what>: <OpenSSL's reasons>".
 absl::Status MakeFailed(std::string_view what);
 absl::StatusOr<EvpPkeyPtr> MakeKey(SigningKeyKind kind);
 absl::StatusOr<std::string> TakeText(BIO* bio);
 absl::StatusOr<std::string> ToPem(EVP_PKEY* key);
-// Ed25519 signs without a digest of its own; the others with SHA-256.
+// Returns SHA-256, or null for Ed25519, which takes no separate digest.
 const EVP_MD* DigestFor(EVP_PKEY* key);
 
-// The public key that signed the request, with this challenge. INVALID_ARGUMENT REQUEST_INVALID.
+// Verifies the signature and challenge, and returns the key. INVALID_ARGUMENT REQUEST_INVALID.
 absl::StatusOr<EvpPkeyPtr> KeyOfRequest(std::string_view der, std::string_view challenge);
 
 }  // namespace sotto::internal

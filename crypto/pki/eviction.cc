@@ -19,7 +19,7 @@
 namespace sotto {
 namespace {
 
-// Off the front of `text`.
+// Removes the first line from `text` and returns it.
 std::string_view TakeLine(std::string_view* text) {
   const std::string_view line = text->substr(0, text->find('\n'));
   text->remove_prefix(std::min(text->size(), line.size() + 1));
@@ -89,7 +89,7 @@ bool Evictions::Add(std::string_view text, std::string_view cluster,
           return authority->VerifySignature(content, signature);
         });
     if (!is_signed) continue;
-    // Not as it came: blanks do not count in base64, and would make it as long as one likes.
+    // Re-encode the signature. Base64 ignores whitespace, so the input could have any length.
     lines_[told->name] = {told->until_ms, absl::Base64Escape(signature)};
     is_more = true;
   }

@@ -1,10 +1,9 @@
-// Who was thrown out of a cluster for good: lines that its authority has signed, that each member
-// passes on, and that never end.
+// The list of evicted hosts. The CA signs each line, and members relay it. Lines never expire.
 //
-// A line names a member and a moment. It revokes every certificate of that name whose host was let
-// in no later; that moment stands in the serial number, and a renewal keeps it. So the line covers
-// what an issuer signs that has not heard of it, and the name is free for another host at once.
-// Threads: plain values.
+// A line has a member name and a time. It revokes all certificates of that name whose host was
+// admitted at or before that time. The serial number holds the admission time, and renewal keeps
+// it. So a line also covers renewals by an issuer that has not received it, and a new host can
+// reuse the name immediately. Threads: plain values.
 #ifndef SOTTO_CRYPTO_PKI_EVICTION_H_
 #define SOTTO_CRYPTO_PKI_EVICTION_H_
 
@@ -26,35 +25,35 @@ namespace sotto {
 class Certificate;
 class Credentials;
 
-// When the host of a certificate was let in, in Unix milliseconds; 0: its serial number does not
-// say so.
+// When the certificate's host was admitted, in Unix milliseconds. Returns 0 if the serial number
+// holds no time.
 int64_t AdmittedMs(const Certificate& certificate);
 
-// The line that throws out `name`, of all admissions up to `until_ms`. INTERNAL: the authority's
-// key can sign none.
+// Signs a line that evicts all hosts admitted as `name` up to `until_ms`.
+// Errors: INTERNAL if the CA key cannot sign.
 absl::StatusOr<std::string> SignEviction(const Credentials& authority, std::string_view cluster,
                                          std::string_view name, int64_t until_ms);
 
 class Evictions {
  public:
-  // So many names. Further ones are passed over.
+  // The maximum number of names. Further names are ignored.
   static constexpr size_t kMax = 4'096;
 
-  // Takes the lines of `text` that say more than this does, and that one of `authorities` has
-  // signed for `cluster`; others are passed over. Whether there was one.
+  // Adds the lines of `text` that have a new name or a later time, if one of `authorities` signed
+  // them for `cluster`. Ignores other lines. Returns whether any line was added.
   bool Add(std::string_view text, std::string_view cluster,
            std::span<const std::shared_ptr<const Certificate>> authorities);
-  // Up to when hosts of this name are out, in Unix milliseconds; 0: none is.
+  // Hosts admitted as `name` up to this time (Unix milliseconds) are evicted. 0 if none is.
   int64_t UntilMs(std::string_view name) const;
-  // Whether this says no less than the lines of `text` do, of which there is one at least.
+  // Whether `text` has at least one eviction, and this list covers all of them.
   bool Covers(std::string_view text) const;
   size_t size() const { return lines_.size(); }
   std::vector<std::string> Names() const;
   // The signed line for this name; empty if it is not evicted.
   std::string LineOf(std::string_view name) const;
-  // A line each, sorted by name.
+  // One line per name, sorted by name.
   std::string Text() const;
-  // Of the names and their moments; never 0.
+  // A hash of the names and their times. It is never 0.
   uint64_t Digest() const;
 
  private:

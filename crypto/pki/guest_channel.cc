@@ -140,7 +140,7 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Connect(
   if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) {
     return Cut("cannot set up TLS: " + internal::DrainOpenSslErrors());
   }
-  // The key is judged below; names, dates and issuer of its certificate mean nothing.
+  // The key's fingerprint is checked below. The certificate's names, dates and issuer are ignored.
   SSL_CTX_set_verify(context, SSL_VERIFY_NONE, nullptr);
   tls->ssl.reset(SSL_new(context));
   if (!tls->ssl || SSL_set_fd(tls->ssl.get(), fd) != 1) return Cut("cannot set up TLS");
@@ -172,7 +172,7 @@ absl::Status GuestChannel::Write(std::string_view message) {
   }
   framed += message;
   size_t written = 0;
-  // Without partial writes OpenSSL takes it whole.
+  // Partial writes are disabled, so success means that the whole message was written.
   const absl::Status status =
       Drive([&] { return SSL_write_ex(tls_->ssl.get(), framed.data(), framed.size(), &written); });
   OPENSSL_cleanse(framed.data(), framed.size());

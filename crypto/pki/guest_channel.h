@@ -1,10 +1,10 @@
-// TLS 1.3 between a host that wants to join and the one that has invited it, over a connected
-// socket. Neither has a certificate that the other could judge: the guest holds the host's key
-// against its token, and proves itself by what it says.
+// TLS 1.3 over a connected socket, between a joining host (the guest) and its issuer (the host).
+// They share no CA yet. The guest checks the host's key against the fingerprint in its token, and
+// authenticates itself in its request.
 //
-// Each channel has a context of its own: no certificate, session or key of it means anything to the
-// streams between members. Threads: one at a time; it blocks, up to the deadline at most. The
-// caller has to block SIGPIPE: the other end may go at any time.
+// Each channel has its own TLS context, and shares no certificate, session or key with the streams
+// between members. Threads: one at a time. Calls block until the deadline at most.
+// The caller must block SIGPIPE, because the peer may disconnect at any time.
 // Errors: GUEST_TIMEOUT, GUEST_CUT (the connection broke), GUEST_WRONG_HOST, JOIN_BUSY.
 #ifndef SOTTO_CRYPTO_PKI_GUEST_CHANNEL_H_
 #define SOTTO_CRYPTO_PKI_GUEST_CHANNEL_H_
@@ -27,11 +27,11 @@ class GuestChannel {
   using Clock = std::chrono::steady_clock;
   static constexpr size_t kMessageBytesMax = size_t{64} << 10;
 
-  // The inviting side, once the preface is read. `fd` is taken over.
+  // The issuer's side. Call it after reading the preface. Takes ownership of `fd`.
   static absl::StatusOr<std::unique_ptr<GuestChannel>> Accept(int fd, const PemPair& host_key,
                                                               Clock::time_point deadline);
-  // The guest's: sends the preface, and nothing more before the other end has shown `host_key`.
-  // `selector` follows the preface in clear text, and tells the host which key to show.
+  // The guest's side. Sends the preface, but no message until the peer proves it has `host_key`.
+  // `selector` follows the preface in clear text, and tells the host which key to present.
   static absl::StatusOr<std::unique_ptr<GuestChannel>> Connect(
       int fd, const std::array<uint8_t, 16>& host_key, Clock::time_point deadline,
       std::string_view selector = {});
@@ -42,9 +42,9 @@ class GuestChannel {
   GuestChannel& operator=(const GuestChannel&) = delete;
 
   absl::Status Write(std::string_view message);
-  // A message of up to `bytes_max`.
+  // Reads one message of up to `bytes_max` bytes.
   absl::StatusOr<std::string> Read(size_t bytes_max = kMessageBytesMax);
-  // Hex that only the two ends of this session know: what is signed with it is signed for it.
+  // A hex value known only to the two peers. Signing it binds a request to this session.
   const std::string& session() const { return session_; }
 
  private:
@@ -60,7 +60,7 @@ class GuestChannel {
   std::string session_;
 };
 
-// As a token names it.
+// Returns the key's fingerprint, as it appears in a join token.
 absl::StatusOr<std::array<uint8_t, 16>> HostKeyOf(const PemPair& host_key);
 
 }  // namespace sotto

@@ -70,7 +70,7 @@ OSSL_LIB_CTX* ContextWithoutDecoders() {
   return context;
 }
 
-// r || s to the DER that OpenSSL verifies; empty unless both are in range and s is low.
+// Converts r || s to DER for OpenSSL. Empty unless both are in range and s is low.
 std::string EcdsaDer(std::string_view raw) {
   const BIGNUM* order = P256Order();
   const auto* bytes = reinterpret_cast<const uint8_t*>(raw.data());

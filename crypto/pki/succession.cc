@@ -42,7 +42,7 @@ bool IsSuccessor(std::string_view name, const Certificate& used,
       std::find_if(authorities.begin(), authorities.end(),
                    [name](const CertificateRef& one) { return AuthorityName(*one) == name; });
   if (successor == authorities.end()) return false;
-  // One that was renewed under its old key has signed what the old one has.
+  // A CA that was renewed with the same key already validates `used`.
   if (SignerOf(used, std::span(&*successor, 1)) != nullptr) return false;
   const CertificateRef signer = SignerOf(used, authorities);
   return signer != nullptr && IsOlder(*signer, **successor);

@@ -1,6 +1,5 @@
-// One authority of a cluster takes the place of another: members trust both for a while, and the
-// younger one signs for all who have a certificate of the older.
-// Threads: as plain functions.
+// Helpers for CA replacement. Members trust both CAs for a while, and the newer CA reissues the
+// certificates of the older one. Threads: stateless functions.
 #ifndef SOTTO_CRYPTO_PKI_SUCCESSION_H_
 #define SOTTO_CRYPTO_PKI_SUCCESSION_H_
 
@@ -12,19 +11,19 @@
 
 namespace sotto {
 
-// The one of `authorities` that has signed `certificate` itself; null: none has.
+// Returns the CA in `authorities` that directly signed `certificate`, or null.
 CertificateRef SignerOf(const Certificate& certificate,
                         std::span<const CertificateRef> authorities);
 
-// How an issuer names its authority to the members: its certificate's SHA-256.
+// The identifier of a CA that issuers send to members: the SHA-256 of its certificate.
 std::string AuthorityName(const Certificate& authority);
 
-// Whether a member that trusts `authorities` is to take a certificate of the one called `name`,
-// although `used` is not due: that one is younger than who has signed `used`.
+// Whether the CA `name` is in `authorities` and is newer than the signer of `used`. If so, the
+// member accepts a certificate from it even if `used` is not due for renewal.
 bool IsSuccessor(std::string_view name, const Certificate& used,
                  std::span<const CertificateRef> authorities);
 
-// Whether none of `authorities` is younger.
+// Whether no CA in `authorities` is newer than `authority`.
 bool IsYoungest(const Certificate& authority, std::span<const CertificateRef> authorities);
 
 }  // namespace sotto
