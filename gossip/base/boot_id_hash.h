@@ -11,7 +11,7 @@
 namespace sotto {
 
 struct BootIdHash {
-  // A boot id is a piece of a SHA-256 already, and only members' ids become keys of a table.
+  // Boot ids are already truncated SHA-256 hashes, and only members' ids are used as keys.
   size_t operator()(const BootId& id) const { return std::bit_cast<uint64_t>(id.bytes); }
 };
 

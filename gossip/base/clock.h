@@ -1,4 +1,4 @@
-// The machine's clocks, for the shell: whatever the core decides is told the time.
+// The system clocks, for code outside the protocol core. The core gets the time as an input.
 #ifndef SOTTO_GOSSIP_BASE_CLOCK_H_
 #define SOTTO_GOSSIP_BASE_CLOCK_H_
 
@@ -7,7 +7,7 @@
 
 namespace sotto {
 
-// Since 1970: for what is written down, and for the ends of certificates.
+// Wall-clock time since 1970, for stored timestamps and certificate expiry.
 inline int64_t UnixNanos() {
   return std::chrono::duration_cast<std::chrono::nanoseconds>(
              std::chrono::system_clock::now().time_since_epoch())
@@ -16,7 +16,7 @@ inline int64_t UnixNanos() {
 inline int64_t UnixMillis() { return UnixNanos() / 1'000'000; }
 inline int64_t UnixSeconds() { return UnixNanos() / 1'000'000'000; }
 
-// The clock of a node's instants (time.h): it never goes back.
+// The monotonic clock behind a node's Instant values (time.h).
 inline int64_t SteadyNanos() {
   return std::chrono::duration_cast<std::chrono::nanoseconds>(
              std::chrono::steady_clock::now().time_since_epoch())

@@ -1,5 +1,5 @@
-// How a connection begins that is no member's: a host that is to join one day says so before TLS,
-// whose first byte is another.
+// The byte that a joining host sends before its TLS handshake. It differs from the first byte of
+// TLS, so a listener can distinguish joining hosts from members.
 #ifndef SOTTO_GOSSIP_BASE_GUEST_H_
 #define SOTTO_GOSSIP_BASE_GUEST_H_
 

@@ -6,8 +6,8 @@
 
 namespace sotto {
 
-// Names the calling thread; threads that it begins inherit the name. At most 15 bytes: the kernel
-// refuses a longer one.
+// Names the calling thread. Threads that it starts inherit the name. The kernel rejects names
+// longer than 15 bytes.
 inline void NameThread(const char* name) { pthread_setname_np(pthread_self(), name); }
 
 }  // namespace sotto

@@ -1,4 +1,4 @@
-// Parts of URLs as people write them: escapes, and hosts that are this machine.
+// URL helpers: percent-decoding and detection of loopback hosts.
 #ifndef SOTTO_GOSSIP_BASE_URL_TEXT_H_
 #define SOTTO_GOSSIP_BASE_URL_TEXT_H_
 
@@ -8,10 +8,10 @@
 
 namespace sotto {
 
-// "a%20b" is "a b". Nothing for a percent sign without two hex digits. Any byte may come out.
+// Decodes "a%20b" to "a b". Returns nullopt for an invalid escape. The result may contain any byte.
 std::optional<std::string> PercentDecode(std::string_view text);
 
-// 127.0.0.0/8, ::1, localhost and names below it, in any case; `host` without brackets.
+// Matches 127.0.0.0/8, ::1, localhost and its subdomains, ignoring case. `host` has no brackets.
 bool IsLoopbackHost(std::string_view host);
 
 }  // namespace sotto

@@ -1,5 +1,5 @@
-// UTF-16, as PowerShell's `>` and Notepad's "Unicode" save a text, read as UTF-8: for secrets,
-// certificates and settings alike. Threads: as plain functions.
+// Converts UTF-16 to UTF-8, for secrets, certificates and settings saved with PowerShell's `>` or
+// Notepad's "Unicode". Threads: stateless functions.
 #ifndef SOTTO_GOSSIP_BASE_UTF16_H_
 #define SOTTO_GOSSIP_BASE_UTF16_H_
 
@@ -17,11 +17,11 @@ struct Utf16Text {
   bool is_big_endian = false;
 };
 
-// Nothing where `text` does not begin with a byte-order mark of UTF-16.
+// Returns nullopt unless `text` starts with a UTF-16 byte-order mark.
 std::optional<Utf16Text> MarkedUtf16(std::string_view text);
 
-// Writes `text` into `out`, which holds 3 bytes for each 2 of it, and returns how many it took.
-// Half a pair becomes U+FFFD and clears `is_whole`; a last odd byte is left out.
+// Converts `text` and returns the number of bytes written. `out` needs 3 bytes per 2 input bytes.
+// An unpaired surrogate becomes U+FFFD and clears `is_whole`. A trailing odd byte is ignored.
 size_t ToUtf8(const Utf16Text& text, std::span<uint8_t> out, bool* is_whole);
 
 std::string ToUtf8(const Utf16Text& text);

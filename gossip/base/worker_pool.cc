@@ -42,7 +42,7 @@ void WorkerPool::Run(std::list<std::thread>::iterator thread) {
     works_.pop_front();
     lock.unlock();
     work();
-    work = nullptr;  // what it owns goes without the lock
+    work = nullptr;  // destroys the captures outside the lock
     lock.lock();
   }
   ended_.splice(ended_.end(), threads_, thread);
@@ -60,7 +60,7 @@ void WorkerPool::Join() {
   is_closed_ = true;
   changed_.notify_all();
   while (!threads_.empty()) {
-    std::thread& first = threads_.front();  // it stays where it is when it ends
+    std::thread& first = threads_.front();  // stays valid when spliced into ended_
     lock.unlock();
     first.join();
     lock.lock();

@@ -1,8 +1,8 @@
-// Threads that are there while there is work: a process at rest has none of them.
+// A pool that starts threads on demand, so that an idle process has none.
 //
-// Works begin in the order in which they were posted; with one thread, each after the end of the
-// one before. A thread that has had nothing to do for a while ends.
-// Threads: safe. Errors: Post tells where the system grants no thread.
+// Tasks start in the order they were posted. With one thread, they run sequentially. A thread exits
+// after `idle_max` without work.
+// Threads: safe. Errors: Post returns false if no thread can be created.
 #ifndef SOTTO_GOSSIP_BASE_WORKER_POOL_H_
 #define SOTTO_GOSSIP_BASE_WORKER_POOL_H_
 
@@ -21,20 +21,20 @@ class WorkerPool {
  public:
   static constexpr std::chrono::seconds kIdleMax{10};
 
-  // `name` is that of each thread (thread_name.h), and outlives the pool.
+  // `name` is given to each thread (thread_name.h) and must outlive the pool.
   WorkerPool(const char* name, size_t threads_max, std::chrono::milliseconds idle_max = kIdleMax);
   ~WorkerPool() { Join(); }
   WorkerPool(const WorkerPool&) = delete;
   WorkerPool& operator=(const WorkerPool&) = delete;
 
-  // False: no thread runs and none can be made, or this is after Join(). The work is not kept then.
+  // Returns false and drops the task after Join(), or if no thread is running and none can start.
   [[nodiscard]] bool Post(const std::function<void()>& work);
-  // Waits for all that was posted. Not from one of the works.
+  // Waits for all posted tasks. A task must not call it.
   void Join();
 
  private:
   void Run(std::list<std::thread>::iterator thread);
-  void JoinEnded();  // with the mutex held, which none of them takes again
+  void JoinEnded();  // requires the mutex, which finished threads never lock again
 
   const char* const name_;
   const size_t threads_max_;
@@ -43,7 +43,7 @@ class WorkerPool {
   std::condition_variable changed_;
   std::deque<std::function<void()>> works_;
   std::list<std::thread> threads_;
-  std::list<std::thread> ended_;  // or about to
+  std::list<std::thread> ended_;  // threads that have exited or are about to
   size_t idle_ = 0;
   bool is_closed_ = false;
 };
