@@ -13,14 +13,14 @@
 namespace sotto {
 namespace {
 
-// The node ends a query by itself; this is for one that ends before.
+// The node normally completes the query. This margin limits the wait if the node stops first.
 constexpr std::chrono::milliseconds kMargin{1'000};
 // An eviction waits for two queries, and `sotto` gives a request 15 s.
 constexpr Duration kExtraTimeMax = Duration::Seconds(5);
 
-// Shared with the node's callbacks, which may come when nobody waits any more.
+// Shared with the node's callbacks, which may run after the caller has stopped waiting.
 struct Asking {
-  std::mutex mutex;  // held while an answer is taken
+  std::mutex mutex;  // held while an answer is processed
   std::condition_variable_any ended;
   bool is_over = false;
 };

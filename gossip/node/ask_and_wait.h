@@ -1,7 +1,7 @@
-// Asks the cluster a query and waits for what its members answer.
+// Sends a query to the cluster and waits for the answers.
 //
-// Threads: any that may block so long, so neither a callback nor one that runs an io_context of the
-// node's. Ownership: all is borrowed for the call. Errors: those of Node::Query.
+// Threads: it blocks, so do not call it from a callback or a thread that runs the node's
+// io_context. Ownership: arguments are borrowed for the call. Errors: those of Node::Query.
 #ifndef SOTTO_GOSSIP_NODE_ASK_AND_WAIT_H_
 #define SOTTO_GOSSIP_NODE_ASK_AND_WAIT_H_
 

@@ -1,8 +1,7 @@
-// Datagrams of applications on their way to the callback: so many may wait, further ones are
-// dropped, as a full socket would.
+// Queues application datagrams for the callback. Like a socket buffer, it drops them when full.
 //
-// Threads: the node's strand; the callback runs where the runner's do.
-// Ownership: what waits holds the callback.
+// Threads: the node's strand. The callback runs on the CallbackRunner.
+// Ownership: queued datagrams keep the callback alive.
 #ifndef SOTTO_GOSSIP_NODE_DATAGRAM_INBOX_H_
 #define SOTTO_GOSSIP_NODE_DATAGRAM_INBOX_H_
 
@@ -22,10 +21,10 @@ class DatagramInbox {
 
   using Callback = std::function<void(const ReceivedMessage&)>;
 
-  // `callback` null: all are dropped.
+  // If `callback` is null, all datagrams are dropped.
   DatagramInbox(std::shared_ptr<CallbackRunner> runner, Callback callback);
 
-  // False: it was dropped.
+  // Returns false if the datagram was dropped.
   bool Deliver(ReceivedMessage datagram);
 
  private:

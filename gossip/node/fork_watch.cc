@@ -9,10 +9,10 @@
 namespace sotto {
 namespace {
 
-// Grows in each process that asks after a fork; a child begins with its parent's.
+// A child inherits this counter, and increments it in its first call after the fork.
 std::atomic<uint64_t> last_number{0};
 
-// A number in memory that the kernel gives a child as zero; null where it can't.
+// Allocates a number that the kernel zeroes in a forked child. Returns null if that is unsupported.
 std::atomic<uint64_t>* MakeWiped() {
   const auto size = static_cast<size_t>(sysconf(_SC_PAGESIZE));
   void* const page =

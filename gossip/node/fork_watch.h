@@ -1,5 +1,5 @@
-// Tells a process that it is a fork of the one that made a node, without a call to the kernel: the
-// child of a fork must not seal under its parent's identity.
+// Detects a fork, normally without a system call. A forked child must not encrypt frames under its
+// parent's identity.
 #ifndef SOTTO_GOSSIP_NODE_FORK_WATCH_H_
 #define SOTTO_GOSSIP_NODE_FORK_WATCH_H_
 
@@ -7,8 +7,8 @@
 
 namespace sotto {
 
-// The same number for as long as this is one process; another one in each child of a fork. Threads:
-// safe.
+// Returns a number that is constant within a process and changes in a forked child.
+// Threads: safe.
 uint64_t ProcessNumber();
 
 }  // namespace sotto

@@ -1,7 +1,7 @@
 // An io_context with one thread that runs it until Stop().
 //
-// Threads: Stop and the destructor from one; from the loop's own thread it only ends after what it
-// runs now. Ownership: the thread holds the loop.
+// Threads: call Stop() and the destructor from one thread. If that is the loop's own thread, it
+// exits after the current handler. Ownership: the thread keeps the loop alive.
 #ifndef SOTTO_GOSSIP_NODE_LOOP_THREAD_H_
 #define SOTTO_GOSSIP_NODE_LOOP_THREAD_H_
 

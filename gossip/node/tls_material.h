@@ -1,4 +1,4 @@
-// Says of an error about certificates which part of TlsMaterial it is about, and which file.
+// Adds the affected TlsMaterial field and file name to a certificate error.
 #ifndef SOTTO_GOSSIP_NODE_TLS_MATERIAL_H_
 #define SOTTO_GOSSIP_NODE_TLS_MATERIAL_H_
 

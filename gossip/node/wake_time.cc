@@ -8,10 +8,10 @@ namespace sotto {
 namespace {
 
 constexpr Duration kGridMax = Duration::Nanos(int64_t{1} << 26);
-constexpr int64_t kLatePart = 8;       // of a wait
-constexpr int64_t kLatePartOfMax = 4;  // of what the protocol takes for a pause
+constexpr int64_t kLatePart = 8;       // a timer may be late by 1/8 of its wait
+constexpr int64_t kLatePartOfMax = 4;  // and by 1/4 of the delay that counts as a pause
 
-// In ns. Powers of two, so that a finer grid has all instants of a coarser one.
+// The grid spacing in ns. It is a power of two, so a finer grid includes every coarser one.
 int64_t GridWithin(Duration late) {
   const auto nanos = static_cast<uint64_t>(std::max<int64_t>(late.nanos(), 1));
   return static_cast<int64_t>(std::bit_floor(nanos));
@@ -32,8 +32,8 @@ Instant WakeTime(Instant now, Deadlines deadlines, const ProtocolOptions& option
   if (routine <= deadlines.urgent) return routine;
   const int64_t own = GridWithin((deadlines.urgent - now) / kLatePart);
   if (own >= shared) return routine;
-  // Most are called off, as a probe's by its ack: one gets a wake-up of its own only once no shared
-  // instant is left ahead of it.
+  // Most urgent timers are cancelled, such as a probe timeout by its ack. So a timer gets its own
+  // wake-up only when no shared wake-up remains before it.
   const Instant ahead = RoundDown(deadlines.urgent, shared);
   return ahead > now ? ahead : RoundUp(deadlines.urgent, own);
 }

@@ -1,6 +1,5 @@
-// When a node wakes for the protocol's deadlines: where it can, at instants that all nodes of this
-// host share. One wake-up then serves the timers of many, and the datagrams that they send are read
-// together.
+// Aligns a node's wake-ups to a time grid that all nodes on the host share. One wake-up then serves
+// many timers, and the resulting datagrams are read in batches.
 #ifndef SOTTO_GOSSIP_NODE_WAKE_TIME_H_
 #define SOTTO_GOSSIP_NODE_WAKE_TIME_H_
 
@@ -10,12 +9,13 @@
 namespace sotto {
 
 struct Deadlines {
-  Instant next = Instant::Never();    // of any kind
-  Instant urgent = Instant::Never();  // the next that is no routine
+  Instant next = Instant::Never();    // the next deadline of any kind
+  Instant urgent = Instant::Never();  // the next deadline that is not routine
 };
 
-// Routine waits for the next shared instant, 67 ms at most. What is urgent is late by no more than
-// that, nor than an eighth of the wait for it. May be ahead of both: ask again then.
+// A routine deadline is delayed to the next grid point, by at most 67 ms. An urgent deadline is
+// also delayed by at most an eighth of its wait. The result may precede both deadlines; in that
+// case, call again after waking.
 Instant WakeTime(Instant now, Deadlines deadlines, const ProtocolOptions& options);
 
 }  // namespace sotto

@@ -17,7 +17,7 @@ using std::chrono::steady_clock;
 
 namespace {
 
-// Streams for messages at one time, and what may wait for them.
+// Limits on concurrent message streams and on their queues.
 constexpr size_t kRunningMax = 16;
 constexpr size_t kMemberMessagesMax = 256;
 constexpr size_t kMemberBytesMax = 16 * kMessageBytesMax;
@@ -26,9 +26,9 @@ constexpr size_t kTotalBytesMax = 4 * kMemberBytesMax;
 constexpr size_t kIdleStreamsMax = 64;
 // Short, because an idle stream takes one of the receiver's StreamAdmission::kKnownMax slots.
 constexpr std::chrono::milliseconds kMessageStreamIdle{100};
-// A stream lives for 30 s; after this long another one is opened for the next message.
+// A stream lasts at most 30 s. With less than this left, the next message opens a new one.
 constexpr std::chrono::seconds kStreamLeftMin{20};
-// And after so many parts of messages: the other end reads four times as many from one stream.
+// A stream is also replaced after this many message parts, a quarter of the receiver's limit.
 constexpr int kStreamSendsMax = Conversation::kMessagesMax / 4;
 
 absl::Status NotDelivered(std::string_view why) {
@@ -36,7 +36,7 @@ absl::Status NotDelivered(std::string_view why) {
                     absl::StrCat("the message was not delivered: ", std::string(why)));
 }
 
-// The other end has read the message, and the stream may carry another.
+// Whether the peer has read the message, so that the stream can be reused.
 bool IsAnswer(const absl::Status& status) {
   const std::string code = ErrorCode(status);
   return status.ok() || code == "MESSAGE_REFUSED" || code == "MEMBER_BUSY" ||
@@ -55,7 +55,7 @@ Outboxes::Outboxes(const SessionParts& sessions, Locate locate)
       locate_(std::move(locate)),
       idle_streams_(kIdleStreamsMax, kMessageStreamIdle) {}
 
-// ---- what goes in, and how it ends --------------------------------------------------------------
+// ---- queueing and completion --------------------------------------------------------------------
 
 absl::Status Outboxes::CheckRoom(const std::string& member, size_t bytes) const {
   const auto full = [](const Backlog& backlog, const std::string& receiver) {
@@ -120,7 +120,7 @@ void Outboxes::Fail(Outbox* box, absl::Status status) {
   auto failed = std::exchange(box->waiting, {});
   if (box->sending) failed.push_front(std::exchange(box->sending, nullptr));
   if (failed.empty()) return;
-  // The last one gets `status` itself: no reference to it is let go here while others read it.
+  // Move `status` into the last call, so no reference is released here while callbacks read it.
   const std::shared_ptr<Message> last = std::move(failed.back());
   failed.pop_back();
   for (const auto& message : failed) Finish(message, status);
@@ -131,7 +131,7 @@ void Outboxes::OnTimeout(const std::string& member, const std::shared_ptr<Messag
   const auto it = boxes_.find(member);
   const bool sending = it != boxes_.end() && it->second.sending == message;
   if (sending) {
-    // Half a message may be on the stream: it ends here.
+    // Close the stream, because it may hold a partial message.
     if (const auto channel = it->second.channel.lock()) channel->Close();
   } else if (it != boxes_.end()) {
     std::erase(it->second.waiting, message);
@@ -198,12 +198,12 @@ awaitable<absl::Status> Outboxes::SendNext(SessionPartsRef parts, std::string me
   if (!*talk) {
     absl::Status status = co_await Open(parts, member, talk);
     if (!status.ok()) {
-      // Who waits behind it would only wait for the same.
+      // Fail the whole queue, because the other messages would get the same error.
       Fail(box, std::move(status));
       co_return absl::OkStatus();
     }
   }
-  if (!message->done) co_return absl::OkStatus();  // its time was up while we dialed
+  if (!message->done) co_return absl::OkStatus();  // it timed out while connecting
   box->channel = (*talk)->channel().weak_from_this();
   absl::Status status = co_await SendMessage(*talk, message->payload, message->deadline);
   box->channel.reset();

@@ -2,7 +2,7 @@
 // time that empties it. The stream then stays open briefly for the next message.
 //
 // Threads: the node's strand. Ownership: it belongs to the owner of the session parts, which every
-// coroutine here holds. `done` is called once for each accepted message, whatever becomes of it.
+// coroutine here keeps alive. `done` is called exactly once for each accepted message.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_
 #define SOTTO_GOSSIP_NODE_STREAM_OUTBOXES_H_
 
@@ -26,7 +26,7 @@ namespace sotto {
 
 class Outboxes {
  public:
-  // Where a member is reached at present; the error says why it is not.
+  // Returns a member's current address, or the reason why it is unreachable.
   using Locate = std::function<absl::StatusOr<StreamTarget>(const std::string& member)>;
 
   Outboxes(const SessionParts& sessions, Locate locate);
@@ -34,7 +34,7 @@ class Outboxes {
   // An error means that the queue is full. `done` is then not called.
   absl::Status Send(const std::string& member, std::string payload,
                     std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
-  // Ends all with `status`; nothing may be sent afterwards.
+  // Fails all pending messages with `status`. Do not call Send() afterwards.
   void Stop(const absl::Status& status);
 
  private:
@@ -47,13 +47,13 @@ class Outboxes {
     std::string payload;
     std::chrono::steady_clock::time_point deadline;
     boost::asio::steady_timer timer;
-    std::function<void(absl::Status)> done;  // taken when it is over
+    std::function<void(absl::Status)> done;  // null after completion
     Backlog* backlog;                        // of its member; valid while `done` is set
   };
   struct Outbox {
     std::deque<std::shared_ptr<Message>> waiting;
     std::shared_ptr<Message> sending;
-    std::weak_ptr<StreamChannel> channel;  // of the one that is being sent
+    std::weak_ptr<StreamChannel> channel;  // the channel that carries `sending`
     Backlog backlog;
     bool running = false;
   };

@@ -29,7 +29,7 @@ absl::Status OutOfPlace(const Conversation& talk, const char* missing) {
       absl::StrCat(talk.peer().name, " did not send its ", missing, " during a member list sync"));
 }
 
-// The rows that were asked for by their ids, at most `wanted`, into `table`.
+// Receives up to `wanted` rows that were requested by id, and appends them to `table`.
 awaitable<absl::Status> ReceiveWanted(std::shared_ptr<Conversation> talk, size_t wanted,
                                       SyncTable* table) {
   absl::StatusOr<StreamMessage> answer = co_await talk->Next();
@@ -98,7 +98,7 @@ awaitable<absl::Status> AnswerTable(std::shared_ptr<Conversation> talk, SyncRows
     const absl::Status sent = co_await talk->SendTable(std::move(wanted), {});
     if (!sent.ok()) co_return sent;
   }
-  // The client tells its tombstones first: two that write at once may wait for each other.
+  // The client sends its tombstones first, because simultaneous writes could deadlock.
   const absl::Status told = co_await ReceiveTombstones(talk);
   if (!told.ok()) co_return told;
   StreamMessage tombstones = SyncTombstones{RawOf(protocol.TombstonesFor(theirs->rows))};

@@ -1,8 +1,8 @@
-// Tables over a stream, after a SyncRequest whose hash differed: what the server holds there, what
-// it lacks back, tombstones both ways. Who knows most of a table asks for ids in place of rows, and
-// then for the rows that it lacks: the cost follows the difference.
+// Exchanges member tables after a SyncRequest with a different hash. The server sends its rows, the
+// client returns those that the server lacks, and both send tombstones. A client that knows most
+// rows requests ids first and then only the missing rows, so the cost depends on the difference.
 //
-// Threads: all on the node's strand. Included by the node's shell only.
+// Threads: the node's strand. Internal to gossip/node.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_SYNC_TABLES_H_
 #define SOTTO_GOSSIP_NODE_STREAM_SYNC_TABLES_H_
 
@@ -15,10 +15,10 @@
 
 namespace sotto {
 
-// The client's side; `first` is the answer to its request. OK: tables passed both ways.
+// The client's side. `first` is the response to its request. OK means that both directions synced.
 boost::asio::awaitable<absl::Status> ExchangeTables(std::shared_ptr<Conversation> talk,
                                                     SyncRows first);
-// The server's side: its table, and what it says to the client's.
+// The server's side: sending its own table, and responding to the client's table.
 boost::asio::awaitable<absl::Status> AnswerWithTable(std::shared_ptr<Conversation> talk,
                                                      bool by_ids);
 boost::asio::awaitable<absl::Status> AnswerTable(std::shared_ptr<Conversation> talk,
