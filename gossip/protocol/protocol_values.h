@@ -1,4 +1,4 @@
-// What goes into the core and comes out of it beside packets and actions. Plain values.
+// The core's input and output types other than packets and actions. Plain values.
 #ifndef SOTTO_GOSSIP_PROTOCOL_PROTOCOL_VALUES_H_
 #define SOTTO_GOSSIP_PROTOCOL_PROTOCOL_VALUES_H_
 
@@ -13,55 +13,56 @@
 
 namespace sotto {
 
-// Who this process is. Set once; a new boot id makes a new Identity (Rebooted).
+// This process's identity. It is immutable: a new boot id needs a new identity (HandleRebooted).
 struct SelfIdentity {
   std::string cluster;
   std::string name;
   BootId boot_id;
-  uint32_t boot_number = 1;  // persisted by the driver before it hands it in; at least 1
+  uint32_t boot_number = 1;  // at least 1; the driver must persist it first
   std::vector<Tag> tags;
-  std::vector<Endpoint> addresses;  // what our Alive will say; tells a twin from a former life
+  // The addresses in our Alive. They distinguish a name conflict from an earlier run of this node.
+  std::vector<Endpoint> addresses;
   uint64_t capabilities = 0;
 };
 
-// Where an input came from: the authenticated name and boot id of the frame's or stream's other
-// end.
+// The authenticated name and boot id of the peer that sent a frame or stream message.
 struct Source {
   std::string name;
   BootId boot_id;
-  bool to_former = false;  // it speaks to our boot id of before HandleRebooted
+  bool to_former = false;  // addressed to our boot id from before HandleRebooted
 };
 
 enum class SyncOutcome : uint8_t {
   kEqual,        // the set hashes agreed
-  kMerged,       // tables passed in both directions
-  kUnreachable,  // no connection, no handshake, or cut short
-  kRefused,      // an authenticated answer of no: certificate, key, version
+  kMerged,       // tables were exchanged in both directions
+  kUnreachable,  // the connection or handshake failed, or was interrupted
+  kRefused,      // an authenticated rejection: certificate, key or version
   kBusy,         // "try again in …"
-  kSelf,         // the address leads back to this very process
+  kSelf,         // the address belongs to this process
 };
 constexpr bool Succeeded(SyncOutcome outcome) {
   return outcome == SyncOutcome::kEqual || outcome == SyncOutcome::kMerged;
 }
 
-// Which end of a sync this node is: the one that dialed, or the one that was dialed.
+// This node's role in a sync. The client opens the connection.
 enum class SyncSide : uint8_t { kClient, kServer };
 
-// What one end of a sync calls by which name, so that the other can send what it lacks.
+// One side's view of the members, so that the peer can send what is missing.
 struct SyncTable {
-  std::vector<StatementRef> statements;  // O and accusations of the alive and suspect
-  std::vector<std::string> dead_names;   // called dead here, bounded; the other may know better
-  bool is_requested = false;             // it answers this node's sync request; never sent
+  // The own statements of alive and suspect members, and the accusations against them.
+  std::vector<StatementRef> statements;
+  std::vector<std::string> dead_names;  // dead here (bounded); the peer may have newer state
+  bool is_requested = false;            // it answers this node's sync request; never sent
 };
 
-// A client's, to a server's table or ids: what the server lacks, and the ids of what it would like.
+// The client's reply to a server's table or ids: the rows the server lacks, and the ids it wants.
 struct SyncReply {
   SyncTable lacking;
   std::vector<uint64_t> wanted;
 };
 
-// What a member may say, once its driver has had `draft` signed and handed to HandleSigned, at
-// once; or why it may not. OK without a draft: it is done already.
+// The result of a request to broadcast. The driver must immediately sign `draft` and pass it to
+// HandleSigned. OK without a draft means that the request is already complete.
 struct Say {
   SayResult result;
   std::optional<StatementDraft> draft;

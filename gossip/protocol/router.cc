@@ -11,7 +11,7 @@
 namespace sotto {
 namespace {
 
-// What one packet may make this node do.
+// Limits on the work that one packet can cause.
 constexpr int kPingsPerPacket = 16;
 constexpr int kRelaysPerPacket = 4;
 constexpr int kWantsPerPacket = 4;

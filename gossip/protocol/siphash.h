@@ -10,7 +10,7 @@
 
 namespace sotto {
 
-// SipHash-2-4 over bytes that come in pieces.
+// Incremental SipHash-2-4.
 class SipHash {
  public:
   SipHash(uint64_t k0, uint64_t k1)

@@ -1,4 +1,4 @@
-// How a node stands in its cluster, and what it has counted: what the core tells of itself.
+// The status and the counters that the protocol core reports about this node.
 #ifndef SOTTO_GOSSIP_PROTOCOL_STANDING_H_
 #define SOTTO_GOSSIP_PROTOCOL_STANDING_H_
 
@@ -15,37 +15,37 @@ namespace sotto {
 using RttHistogram = TimeHistogram<100'000, 15>;            // 100 us to 1.6 s
 using SuspicionHistogram = TimeHistogram<100'000'000, 12>;  // 100 ms to 205 s
 
-// The kinds of events that are about a member come first in EventKind.
+// The member events are the first values of EventKind.
 inline constexpr size_t kMemberEventKinds = 9;
 
 struct ProtocolCounters {
   std::array<uint64_t, kMemberEventKinds> member_events{};  // by EventKind
   RttHistogram probe_rtt;                                   // of probes that were acked directly
-  // How long members were suspected, before they answered or were called dead.
+  // How long suspicions lasted until the member refuted them or was declared dead.
   SuspicionHistogram refuted_after, died_after;
   uint64_t probes = 0;
   uint64_t probes_answered = 0;
   uint64_t probes_failed = 0;
   uint64_t probes_voided = 0;
-  uint64_t sends_refused = 0;  // datagrams that this machine did not let out
-  uint64_t loop_lags = 0;      // late turns of the event loop that told on our health
+  uint64_t sends_refused = 0;  // datagrams that the kernel refused to send
+  uint64_t loop_lags = 0;      // event loop delays that counted against local health
   uint64_t indirect_asked = 0;
   uint64_t checks = 0;  // pings of members that others accuse
   uint64_t refutations = 0;
   uint64_t accusations_ignored = 0;  // rate limit, or a signer whose last 8 were all refuted
   uint64_t syncs_started = 0;
-  uint64_t ignored = 0;  // input without sense or out of place
-  // User events: said here; handed to the application; heard again; below what is kept; beyond
-  // their sender's rate; too far ahead of the clock.
+  uint64_t ignored = 0;  // invalid or unexpected input
+  // User events: sent; delivered to the application; duplicates; older than the history; over the
+  // sender's rate limit; too far ahead of the Lamport clock.
   uint64_t events_sent = 0, events_delivered = 0, events_duplicate = 0, events_old = 0;
   uint64_t events_rate_limited = 0, events_ahead = 0;
-  // Queries: asked here; handed to the application or answered by this node itself; not new, or of
-  // a former life; acks and answers to our own that came in time, too late, or from members not
-  // asked; answers sent, sent again, and passed on for others.
+  // Queries: sent; resent; delivered to the application or answered internally; already seen or
+  // from an earlier run. Replies to our queries: in time; late; from members that were not asked;
+  // duplicates. Answers: sent; resent; relayed for other members.
   uint64_t queries_sent = 0, queries_resent = 0, queries_delivered = 0, queries_old = 0;
   uint64_t replies_heard = 0, replies_late = 0, replies_unasked = 0, replies_duplicate = 0;
   uint64_t answers_sent = 0, answers_resent = 0, answers_relayed = 0;
-  // Datagrams of applications: sent; heard; beyond their sender's rate.
+  // Application datagrams: sent; received; over the sender's rate limit.
   uint64_t datagrams_sent = 0, datagrams_heard = 0, datagrams_rate_limited = 0;
   // Member state: versions that this node signed; versions received by datagram and over TLS;
   // deltas and documents that did not match their signed hash; syncs that this node started.
@@ -53,37 +53,37 @@ struct ProtocolCounters {
   uint64_t state_syncs = 0;
 };
 
-// Whether what others send by themselves comes in, at the addresses of this node's own Alive.
+// Whether other members can reach this node at its advertised addresses.
 enum class Inbound : uint8_t {
-  kFine,         // a datagram has lately, or nobody is there to send one
-  kStreamsOnly,  // no datagram, but a stream that another member opened
-  kNothing,      // neither: others answer only over what this node opens itself
+  kFine,         // a datagram arrived recently, or there is no member to send one
+  kStreamsOnly,  // only TCP connections arrive
+  kNothing,      // members respond only on connections that this node opens
 };
 
-// How this node stands.
+// This node's status in the cluster.
 struct Standing {
-  bool announced = false;  // our Alive is out
-  bool isolated = false;   // nobody is heard, or nobody answers although others are heard
+  bool announced = false;  // our Alive has been published
+  bool isolated = false;   // no traffic arrives, or traffic arrives but no acks
   bool minority = false;   // less than half of the known members are alive here
   bool name_conflict = false;
   bool leaving = false;
   bool left = false;
   int health_score = 0;  // 0 is healthy
-  // Living members to whom this machine refused a datagram, until they are known to get ours again.
+  // Live members to which the kernel refused a datagram. Each counts until delivery is confirmed.
   size_t sends_refused = 0;
   size_t broadcasts_queued = 0;
   Inbound inbound = Inbound::kFine;
-  // Members that have found this node unreachable again and again in the last minutes, by datagram
-  // and by stream, although it answers. Two or more, so that one alone can claim nothing; sorted.
+  // Members that repeatedly failed to reach this node over UDP and TCP in the last minutes, sorted.
+  // Empty if there is only one, so one member cannot cause a finding.
   std::vector<std::string> doubted_by;
   // Live members that reply only through relays, neither by UDP nor by TCP; sorted.
   std::vector<std::string> relayed;
 };
 
-// How far the others' tables agree with ours, by the set hashes of their last acks.
+// How many members have the same table as this node, judged by the set hashes in their last acks.
 struct ViewAgreement {
-  size_t agree = 0;  // living members whose last ack had our hash
-  size_t known = 0;  // living members whose last ack says something of the present table
+  size_t agree = 0;  // live members whose last ack had our hash
+  size_t known = 0;  // live members whose last ack is recent enough to compare
 };
 
 }  // namespace sotto

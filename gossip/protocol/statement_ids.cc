@@ -12,7 +12,7 @@ std::vector<uint64_t> Sorted(std::span<const uint64_t> ids) {
   return sorted;
 }
 
-// Those whose id is among `sorted`, or those whose id is not.
+// Returns the statements whose id is in `sorted` if `among` is true, and the others if it is false.
 std::vector<StatementRef> Select(std::span<const StatementRef> held,
                                  const std::vector<uint64_t>& sorted, bool among) {
   std::vector<StatementRef> selected;
@@ -38,8 +38,8 @@ StatementDifference Compare(std::span<const StatementRef> held, std::span<const 
   const std::vector<uint64_t> sorted = Sorted(theirs);
   const std::vector<uint64_t> ours = IdsOf(held);
   StatementDifference difference{Select(held, sorted, false), {}};
-  // An id that two statements share there is held here with one of them: to ask for it would bring
-  // both, more than was asked for.
+  // Never request an id that we hold, even if the peer lists it twice. The peer would send both
+  // statements, which is more than we requested.
   std::copy_if(sorted.begin(), sorted.end(), std::back_inserter(difference.wanted),
                [&](uint64_t id) { return !std::binary_search(ours.begin(), ours.end(), id); });
   return difference;

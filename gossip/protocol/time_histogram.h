@@ -1,5 +1,5 @@
-// How long things took, counted by powers of two, so that adding one costs no more than a count.
-// Threads: none. Units: as time.h.
+// A histogram of durations. Its bucket bounds double, which keeps adding a sample cheap.
+// Threads: not synchronized. Units: as in time.h.
 #ifndef SOTTO_GOSSIP_PROTOCOL_TIME_HISTOGRAM_H_
 #define SOTTO_GOSSIP_PROTOCOL_TIME_HISTOGRAM_H_
 
@@ -14,8 +14,7 @@ namespace sotto {
 // `kBounds` bounds, each twice the one before.
 template <int64_t kFirstNanos, size_t kBounds>
 struct TimeHistogram {
-  // Of number i, all that took at most BoundOf(i) and longer than the bound before; the last one
-  // has those beyond every bound.
+  // counts[i] has the samples in (BoundOf(i - 1), BoundOf(i)]. The last bucket has no upper bound.
   std::array<uint64_t, kBounds + 1> counts{};
   Duration sum;
 

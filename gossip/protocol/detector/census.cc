@@ -39,7 +39,7 @@ bool Census::EndRound(Instant now, const Heard& heard, size_t known) {
   const bool most =
       heard.members * 4 >= asked_.size() * 3 && votes * 4 >= voters_ * 3 && heard.answers;
   if (!most && ++round_ < kRounds) return false;
-  // Of those who were alive here when it began: some may have been declared dead since.
+  // Scale the sample to the members alive at the start. Some may have been declared dead since.
   const size_t reached = (counts_self_ ? 1 : 0) + (voters_ == 0 ? 0 : living_ * votes / voters_);
   Close();
   is_unanswered_ = heard.anybody && !heard.answers;

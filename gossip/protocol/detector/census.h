@@ -1,9 +1,9 @@
-// A census: when much is silent, many are asked at once, so that a node knows within seconds
-// whether it is in the minority of what it knew, or whether nobody answers it at all; probes one by
-// one would take as many intervals as there are members.
+// When many members are silent, a census pings a sample of the cluster at once. The node then knows
+// within seconds whether it is in a minority, or gets no acks at all. Normal probing would take one
+// interval per member.
 //
-// This is its book: whom it asks, which round it is in, and what the answers mean. The protocol
-// sends the pings and arms the timer. No clock.
+// This class tracks the sample and the round, and evaluates the acks. The caller sends the pings
+// and sets the timer. It reads no clock.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_CENSUS_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_CENSUS_H_
 
@@ -17,10 +17,10 @@ namespace sotto {
 
 class Census {
  public:
-  // So many are drawn and asked; whoever does not answer, as often as this.
+  // The size of the random sample, and the maximum number of pings to a silent member.
   static constexpr size_t kSample = 48;
   static constexpr int kRounds = 5;
-  // If the first round brings no answer, so many of them are asked over a stream as well.
+  // If the first round gets no ack, this many members are also pinged over TCP.
   static constexpr size_t kStreams = 3;
   static constexpr Duration kEvery = Duration::Seconds(10);
   static constexpr Duration kAgain = Duration::Seconds(5);
@@ -29,42 +29,42 @@ class Census {
 
   bool IsOpen() const { return !asked_.empty(); }
   bool MayBegin(Instant now) const { return !IsOpen() && now >= after_; }
-  // `asked` are members by number, of `living` others who are alive here.
-  // The last `ephemeral` of `asked` do not count toward the majority, and are not among `living`.
+  // `asked` has the member numbers of a sample of the `living` other live members. The last
+  // `ephemeral` of `asked` do not count toward the majority, and are not among `living`.
   void Begin(Instant now, uint64_t nonce, std::vector<uint32_t> asked, size_t living,
              size_t ephemeral = 0, bool counts_self = true);
-  // How many of the first in asked() count toward the majority.
+  // How many leading entries of asked() count toward the majority.
   size_t voters() const { return voters_; }
   const std::vector<uint32_t>& asked() const { return asked_; }
   uint64_t nonce() const { return nonce_; }
   Instant began() const { return began_; }
 
   bool IsAck(uint32_t member, uint64_t nonce) const;
-  // Whether to try streams in this round, whose acks IsStreamAck() then knows.
+  // Returns whether to ping over TCP in this round. IsStreamAck() then recognizes those acks.
   bool TakeStreams(bool is_answered);
   bool IsStreamAck(uint64_t nonce) const { return nonce != 0 && nonce == stream_nonce_; }
 
-  // What has come of a round: how many of the asked were heard, and since its beginning whether
-  // anybody was heard, and whether anybody showed that ours arrives.
+  // The results since the census began: how many sampled members were heard from, whether any
+  // traffic arrived, and whether any of it proved that this node's packets get through.
   struct Heard {
     size_t members = 0;
     bool anybody = false;
     bool answers = false;
-    size_t ephemeral = 0;  // of `members`
+    size_t ephemeral = 0;  // included in `members`
   };
-  // True: enough is known, or the last round is over. `known`: the living and the dead that are
-  // shown, this node among them.
+  // Returns true if the census is complete: enough members responded, or this was the last round.
+  // `known` counts the listed members, live or dead, including this node.
   bool EndRound(Instant now, const Heard& heard, size_t known);
-  // Nobody by datagram, and by stream at once: our datagrams are lost, and that nobody answers them
-  // says nothing of the members. True if it ends a census.
+  // Call it when TCP gets an ack although UDP got none. Datagrams are being lost, so the missing
+  // acks say nothing about the members. Returns true if it closed a census.
   bool EndByStream();
-  // What was not heard while this process did not run proves nothing. True: ask again soon.
+  // Discards the census, since silence during a process pause proves nothing. True: repeat it soon.
   bool Void(Instant now);
 
-  // Others were heard in the last one, and none of them answered, nor has any since.
+  // The last census received traffic but no ack, and no ack has arrived since.
   bool is_unanswered() const { return is_unanswered_; }
   void Answer() { is_unanswered_ = false; }
-  // Less than half of those known answered the last one.
+  // The last census estimated that less than half of the known members are reachable.
   bool few_answer() const { return few_answer_; }
   // A census is running, and most of its sample has been silent so far.
   bool IsMostlySilent() const { return IsOpen() && round_ > 0 && heard_ * 2 < asked_.size(); }
@@ -75,12 +75,12 @@ class Census {
  private:
   void Close();
 
-  Instant after_;  // the next one
+  Instant after_;  // earliest start of the next census
   Instant began_;
-  std::vector<uint32_t> asked_;  // by number; empty while there is none
-  size_t living_ = 0;            // how many others were alive here when it began
-  uint64_t nonce_ = 0;           // 0 while there is none
-  uint64_t stream_nonce_ = 0;    // of the last one that asked over streams
+  std::vector<uint32_t> asked_;  // member numbers; empty while no census is open
+  size_t living_ = 0;            // other live members at the start
+  uint64_t nonce_ = 0;           // 0 while no census is open
+  uint64_t stream_nonce_ = 0;    // of the last census that used TCP
   size_t voters_ = 0;
   size_t heard_ = 0;  // of asked_, at the end of the last round
   int round_ = 0;

@@ -1,5 +1,5 @@
-// Members that find this node unreachable again and again, although it answers: their word on its
-// address, as its health shows it. Bounded; no clock.
+// Tracks members that repeatedly accuse this node although it refutes them. Health reports use this
+// as evidence that its address is unreliable. The size is bounded. It reads no clock.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_DOUBTERS_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_DOUBTERS_H_
 
@@ -16,8 +16,8 @@ namespace sotto {
 
 class Doubters {
  public:
-  // What one has found is remembered for so long, and counts once the same one has found it over so
-  // long a time.
+  // An accuser is forgotten kKept after its last accusation. It counts once its accusations span
+  // kLasts.
   static constexpr Duration kKept = Duration::Minutes(5);
   static constexpr Duration kLasts = Duration::Seconds(30);
   static constexpr size_t kMax = 64;
@@ -32,7 +32,7 @@ class Doubters {
     it->second.last = now;
   }
 
-  // Two or more, or none, so that one alone can claim nothing; sorted.
+  // Returns the sorted names. Empty if there is only one, so one member cannot cause a finding.
   std::vector<std::string> Names(Instant now) const {
     std::vector<std::string> names;
     for (const auto& [name, doubt] : doubts_) {

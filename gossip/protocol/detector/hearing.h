@@ -1,5 +1,5 @@
-// When this node has last heard others, and when others have last shown that they hear it. It only
-// remembers and compares; what follows is the protocol's. No clock.
+// Records when this node last received traffic, and when a member last proved that it receives this
+// node's traffic. The caller acts on the results. It reads no clock.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_HEARING_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_HEARING_H_
 
@@ -16,34 +16,34 @@ class Hearing {
   explicit Hearing(Instant now)
       : heard_(now), answered_(now), datagram_(now), dialled_(now - Duration::Hours(1)) {}
 
-  // From now on silence counts: until now this node did not listen, or there was nobody.
+  // Restarts the silence timers, after a period in which the node was not listening or was alone.
   void Restart(Instant now) { heard_ = answered_ = datagram_ = now; }
 
-  // ---- do we hear others? -----------------------------------------------------------------------
-  // A valid frame or stream came. True if it ends a silence that was concluded.
+  // ---- incoming traffic -------------------------------------------------------------------------
+  // Records a valid frame or stream. Returns true if this clears hears_nobody().
   bool Hear(Instant now) {
     heard_ = now;
     if (!std::exchange(hears_nobody_, false)) return false;
-    if (!is_unanswered_) answered_ = now;  // until now nobody could answer
+    if (!is_unanswered_) answered_ = now;  // no ack could arrive during the silence
     datagram_ = resumed_ = now;
     return true;
   }
   Instant heard() const { return heard_; }
-  // When the last silence ended; what was asked in it says nothing of the asked.
+  // When the last silence ended. Probes sent during it say nothing about their targets.
   Instant resumed() const { return resumed_; }
   void ConcludeSilence() { hears_nobody_ = true; }
   bool hears_nobody() const { return hears_nobody_; }
 
-  // ---- do others hear us? -----------------------------------------------------------------------
-  // A member has shown that what we send arrives. True if it ends what ConcludeUnanswered() said.
+  // ---- outgoing traffic -------------------------------------------------------------------------
+  // Records that a member receives our packets. Returns true if this clears is_unanswered().
   bool Answer(Instant now) {
     answered_ = now;
     return std::exchange(is_unanswered_, false);
   }
-  // There is nobody who could answer.
+  // Restarts the wait for acks, because no member could send one.
   void ExcuseAnswers(Instant now) { answered_ = now; }
   Instant answered() const { return answered_; }
-  // True if it was not concluded before.
+  // Returns true if the state changed.
   bool ConcludeUnanswered() { return !std::exchange(is_unanswered_, true); }
   bool is_unanswered() const { return is_unanswered_; }
 
@@ -54,18 +54,18 @@ class Hearing {
 
   bool IsCutOff() const { return hears_nobody_ || is_unanswered_; }
 
-  // ---- do others reach our address? -------------------------------------------------------------
-  // A datagram of another member came to an address of ours; or there is nobody to send one.
+  // ---- reachability of the advertised addresses -------------------------------------------------
+  // Call it when a member's datagram arrives, or when there is no member to send one.
   void HearDatagram(Instant now) {
     datagram_ = now;
     inbound_ = Inbound::kFine;
   }
   // A member opened a stream to us.
   void HearDial(Instant now) { dialled_ = now; }
-  // Answers and all else go to the addresses in our Alive, never to where a packet came from. So
-  // where every probe of ours is answered over a stream alone, nobody's datagrams reach these
-  // addresses; and who gets no answer by datagram tries a stream. All of it is seen here, so that
-  // nobody can claim it. Returns when to look again.
+  // Members send datagrams to the addresses in our Alive, never to a packet's source. So if our
+  // probes succeed only over TCP, no datagram reaches those addresses. Members then fall back to
+  // TCP, which shows whether that reaches us. All evidence is local, so no member can forge it.
+  // Returns when to call again.
   Instant WatchInbound(Instant now, Duration patience) {
     if (now < datagram_ + patience) return datagram_ + patience;
     if (now - answered_ < patience) {

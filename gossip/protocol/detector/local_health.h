@@ -1,6 +1,5 @@
-// How far this node may trust what it does not hear: Lifeguard's score, 0 where all is well. Each
-// point stretches its own timeouts, so that a slow or badly connected node accuses nobody of its
-// own slowness. Values and no clock.
+// Lifeguard's local health score, where 0 is healthy. Each point lengthens this node's timeouts, so
+// that a slow or badly connected node does not accuse healthy members. It reads no clock.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_LOCAL_HEALTH_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_LOCAL_HEALTH_H_
 
@@ -24,18 +23,18 @@ class LocalHealth {
 
   void Worsen(int by) { score_ = std::min(score_ + by, score_max_); }
 
-  // Something of this machine's own making went wrong: one point, at most once a probe interval.
+  // Adds one point for a local fault, at most once per probe interval.
   void OwnFault(Instant now) {
     if (now < fault_after_) return;
     fault_after_ = now + fault_every_;
     Worsen(1);
   }
 
-  // The cause of what went wrong is over: the next answer, if it is quick, ends the doubt.
+  // The cause of the faults is gone. If the next ack is quick, it resets the score to 0.
   void Excuse() { is_excused_ = true; }
 
-  // A member has answered. Within the time that a healthy node allows that says more than after a
-  // longer wait; and it says little of a machine that is at fault at this moment.
+  // Records an ack. One within a healthy node's timeout halves the score, and a slower one removes
+  // a point. With quick_checks, acks just after a local fault do not count.
   void Improve(Instant now, bool is_quick) {
     if (faults_weigh_ && now < fault_after_) return;
     if (std::exchange(is_excused_, false) && is_quick) score_ = 0;

@@ -1,4 +1,4 @@
-// One question to a member whether it is there, and what came of it so far.
+// The state of one liveness probe of a member.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBE_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBE_H_
 
@@ -16,11 +16,11 @@ struct Probe {
   uint32_t member = 0;
   BootId boot_id;
   Instant started;
-  bool is_check = false;       // because others accuse it: nobody else is asked (Prober::Check)
+  bool is_check = false;       // verifies an accusation; uses no relays (Prober::Check)
   bool is_look_ahead = false;  // one of a batch along the ring (Prober::OnLookAheadTimer)
-  bool unsent = false;         // this machine refused the ping
-  bool indirect = false;  // the ping was not answered in time: others are asked, and a stream tried
-  bool stream_unsent = false;  // and the stream
+  bool unsent = false;         // the kernel refused to send the ping
+  bool indirect = false;       // the direct ping failed, so relays and TCP are tried
+  bool stream_unsent = false;  // the TCP ping could not be sent
   struct Asked {
     uint32_t relay = 0;
     bool nacked = false;
@@ -32,7 +32,7 @@ struct Probe {
     return static_cast<size_t>(std::count_if(relays.begin(), relays.end(),
                                              [](const Asked& asked) { return asked.nacked; }));
   }
-  // No question to a relay left this machine.
+  // Whether no request to a relay left this machine.
   bool NoRelayAsked() const {
     return std::all_of(relays.begin(), relays.end(),
                        [](const Asked& asked) { return asked.unsent; });
@@ -41,13 +41,14 @@ struct Probe {
     return std::any_of(relays.begin(), relays.end(),
                        [relay](const Asked& asked) { return asked.relay == relay; });
   }
-  // What was not heard is nothing against the member: our own ping did not leave this machine, and
-  // not all of those who were asked say that they heard nothing either; or none could be asked.
+  // Whether the missing ack is no evidence against the member. If the ping was not sent, evidence
+  // needs a nack from every relay. If it was sent, the probe is void when every relay request was
+  // refused locally.
   bool IsVoid() const {
     if (unsent) return relays.empty() || Nacked() < relays.size();
     return !relays.empty() && NoRelayAsked();
   }
-  // None of its datagrams did.
+  // Whether none of the probe's datagrams left this machine.
   bool IsSwallowed() const { return unsent && NoRelayAsked(); }
 };
 

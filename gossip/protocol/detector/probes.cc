@@ -53,7 +53,7 @@ std::vector<uint64_t> Probes::NoteRefused(uint32_t member) {
 bool Probes::IsAnySwallowed() const {
   return std::any_of(probes_.begin(), probes_.end(), [](const auto& entry) {
     const Probe& probe = entry.second;
-    // Of a check nobody else was asked.
+    // A check uses no relays, so it does not count.
     return !probe.is_check && probe.indirect && probe.IsSwallowed();
   });
 }

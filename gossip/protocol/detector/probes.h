@@ -1,5 +1,5 @@
-// The probes that are under way, by nonce, and what came of each so far. It keeps them and knows
-// which ones an input is about; timers, messages and verdicts are the protocol's. No clock.
+// The probes in progress, by nonce. This class finds the probes that an input affects. The caller
+// handles timers, messages and verdicts. It reads no clock.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBES_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBES_H_
 
@@ -17,23 +17,22 @@ namespace sotto {
 class Probes {
  public:
   void Open(uint64_t nonce, Probe probe) { probes_[nonce] = std::move(probe); }
-  // Null: late, or made up.
+  // Returns null for a late or forged nonce.
   Probe* Find(uint64_t nonce);
-  // One whose timer runs.
+  // The probe must exist, as it does while its timer is set.
   Probe& Get(uint64_t nonce) { return probes_.at(nonce); }
   std::optional<Probe> Take(uint64_t nonce);
 
   bool IsProbing(uint32_t member) const;
   std::vector<uint64_t> BegunUntil(Instant latest) const;
-  // Of this member, whose ping left this machine and was not answered in time.
+  // Returns the probes of this member whose ping was sent and has timed out.
   std::vector<uint64_t> Unanswered(uint32_t member) const;
 
-  // This machine refused a datagram to `member`. Returns the probes whose own ping that was, and
-  // who now ask others at once.
+  // Records that the kernel refused a datagram to `member`. Returns the probes whose direct ping
+  // this was. They should use relays immediately.
   std::vector<uint64_t> NoteRefused(uint32_t member);
-  // Whether of any neither the ping nor a question to a relay left this machine: what it does not
-  // hear is this machine's fault. The stream decides nothing here, for a firewall that takes a SYN
-  // leaves it to run out like one that nobody answers.
+  // Whether some probe could send neither its ping nor any relay request, which is a local fault.
+  // TCP is ignored, because a SYN that a local firewall drops looks like any other timeout.
   bool IsAnySwallowed() const;
 
  private:

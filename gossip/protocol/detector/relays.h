@@ -1,5 +1,5 @@
-// Pings that this node sends for others (SWIM's ping-req), by the nonce of its own ping. Bounded,
-// in all and for each prober. No clock.
+// The pings that this node relays for other members (SWIM's ping-req), keyed by its own nonce.
+// Their number is limited in total and per prober. It reads no clock.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_RELAYS_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_RELAYS_H_
 
@@ -34,7 +34,7 @@ class Relays {
     const auto it = relays_.find(nonce);
     return it == relays_.end() ? nullptr : &it->second;
   }
-  // One whose timer runs.
+  // The relay must exist, as it does while its timer is set.
   const Relay& Get(uint64_t nonce) const { return relays_.at(nonce); }
   std::optional<Relay> Take(uint64_t nonce) {
     const auto node = relays_.extract(nonce);

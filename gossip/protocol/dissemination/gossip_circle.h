@@ -1,11 +1,11 @@
-// The few members to whom a node passes its news on, drawn from all that live.
+// The small random subset of live members that a node gossips to.
 //
-// Each pair of members that talk costs both an agreement of keys, a hello and room for a session.
-// Along edges that stay the same for a while news spreads as fast as to ever new members: a random
-// graph of so many edges for each member is connected, and log n steps wide. Every living member is
-// as likely in it as any other, however late it came. Places change hands one by one while there is
-// news, so that whoever happens to be in few circles is soon in others.
-// Deterministic for one seed; no clock. Ownership: numbers only.
+// Each pair of communicating members needs a key agreement, a hello and session memory. A stable
+// subset limits that cost, and gossip spreads just as fast: a random graph of this degree is
+// connected and has a diameter of about log n. Every live member is equally likely to be chosen,
+// whenever it joined. Entries are replaced gradually during gossip, so no member stays in few
+// circles for long.
+// Deterministic for a given seed. It reads no clock, and stores only member numbers.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DISSEMINATION_GOSSIP_CIRCLE_H_
 #define SOTTO_GOSSIP_PROTOCOL_DISSEMINATION_GOSSIP_CIRCLE_H_
 
@@ -22,10 +22,10 @@ namespace sotto {
 
 class GossipCircle {
  public:
-  // More where more are picked at once.
+  // The circle grows beyond this if Pick() requests more.
   static constexpr size_t kMembers = 16;
 
-  // A member lives from now on; `living` counts it.
+  // Call it when a member becomes live. `living` includes that member.
   void Insert(uint32_t member, size_t living, Rng& rng) {
     if (members_.size() < kMembers) {
       members_.push_back(member);
@@ -36,8 +36,7 @@ class GossipCircle {
 
   void Remove(uint32_t member) { std::erase(members_, member); }
 
-  // `count` of them, or all. `draw` gives a living member by chance, and is asked where the circle
-  // has room or a place changes hands.
+  // Returns up to `count` members. `draw` supplies a random live member for each new entry.
   std::vector<uint32_t> Pick(size_t count, size_t living, const std::function<uint32_t()>& draw,
                              Rng& rng) {
     const size_t wanted = std::min(std::max(kMembers, count), living);

@@ -1,7 +1,7 @@
-// The rows of a node's table: in the order of their names, and found by name, by number or by the
-// boot id of the process that a member runs. Private to gossip/protocol.
+// A node's member table, sorted by name and indexed by name, number and boot id. Private to
+// gossip/protocol.
 //
-// A row stays where it is until it is removed; its number is never given to another.
+// A row's address is stable until the row is removed. Member numbers are never reused.
 #ifndef SOTTO_GOSSIP_PROTOCOL_MEMBERSHIP_MEMBER_TABLE_H_
 #define SOTTO_GOSSIP_PROTOCOL_MEMBERSHIP_MEMBER_TABLE_H_
 
@@ -26,21 +26,21 @@ class MemberTable {
   const std::vector<std::unique_ptr<MemberEntry>>& rows() const { return rows_; }
   size_t size() const { return rows_.size(); }
 
-  // Null: there is none.
+  // These return null if there is no such member.
   MemberEntry* Find(std::string_view name) const { return by_name_.Find(name); }
   MemberEntry* Find(uint32_t number) const { return by_number_.Find(number); }
   MemberEntry* Find(const BootId& boot_id) const { return by_boot_.Find(boot_id); }
 
-  // A new row, of a name that has none.
+  // Adds a row. The name must not be in the table.
   MemberEntry& Add(std::string_view name);
   void Remove(MemberEntry& member);
 
-  // The member is found by this boot id from now on, unless another one is.
+  // Indexes the member under this boot id, unless another member already has it.
   void SetBoot(MemberEntry& member, const BootId& boot_id);
   void ForgetBoot(MemberEntry& member);
 
  private:
-  // Names can be made to collide, yet only by who hands out certificates.
+  // Only someone who can issue certificates could choose colliding names.
   struct Name {
     static std::string_view Of(const MemberEntry& member) { return member.name; }
     static uint64_t Hash(std::string_view name) { return RingPlaceOf(name); }

@@ -42,7 +42,7 @@ class Membership {
   // if no other member does. Counting just the live ones could give both sides a majority.
   struct Voters {
     size_t living = 0;
-    size_t known = 0;  // the living, and the dead that are shown
+    size_t known = 0;  // live members plus listed dead ones
     bool omits_ephemeral = false;
   };
   // The set hash in a member's last ack.

@@ -1,4 +1,4 @@
-// A part of something that most do without: it takes a pointer's room until it is first changed.
+// A lazily allocated field that most objects never use. It costs one pointer until it is modified.
 #ifndef SOTTO_GOSSIP_PROTOCOL_MEMBERSHIP_ON_DEMAND_H_
 #define SOTTO_GOSSIP_PROTOCOL_MEMBERSHIP_ON_DEMAND_H_
 
@@ -9,9 +9,9 @@ namespace sotto {
 template <typename Part>
 class OnDemand {
  public:
-  // As it is; at first as its constructor leaves it.
+  // Read access. Returns a default value until Edit() is called.
   const Part* operator->() const { return made_ ? made_.get() : &kUntouched; }
-  // To change it.
+  // Write access. Allocates on first use.
   Part& Edit() {
     if (!made_) made_ = std::make_unique<Part>();
     return *made_;

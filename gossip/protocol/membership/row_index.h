@@ -1,8 +1,7 @@
-// Finds the rows of a table by something that they hold themselves: a hash table of pointers alone,
-// 11 to 21 bytes for each row.
+// An index of table rows by a key stored in the row. It is a hash table of pointers, and costs 11
+// to 21 bytes per row.
 //
-// It can't be walked through, so that nothing depends on an order that hashes make. `Key` says what
-// of a row is the key, and hashes it.
+// It has no iterator, so nothing can depend on hash order. `Key` extracts and hashes a row's key.
 #ifndef SOTTO_GOSSIP_PROTOCOL_MEMBERSHIP_ROW_INDEX_H_
 #define SOTTO_GOSSIP_PROTOCOL_MEMBERSHIP_ROW_INDEX_H_
 
@@ -24,7 +23,7 @@ class RowIndex {
     return slots_[at];
   }
 
-  // No other row has the same key. It does not change while the row is in here.
+  // The key must be unique, and must not change while the row is indexed.
   void Insert(Row& row) {
     if ((count_ + 1) * 4 > slots_.size() * 3) Grow();
     Put(row);
@@ -34,7 +33,7 @@ class RowIndex {
   void Erase(const Row& row) {
     size_t hole = HomeOf(row);
     while (slots_[hole] != &row) hole = (hole + 1) & Mask();
-    // Rows behind it close up, unless they would stand ahead of their home.
+    // Shift later rows back into the hole, but never to before their home slot.
     for (size_t at = (hole + 1) & Mask(); slots_[at]; at = (at + 1) & Mask()) {
       const size_t from_home = (at - HomeOf(*slots_[at])) & Mask();
       if (from_home < ((at - hole) & Mask())) continue;
@@ -63,7 +62,7 @@ class RowIndex {
     }
   }
 
-  std::vector<Row*> slots_;  // a power of two, a quarter of them empty
+  std::vector<Row*> slots_;  // the size is a power of two; at least a quarter are empty
   size_t count_ = 0;
 };
 

@@ -72,7 +72,7 @@ class AntiEntropy {
   std::deque<std::pair<uint64_t, uint64_t>> fruitless_;
   Instant differ_since_ = Instant::Never();
   Instant hash_sync_after_;
-  int hash_sync_attempts_ = 0;  // that changed nothing
+  int hash_sync_attempts_ = 0;  // syncs that changed nothing
   int hash_sync_failures_ = 0;
   bool hash_sync_in_flight_ = false;
 };

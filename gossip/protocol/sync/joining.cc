@@ -83,7 +83,7 @@ Joining::Answer Joining::Take(Instant now, uint32_t from, uint64_t nonce, uint64
   return asked_.empty() ? Answer::kAllAgree : Answer::kAgrees;
 }
 
-// Ours may have changed since we asked, for it goes on changing.
+// Handles the contact's ack. Our hash may have changed since the ping, as updates keep arriving.
 Joining::Answer Joining::TakeContacts(Instant now, uint64_t their_hash, uint64_t own_hash) {
   const bool moves = std::exchange(contact_hash_, their_hash) != their_hash;
   asked_.clear();
@@ -129,13 +129,13 @@ std::optional<size_t> Joining::Close() {
 void Joining::SyncBegins(Instant now) {
   Close();
   ++syncs_;
-  // Whatever hashes a contact shows, the others are asked in time.
+  // A contact cannot extend the deadline with its hashes, so other members are asked eventually.
   if (!is_contact_asked_) latest_ = now + settle_max_;
 }
 
 std::optional<Duration> Joining::SyncEnded(bool has_learned) {
   if (syncs_ >= kSyncsMax) return std::nullopt;
-  // One that brings nothing has helped the other, or nobody: ever more rarely.
+  // Back off after each sync that taught this node nothing.
   fruitless_ = has_learned ? 0 : fruitless_ + 1;
   // If the contact's table changed during the sync, the pause follows its next answer.
   if (has_learned && GoesByContact()) return Duration();
