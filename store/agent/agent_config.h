@@ -22,24 +22,24 @@ struct AgentConfig {
     std::string state_dir;
   };
   struct Gossip {
-    std::vector<std::string> bind;       // "host:port", the port always given
-    std::vector<std::string> advertise;  // empty: what is bound
+    std::vector<std::string> bind;       // "host:port"; the port is always present
+    std::vector<std::string> advertise;  // empty: the bind addresses
     std::vector<std::string> join;
     bool rejoin_after_leave = false;
     std::string profile = "lan";
     std::string patience = "steady";
-    ProtocolOptions protocol;  // the profile with the single overrides applied
+    ProtocolOptions protocol;  // the profile with individual overrides applied
   };
   struct Encryption {
     bool allow_weak_key = false;
     bool allow_hex_looking_key = false;
-    std::string kek;         // a source as store/files/kek_source.h has them; empty: none
-    std::string kek_active;  // a file's name; empty: the only one
+    std::string kek;         // a KEK source (store/files/kek_source.h); empty: none
+    std::string kek_active;  // the active KEK's file name; empty: there is only one
     bool accept_plain_update = false;
   };
   struct Store {
     std::string url;
-    std::string password;       // where it lies: "env:NAME", "credential:NAME", "file:/path"
+    std::string password;       // its source: "env:NAME", "credential:NAME", "file:/path"
     std::string password_file;  // the same as "file:…"
     bool create = false;
     Duration poll = Duration::Seconds(10);
@@ -52,7 +52,7 @@ struct AgentConfig {
   struct Rotation {
     Duration interval = Duration::Hours(24 * 30);  // 0: no schedule
     Duration retire_after = Duration::Hours(24);
-    int64_t frames_max = int64_t{1} << 40;  // of one node under one key; 0: no limit
+    int64_t frames_max = int64_t{1} << 40;  // per node and key; 0: no limit
   };
   struct Tls {  // paths; crl may be empty
     std::string ca;

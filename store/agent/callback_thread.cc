@@ -30,7 +30,7 @@ void CallbackThread::Run() {
     works_.pop_front();
     lock.unlock();
     work();
-    work = nullptr;  // what it owns goes without the lock
+    work = nullptr;  // destroys the captures outside the lock
     lock.lock();
   }
   is_running_ = false;

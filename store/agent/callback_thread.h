@@ -1,8 +1,8 @@
-// The thread of the node's callbacks, which may wait for a disk: it is there while there are some.
+// Runs the node's callbacks, which may block on the disk, on a thread that starts on demand.
 //
-// Where the system grants no thread, they wait for the next one that is posted, or for Tick().
-// Threads: safe. Works run one at a time, in the order in which they were posted. Ownership: the
-// destructor waits for all but those that never found a thread, which it drops.
+// If no thread can be created, callbacks wait for the next Post() or Tick().
+// Threads: safe. Callbacks run one at a time, in the order they were posted.
+// Ownership: the destructor waits for the callbacks, but drops those that never got a thread.
 #ifndef SOTTO_STORE_AGENT_CALLBACK_THREAD_H_
 #define SOTTO_STORE_AGENT_CALLBACK_THREAD_H_
 
@@ -19,7 +19,7 @@ class CallbackThread {
  public:
   explicit CallbackThread(std::chrono::milliseconds idle_max = WorkerPool::kIdleMax);
 
-  // As NodeOptions::post_callback has to.
+  // Meets the contract of NodeOptions::post_callback.
   void Post(std::function<void()> work);
   // Call every few seconds.
   void Tick();
@@ -31,7 +31,7 @@ class CallbackThread {
   std::mutex mutex_;  // guards what follows
   std::deque<std::function<void()>> works_;
   bool is_running_ = false;
-  WorkerPool thread_;  // last: it uses what stands above, and is ended first
+  WorkerPool thread_;  // last, so that it is joined before the fields above are destroyed
 };
 
 }  // namespace sotto

@@ -17,23 +17,23 @@
 
 namespace sotto {
 
-// For a tool that root runs on a service's files: the owner of the state folder, who may own
-// secrets. Nothing for other users, or where there is no such folder.
+// When running as root, returns the state directory's owner, who may also own secret files. Returns
+// nullopt for other users, or if the directory is missing.
 std::optional<uid_t> ServiceOwner(const AgentConfig& config);
 
-// What `encryption` says, for store/files/kek_source.h and store/cluster_key.h. `also_owner` as in
-// FileRules.
+// Converts the `encryption` settings for store/files/kek_source.h and store/cluster_key.h.
+// `also_owner` is as in FileRules.
 KekSettings KekSettingsOf(const AgentConfig& config,
                           std::optional<uid_t> also_owner = std::nullopt);
 KeyPolicy KeyPolicyOf(const AgentConfig& config, KekRingRef keks);
 
-// Whether a key may be minted in this store: on a database server, which all nodes share, always;
-// in an SQLite file only without a contact outside this machine, which would have another key.
+// Whether this node may create a cluster key. A shared database server always allows it. SQLite
+// allows it only if no contact is on another machine, since that contact would have another key.
 bool MayMintKey(const AgentConfig& config);
 // Whether the store is on a database server.
 bool IsServerStore(const AgentConfig& config);
 
-// How [store] is opened. `also_owner` as in FileRules.
+// The options for opening the database in [store]. `also_owner` is as in FileRules.
 StoreOptions StoreOptionsOf(const AgentConfig& config,
                             std::optional<uid_t> also_owner = std::nullopt);
 

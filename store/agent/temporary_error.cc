@@ -11,7 +11,7 @@ namespace {
 // Sorted.
 constexpr std::string_view kMendedByTime[] = {
     "ADDRESS_IN_USE",
-    // DHCP, a VPN or a virtual address that has not come yet.
+    // An address from DHCP, a VPN or a virtual IP is not assigned yet.
     "ADDRESS_NOT_LOCAL",
     // A directory service that is not up yet.
     "ADMIN_GROUP_UNKNOWN",
@@ -22,7 +22,7 @@ constexpr std::string_view kMendedByTime[] = {
     "DB_HOST_UNKNOWN",
     "DB_HOST_UNREACHABLE",
     "DB_LOCKED",
-    // A failover that has not ended.
+    // A failover is in progress.
     "DB_READ_ONLY",
     "DB_REFUSED",
     "DB_TIMEOUT",

@@ -8,8 +8,8 @@
 
 namespace sotto {
 
-// Whether a later start with the same files may go well: something is in use, away, full or not
-// there yet.
+// Whether a later start may succeed with the same files, because a resource is only busy,
+// unreachable, full or not ready.
 bool TimeMends(std::string_view code);
 
 // The same for a status, whose kind counts too.

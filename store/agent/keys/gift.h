@@ -1,4 +1,4 @@
-// What a host that joins is given of this node's settings and secrets.
+// Collects the settings and secrets that this node sends to a joining host.
 #ifndef SOTTO_STORE_AGENT_KEYS_GIFT_H_
 #define SOTTO_STORE_AGENT_KEYS_GIFT_H_
 
@@ -9,8 +9,8 @@
 
 namespace sotto {
 
-// Where all share a database server, its URL, in which no password stands: the key is there. Else
-// the key itself, and the KEK that is to wrap it. FAILED_PRECONDITION KEY_MISSING.
+// With a shared database server, the result has its URL without a password, and the host reads the
+// key there. Otherwise it has the key and its KEK. FAILED_PRECONDITION KEY_MISSING.
 // ISSUER_NOT_SYNCED: the host would not get the current key from the server. Blocks on `database`.
 absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent,
                                    Database& database);

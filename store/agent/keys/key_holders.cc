@@ -18,7 +18,7 @@ void AddClaim(const KeyClaim& claim, const KeyRows& rows, KeyHolderView* holder)
   };
   const uint64_t sealing = here(claim.sealing_id, claim.sealing);
   raise(&holder->sealing, sealing);
-  // Its newest key may be unknown here; what it seals with it holds as well.
+  // The member's newest key may be unknown here, but it holds at least its active key.
   raise(&holder->held, std::max(sealing, here(claim.held_id, claim.held)));
 }
 

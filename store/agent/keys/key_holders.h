@@ -1,5 +1,5 @@
-// What members say that they hold, in the numbers of this store. Each store counts its keys by
-// itself; the id of a key is the same everywhere. Pure. Threads: none.
+// Maps the keys that members report to this database's generation numbers. Each database numbers
+// its keys independently, but key ids are the same everywhere. Threads: pure functions.
 #ifndef SOTTO_STORE_AGENT_KEYS_KEY_HOLDERS_H_
 #define SOTTO_STORE_AGENT_KEYS_KEY_HOLDERS_H_
 
@@ -9,8 +9,8 @@
 
 namespace sotto {
 
-// Adds what the member has said to what its row here says. Neither number falls, so the higher one
-// is the newer one. Where `rows` has no key at all, the member's own numbers count.
+// Merges the member's report into `holder`. Generations never decrease, so the higher one wins. If
+// `rows` has no keys, the member's own numbers are used.
 void AddClaim(const KeyClaim& claim, const KeyRows& rows, KeyHolderView* holder);
 
 }  // namespace sotto

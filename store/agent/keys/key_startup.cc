@@ -42,7 +42,7 @@ bool KnowsOtherMachines(const AgentConfig& config, const std::vector<KnownPeer>&
   return false;
 }
 
-// The ring of the cache.
+// Reads the keyring from the key cache.
 absl::StatusOr<NodeKeys> ReadCache(const AgentConfig& config, const KekRing& keks,
                                    uint64_t generation_seen) {
   SOTTO_ASSIGN_OR_RETURN(const KeyCache cache,
@@ -75,8 +75,8 @@ std::shared_ptr<KeyAgent> MakeAgent(const KeyStartup& start, const KeyPolicy& po
       std::move(ring));
 }
 
-// The agent of a node whose database gave `table_status`; that status again where the cache does
-// not serve, or the trouble is of a kind that a person has to mend.
+// Starts from the key cache after the database failed with `table_status`. Returns that error if
+// the cache is unusable or the failure needs an operator.
 absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& table_status,
                                FirstKeys* keys) {
   const AgentConfig& config = start.config;
@@ -102,7 +102,7 @@ absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& tabl
   return absl::OkStatus();
 }
 
-// The key of the Systems row, which is made where there is none and this node may.
+// Reads the key from the Systems row. Creates a missing key if this node is allowed to.
 absl::StatusOr<StoredKey> KeyOfSystems(const KeyStartup& start, const FirstKeys& keys) {
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
@@ -166,8 +166,8 @@ absl::Status PeekAtTable(const KeyStartup& start, FirstKeys* keys) {
   return absl::OkStatus();
 }
 
-// Looks at the table for the first time; a table without a row of this cluster takes over the key
-// of Systems.
+// Reads the key table for the first time. If it has no row for this cluster, it adopts the key from
+// the Systems row.
 absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
@@ -184,14 +184,14 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   if ((code == "KEY_ROLLBACK" || code == "KEY_RETURNS") && start.accept_rollback) {
     keys->agent->AcceptRollback();
     look = keys->agent->Look(*table);
-    // What this node remembers stays where the table cannot be used.
+    // Keep the stored generation if the table has no usable key.
     if (keys->agent->ring().keys.empty()) return look.status;
     SOTTO_RETURN_IF_ERROR(start.state->AcceptRollbackTo(keys->agent->ring().sealing_generation()));
     log({LogLevel::kWarn,
          "rollback_accepted",
          {{"generation", absl::StrCat(keys->agent->ring().sealing_generation())}}});
   }
-  // A wrong row of Systems does not keep a node from the keys of the table.
+  // An invalid Systems row does not prevent the start if the key table has keys.
   if (keys->agent->ring().keys.empty()) {
     if (IsServerStore(config)) RecordRefusedStart(*keys->agent, *table);
     return look.status;
@@ -200,7 +200,7 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
     SOTTO_RETURN_IF_ERROR(CheckKeyAtStart(*keys->agent, start.state->folder(), *table));
   }
   keys->table_status = look.status;
-  // Before others can see this node alive, so that it is known to share this store.
+  // Write the row before this node appears alive, so that members know that it shares the database.
   const absl::Status acknowledged = table->Acknowledge(keys->agent->Ack(table->Now()));
   if (!acknowledged.ok()) {
     log({LogLevel::kWarn,
