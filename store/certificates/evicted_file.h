@@ -2,7 +2,7 @@
 // (crypto/pki/cluster_record.h). Release de741cc wrote the same file without a header and a
 // checksum.
 //
-// Threads: as plain functions; they block on the disk.
+// Threads: stateless functions that block on the disk.
 #ifndef SOTTO_STORE_CERTIFICATES_EVICTED_FILE_H_
 #define SOTTO_STORE_CERTIFICATES_EVICTED_FILE_H_
 

@@ -157,7 +157,7 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
   if (last != nullptr && last->PublicKeyDer() == key) {
     const absl::Status verdict = Judge(*last, member.cluster);
     if (ErrorCode(verdict) == "CERT_REVOKED") return verdict;
-    // Asked for once more: one answer was lost, or is under way.
+    // A repeated request: the first response was lost or is still in transit.
     if (verdict.ok() && !NeedsRenewal(*last, now)) return last;
   }
   IssueRequest issue;

@@ -1,7 +1,7 @@
-// An authority that renews certificates: its folder, `authority` below the state folder, laid out
-// as `sotto certs` lays out one, so that what it has issued can be looked at and revoked there.
+// The CA that issues and renews certificates. Its directory, `authority` in the state directory,
+// has the layout of `sotto certs`, so those commands can list and revoke its certificates.
 //
-// Threads: as plain functions; they block on the disk. One process writes into the folder.
+// Threads: no mutable state; calls block on the disk. One process at a time writes the directory.
 #ifndef SOTTO_STORE_CERTIFICATES_ISSUER_H_
 #define SOTTO_STORE_CERTIFICATES_ISSUER_H_
 
@@ -26,16 +26,16 @@ std::string AuthorityFolderIn(const std::string& state_dir);
 // Makes this node an issuer, or replaces its CA. Codes of MakeFolders and AtomicWrite.
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority);
 
-// Copies DIR/NAME.crt to DIR/former/NAME-SERIAL.crt, where it can still be revoked; OK where there
-// is none. One that cannot be read stays.
+// Copies DIR/NAME.crt to DIR/former/NAME-SERIAL.crt, so that it can still be revoked. Does nothing
+// and returns OK if the file is missing or unreadable.
 absl::Status SetFormerAside(const std::string& folder, const std::string& name);
 
-// Whether a member's certificate may lie in such a folder: ca.crt is the authority's own.
-// INVALID_ARGUMENT MEMBER_NAME_INVALID.
+// Checks that NAME.crt can be stored in a CA directory, where ca.crt is reserved for the CA.
+// Errors: INVALID_ARGUMENT MEMBER_NAME_INVALID.
 absl::Status CheckIssuedName(std::string_view name);
 
-// Held while somebody writes into an authority's folder, here or in another process. Blocks until
-// then; where the folder cannot be locked, nobody waits.
+// Serializes writes to a CA directory across threads and processes. The constructor blocks until it
+// has the lock. If the directory cannot be locked, it continues without the lock.
 class AuthorityLock {
  public:
   explicit AuthorityLock(const std::string& folder);
@@ -46,8 +46,8 @@ class AuthorityLock {
   const Descriptor fd_;
 };
 
-// FAILED_PRECONDITION ISSUER_NOT_TRUSTED: who trusts `ca_pem` takes nothing that this authority
-// signs.
+// FAILED_PRECONDITION ISSUER_NOT_TRUSTED if members that trust `ca_pem` would reject this CA's
+// certificates.
 absl::Status CheckTrustedAuthority(std::string_view authority_pem, std::string_view ca_pem);
 
 // What a join token adds to a new certificate.
@@ -59,24 +59,24 @@ struct Admission {
 
 class Issuer {
  public:
-  // NOT_FOUND FILE_MISSING: this node is none. Codes of ReadSecretFile.
-  // `also_owner` as in FileRules.
+  // NOT_FOUND FILE_MISSING if this node is not an issuer, and the errors of ReadSecretFile.
+  // `also_owner` is as in FileRules.
   static absl::StatusOr<Issuer> Open(const std::string& state_dir,
                                      std::optional<uid_t> also_owner = std::nullopt);
-  // … and FAILED_PRECONDITION ISSUER_NOT_TRUSTED where members, who trust `ca_pem`, would take
-  // nothing that it signs. Codes of Credentials::FromPem: the files are damaged.
+  // Like Open, but also applies CheckTrustedAuthority. Damaged files give the errors of
+  // Credentials::FromPem.
   static absl::StatusOr<Issuer> OpenTrusted(const std::string& state_dir, std::string_view ca_pem);
-  // … for whoever cannot go on without one: FAILED_PRECONDITION NO_ISSUER where this node is none.
+  // Like OpenTrusted, but returns FAILED_PRECONDITION NO_ISSUER if this node is not an issuer.
   static absl::StatusOr<Issuer> Require(const std::string& state_dir, std::string_view ca_pem);
   ~Issuer();
   Issuer(Issuer&&) = default;
   Issuer& operator=(Issuer&&) = default;
 
-  // A certificate for a host that is let in now: for the key of a request
-  // (certificate_request.h), written to NAME.crt before it
-  // is returned; the one that lies there, where it is for this key and not yet due. Codes of
-  // CheckIssuedName, SignCertificateRequest and AtomicWrite; FAILED_PRECONDITION CERT_EXPIRED: the
-  // authority has ended; PERMISSION_DENIED CERT_REVOKED: what this key had was revoked.
+  // Issues a certificate for a joining host's request (certificate_request.h), and writes it to
+  // NAME.crt before returning. Reuses the stored certificate if it has the same key and is not due
+  // for renewal. Errors: those of CheckIssuedName, SignCertificateRequest and AtomicWrite;
+  // FAILED_PRECONDITION CERT_EXPIRED if the CA has expired; PERMISSION_DENIED CERT_REVOKED if this
+  // key's certificate was revoked.
   absl::StatusOr<CertificateRef> Sign(const CertificateIdentity& member, std::string_view request,
                                       std::string_view challenge = {}, Admission admission = {},
                                       int64_t now_unix_ms = UnixMillis()) const;
@@ -90,15 +90,15 @@ class Issuer {
   absl::StatusOr<std::string> Evict(const CertificateIdentity& member, int64_t admitted_ms,
                                     int64_t now_unix_ms = UnixMillis()) const;
 
-  // … of all admissions up to just that moment.
+  // Signs an eviction line for exactly the admissions up to `until_ms`.
   absl::StatusOr<std::string> EvictUntil(const CertificateIdentity& member, int64_t until_ms) const;
 
   // The signed line for an entry of the cluster record. Codes of SignRecordEntry.
   absl::StatusOr<std::string> SignEntry(const std::string& cluster, const RecordEntry& entry) const;
 
-  // What was issued last to that name; null: nothing that is known here.
+  // The last certificate that this issuer stored for the name, or null.
   CertificateRef LastIssued(const std::string& name) const;
-  // Whether the list in this folder revokes it, or its host was thrown out.
+  // Whether this CA's revocation list or an eviction revokes the certificate.
   bool IsRevoked(const Certificate& certificate, const std::string& cluster) const;
 
   const PemPair& authority() const { return authority_; }
@@ -115,7 +115,7 @@ class Issuer {
   absl::Status Judge(const Certificate& certificate, const std::string& cluster) const;
 
   std::string folder_;
-  std::string evicted_;  // lines
+  std::string evicted_;  // the lines of the cluster record
   PemPair authority_;
   CredentialsRef credentials_;
 };

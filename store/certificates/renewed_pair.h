@@ -1,8 +1,8 @@
-// The certificate that took the place of the configured one, with its key: `renewed.pem` in the
-// state folder, since a service may not write where its configuration lies.
+// The renewed certificate and key that replace the configured pair. They are in `renewed.pem` in
+// the state directory, because a service may not be able to write to its configuration directory.
 //
-// It counts as long as the configured certificate is the one that it was made for: who puts another
-// file there has the last word. Threads: as plain functions; they block on the disk.
+// The file applies only to the configured certificate that it renews. If the operator installs
+// another certificate, that one is used. Threads: stateless functions that block on the disk.
 #ifndef SOTTO_STORE_CERTIFICATES_RENEWED_PAIR_H_
 #define SOTTO_STORE_CERTIFICATES_RENEWED_PAIR_H_
 
@@ -34,14 +34,14 @@ absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std:
 // `configured` can still serve.
 bool PrefersRenewed(const Certificate& configured, const Certificate& renewed, int64_t now_unix_s);
 
-// Puts the renewed pair in the place of `pair`, the configured one, where there is one for it;
-// gives the fingerprint of the configured certificate, or nothing where that pair is none: who uses
-// it says so. A renewed pair that cannot be read does not count. `also_owner` as in FileRules.
+// Replaces the configured `pair` with its renewed pair, if a readable one exists. Returns the
+// configured certificate's fingerprint, or empty if that pair is invalid; the code that uses the
+// pair reports the error. `also_owner` is as in FileRules.
 std::string UseRenewedPair(const std::string& state_dir, PemPair* pair,
                            std::optional<uid_t> also_owner = std::nullopt);
 
-// Keeps `renewed` durably in the place of the configured certificate with that fingerprint. Codes
-// of AtomicWrite.
+// Durably stores `renewed` as the replacement for the certificate with the fingerprint
+// `configured`. Errors: those of AtomicWrite.
 absl::Status KeepRenewedPair(const std::string& state_dir, const std::string& configured,
                              const PemPair& renewed);
 

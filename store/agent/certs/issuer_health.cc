@@ -21,7 +21,7 @@ constexpr size_t kNamesMax = 5;
 constexpr char kRecoveryAdvice[] =
     "run `sotto issuer add --recovery FILE` on a member, with the recovery file from `sotto init`";
 
-// Of the best issuer, from worst to best.
+// The state of the best issuer, ordered from worst to best.
 enum class Presence : uint8_t { kNeverHadOne, kGone, kUnknown, kDown, kLive };
 
 Presence PresenceOf(const IssuerFacts& facts) {
