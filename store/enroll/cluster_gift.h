@@ -1,4 +1,4 @@
-// What every host that joins is given beside its own certificate.
+// The secrets and settings that a joining host receives in addition to its certificate.
 #ifndef SOTTO_STORE_ENROLL_CLUSTER_GIFT_H_
 #define SOTTO_STORE_ENROLL_CLUSTER_GIFT_H_
 
@@ -7,10 +7,10 @@
 namespace sotto {
 
 struct ClusterGift {
-  // The cluster's key and what is to wrap it, as their files hold them: secrets, to be wiped. No
-  // key: it lies in the store that all share.
+  // The cluster key and the KEK, in their file formats. Wipe them after use. `key` is empty if the
+  // host reads it from a shared database.
   std::string key, kek;
-  // Settings: nothing that names a program or a file.
+  // Settings. None of them may name a program or a file.
   std::string profile, store_url;
 };
 

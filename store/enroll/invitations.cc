@@ -19,12 +19,12 @@
 namespace sotto {
 namespace {
 
-// The pair that guests know a host by is good for as long as anybody would wait.
+// The certificate that the issuer presents to joining hosts effectively never expires.
 constexpr int64_t kHostKeyValidS = 100 * 365 * 86'400LL;
-// An ended invitation is remembered that long, so that its guest hears that it has ended.
+// An expired token is kept this long, so that it is reported as expired instead of unknown.
 constexpr int64_t kRememberedS = 30 * 86'400;
-// A longer book forgets all that have ended. Open ones alone, each with as many guests as it may
-// have, stay far below the end.
+// Above this size, all expired tokens are dropped. Valid tokens alone stay far below kBookBytesMax,
+// even when fully used.
 constexpr size_t kLongBookBytes = size_t{4} << 20;
 constexpr size_t kBookBytesMax = size_t{64} << 20;
 constexpr size_t kHashBytes = 32;
@@ -73,8 +73,8 @@ void DropOld(invite::InvitationBook* book, int64_t now_unix_s) {
              all->end());
 }
 
-// A clock that was set back does not make a token's life longer: it begins anew at most. True: the
-// book has changed.
+// If the clock went back, restarts the lifetime of tokens that are now dated in the future, so that
+// the jump is not added to it. Returns true if the book changed.
 bool FollowClock(invite::InvitationBook* book, int64_t now_unix_s) {
   bool has_changed = false;
   for (invite::Invitation& one : *book->mutable_invitations()) {
@@ -89,7 +89,7 @@ bool FollowClock(invite::InvitationBook* book, int64_t now_unix_s) {
 
 absl::Status AddHostKey(invite::InvitationBook* book, int64_t now_unix_s) {
   if (!book->host_key().empty()) return absl::OkStatus();
-  // Any certificate that signs itself will do: guests look at its key alone.
+  // Any self-signed certificate works, because joining hosts check only its key.
   SOTTO_ASSIGN_OR_RETURN(
       PemPair pair, CreateAuthority("guests", SigningKeyKind::kP256, now_unix_s, kHostKeyValidS));
   book->set_host_certificate(std::move(pair.certificate_pem));
@@ -161,11 +161,11 @@ bool ApplyRecord(const ClusterRecord& record, invite::Invitation* invitation, in
   return changed;
 }
 
-// The invitation by which the guest may come in.
+// Finds the invitation for `secret`, and checks that it admits the guest.
 absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::string_view secret,
                                          const Invitations::Guest& guest, int64_t now_unix_s) {
   const std::string hash = HashOf(secret);
-  // By its hash: how long this takes says nothing about the secret.
+  // Compare hashes, so that the timing reveals nothing about the secret.
   auto* all = book->mutable_invitations();
   const auto found = std::find_if(all->begin(), all->end(),
                                   [&](const auto& one) { return one.secret_hash() == hash; });

@@ -56,9 +56,9 @@ class Invitations {
 
   explicit Invitations(std::string state_dir);
 
-  // A new token for hosts that find this one at `addresses`. INVALID_ARGUMENT INVITATION_INVALID;
-  // RESOURCE_EXHAUSTED INVITATIONS_FULL; codes of AtomicWrite. Evictions up to `created_unix_ms`
-  // (0: now) do not revoke a token for a name.
+  // Creates a token that points to this issuer at `addresses`. INVALID_ARGUMENT INVITATION_INVALID;
+  // RESOURCE_EXHAUSTED INVITATIONS_FULL; codes of AtomicWrite.
+  // Evictions up to `created_unix_ms` (0: now) do not revoke a token for a name.
   absl::StatusOr<InviteToken> Add(const InviteParams& params, std::vector<Endpoint> addresses,
                                   int64_t now_unix_s, int64_t created_unix_ms = 0);
 
@@ -74,7 +74,7 @@ class Invitations {
   // name, and frees the name. Returns the entries of revoked tokens that the record lacks.
   absl::StatusOr<std::vector<RecordEntry>> Reconcile(const ClusterRecord& record,
                                                      int64_t now_unix_s);
-  // What Reconcile has done for this name. Available until 30 days after a token's end.
+  // What Reconcile has done for this name. Available until 30 days after a token expires.
   absl::StatusOr<RevokedTokens> RevokedFor(const std::string& name);
 
   struct Guest {
@@ -94,13 +94,14 @@ class Invitations {
   };
   // The codes of Check, except NAME_TAKEN.
   absl::StatusOr<Grant> Inspect(std::string_view secret, Guest guest, int64_t now_unix_s);
-  // Whether the guest may come in. True: the invitation is for just this name. PERMISSION_DENIED
-  // TOKEN_UNKNOWN, TOKEN_ENDED, TOKEN_USED_UP, TOKEN_OTHER_NAME; NAME_TAKEN: another guest has it.
+  // Checks that the guest may join. Returns true if the token was issued for this name only.
+  // PERMISSION_DENIED TOKEN_UNKNOWN, TOKEN_ENDED, TOKEN_USED_UP, TOKEN_OTHER_NAME; NAME_TAKEN if
+  // another guest has the name.
   absl::StatusOr<bool> Check(std::string_view secret, const Guest& guest, int64_t now_unix_s);
-  // The same, and it counts: once for each key.
+  // Like Check, but also records the use. A repeat with the same key counts only once.
   absl::Status Use(std::string_view secret, const Guest& guest, int64_t now_unix_s);
 
-  // What guests know this host by; empty before the first invitation.
+  // The key pair that this issuer presents to joining hosts. Empty before the first token.
   absl::StatusOr<PemPair> HostKey();
 
   struct GroupHost {

@@ -82,7 +82,7 @@ bool IsFinal(const InviteToken& token, const absl::Status& status) {
     return code == "TOKEN_ENDED" || code == "NAME_TAKEN" || code == "CERT_REVOKED" ||
            code == "MEMBER_NAME_INVALID";
   }
-  // One address of several may lead elsewhere from here: private ones do.
+  // One of the token's addresses, such as a private one, may reach a different host from here.
   return code != "GUEST_WRONG_HOST" && code != "JOIN_BUSY" && code != "ISSUER_NOT_SYNCED";
 }
 

@@ -17,7 +17,7 @@ namespace sotto {
 struct Joined {
   std::string cluster;
   std::string certificate_pem;
-  std::string authority_pem, revoked_pem;  // whom members trust; empty `revoked_pem`: no list
+  std::string authority_pem, revoked_pem;  // the trusted CAs, and the revocation list if any
   std::string evicted;                     // the cluster record (crypto/pki/cluster_record.h)
   std::vector<std::string> contacts;
   std::vector<std::string> contact_names;  // in the same order; empty from release de741cc
@@ -26,7 +26,7 @@ struct Joined {
   bool knows_previous_key = false;  // the cluster has certified JoinOptions::previous_key_pem
   ClusterGift gift;
   Endpoint found_at;  // the inviting host
-  Endpoint own;       // this host's address on the way there, without a port
+  Endpoint own;       // the local address of that connection, without a port
 };
 
 // Overwrites the cluster key and the KEK.
@@ -40,12 +40,12 @@ struct JoinOptions {
   std::string_view previous_key_pem = {};
 };
 
-// Tries the token's addresses in turn. `key_pem` lies on this host's disk already, so that a lost
-// answer can be asked for again. Blocks for DNS and then for `within` at most. While an issuer says
-// that it is busy, it retries for up to 30 times as long, and then fails with JOIN_BUSY.
-//   UNAVAILABLE JOIN_UNREACHABLE: nobody answered there, with the reason of each; GUEST_WRONG_HOST;
-//   what the host refuses with: TOKEN_ENDED, NAME_TAKEN, …; FAILED_PRECONDITION CLOCK_WRONG: this
-//   host's clock lies outside of the certificate's time.
+// Tries the token's addresses in turn. Store `key_pem` first, so that the request can be repeated
+// if the response is lost. Blocks for DNS and then for `within` at most. While an issuer says that
+// it is busy, it retries for up to 30 times as long, and then fails with JOIN_BUSY.
+// Other errors: UNAVAILABLE JOIN_UNREACHABLE, with the reason for each address; GUEST_WRONG_HOST;
+// the issuer's rejection, such as TOKEN_ENDED or NAME_TAKEN; FAILED_PRECONDITION CLOCK_WRONG if
+// this host's clock is outside the certificate's validity period.
 absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& name,
                                  const std::string& key_pem, std::chrono::milliseconds within,
                                  const JoinOptions& options = {});

@@ -24,7 +24,7 @@ namespace {
 using boost::asio::ip::tcp;
 using boost::system::error_code;
 
-// As long as files of authorities and of revoked certificates may be.
+// Large enough for the CA file and the revocation list at their size limits.
 constexpr size_t kAnswerBytesMax = size_t{20} << 20;
 constexpr size_t kAddressesPerNameMax = 16;
 constexpr int kFirstByteWithinMs = 1'000;

@@ -21,7 +21,7 @@ namespace sotto::internal {
 std::vector<Endpoint> AddressesOf(const InviteToken& token, std::mt19937& random,
                                   std::string* failures);
 
-// A connected socket, by a deadline; -1 and the reason where there is none.
+// Connects before the deadline and returns the socket. On failure, returns -1 and sets `why`.
 int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endpoint* own,
          std::string* why);
 

@@ -13,12 +13,12 @@
 namespace sotto {
 namespace {
 
-// RFC 4648's base32 in small letters: nothing that a shell, a mail or a double click breaks.
+// Lowercase base32 (RFC 4648), which survives shells, email and selection by double click.
 constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyz234567";
 constexpr size_t kChecksumBytes = 4;
-// An address is told by how long it is: 4 or 16 bytes, then the port.
+// An address is encoded as its length (4 or 16), its bytes and the port.
 constexpr size_t kIp4Bytes = 4, kIp6Bytes = 16;
-// In place of that length: a DNS name follows, with its own length first; the token is for a group.
+// Tags that replace that length. They mark a length-prefixed DNS name and a group token.
 constexpr char kDnsNameTag = 1, kGroupTag = 2;
 constexpr size_t kDnsNameBytesMax = 255;
 
@@ -34,7 +34,7 @@ std::string Encode(std::string_view bytes) {
   return text;
 }
 
-// Nothing where a letter is none.
+// Returns an empty string if a character is invalid.
 std::string Decode(std::string_view text) {
   std::string bytes;
   uint32_t held = 0;
@@ -144,7 +144,7 @@ absl::StatusOr<InviteToken> ParseToken(std::string_view text) {
     if (!TakeField(&rest, &token)) return Incomplete();
   }
   const size_t places = token.addresses.size() + token.dns_names.size();
-  // Spelt in one way alone: a letter too many is a mistake, too.
+  // Accept only the canonical encoding, so that an extra character is an error too.
   if (places == 0 || places > kTokenAddressesMax || ToString(token) != word) return Incomplete();
   return token;
 }

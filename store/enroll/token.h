@@ -1,7 +1,7 @@
-// The token that a host joins with: `sotto1-…`, one word to paste.
+// The join token: `sotto1-…`, a single word that is easy to paste.
 //
-// It holds a secret that the inviting host knows by its hash alone, the fingerprint of the key by
-// which that host is known, and where it is. Threads: as plain functions.
+// It contains a secret, the fingerprint of the issuer's key, and the issuer's addresses. The issuer
+// stores only the secret's hash. Threads: stateless functions.
 #ifndef SOTTO_STORE_ENROLL_TOKEN_H_
 #define SOTTO_STORE_ENROLL_TOKEN_H_
 
@@ -42,8 +42,8 @@ std::string TokenIdOfHash(std::string_view secret_hash);
 bool IsTokenDnsName(std::string_view text);
 
 std::string ToString(const InviteToken& token);
-// INVALID_ARGUMENT TOKEN_INCOMPLETE: a part is missing or mistyped; TOKEN_INVALID: no token at all,
-// or of a later version.
+// INVALID_ARGUMENT TOKEN_INCOMPLETE: a part is missing or mistyped. TOKEN_INVALID: the text is not
+// a token, or is from a later version.
 absl::StatusOr<InviteToken> ParseToken(std::string_view text);
 
 }  // namespace sotto
