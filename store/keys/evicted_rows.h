@@ -25,7 +25,7 @@ class EvictedRows {
 
   // The evicted hosts whose access no operator has removed yet.
   std::vector<std::string> WithAccess() const;
-  // The other evicted hosts that have used the database. A later host of the same name is none.
+  // The other evicted hosts that have used the database. A later host of the same name is excluded.
   std::vector<std::string> Writing(const Roster& roster) const;
 
  private:

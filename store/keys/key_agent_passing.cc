@@ -1,4 +1,4 @@
-// KeyAgent, what passes between members.
+// The KeyAgent methods that transfer keys between members.
 #include <algorithm>
 #include <utility>
 
@@ -16,8 +16,8 @@ namespace {
 
 using absl::StatusCode;
 
-// How far the number of a key from a member may be ahead: more rotations than a cluster ever sees,
-// and room for as many again.
+// How far a received key's number may be ahead. This exceeds any real number of rotations, but
+// keeps a member from exhausting the number range.
 constexpr uint64_t kNumberAheadMax = 1'000'000;
 
 }  // namespace
@@ -28,7 +28,7 @@ std::string KeyAgent::Offer(KeyId id) const {
   return key == nullptr || key->opens_only || !MayLeave(*key) ? std::string() : key->wrapped;
 }
 
-// What is not older than the sealing key, and what others still seal with.
+// A key may be sent if it is not older than the active key, or other members still encrypt with it.
 bool KeyAgent::MayLeave(const NodeKey& key) const {
   if (key.opens_only) return true;
   return key.key->generation() >= ring_.sealing_generation() && !(key.provisional && table_counts_);
@@ -101,7 +101,7 @@ bool KeyAgent::UseNewer(KeyId id) {
   return true;
 }
 
-// Others seal with it, and this node with a newer one: its generation is below all.
+// Keeps a key only to decrypt other members' traffic. Generation 0 ranks it below all other keys.
 void KeyAgent::OpenOnly(NodeKey* key) {
   key->opens_only = true;
   key->state = KeyState::kRetired;
@@ -109,7 +109,7 @@ void KeyAgent::OpenOnly(NodeKey* key) {
   if (lowest.ok()) key->key = *lowest;
 }
 
-// ---- where hosts have a store each --------------------------------------------------------------
+// ---- per-node databases -------------------------------------------------------------------------
 
 KeyLineage KeyAgent::lineage() const {
   const std::lock_guard lock(mutex_);
@@ -189,7 +189,7 @@ bool KeyAgent::DropUnnumbered(KeyId id) {
          }) > 0;
 }
 
-// A key that the store has lost is not named, so that it may come again.
+// Omits keys that the database has lost, so that members offer them again.
 std::vector<KeyId> KeyAgent::KnownKeys() const {
   const std::lock_guard lock(mutex_);
   std::vector<KeyId> ids = lineage_.ids();
@@ -240,7 +240,7 @@ std::string KeyAgent::OfferTo(KeyId id, const KeyPeer& peer) const {
   if (peer.known.empty()) return Offer(id);
   const std::lock_guard lock(mutex_);
   const NodeKey* key = ring_.Find(id);
-  // Who knows it and does not hold it has removed it.
+  // A peer that knows the key but does not hold it has removed it.
   if (key == nullptr || !MayLeave(*key) || absl::c_linear_search(peer.known, id)) return {};
   const KekRef kek = policy_.keks != nullptr ? policy_.keks->active() : SharedSecret(peer.known);
   if (kek == nullptr) return {};
@@ -296,7 +296,7 @@ absl::Status KeyAgent::TakePassed(std::string_view text, const Admit& admit) {
   const uint64_t generation = std::max(ring_.newest(), table_newest_) + 1;
   SOTTO_ASSIGN_OR_RETURN(taken.key, WithGeneration(key, generation));
   const bool has_order = rank.number > KeyLineage::kFirstNumber && rank > own;
-  // Where numbers tell no order, the sender does, who has used both.
+  // If the numbers give no order, trust the sender, which has used both keys.
   const bool may_succeed = passed.succeeds && rank.number == KeyLineage::kFirstNumber;
   const bool succeeds = may_succeed && newest.key->id() == ring_.sealing;
   taken.waits = may_succeed && !succeeds;

@@ -30,7 +30,7 @@ struct KeyOptions {
   std::string cluster, node;
   std::chrono::milliseconds poll{10'000};
   RotationSettings rotation;
-  uint64_t frames_max = 0;    // rotate after this node has encrypted so many frames; 0: never
+  uint64_t frames_max = 0;    // rotate after this node has encrypted this many frames; 0: never
   absl::Status table_status;  // the result of reading the table at the start
   bool from_cache = false;    // the node started with the keys of its cache
   LogSink log;                // null: the node's

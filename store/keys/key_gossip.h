@@ -97,7 +97,7 @@ class KeyGossip final : public KeyCourier {
   Reports reports_;
   int64_t waits_until_ms_ = 0;
   std::vector<Held> held_;
-  // What members have and this node lacked when it heard of it.
+  // A key that members reported and that this node lacked at the time.
   uint64_t wanted_generation_ = 0;
   std::optional<KeyId> wanted_id_;
   // Forged key ids must not make this node connect without a pause.

@@ -2,10 +2,10 @@
 // members share whatever their stores count, and of each a secret that opens no frame. Under that a
 // newer key may pass to a member that has been away (docs/internals/rotation.md).
 //
-// A key's number is one more than the highest that its maker knew, and never changes. The higher
-// number is the newer key, of two with one number the higher id: so members that meet end with one
-// key, whoever made which when. A key that a person has brought, or that is older than this order,
-// has kFirstNumber, which tells none, until somebody who knows better is met.
+// A key's number is one more than the highest that its creator knew, and never changes. The higher
+// number is the newer key, and the higher id breaks ties, so members converge on one key. An
+// imported key, or one that predates this numbering, has kFirstNumber. That implies no order, and
+// lasts until a member reports the real number.
 // Threads: none; the owner serialises calls.
 #ifndef SOTTO_STORE_KEYS_KEY_LINEAGE_H_
 #define SOTTO_STORE_KEYS_KEY_LINEAGE_H_
@@ -30,10 +30,10 @@ absl::StatusOr<KekRef> HandOverSecret(const ClusterKey& key);
 
 class KeyLineage {
  public:
-  // The newest are kept: five years of monthly changes, and as many as a preamble names.
+  // Only the newest keys are kept. This covers five years of monthly rotation, and fits a preamble.
   static constexpr size_t kKeysMax = 64;
   static constexpr uint64_t kFirstNumber = 1;
-  // No number is higher: one rotation a second for 30'000 years.
+  // The highest number allows one rotation per second for 30,000 years.
   static constexpr uint64_t kNumberMax = 1'000'000'000'000;
 
   struct Rank {
@@ -42,17 +42,17 @@ class KeyLineage {
     friend auto operator<=>(const Rank&, const Rank&) = default;
   };
 
-  // A key that is held here. One that is known keeps its number.
+  // Adds a key that this node holds. A known key keeps its number.
   absl::Status Add(const ClusterKey& key, uint64_t number);
   // The secret of a key that this node never held. Returns whether there was room for it.
   bool AddSecret(KeyId id, uint64_t number, KekRef secret);
-  // Of a key that has kFirstNumber so far. Whether that is news.
+  // Sets the number of a key that still has kFirstNumber. Returns whether it changed.
   bool SetNumber(KeyId id, uint64_t number);
-  // For good: nothing passes under it any more.
+  // Discards the key's secret, so that no key is handed over under it again.
   void Forget(KeyId id) { keys_.erase(id); }
 
   bool Knows(KeyId id) const { return keys_.contains(id); }
-  // Number 0: it is not known.
+  // The number is 0 for an unknown key.
   Rank RankOf(KeyId id) const;
   // The highest number; 0: there is no key.
   uint64_t highest() const;
@@ -62,13 +62,13 @@ class KeyLineage {
   KekRef SecretOf(KeyId id) const { return NewestOf({&id, 1}); }
   // The secret of the newest of `ids`; null: none is known.
   KekRef NewestOf(std::span<const KeyId> ids) const;
-  // The secret of that id of its own, as it stands in what was wrapped under it; null: none is.
+  // Finds a secret by the KEK id in a wrapped key. Returns null if it is unknown.
   KekRef FindSecret(const KekId& id) const;
   // The same keys, numbers and secrets.
   bool operator==(const KeyLineage& other) const;
 
-  // One file, known-keys, in the node's state folder (0600), with a checksum.
-  // A missing folder or file is an empty lineage, and a damaged one, too: others tell the numbers.
+  // Reads the checksummed file known-keys (0600) in the state directory. A missing or damaged file
+  // gives an empty lineage, and other members then supply the numbers.
   // `*problem` receives FILE_MISSING or STATE_CORRUPT.
   static KeyLineage Load(const std::string& folder, absl::Status* problem = nullptr);
   std::string Format() const;

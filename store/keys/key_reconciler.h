@@ -30,14 +30,14 @@ namespace sotto {
 // The result of the last step.
 struct KeyReport {
   absl::Status status;      // OK, or what is wrong with the table, the row or the database
-  bool from_cache = false;  // the ring is the cache's, and the table was not read since
-  std::string kek;          // that wraps the active key in the table; empty: none
+  bool from_cache = false;  // the keys are from the cache; the table has not been read since
+  std::string kek;          // the KEK that wraps the table's active key; empty: none
   absl::Status blocked;     // what prevents a key change that is due
   bool by_design = false;   // `blocked` needs no repair
   absl::Status remark;      // KEY_OF_TWO_CLUSTERS
   std::vector<std::string> waits_for;  // live members that lack the next key
   std::vector<Unmet> unmet;
-  int64_t last_read_ms = 0;                // Unix time of the last step that found all in order
+  int64_t last_read_ms = 0;                // Unix time of the last step without an error
   std::chrono::microseconds read_time{0};  // how long the last step took; set by KeyKeeper
 };
 

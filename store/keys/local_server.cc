@@ -16,7 +16,7 @@ bool IsLocalServer(std::string_view text) {
     const std::optional<Endpoint> ip = ParseIp(host.name);
     return ip ? IsLoopback(*ip) : !IsOutsideThisMachine(host.name, {});
   };
-  // Without a host it is a socket.
+  // A URL without a host uses a Unix socket.
   return url.ok() && url->dialect != SqlDialect::kSqlite &&
          std::all_of(url->hosts.begin(), url->hosts.end(), is_local);
 }

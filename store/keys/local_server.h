@@ -1,5 +1,4 @@
-// Whether a store's URL names a database server that each host may have for itself.
-// Pure. Threads: none.
+// Detects database URLs that may mean a separate server on each host. Threads: a pure function.
 #ifndef SOTTO_STORE_KEYS_LOCAL_SERVER_H_
 #define SOTTO_STORE_KEYS_LOCAL_SERVER_H_
 
@@ -7,8 +6,7 @@
 
 namespace sotto {
 
-// Whether `url` is that of a server, and leads to this machine wherever it stands: localhost, a
-// socket.
+// Whether `url` names a database server on the local machine, by loopback or a Unix socket.
 bool IsLocalServer(std::string_view url);
 
 }  // namespace sotto

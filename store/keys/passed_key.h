@@ -1,12 +1,12 @@
-// A key on its way from one member to another that has a store of its own:
+// The format of a key that is sent to a member with a separate database:
 //
 //   sottop1:<flags>:<wrapped key>
 //
-// The wrapped key is one of crypto/kek/envelope.h whose generation is the key's number in the order
-// of all members (key_lineage.h). It is wrapped under the KEK where the sender has one, else under
-// the secret of the newest key that both ends know. Flags: `a` it is to be activated once all hold
-// it; `s` it succeeds the key that the receiver seals with; `-` none of these. Threads: as plain
-// functions.
+// The wrapped key is an envelope (crypto/kek/envelope.h) whose generation is the key's cluster-wide
+// number (key_lineage.h). It is wrapped with the sender's KEK if there is one, or else with the
+// hand-over secret of a key that both members know.
+// Flags: `a` activate it once all members hold it; `s` it succeeds the receiver's active key; `-`
+// neither. Threads: stateless functions.
 #ifndef SOTTO_STORE_KEYS_PASSED_KEY_H_
 #define SOTTO_STORE_KEYS_PASSED_KEY_H_
 
@@ -26,7 +26,7 @@ struct PassedKey {
 
 bool IsPassedKey(std::string_view text);
 std::string EncodePassedKey(const PassedKey& key);
-// INVALID_ARGUMENT KEY_CORRUPT: not of that form.
+// INVALID_ARGUMENT KEY_CORRUPT if `text` is malformed.
 absl::StatusOr<PassedKey> DecodePassedKey(std::string_view text);
 
 }  // namespace sotto
