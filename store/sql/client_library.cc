@@ -10,7 +10,7 @@
 namespace sotto {
 namespace {
 
-// Why the dynamic linker refused; it is asked right after that.
+// The dynamic linker's last error. Call it directly after the failure.
 std::string LinkerError() {
   const char* text = dlerror();
   return text != nullptr ? text : "no reason given";
@@ -18,8 +18,7 @@ std::string LinkerError() {
 
 }  // namespace
 
-// RTLD_NOW: a function that is missing further down is told here, and does not end the process at
-// its first call.
+// RTLD_NOW reports an unresolved symbol here, instead of terminating the process at its first call.
 ClientLibrary::ClientLibrary(const char* file, const char* package)
     : file_(file), package_(package), handle_(dlopen(file, RTLD_NOW | RTLD_LOCAL)) {
   if (handle_ == nullptr) Fail(LinkerError());

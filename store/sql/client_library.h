@@ -1,8 +1,8 @@
-// A database's C client, loaded when the URL of a store asks for it. It brings some fifty other
-// libraries (LDAP, Kerberos), which a host with an SQLite file need not have: neither our programs
-// nor one that embeds a node are linked with it.
+// Loads a database's C client library when a URL requires it. Such a client depends on about fifty
+// other libraries (LDAP, Kerberos) that a host with SQLite does not need. So neither sotto's
+// programs nor embedding programs link against it.
 //
-// A client is a struct of its functions, with the types that its own header gives them:
+// A client is a struct of function pointers, with the types from the library's header:
 //
 //   struct Libpq : ClientLibrary {
 //     explicit Libpq(const char* file = "libpq.so.5") : ClientLibrary(file, "libpq5") {}
@@ -10,9 +10,9 @@
 //     …
 //   };
 //
-// Once loaded, a library stays for the life of the process. Threads: LoadOnce takes any; what it
-// gives does not change.
-// NOT_FOUND DB_CLIENT_MISSING: the library is not there, damaged, or too old.
+// A library is never unloaded.
+// Threads: LoadOnce is thread-safe, and its result is immutable.
+// NOT_FOUND DB_CLIENT_MISSING: the library is missing, damaged or too old.
 #ifndef SOTTO_STORE_SQL_CLIENT_LIBRARY_H_
 #define SOTTO_STORE_SQL_CLIENT_LIBRARY_H_
 
@@ -27,11 +27,11 @@ namespace sotto {
 
 class ClientLibrary {
  public:
-  // Whether the library was loaded and has every function of its struct; call none otherwise.
+  // OK if the library and all its functions were loaded. Otherwise, do not call any of them.
   const absl::Status& status() const { return status_; }
 
  protected:
-  // `file` as the dynamic linker looks for it; `package` is Debian's, for who has to install it.
+  // `file` is passed to dlopen. `package` is the Debian package that the error message suggests.
   ClientLibrary(const char* file, const char* package);
 
   template <typename Function>
@@ -39,7 +39,7 @@ class ClientLibrary {
     return reinterpret_cast<Function>(Address(name));
   }
 
-  // The first failure stays.
+  // Keeps only the first failure.
   void Fail(std::string_view why);
 
  private:
@@ -51,7 +51,7 @@ class ClientLibrary {
   absl::Status status_;
 };
 
-// The client, loaded by the first call that finds it: who installs it need not start anew.
+// Loads the client once. A failure is retried by the next call, so installing it needs no restart.
 template <typename Client>
 absl::StatusOr<const Client*> LoadOnce() {
   static std::mutex mutex;
@@ -67,7 +67,7 @@ absl::StatusOr<const Client*> LoadOnce() {
 
 }  // namespace sotto
 
-// A member that is the library's function of that name.
+// Declares a member that points to the library's function of that name.
 #define SOTTO_CLIENT_FUNCTION(name) decltype(&::name) name = Find<decltype(&::name)>(#name)
 
 #endif  // SOTTO_STORE_SQL_CLIENT_LIBRARY_H_

@@ -17,7 +17,7 @@ namespace sotto {
 struct Libmariadb : ClientLibrary {
   explicit Libmariadb(const char* file = "libmariadb.so.3") : ClientLibrary(file, "libmariadb3") {
     if (!status().ok()) return;
-    // Read once, when the library starts: a default port and socket, and code to load.
+    // The library reads these at initialization. They would change its defaults or load plugins.
     for (const char* name : {"MYSQL_TCP_PORT", "MYSQL_UNIX_PORT", "MARIADB_UNIX_PORT",
                              "LIBMYSQL_PLUGINS", "MARIADB_PLUGIN_DIR", "MYSQL_PWD"}) {
       unsetenv(name);
