@@ -377,7 +377,7 @@ TEST(ChooseContacts, TakesHalfByFreshnessAndTheRestByChance) {
   EXPECT_EQ(ChooseContacts(book, false, 100, 1).size(), 50u);
 }
 
-// A second start holds no more contacts than the first one was allowed.
+// Remembered peers must not push the number of contacts over the limit.
 TEST(AddKnownContacts, LeavesRoomForTheConfigured) {
   const TempDir dir;
   PeerBook book(dir.path(), "c", "n1");

@@ -140,7 +140,7 @@ class JoinTest : public NodeTest {
                  UnixSeconds())
         .status();
   }
-  // It is written once the answer is on its way.
+  // Waits for the log line, which is written after the response is sent.
   bool HasAdmitted(const std::string& name) {
     return Eventually(
         [&] { return Log().find("host_admitted member=" + name) != std::string::npos; });
@@ -152,14 +152,14 @@ class JoinTest : public NodeTest {
     return all;
   }
 
-  // A connection to the server alone; the other end is the test's.
+  // Connects directly to the join server through a socket pair, and returns the test's end.
   int Knock() {
     std::array<int, 2> ends{};
     EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
     issuer_->server.Receive(ends[0]);
     return ends[1];
   }
-  // As AskToJoin does, with what the test wants to say of itself.
+  // Connects as AskToJoin does, but lets the test write the request.
   absl::StatusOr<std::unique_ptr<GuestChannel>> Connect(const InviteToken& token) {
     const int fd = socket(AF_INET, SOCK_STREAM, 0);
     sockaddr_in address{};

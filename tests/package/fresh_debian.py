@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""The packages as a stranger meets them: a fresh Debian 12, `apt install`, a cluster of three by
-hand, the manual, completion, an upgrade under load and back, `apt remove` and `purge`, and a
-cluster by `sotto init`.
+"""Tests the packages on a fresh Debian 12: `apt install`, a manually configured cluster of three,
+the man pages, completion, an upgrade under load and a rollback, `apt remove` and `purge`, and a
+cluster created by `sotto init`.
 
   tests/package/fresh_debian.py [--config C] [--older COMMIT]     needs root and debootstrap
 
-The older package is built from an older commit, which takes minutes. A clone without that commit,
-or without packages in it, packs this tree twice, once under a lower number, and says so.
+The older package is built from an older commit, which takes minutes. If the clone lacks that commit
+or the commit has no packaging, the test reports it and packages this tree with a lower version.
 
-No systemd runs in there. What the package's scripts ask of it is noted, and this does what the unit
-says: the limits of the unit are not tried.
+systemd does not run there. The test records the systemctl calls of the package's scripts, and runs
+the unit's commands itself. The unit's restrictions are not tested.
 """
 
 import argparse

@@ -9,7 +9,7 @@
 namespace sotto::sim {
 namespace {
 
-// Cuts node 0 from all but node 1.
+// Partitions node 0 from all nodes except node 1.
 void ExpectNoDeath(uint32_t nodes, Duration span, uint64_t seed) {
   World world({.scenario = "one_link_test", .seed = seed, .nodes = nodes});
   world.StartAll();
