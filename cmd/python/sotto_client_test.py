@@ -174,7 +174,7 @@ class RealDaemons(unittest.TestCase):
                       {"name": "sotto:evicted", "payload": "gw-9", "coalesce": False})
         told.expect_event(name="sotto:evicted", payload="gw-9", detail="")
 
-    def test_a_query_brings_who_was_silent(self):
+    def test_a_query_returns_answers_and_silent_members(self):
         self.assertEqual(self.one.query("load", "now", names=["gw-*"]).silent, [])
         self.assertEqual(self.one.query("load", tags={"role": "none"}).answers, {})
 
@@ -246,11 +246,11 @@ class NoDaemon(unittest.TestCase):
                 caller.close()
         threading.Thread(target=serve, daemon=True).start()
 
-    def test_nobody_there(self):
+    def test_a_missing_socket_means_unreachable(self):
         self.assert_code("DAEMON_UNREACHABLE", Client(self.path).members)
         self.assert_code("DAEMON_UNREACHABLE", lambda: next(Client(self.path).watch()))
 
-    def test_nothing_comes(self):
+    def test_a_silent_daemon_causes_a_timeout(self):
         self.answer(None)
         self.assert_code("DAEMON_TIMEOUT", Client(self.path, timeout=0.2).members)
 
@@ -271,7 +271,7 @@ class NoDaemon(unittest.TestCase):
             first.connect(self.path)
             self.assert_code("API_BUSY", Client(self.path, timeout=0.2).members)
 
-    def test_it_hangs_up(self):
+    def test_a_closed_connection_means_daemon_gone(self):
         self.answer(b"")
         self.assert_code("DAEMON_GONE", Client(self.path).members)
 
@@ -284,7 +284,7 @@ class NoDaemon(unittest.TestCase):
         watch = Client(self.path).watch(patience=0.5)
         self.assertEqual(next(watch), {"event": "joined"})
 
-    def test_patience_ends(self):
+    def test_watch_stops_retrying_after_its_patience(self):
         self.answer(b"HTTP/1.1 200 OK\r\n\r\n")
         start = time.monotonic()
         self.assert_code("DAEMON_GONE", lambda: next(Client(self.path).watch(patience=0.3)))

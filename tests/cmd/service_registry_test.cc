@@ -267,7 +267,7 @@ TEST_F(Registry, AHangingCheckDelaysNothingElse) {
   EXPECT_EQ(Seen("web"), "passing");
 }
 
-TEST_F(Registry, RemovesAnExpiredInstanceForGood) {
+TEST_F(Registry, RemovesAnExpiredInstancePermanently) {
   Start();
   const Duration soon = Duration::Millis(100);
   SOTTO_ASSERT_OK(registry_->Add(
