@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/agent/temporary_error.h"
 #include "cmd/config/config.h"
-#include "store/agent/temporary_error.h"
 
 namespace sotto {
 

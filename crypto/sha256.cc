@@ -2,6 +2,8 @@
 
 #include <openssl/evp.h>
 
+#include <algorithm>
+
 #include "gossip/base/check.h"
 
 namespace sotto {
@@ -21,6 +23,13 @@ Hash256 Sha256(std::string_view bytes) {
   SOTTO_CHECK(
       EVP_Digest(bytes.data(), bytes.size(), hash.bytes.data(), nullptr, Digest(), nullptr) == 1);
   return hash;
+}
+
+uint64_t ShortDigest(std::string_view text) {
+  const Hash256 hash = Sha256(text);
+  uint64_t digest = 0;
+  for (size_t i = 0; i < sizeof(digest); ++i) digest = digest << 8 | hash.bytes[i];
+  return std::max<uint64_t>(digest, 1);
 }
 
 }  // namespace sotto

@@ -2,6 +2,7 @@
 #ifndef SOTTO_CRYPTO_SHA256_H_
 #define SOTTO_CRYPTO_SHA256_H_
 
+#include <cstdint>
 #include <string_view>
 
 #include "gossip/base/member.h"
@@ -9,6 +10,8 @@
 namespace sotto {
 
 Hash256 Sha256(std::string_view bytes);
+// The first 8 bytes of the text's SHA-256. Never 0.
+uint64_t ShortDigest(std::string_view text);
 
 }  // namespace sotto
 

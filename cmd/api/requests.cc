@@ -1,9 +1,9 @@
 #include "cmd/api/requests.h"
 
+#include "cmd/agent/enroll/token.h"
 #include "cmd/api/describe_internal.h"
 #include "gossip/base/member.h"
 #include "gossip/protocol/statement.h"
-#include "store/enroll/token.h"
 
 namespace sotto::api {
 namespace {

@@ -8,11 +8,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/certs/tls_files.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
-#include "store/agent/certs/tls_files.h"
 
 namespace sotto {
 namespace {

@@ -12,6 +12,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/effective_ca.h"
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/renewed_pair.h"
+#include "cmd/agent/keys/key_agent.h"
 #include "cmd/config/address.h"
 #include "cmd/config/check_certificates.h"
 #include "cmd/config/check_places.h"
@@ -20,23 +24,19 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/effective_ca.h"
-#include "store/certificates/evicted_file.h"
-#include "store/certificates/renewed_pair.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
-#include "store/keys/key_agent.h"
-#include "store/keys/key_table.h"
-#include "store/keys/local_server.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/sql/host_lookup.h"
 #include "store/sql/store_url.h"
 #include "store/systems_table.h"
+#include "store/tables/key_table.h"
+#include "store/tables/local_server.h"
 
 namespace sotto {
 namespace {

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/settings.h"
 #include "cmd/config/config.h"
-#include "store/agent/certs/tls_files.h"
-#include "store/agent/settings.h"
 #include "store/cluster_key.h"
 #include "store/files/kek_source.h"
 #include "store/open_store.h"

@@ -16,13 +16,13 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/agent_config.h"
 #include "cmd/config/handlers.h"
 #include "cmd/config/services/service_config.h"
 #include "gossip/base/log.h"
 #include "gossip/base/time.h"
 #include "gossip/protocol/options.h"
 #include "gossip/protocol/statement.h"
-#include "store/agent/agent_config.h"
 
 namespace sotto {
 

@@ -23,6 +23,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/agent.h"
+#include "cmd/agent/agent_admin.h"
+#include "cmd/agent/events/event_feed.h"
 #include "cmd/config/http_bind.h"
 #include "cmd/http/host_names.h"
 #include "cmd/http/http_listener.h"
@@ -47,9 +50,6 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/agent/agent.h"
-#include "store/agent/agent_admin.h"
-#include "store/agent/events/event_feed.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

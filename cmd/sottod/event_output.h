@@ -7,12 +7,12 @@
 #include <memory>
 #include <string>
 
+#include "cmd/agent/agent.h"
 #include "cmd/config/config.h"
 #include "cmd/sottod/event_ring.h"
 #include "cmd/sottod/handlers/handled_events.h"
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/log/log.h"
-#include "store/agent/agent.h"
 
 namespace sotto {
 

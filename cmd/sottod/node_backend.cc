@@ -9,6 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/agent/enroll/admissions.h"
+#include "cmd/agent/eviction/evictor.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/service_registry.h"
@@ -16,8 +18,6 @@
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/agent/admission/admissions.h"
-#include "store/agent/eviction/evictor.h"
 
 namespace sotto {
 namespace {

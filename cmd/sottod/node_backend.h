@@ -12,14 +12,14 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/agent.h"
+#include "cmd/agent/agent_admin.h"
 #include "cmd/config/own_address.h"
 #include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/log/log.h"
 #include "cmd/sottod/reload.h"
 #include "cmd/sottod/services/state_sync_watch.h"
-#include "store/agent/agent.h"
-#include "store/agent/agent_admin.h"
 
 namespace sotto {
 

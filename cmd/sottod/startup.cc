@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/temporary_error.h"
 #include "gossip/base/endpoint_text.h"
-#include "store/agent/temporary_error.h"
 #include "store/cluster_key.h"
 
 namespace sotto {

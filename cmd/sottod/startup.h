@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/health_note.h"
 #include "cmd/config/config.h"
 #include "gossip/node.h"
-#include "store/agent/health_note.h"
 
 namespace sotto {
 

@@ -160,7 +160,7 @@ Refusal CheckEviction(const TrustStore& trust, const X509* leaf,
   const int64_t admitted_ms = AdmittedMsOf(leaf);
   const int64_t until_ms = trust.evictions().UntilMs(identity.name);
   const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
-  // store/enroll/name_reuse.h describes this entry.
+  // cmd/agent/enroll/name_reuse.h describes this entry.
   const RecordEntry* superseded = trust.record().Find("superseded", identity.name);
   if (!is_evicted && (superseded == nullptr || admitted_ms > superseded->version)) return {};
   return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",

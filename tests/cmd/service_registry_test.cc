@@ -20,12 +20,12 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/agent/document/document_file.h"
 #include "cmd/sottod/services/last_served_file.h"
 #include "cmd/sottod/services/render_reports.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
-#include "store/agent/document/document_file.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "store/agent/callback_thread.h"
+#include "cmd/agent/callback_thread.h"
 
 namespace sotto {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/hosts/discovery_keeper.h"
 #include "gossip/node/contacts.h"
-#include "store/agent/discovery/discovery_keeper.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "tests/gossip/node_fixture.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "store/agent/events/event_damper.h"
+#include "cmd/agent/events/event_damper.h"
 
 namespace sotto {
 namespace {

@@ -22,13 +22,13 @@
 #include <thread>
 #include <vector>
 
+#include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/config/handlers.h"
 #include "cmd/sottod/handlers/handled_events.h"
 #include "cmd/sottod/handlers/handler_process.h"
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
-#include "store/agent/diagnostics/reverse_ping.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "store/agent/keys/key_holders.h"
+#include "cmd/agent/keys/key_holders.h"
 
 namespace sotto {
 namespace {

@@ -12,11 +12,11 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/hosts/ephemeral_reaper.h"
+#include "cmd/agent/hosts/first_contacts.h"
+#include "cmd/agent/hosts/known_hosts.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
-#include "store/agent/discovery/ephemeral_reaper.h"
-#include "store/agent/discovery/first_contacts.h"
-#include "store/agent/discovery/known_hosts.h"
 #include "tests/cmd/fake_backend.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/eviction/self_eviction.h"
 #include "crypto/pki/authority.h"
-#include "store/agent/eviction/self_eviction.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

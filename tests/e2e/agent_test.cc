@@ -1,5 +1,5 @@
 // An Agent in this process is a member of a cluster of real daemons.
-#include "store/agent/agent.h"
+#include "cmd/agent/agent.h"
 
 #include <fcntl.h>
 #include <gmock/gmock.h>

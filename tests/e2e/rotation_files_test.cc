@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/node_files.h"
 #include "gossip/node.h"
-#include "store/agent/node_files.h"
 #include "tests/e2e/own_files.h"
 #include "tests/support/host_network.h"
 

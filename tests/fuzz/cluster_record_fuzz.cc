@@ -5,14 +5,14 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/admission_entries.h"
+#include "cmd/agent/enroll/group_tokens.h"
+#include "cmd/agent/enroll/name_reuse.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/cluster_record.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/check.h"
-#include "store/certificates/issuer_list.h"
-#include "store/enroll/admission_entries.h"
-#include "store/enroll/group_tokens.h"
-#include "store/enroll/name_reuse.h"
 #include "tests/support/test_pki.h"
 
 namespace sotto {

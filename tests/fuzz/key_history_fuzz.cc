@@ -4,11 +4,11 @@
 #include <optional>
 #include <string_view>
 
+#include "cmd/agent/keys/key_answers.h"
+#include "cmd/agent/keys/key_ledger.h"
+#include "cmd/agent/keys/key_query.h"
+#include "cmd/agent/keys/passed_key.h"
 #include "gossip/base/check.h"
-#include "store/keys/key_answers.h"
-#include "store/keys/key_ledger.h"
-#include "store/keys/key_query.h"
-#include "store/keys/passed_key.h"
 
 namespace sotto {
 namespace {

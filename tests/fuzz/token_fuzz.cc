@@ -3,10 +3,10 @@
 #include <cstdint>
 #include <string>
 
+#include "cmd/agent/enroll/token.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
-#include "store/enroll/token.h"
 
 namespace sotto {
 namespace {

@@ -13,13 +13,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/ephemeral_members.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/name_reuse.h"
+#include "cmd/agent/hosts/ephemeral_reaper.h"
+#include "cmd/agent/hosts/first_contacts.h"
 #include "crypto/pki/ca_rotation.h"
 #include "gossip/node/contacts.h"
-#include "store/agent/discovery/ephemeral_reaper.h"
-#include "store/agent/discovery/first_contacts.h"
-#include "store/certificates/ephemeral_members.h"
-#include "store/certificates/issuer_list.h"
-#include "store/enroll/name_reuse.h"
 #include "tests/invite/join_fixture.h"
 
 namespace sotto {

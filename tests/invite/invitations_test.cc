@@ -1,5 +1,5 @@
 // Tests which hosts a join token admits, how often and until when, and what is stored on disk.
-#include "store/enroll/invitations.h"
+#include "cmd/agent/enroll/invitations.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,11 +11,11 @@
 #include <thread>
 #include <vector>
 
+#include "cmd/agent/enroll/admission_entries.h"
+#include "cmd/agent/enroll/invite.pb.h"
 #include "crypto/pki/guest_channel.h"
 #include "crypto/sha256.h"
 #include "gossip/base/endpoint_text.h"
-#include "store/enroll/admission_entries.h"
-#include "store/enroll/invite.pb.h"
 #include "store/files/file_rules.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"

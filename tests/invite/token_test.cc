@@ -1,5 +1,5 @@
 // Tests the token's text format: valid tokens round-trip, and damaged pastes are rejected.
-#include "store/enroll/token.h"
+#include "cmd/agent/enroll/token.h"
 
 #include <gtest/gtest.h>
 

@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_list.h"
 #include "crypto/pki/certificate_request.h"
-#include "store/certificates/evicted_file.h"
-#include "store/certificates/issuer.h"
-#include "store/certificates/issuer_list.h"
 #include "tests/sim/agent_process.h"
 #include "tests/sim/rotation_actions.h"
 #include "tests/sim/rotation_network.h"

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/enroll/invitations.h"
 #include "gossip/node.h"
-#include "store/enroll/invitations.h"
 #include "tests/sim/rotation_node.h"
 
 namespace sotto::rotation_sim {

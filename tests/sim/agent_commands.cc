@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/enroll/invite.pb.h"
 #include "gossip/base/coded_error.h"
-#include "store/enroll/invite.pb.h"
 #include "tests/sim/agent_checks.h"
 #include "tests/sim/agent_process.h"
 #include "tests/sim/rotation_actions.h"

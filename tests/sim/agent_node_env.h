@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "store/agent/agent_env.h"
-#include "store/agent/agent_queries.h"
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/agent_queries.h"
 #include "tests/sim/agent_cluster.h"
 
 namespace sotto::rotation_sim {

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/eviction/token_revocation.h"
+#include "cmd/agent/hosts/first_contacts.h"
+#include "cmd/agent/keys/gift.h"
+#include "cmd/agent/keys/key_service.h"
 #include "gossip/base/coded_error.h"
-#include "store/agent/diagnostics/member_health.h"
-#include "store/agent/discovery/first_contacts.h"
-#include "store/agent/eviction/token_revocation.h"
-#include "store/agent/keys/gift.h"
-#include "store/agent/keys/key_service.h"
 #include "tests/sim/rotation_network.h"
 
 namespace sotto::rotation_sim {

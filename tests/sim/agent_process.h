@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "store/agent/admission/admissions.h"
-#include "store/agent/discovery/ephemeral_reaper.h"
-#include "store/agent/eviction/evictor.h"
+#include "cmd/agent/enroll/admissions.h"
+#include "cmd/agent/eviction/evictor.h"
+#include "cmd/agent/hosts/ephemeral_reaper.h"
 #include "tests/sim/agent_node_env.h"
 
 namespace sotto::rotation_sim {

@@ -6,11 +6,11 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/renewal_rules.h"
 #include "store/files/file_rules.h"
 #include "tests/sim/rotation_actions.h"
 

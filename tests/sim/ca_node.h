@@ -17,9 +17,9 @@
 #include <tuple>
 #include <vector>
 
-#include "store/agent/certs/ca_keeper.h"
-#include "store/agent/certs/issuer_service.h"
-#include "store/agent/certs/tls_identity.h"
+#include "cmd/agent/certs/ca_keeper.h"
+#include "cmd/agent/certs/issuer_service.h"
+#include "cmd/agent/certs/tls_identity.h"
 #include "tests/sim/rotation_world.h"
 
 namespace sotto::rotation_sim {

@@ -5,11 +5,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/certs/evicted_file.h"
 #include "crypto/pki/removal.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/evicted_file.h"
 #include "store/systems_table.h"
 #include "tests/sim/rotation_actions.h"
 #include "tests/sim/rotation_checks.h"

@@ -16,10 +16,10 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/agent/keys/key_reconciler.h"
 #include "crypto/frame/frame_codec.h"
 #include "crypto/pki/cluster_record.h"
 #include "gossip/node/record_writer.h"
-#include "store/keys/key_reconciler.h"
 #include "tests/sim/rotation_world.h"
 
 namespace sotto::rotation_sim {

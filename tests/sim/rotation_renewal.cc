@@ -1,7 +1,7 @@
 #include "tests/sim/rotation_renewal.h"
 
+#include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/validity.h"
-#include "store/certificates/renewal_rules.h"
 
 namespace sotto::rotation_sim {
 namespace {

@@ -1,4 +1,4 @@
-// Certificate renewal in the rotation simulator, by the rules of store/certificates/renewal_rules.h
+// Certificate renewal in the rotation simulator, by the rules of cmd/agent/certs/renewal_rules.h
 // and with each host's own clock. The first host is the issuer. Threads: none.
 #ifndef SOTTO_TESTS_SIM_ROTATION_RENEWAL_H_
 #define SOTTO_TESTS_SIM_ROTATION_RENEWAL_H_

@@ -14,13 +14,13 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/keys/key_labels.h"
+#include "cmd/agent/keys/rotation_plan.h"
 #include "crypto/keyring.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/protocol/rng.h"
 #include "store/cluster_key.h"
-#include "store/keys/key_labels.h"
-#include "store/keys/rotation_plan.h"
 #include "tests/sim/rotation_sim.h"
 #include "tests/sim/rotation_system.h"
 

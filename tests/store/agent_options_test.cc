@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/agent.h"
+#include "cmd/agent/enroll/enrollment_file.h"
+#include "cmd/agent/enroll/token.h"
 #include "gossip/base/descriptor.h"
-#include "store/agent/agent.h"
-#include "store/agent/enrollment/enrollment_file.h"
-#include "store/enroll/token.h"
 #include "store/files/node_state.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

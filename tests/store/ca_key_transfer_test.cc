@@ -1,5 +1,5 @@
 // The CA key reaches the one host that it is meant for.
-#include "store/certificates/ca_key_transfer.h"
+#include "cmd/agent/certs/ca_key_transfer.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Tests when a node requests its next certificate, and which certificates it accepts.
-#include "store/certificates/certificate_keeper.h"
+#include "cmd/agent/certs/certificate_keeper.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/certs/renewed_pair.h"
 #include "crypto/pki/validity.h"
-#include "store/certificates/renewed_pair.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -1,5 +1,5 @@
 // The certificates that the API and health show, for a file with one certificate or several.
-#include "store/agent/certs/certificate_summary.h"
+#include "cmd/agent/certs/certificate_summary.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What a node announces about its CA key, and what members conclude from the record.
-#include "store/agent/certs/issuer_health.h"
+#include "cmd/agent/certs/issuer_health.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/certs/issuer_announcement.h"
+#include "cmd/agent/certs/issuer_files.h"
 #include "crypto/pki/removal.h"
-#include "store/certificates/issuer_announcement.h"
-#include "store/certificates/issuer_files.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"

@@ -1,5 +1,5 @@
 // Which hosts the cluster record counts as issuers.
-#include "store/certificates/issuer_list.h"
+#include "cmd/agent/certs/issuer_list.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

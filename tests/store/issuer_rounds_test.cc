@@ -1,5 +1,5 @@
 // Tests with real nodes that an issuer automatically renews the certificates that are due.
-#include "store/agent/certs/issuer_rounds.h"
+#include "cmd/agent/certs/issuer_rounds.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -16,12 +16,12 @@
 #include <thread>
 #include <vector>
 
+#include "cmd/agent/certs/certificate_keeper.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/renewed_pair.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/eviction.h"
 #include "crypto/pki/succession.h"
-#include "store/certificates/certificate_keeper.h"
-#include "store/certificates/issuer.h"
-#include "store/certificates/renewed_pair.h"
 #include "store/files/file_rules.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/status_matchers.h"

@@ -1,5 +1,5 @@
 // Tests what a CA in a node's state directory signs, and which records it keeps there.
-#include "store/certificates/issuer.h"
+#include "cmd/agent/certs/issuer.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

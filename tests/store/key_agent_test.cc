@@ -1,5 +1,5 @@
 // One node's ring under everything that a database, an attacker or a member can say.
-#include "store/keys/key_agent.h"
+#include "cmd/agent/keys/key_agent.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

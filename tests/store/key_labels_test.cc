@@ -1,4 +1,4 @@
-#include "store/keys/key_labels.h"
+#include "cmd/agent/keys/key_labels.h"
 
 #include <gtest/gtest.h>
 
@@ -6,8 +6,8 @@
 #include <limits>
 #include <string>
 
-#include "store/keys/key_lineage.h"
-#include "store/keys/key_table.h"
+#include "cmd/agent/keys/key_lineage.h"
+#include "store/tables/key_table.h"
 
 namespace sotto {
 namespace {

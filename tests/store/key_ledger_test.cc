@@ -1,5 +1,5 @@
 // Marks on keys, the age of the active key, the roster, and the words of a key query.
-#include "store/keys/key_ledger.h"
+#include "cmd/agent/keys/key_ledger.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,14 +11,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/key_query.h"
+#include "cmd/agent/keys/passed_key.h"
 #include "crypto/kek/envelope.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
-#include "store/certificates/evicted_file.h"
-#include "store/keys/key_query.h"
-#include "store/keys/passed_key.h"
-#include "store/keys/roster.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/keys/key_agent.h"
+#include "cmd/agent/keys/key_lineage.h"
+#include "cmd/agent/keys/passed_key.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
-#include "store/keys/key_agent.h"
-#include "store/keys/key_lineage.h"
-#include "store/keys/passed_key.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
+#include "cmd/agent/keys/key_keeper.h"
+#include "cmd/agent/keys/key_reconciler.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/events/answer_pace.h"
-#include "store/keys/key_keeper.h"
-#include "store/keys/key_reconciler.h"
 #include "store/open_store.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

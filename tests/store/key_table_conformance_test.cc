@@ -15,9 +15,9 @@
 #include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "store/cluster_key.h"
-#include "store/keys/key_table.h"
 #include "store/schema.h"
 #include "store/systems_rows.h"
+#include "store/tables/key_table.h"
 #include "tests/store/store_under_test.h"
 #include "tests/support/status_matchers.h"
 

@@ -1,5 +1,5 @@
 // From a node's folder to its options, and what stands in the way.
-#include "store/agent/node_files.h"
+#include "cmd/agent/node_files.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -19,9 +19,9 @@
 #include "store/files/file_rules.h"
 #include "store/files/kek_source.h"
 #include "store/files/node_state.h"
-#include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "store/schema.h"
+#include "store/tables/key_table.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/raw_sqlite.h"
 #include "tests/support/status_matchers.h"

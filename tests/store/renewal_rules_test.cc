@@ -1,11 +1,11 @@
 // A wrong clock never makes a renewal or an admission worse.
-#include "store/certificates/renewal_rules.h"
+#include "cmd/agent/certs/renewal_rules.h"
 
 #include <gtest/gtest.h>
 
+#include "cmd/agent/certs/renewed_pair.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/validity.h"
-#include "store/certificates/renewed_pair.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

@@ -1,5 +1,5 @@
 // Tests which certificate and key a node uses at startup: the configured or the renewed pair.
-#include "store/certificates/renewed_pair.h"
+#include "cmd/agent/certs/renewed_pair.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/keys/gift.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/agent/keys/gift.h"
 #include "store/schema.h"
 #include "store/systems_rows.h"
 #include "tests/store/sql_relay.h"

@@ -1,6 +1,6 @@
 // Tests how a node infers from the rows in its store which members share it. The store is an SQLite
 // file or a server on this host.
-#include "store/keys/sharing_watch.h"
+#include "cmd/agent/keys/sharing_watch.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "gossip/base/endpoint_text.h"
-#include "store/keys/local_server.h"
+#include "store/tables/local_server.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -6,14 +6,14 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/certs/renewed_pair.h"
+#include "cmd/agent/keys/key_cache.h"
+#include "cmd/agent/keys/key_lineage.h"
 #include "gossip/base/endpoint_text.h"
-#include "store/certificates/renewed_pair.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/peer_book.h"
-#include "store/keys/key_cache.h"
-#include "store/keys/key_lineage.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -11,9 +11,9 @@
 
 #include "gossip/base/coded_error.h"
 #include "store/cluster_key.h"
-#include "store/keys/key_table.h"
-#include "store/keys/store_copy.h"
 #include "store/schema.h"
+#include "store/tables/key_table.h"
+#include "store/tables/store_copy.h"
 #include "tests/store/store_under_test.h"
 #include "tests/support/raw_sqlite.h"
 #include "tests/support/status_matchers.h"

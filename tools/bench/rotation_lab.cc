@@ -11,16 +11,16 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/keys/key_agent.h"
+#include "cmd/agent/keys/rotation_plan.h"
 #include "crypto/kek/kek.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/keys/key_agent.h"
-#include "store/keys/key_table.h"
-#include "store/keys/rotation_plan.h"
 #include "store/open_store.h"
 #include "store/sql/sqlite_sql.h"
 #include "store/systems_table.h"
+#include "store/tables/key_table.h"
 #include "tools/bench/loss.h"
 
 namespace sotto::bench {

@@ -17,9 +17,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/agent/keys/key_keeper.h"
 #include "gossip/node.h"
 #include "store/cluster_key.h"
-#include "store/keys/key_keeper.h"
 #include "tools/bench/cluster_lab.h"
 #include "tools/bench/switched_sql.h"
 

@@ -31,7 +31,7 @@ function(sotto_write_public_headers destination)
     endif()
   endforeach()
 
-  set(own_include "\n#include \"((crypto|gossip|store)/[^\"]+)\"")
+  set(own_include "\n#include \"((cmd|crypto|gossip|store)/[^\"]+)\"")
   set(done "")
   while(pending)
     list(POP_FRONT pending header)

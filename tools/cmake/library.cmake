@@ -1,8 +1,9 @@
-# sotto::sotto is every source in crypto/, gossip/ and store/. sotto::testing is gossip/testing/.
+# sotto::sotto is every source in crypto/, gossip/, store/ and cmd/agent/.
+# sotto::testing is gossip/testing/.
 include(CMakePackageConfigHelpers)
 include("${CMAKE_CURRENT_LIST_DIR}/headers.cmake")
 
-sotto_glob(sotto_sources crypto/*.cc gossip/*.cc store/*.cc)
+sotto_glob(sotto_sources crypto/*.cc gossip/*.cc store/*.cc cmd/agent/*.cc)
 sotto_glob(sotto_testing_sources gossip/testing/*.cc)
 list(REMOVE_ITEM sotto_sources ${sotto_testing_sources})
 sotto_write_public_headers("${PROJECT_BINARY_DIR}/include")

@@ -152,7 +152,7 @@ def _under(path, prefixes):
 
 # The rooms of the product, from the ground up: each includes its own headers and those below it.
 ROOMS = ("gossip/base/", "crypto/", "gossip/protocol/", "gossip/wire/", "gossip/network/",
-         "gossip/", "store/", "cmd/")
+         "gossip/", "store/", "cmd/agent/", "cmd/")
 
 
 def _room(path):

@@ -9,7 +9,7 @@ from typing import Iterable, NamedTuple, Tuple
 
 # Public headers; whatever they include goes along.
 FACE = "tools/package/include"
-OURS = ("crypto", "gossip", "store")
+OURS = ("cmd", "crypto", "gossip", "store")
 RELEASED_HEADERS = "tools/package/released_headers.txt"
 
 # With these, a Bazel workspace downloads nothing: where they lie in the tree, and in a prefix.

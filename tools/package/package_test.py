@@ -38,15 +38,16 @@ class Contents(unittest.TestCase):
                     cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True)
                 self.assertIsNone(
                     re.search(r"/(boost|openssl|google/protobuf)/|sqlite3\.h|\.pb\.h"
-                              r"|\b(crypto|gossip|store)/\S*_internal\.h", done.stdout), header)
+                              r"|\b(cmd|crypto|gossip|store)/\S*_internal\.h",
+                              done.stdout), header)
                 self.assertIn("absl/status/status", done.stdout)
 
     def test_what_an_installed_header_includes_of_ours_is_installed_too(self):
         packed = {path for library in contents.LIBRARIES
                   for path in contents.headers(ROOT, library)}
         self.assertIn("gossip/node.h", packed)
-        self.assertIn("store/agent/agent.h", packed)
-        self.assertNotIn("store/agent/agent_parts.h", packed)
+        self.assertIn("cmd/agent/agent.h", packed)
+        self.assertNotIn("cmd/agent/agent_parts.h", packed)
         places = {contents.installed_header(path)[len("include/"):] for path in packed}
         for path in sorted(packed):
             with open(os.path.join(ROOT, path), encoding="utf-8") as file:
@@ -56,7 +57,7 @@ class Contents(unittest.TestCase):
 
     def test_every_header_of_a_release_compiles_from_an_installation(self):
         released = contents.released_headers(ROOT)
-        self.assertEqual(released["store/node_files.h"], "store/agent/node_files.h")
+        self.assertEqual(released["store/node_files.h"], "cmd/agent/node_files.h")
         # The first include shows that an old path still declares its names.
         source = "#include <sotto/store/node_files.h>\nusing sotto::LoadNodeFiles;\n"
         source += "".join(f"#include <sotto/{path}>\n" for path in released)

@@ -13,6 +13,8 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/enroll/bootstrap.h"
 #include "cmd/config/automatic_bind.h"
 #include "cmd/config/own_address.h"
 #include "cmd/sotto/commands/keys/store_target.h"
@@ -27,8 +29,6 @@
 #include "gossip/base/error_lines.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/issuer.h"
-#include "store/enroll/bootstrap.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 

@@ -4,6 +4,9 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "cmd/agent/enroll/admission_entries.h"
+#include "cmd/agent/enroll/bootstrap.h"
+#include "cmd/agent/enroll/host_identity.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/container/supervisor.h"
 #include "cmd/sotto/output/text.h"
@@ -11,9 +14,6 @@
 #include "crypto/pki/eviction.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/agent/enrollment/host_identity.h"
-#include "store/enroll/admission_entries.h"
-#include "store/enroll/bootstrap.h"
 #include "store/files/file_info.h"
 #include "store/files/secret_text.h"
 #include "store/files/state_directory.h"

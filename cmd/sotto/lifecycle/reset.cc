@@ -10,6 +10,7 @@
 #include <ostream>
 #include <string>
 
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -23,7 +24,6 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/issuer.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {

@@ -5,19 +5,19 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/unfinished_writes.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 #include "store/files/state_directory.h"
-#include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
+#include "store/tables/key_table.h"
 
 namespace sotto::cli {
 namespace {

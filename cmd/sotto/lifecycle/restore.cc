@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -24,7 +25,6 @@
 #include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"

@@ -12,12 +12,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/lease/boot_clock.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/lock/locked_run.h"
 #include "cmd/sotto/output/render.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
-#include "store/agent/lease/boot_clock.h"
 
 namespace sotto::cli {
 namespace {

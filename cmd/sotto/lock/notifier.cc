@@ -8,9 +8,9 @@
 #include <cstring>
 #include <ostream>
 
+#include "cmd/agent/lease/boot_clock.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/subprocess.h"
-#include "store/agent/lease/boot_clock.h"
 
 namespace sotto::cli {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <ostream>
 
-#include "store/agent/lease/lease_service.h"
+#include "cmd/agent/lease/lease_service.h"
 
 namespace sotto::cli {
 

@@ -20,8 +20,8 @@
 #include <iterator>
 #include <utility>
 
+#include "cmd/agent/lease/boot_clock.h"
 #include "gossip/base/subprocess.h"
-#include "store/agent/lease/boot_clock.h"
 
 namespace sotto::cli {
 namespace {

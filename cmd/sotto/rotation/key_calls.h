@@ -2,7 +2,7 @@
 // and the real one over the admin API (docs/reference/api.md).
 //
 // Units: seconds. Threads: none; calls block.
-// Errors: those of ApiClient, with the codes that the daemon gives (store/agent/keys/key_admin.h).
+// Errors: those of ApiClient, with the codes that the daemon gives (cmd/agent/keys/key_admin.h).
 #ifndef SOTTO_CMD_SOTTO_ROTATION_KEY_CALLS_H_
 #define SOTTO_CMD_SOTTO_ROTATION_KEY_CALLS_H_
 

@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/lease/boot_clock.h"
 #include "cmd/sotto/vip/announcer.h"
 #include "cmd/sotto/vip/interfaces.h"
 #include "cmd/sotto/vip/netlink.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/agent/lease/boot_clock.h"
 
 namespace sotto::cli {
 namespace {

@@ -18,6 +18,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/agent/agent_status.h"
+#include "cmd/agent/cluster_admin.h"
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/services/render_reports.h"
 #include "cmd/sottod/services/service_summary.h"
@@ -29,8 +31,6 @@
 #include "gossip/protocol/case_book.h"
 #include "gossip/protocol/said.h"
 #include "gossip/protocol/statement.h"
-#include "store/agent/agent_status.h"
-#include "store/agent/cluster_admin.h"
 
 namespace sotto {
 

@@ -4,8 +4,8 @@
 
 #include <string>
 
+#include "cmd/agent/certs/ca_admin.h"
 #include "cmd/sottod/admin/json_parts.h"
-#include "store/agent/certs/ca_admin.h"
 
 namespace sotto {
 

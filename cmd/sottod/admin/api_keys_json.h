@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/keys/key_admin.h"
 #include "cmd/sottod/admin/json_parts.h"
-#include "store/agent/keys/key_admin.h"
 
 namespace sotto {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "cmd/agent/diagnostics/reach_findings.h"
 #include "cmd/api/json_text.h"
-#include "store/agent/diagnostics/reach_findings.h"
 
 namespace sotto {
 

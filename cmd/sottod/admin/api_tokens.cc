@@ -1,9 +1,9 @@
 #include "cmd/sottod/admin/api_tokens.h"
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/enroll/token.h"
 #include "cmd/api/request_parser.h"
 #include "cmd/sottod/text.h"
-#include "store/enroll/token.h"
 
 namespace sotto {
 

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "cmd/agent/enroll/invitations.h"
 #include "cmd/sottod/admin/json_parts.h"
-#include "store/enroll/invitations.h"
 
 namespace sotto {
 

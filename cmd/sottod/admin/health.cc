@@ -9,9 +9,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/diagnostics/member_health.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/event.h"
-#include "store/agent/diagnostics/member_health.h"
 
 namespace sotto {
 namespace {

@@ -12,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "cmd/agent/lease/boot_clock.h"
 #include "cmd/sottod/admin/json_parts.h"
 #include "crypto/hkdf.h"
 #include "crypto/secret_bytes.h"
@@ -20,7 +21,6 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_driver.h"
 #include "gossip/lease/lease_text.h"
-#include "store/agent/lease/boot_clock.h"
 
 namespace sotto {
 namespace {

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/health_note.h"
 #include "cmd/api/services/messages.h"
-#include "store/agent/health_note.h"
 
 namespace sotto {
 

@@ -20,9 +20,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/state_loss.h"
 #include "cmd/sottod/services/local_service.h"
 #include "gossip/base/log.h"
-#include "store/agent/state_loss.h"
 
 namespace sotto {
 

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "store/agent/health_note.h"
+#include "cmd/agent/health_note.h"
 
 namespace sotto {
 

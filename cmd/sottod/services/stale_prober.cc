@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "cmd/agent/agent.h"
+#include "cmd/agent/agent_admin.h"
 #include "cmd/sottod/services/probe.h"
-#include "store/agent/agent.h"
-#include "store/agent/agent_admin.h"
 
 namespace sotto {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <string>
 
+#include "cmd/agent/agent.h"
 #include "gossip/base/coded_error.h"
-#include "store/agent/agent.h"
 
 namespace sotto {
 

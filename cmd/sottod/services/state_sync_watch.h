@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/health_note.h"
 #include "gossip/base/log.h"
-#include "store/agent/health_note.h"
 
 namespace sotto {
 

@@ -5,11 +5,11 @@
 #include <optional>
 #include <variant>
 
+#include "cmd/agent/keys/key_agent.h"
+#include "cmd/agent/keys/key_fetch.h"
+#include "cmd/agent/keys/key_query.h"
+#include "cmd/agent/keys/key_waker.h"
 #include "gossip/protocol/events/answer_pace.h"
-#include "store/keys/key_agent.h"
-#include "store/keys/key_fetch.h"
-#include "store/keys/key_query.h"
-#include "store/keys/key_waker.h"
 
 namespace sotto::crowd {
 namespace {

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <set>
 
-#include "store/keys/key_marks.h"
+#include "cmd/agent/keys/key_marks.h"
 #include "tools/bench/crowd/datagrams.h"
 #include "tools/bench/crowd/members.h"
 #include "tools/bench/crowd/sockets.h"

@@ -11,14 +11,14 @@
 #include <variant>
 #include <vector>
 
+#include "cmd/agent/keys/key_lineage.h"
+#include "cmd/agent/keys/passed_key.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/protocol/statement_ids.h"
 #include "gossip/wire/wire.h"
-#include "store/keys/key_lineage.h"
-#include "store/keys/passed_key.h"
 
 namespace sotto::crowd {
 namespace {

@@ -7,6 +7,9 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/renewal_rules.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
@@ -16,9 +19,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/evicted_file.h"
-#include "store/certificates/issuer.h"
-#include "store/certificates/renewal_rules.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 

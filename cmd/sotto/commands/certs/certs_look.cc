@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "cmd/agent/certs/effective_ca.h"
+#include "cmd/agent/certs/renewed_pair.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "crypto/pki/authority.h"
 #include "gossip/base/coded_error.h"
-#include "store/certificates/effective_ca.h"
-#include "store/certificates/renewed_pair.h"
 #include "store/files/file_rules.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_text.h"

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -19,7 +20,6 @@
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_text.h"

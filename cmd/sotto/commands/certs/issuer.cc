@@ -1,11 +1,12 @@
 // sotto issuer: gives a member the CA key.
-#include "store/certificates/issuer.h"
+#include "cmd/agent/certs/issuer.h"
 
 #include <istream>
 #include <memory>
 #include <string>
 #include <string_view>
 
+#include "cmd/agent/certs/effective_ca.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/certs/certs.h"
@@ -18,7 +19,6 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/effective_ca.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 

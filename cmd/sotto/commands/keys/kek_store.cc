@@ -24,8 +24,8 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
-#include "store/keys/kek_rekey.h"
 #include "store/open_store.h"
+#include "store/tables/kek_rekey.h"
 
 namespace sotto::cli {
 namespace {

@@ -25,10 +25,10 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
-#include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/sql/store_url.h"
+#include "store/tables/key_table.h"
 
 namespace sotto::cli {
 namespace {

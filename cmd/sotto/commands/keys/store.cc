@@ -18,9 +18,9 @@
 #include "cmd/sotto/progress.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/status_macros.h"
-#include "store/keys/store_copy.h"
 #include "store/open_store.h"
 #include "store/schema.h"
+#include "store/tables/store_copy.h"
 
 namespace sotto::cli {
 namespace {

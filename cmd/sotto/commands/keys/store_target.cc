@@ -5,14 +5,14 @@
 #include <filesystem>
 #include <system_error>
 
+#include "cmd/agent/eviction/stored_eviction.h"
+#include "cmd/agent/settings.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
-#include "store/agent/eviction/stored_eviction.h"
-#include "store/agent/settings.h"
 #include "store/files/file_rules.h"
 #include "store/files/kek_source.h"
 #include "store/open_store.h"

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/keys/unmet.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
@@ -22,7 +23,6 @@
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/keys/unmet.h"
 
 namespace sotto::cli {
 namespace {

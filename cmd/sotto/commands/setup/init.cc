@@ -14,6 +14,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/commands/certs/certs.h"
@@ -34,12 +35,11 @@
 #include "crypto/pki/certificate_request.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
-#include "store/keys/key_table.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
+#include "store/tables/key_table.h"
 
 namespace sotto::cli {
 namespace {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/enroll/token.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
@@ -17,7 +18,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/status_macros.h"
-#include "store/enroll/token.h"
 
 namespace sotto::cli {
 namespace {

@@ -11,6 +11,10 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/enroll/host_identity.h"
+#include "cmd/agent/enroll/join_client.h"
+#include "cmd/agent/enroll/token.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -24,10 +28,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
-#include "store/agent/enrollment/host_identity.h"
-#include "store/certificates/issuer.h"
-#include "store/enroll/join_client.h"
-#include "store/enroll/token.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
@@ -20,7 +21,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
-#include "store/certificates/issuer.h"
 #include "store/files/file_rules.h"
 #include "store/files/peer_book.h"
 #include "store/files/state_directory.h"

@@ -8,12 +8,12 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "cmd/agent/enroll/host_identity.h"
+#include "cmd/agent/enroll/join_client.h"
+#include "cmd/agent/enroll/token.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/context.h"
-#include "store/agent/enrollment/host_identity.h"
-#include "store/enroll/join_client.h"
-#include "store/enroll/token.h"
 
 namespace sotto::cli {
 

@@ -1,10 +1,10 @@
 // A complete cluster member in your own process: it joins with a token, renews its certificate and
-// follows key rotations. Start reading at store/agent/agent.h, or at docs/library.md.
+// follows key rotations. Start reading at cmd/agent/agent.h, or at docs/library.md.
 #ifndef SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_AGENT_H_
 #define SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_AGENT_H_
 
 #include <sotto/node.h>
 
-#include "store/agent/agent.h"
+#include "cmd/agent/agent.h"
 
 #endif  // SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_AGENT_H_

@@ -3,7 +3,7 @@
 #ifndef SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_
 #define SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_
 
-#include "store/agent/node_files.h"
+#include "cmd/agent/node_files.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"

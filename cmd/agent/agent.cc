@@ -1,0 +1,98 @@
+#include "cmd/agent/agent.h"
+
+#include <algorithm>
+#include <mutex>
+#include <utility>
+
+#include "cmd/agent/agent_parts.h"
+#include "cmd/agent/awaited_commands.h"
+#include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/enroll/enrollment.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+// The parts log from many threads, and never check for null.
+LogSink SerializedLog(LogSink log) {
+  if (!log) return [](const LogRecord&) {};
+  return [sink = std::move(log), mutex = std::make_shared<std::mutex>()](const LogRecord& record) {
+    const std::lock_guard lock(*mutex);
+    sink(record);
+  };
+}
+
+}  // namespace
+
+Agent::Agent() : parts_(std::make_unique<AgentParts>()) {}
+Agent::~Agent() = default;
+
+absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options) {
+  const bool uses_tokens = options.tls.cert.empty();
+  SOTTO_RETURN_IF_ERROR(CompleteOptions(&options));
+  SOTTO_RETURN_IF_ERROR(PrepareIdentity(options));
+  const AgentConfig config = options;
+  absl::StatusOr<std::unique_ptr<Agent>> agent = Start(std::move(options), AgentHost());
+  if (agent.ok() || !uses_tokens) return agent;
+  return WithRepairAdvice(config, agent.status());
+}
+
+absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const AgentHost& host) {
+  std::unique_ptr<Agent> agent(new Agent());
+  EventFeed::Consumers consumers;
+  const auto self = std::ref(*agent);
+  if (options.on_event) consumers.on_event = std::bind_front(options.on_event, self);
+  if (options.on_user_event) consumers.on_user_event = std::bind_front(options.on_user_event, self);
+  if (options.on_query) consumers.on_query = std::bind_front(options.on_query, self);
+  AgentParts& parts = *agent->parts_;
+  parts.config = static_cast<const AgentConfig&>(options);
+  parts.log = SerializedLog(std::move(options.log));
+  SOTTO_RETURN_IF_ERROR(parts.Start(host, options.configure_node, std::move(consumers)));
+  return agent;
+}
+
+Node& Agent::node() { return *parts_->node; }
+
+Leases& Agent::leases() { return parts_->leases->driver(); }
+
+bool Agent::is_evicted() const { return parts_->eviction_guard->is_evicted(); }
+
+bool Agent::MayActOn(const Event& event) { return parts_->eviction_guard->MayRunHandlers(event); }
+
+std::vector<HealthNote> Agent::Problems() const {
+  const std::lock_guard lock(parts_->stop_mutex);
+  if (parts_->is_stopping) return {};
+  AgentStatus status = parts_->admin.Status();
+  parts_->admin.AddNodeFindings(&status);
+  return DiagnoseAgent(status);
+}
+
+AgentAdmin& Agent::admin() { return parts_->admin; }
+
+absl::StatusOr<std::string> Agent::Invite(const InviteParams& params) {
+  return admin().Invite(params);
+}
+
+absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
+                                          std::chrono::milliseconds timeout) {
+  const std::shared_ptr<const NodeView> view = node().View();
+  if (std::ranges::count(view->members, name, &MemberInfo::name) == 0 &&
+      !parts_->roster().Get().Knows(name)) {
+    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+                      "there is no member named " + name + "; nothing was changed");
+  }
+  return EvictAndWait(admin(), name, timeout);
+}
+
+absl::StatusOr<KeyId> Agent::RotateKey(std::chrono::milliseconds timeout) {
+  return RotateAndWait(admin().keys(), timeout);
+}
+
+absl::Status Agent::Leave(std::chrono::milliseconds timeout) {
+  parts_->hosts->BeginLeave();
+  parts_->has_left = true;
+  return node().Leave(timeout);
+}
+
+}  // namespace sotto

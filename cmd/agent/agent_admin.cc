@@ -1,0 +1,281 @@
+#include "cmd/agent/agent_admin.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/agent_parts.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/eviction/evictor.h"
+#include "crypto/pki/succession.h"
+#include "crypto/pki/validity.h"
+#include "gossip/base/bytes.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/ask_and_wait.h"
+#include "gossip/protocol/event.h"
+#include "store/files/file_info.h"
+#include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
+#include "store/schema.h"
+
+namespace sotto {
+namespace {
+
+// All CAs of a cluster have one name, so this returns the start of the signer's SHA-256. It is
+// empty if there is only one CA, or if none signed the certificate directly.
+std::string MarkOfSigner(const Certificate& certificate,
+                         const std::vector<CertificateRef>& authorities) {
+  const CertificateRef signer =
+      authorities.size() < 2 ? nullptr : SignerOf(certificate, authorities);
+  if (signer == nullptr) return {};
+  const std::string name = AuthorityName(*signer).substr(0, 4);
+  return absl::StrCat(" ", absl::BytesToHexString(absl::string_view(name)));
+}
+
+HealthNote DiscoveryNote(const absl::Status& status) {
+  std::string text =
+      absl::StrCat("peer discovery through the database is failing: ", Describe(status));
+  if (IsNotAllowed(status)) {
+    absl::StrAppend(&text, "; grant the database user SELECT, INSERT, UPDATE and DELETE on ",
+                    "ClusterDiscovery, or set discovery.enabled = false");
+  }
+  return {"DISCOVERY_FAILED", NoteLevel::kYellow, std::move(text)};
+}
+
+// Discovery's findings are skipped while the database is down.
+std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) {
+  std::vector<HealthNote> notes;
+  if (parts.discovery != nullptr && is_store_ok) {
+    const absl::Status status = parts.discovery->Report();
+    if (!status.ok()) notes.push_back(DiscoveryNote(status));
+  }
+  for (HealthNote& note : parts.eviction_guard->Notes()) notes.push_back(std::move(note));
+  for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
+  for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
+  parts.hosts->AddNotes(parts.config.gossip.protocol.show_dead, &notes);
+  parts.document->AddNotes(&notes);
+  for (const RecoverableFile& file : parts.checked_files) file.AddNotes(&notes);
+  return notes;
+}
+
+StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
+  StoreSummary out;
+  out.url = url;
+  out.ok = report.status.ok();
+  if (!out.ok) {
+    out.code = ErrorCode(report.status);
+    if (out.code.empty()) out.code = "DB_UNAVAILABLE";
+    out.message = std::string(report.status.message());
+  }
+  if (report.last_read_ms != 0) {
+    out.last_read_s_ago =
+        std::max(0.0, static_cast<double>(UnixMillis() - report.last_read_ms) / 1e3);
+  }
+  if (report.read_time.count() > 0) {
+    out.read_ms = std::chrono::duration<double, std::milli>(report.read_time).count();
+  }
+  return out;
+}
+
+}  // namespace
+
+absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout) {
+  // Stored first, so that the node does not rejoin after a crash during the leave.
+  parts_.hosts->MarkLeft(true);
+  const absl::Status status = parts_.node->Leave(timeout);
+  const bool unheard = absl::IsDeadlineExceeded(status);
+  if (!status.ok() && !unheard) {
+    parts_.hosts->MarkLeft(false);
+    return status;
+  }
+  // While this file exists, sottod.service does not start at boot. The next start deletes it.
+  const absl::Status marked =
+      parts_.config.gossip.rejoin_after_leave
+          ? absl::OkStatus()
+          : StateDirectory(parts_.config.node.state_dir).WriteBytes(StateFile::kLeft, "");
+  if (!marked.ok()) {
+    parts_.log({LogLevel::kWarn,
+                "leave_not_recorded",
+                {{"code", ErrorCode(marked)}, {"message", std::string(marked.message())}}});
+  }
+  // Without its row, no rotation waits for this node. A database error does not fail the leave.
+  const absl::Status forgotten = parts_.keys->keeper()->reconciler().GiveUpRow();
+  if (!forgotten.ok()) {
+    parts_.log({LogLevel::kWarn,
+                "key_row_not_removed",
+                {{"code", ErrorCode(forgotten)}, {"message", std::string(forgotten.message())}}});
+  }
+  parts_.has_left = true;
+  return !unheard;
+}
+
+absl::StatusOr<bool> AgentAdmin::Forget(std::string_view name) {
+  absl::StatusOr<bool> is_understood = parts_.evictor->ForgetEverywhere(std::string(name));
+  parts_.runner.Wake(parts_.hosts.get());
+  return is_understood;
+}
+
+absl::StatusOr<EvictOutcome> AgentAdmin::Evict(const EvictOrder& order) {
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, parts_.evictor->Evict(order));
+  if (!parts_.config.encryption.kek.empty()) outcome.still_knows.emplace_back("encryption.kek");
+  if (!parts_.config.store.password.empty() || !parts_.config.store.password_file.empty()) {
+    outcome.still_knows.emplace_back("store.password");
+  }
+  return outcome;
+}
+
+absl::StatusOr<ReachReport> AgentAdmin::Reach(std::chrono::milliseconds timeout) {
+  Node& node = *parts_.node;
+  std::vector<std::string> living;
+  const std::shared_ptr<const NodeView> view = node.View();
+  for (const MemberInfo& member : view->members) {
+    if (IsLiving(member.state)) living.push_back(member.name);
+  }
+  QueryParams params;
+  params.name = "_sotto/reach";
+  params.timeout = timeout;
+  std::vector<QueryReply> answers;
+  SOTTO_RETURN_IF_ERROR(AskAndWait(
+      node, std::move(params), [&](const QueryReply& reply) { answers.push_back(reply); }, {},
+      ExtraTime::kNone));
+  return ReadReach(std::move(living), answers);
+}
+
+std::vector<MemberCertificate> AgentAdmin::MemberCertificates() {
+  const std::map<std::string, CertificateRef> certificates = parts_.node->MemberCertificates();
+  const std::shared_ptr<const NodeView> view = parts_.node->View();
+  const std::vector<CertificateRef> authorities =
+      Certificate::AllFromPem(parts_.node->Tls().ca_pem).value_or(std::vector<CertificateRef>());
+  std::vector<MemberCertificate> out;
+  for (const MemberInfo& member : view->members) {
+    const auto own = certificates.find(member.name);
+    if (own == certificates.end() || member.state == MemberState::kForgotten) continue;
+    // Each accessor of a compact certificate would parse it again.
+    const CertificateRef parsed =
+        Certificate::FromDer(internal::BytesOf(own->second->CopyDer())).value_or(own->second);
+    CertificateSummary summary = Summarize("node", *parsed);
+    summary.issuer += MarkOfSigner(*parsed, authorities);
+    out.push_back(
+        {member.name, member.state, member.is_self, std::move(summary), RenewalDueAt(*parsed)});
+  }
+  parts_.issuers->MarkIssuers(&out);
+  return out;
+}
+
+absl::StatusOr<PingResult> AgentAdmin::ReversePing(std::string_view member,
+                                                   std::chrono::milliseconds timeout) {
+  return AskForReversePing(*parts_.node, member, timeout);
+}
+
+absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
+  return parts_.issuers->Add(name);
+}
+
+absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
+  SOTTO_RETURN_IF_ERROR(parts_.ca->CheckNotExpired());
+  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.tokens->Create(params));
+  return ToString(token);
+}
+
+absl::StatusOr<size_t> AgentAdmin::EndInvitations() { return parts_.tokens->RevokeAll(); }
+
+absl::StatusOr<std::vector<TokenInfo>> AgentAdmin::ListTokens() { return parts_.tokens->List(); }
+
+absl::StatusOr<UnconfirmedIssuers> AgentAdmin::RevokeToken(const std::string& id) {
+  return parts_.tokens->Revoke(id);
+}
+
+KeyAdmin& AgentAdmin::keys() { return *parts_.key_operations; }
+CaAdmin* AgentAdmin::ca() { return parts_.ca.get(); }
+LeaseDriver* AgentAdmin::leases() { return &parts_.leases->driver(); }
+const AgentConfig& AgentAdmin::config() const { return parts_.config; }
+uint32_t AgentAdmin::boot_number() const { return parts_.boot_number; }
+
+AgentStatus AgentAdmin::Status() const {
+  AgentStatus out;
+  out.cluster = parts_.config.node.cluster;
+  out.node = parts_.config.node.name;
+  out.view = parts_.node->View();
+  out.dead_before_start = parts_.hosts->Dead();
+  const int64_t now_ns = SteadyNanos();
+  out.up_s = static_cast<double>((now_ns - parts_.started_ns) / 1'000'000) / 1000;
+  out.unix_ms = UnixMillis();
+  out.now = Instant::FromNanos(now_ns);
+  out.locks = parts_.leases->Statistics();
+  out.is_first_node = parts_.is_first_node;
+  const KeyReport report = parts_.keys->keeper()->Report();
+  out.store = SummarizeStore(parts_.keys->keeper()->database()->display_url(), report);
+  const NodeKeys ring = parts_.keys->keeper()->agent().ring();
+  for (const NodeKey& key : ring.keys) {
+    out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),
+                        key.key->id() == ring.sealing ? report.kek : ""});
+  }
+  for (HealthNote& note : ServiceNotes(parts_, out.store.ok)) {
+    out.lasting_notes.push_back(std::move(note));
+  }
+  const int64_t trouble_ns = parts_.events->key_failure_ns();
+  if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
+  out.certificates = parts_.tls->Summaries();
+  for (HealthNote& note : parts_.keys->Notes(report, *out.view, &out.unmet)) {
+    out.lasting_notes.push_back(std::move(note));
+  }
+  return out;
+}
+
+void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
+  parts_.issuers->AddNotes(&status->lasting_notes);
+  status->refusals = parts_.node->Refusals();
+  const KeyContext& context = parts_.keys->keeper()->reconciler().context();
+  std::set<KeyId> former_keys = context.ledger.marks().With(KeyMark::kDestroyed);
+  for (const auto& [generation, id] : context.agent->removed()) former_keys.insert(id);
+  if (std::optional<HealthNote> lockout = FindLockout(*status, former_keys);
+      lockout && !FileExists(AuthorityFolderIn(parts_.config.node.state_dir) + "/ca.key")) {
+    status->lasting_notes.push_back(*std::move(lockout));
+  }
+}
+
+std::vector<std::string> AgentAdmin::Flapping() const { return parts_.events->Flapping(); }
+
+bool AgentAdmin::HasUnheardHosts() const {
+  return !parts_.roster().Awaited().empty() || !parts_.roster().DeadBeforeStart().empty();
+}
+
+bool AgentAdmin::IsRemoved(const std::string& name) const {
+  const auto verdict = parts_.roster().VerdictOn(name);
+  return parts_.roster().IsEvicted(name) || (verdict && verdict->kind >= Roster::Verdict::kLeft);
+}
+
+std::vector<std::string> AgentAdmin::EvictedHosts() const { return parts_.roster().Evicted(); }
+
+void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
+  const std::unique_lock no_renewals = parts_.tls->Lock();
+  parts_.tls->SetPaths(reload(parts_.tls->files()));
+}
+
+absl::Status AgentAdmin::ApplyTls(const TlsFiles& files) { return parts_.tls->Apply(files); }
+
+KekRingRef AgentAdmin::keks() const { return parts_.keys->keeper()->agent().policy().keks; }
+
+absl::StatusOr<KekRingRef> AgentAdmin::ReadKeks(const AgentConfig& next) {
+  return parts_.keys->ReadKeks(next);
+}
+
+void AgentAdmin::ApplyKeks(const AgentConfig& next, const KekRingRef& ring) {
+  parts_.keys->ApplyKeks(next, ring);
+}
+
+void AgentAdmin::PrepareRestart() { parts_.hosts->BeginLeave(); }
+
+void AgentAdmin::StopDiscovery(bool remove) {
+  if (parts_.discovery != nullptr) parts_.discovery->Stop(remove);
+}
+
+}  // namespace sotto

@@ -1,0 +1,88 @@
+// What sottod needs from an agent beyond the stable interface: the operator's commands, the full
+// status, and reloads. This header is not installed.
+//
+// Threads: any but the node's own. The const methods do not block, except AddNodeFindings.
+// Ownership: the agent owns it.
+#ifndef SOTTO_CMD_AGENT_AGENT_ADMIN_H_
+#define SOTTO_CMD_AGENT_AGENT_ADMIN_H_
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/agent_config.h"
+#include "cmd/agent/agent_status.h"
+#include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/cluster_admin.h"
+#include "crypto/kek/kek.h"
+
+namespace sotto {
+
+struct AgentParts;
+
+// What only sottod asks of an agent.
+struct AgentHost {
+  // Runs the agent's timers, which saves a thread. It must not run before Start returns, and must
+  // have stopped before the agent is destroyed. Null: the agent starts a thread.
+  boost::asio::io_context* io = nullptr;
+  bool accept_rollback = false;  // trust a database that is older than this node, once
+};
+
+class AgentAdmin final : public ClusterAdmin {
+ public:
+  explicit AgentAdmin(AgentParts* parts) : parts_(*parts) {}
+
+  absl::StatusOr<bool> Forget(std::string_view name) override;
+  absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order) override;
+  absl::StatusOr<PingResult> ReversePing(std::string_view member,
+                                         std::chrono::milliseconds timeout) override;
+  absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) override;
+  std::vector<MemberCertificate> MemberCertificates() override;
+  absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override;
+  absl::StatusOr<std::string> Invite(const InviteParams& params) override;
+  absl::StatusOr<size_t> EndInvitations() override;
+  absl::StatusOr<std::vector<TokenInfo>> ListTokens() override;
+  absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) override;
+  KeyAdmin& keys() override;
+  CaAdmin* ca() override;
+  LeaseDriver* leases() override;
+
+  const AgentConfig& config() const;  // as started
+  uint32_t boot_number() const;
+  // It leaves out the results of the next two methods.
+  AgentStatus Status() const;
+  // Adds the refusals, and the findings that must wait for the node.
+  void AddNodeFindings(AgentStatus* status) const;
+  // Do not call this from an event callback.
+  std::vector<std::string> Flapping() const;
+  // Whether a known host has not been heard since this node started.
+  bool HasUnheardHosts() const;
+  // Whether the host is evicted or forgotten, or has left.
+  bool IsRemoved(const std::string& name) const;
+  // Sorted. A name that a later host has taken is left out.
+  std::vector<std::string> EvictedHosts() const;
+
+  // Delays renewals while `reload` runs. It gets the files in use and may call ApplyTls. It returns
+  // the paths for later renewals.
+  void ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload);
+  absl::Status ApplyTls(const TlsFiles& files);
+  KekRingRef keks() const;
+  // As in KeyService.
+  absl::StatusOr<KekRingRef> ReadKeks(const AgentConfig& next);
+  void ApplyKeks(const AgentConfig& next, const KekRingRef& ring);
+
+  // Leaves the cluster, and keeps the next start from contacting the former peers. Returns whether
+  // a member confirmed the leave.
+  absl::StatusOr<bool> LeaveForGood(std::chrono::milliseconds timeout);
+  // Keeps the host list as it is now, for a restart without a leave.
+  void PrepareRestart();
+  // `remove`: also delete this node's address from the database.
+  void StopDiscovery(bool remove);
+
+ private:
+  AgentParts& parts_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_AGENT_ADMIN_H_

@@ -1,0 +1,75 @@
+// The settings of an agent. Sections and fields have the names of sottod's configuration file, and
+// `sotto config reference` describes them. Plain data.
+#ifndef SOTTO_CMD_AGENT_AGENT_CONFIG_H_
+#define SOTTO_CMD_AGENT_AGENT_CONFIG_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "gossip/base/member.h"
+#include "gossip/base/time.h"
+#include "gossip/protocol/options.h"
+#include "gossip/protocol/statement.h"
+
+namespace sotto {
+
+struct AgentConfig {
+  struct Node {
+    std::string cluster;
+    std::string name;       // sottod's default: the host's name
+    std::vector<Tag> tags;  // sorted by key
+    std::string state_dir;
+  };
+  struct Gossip {
+    std::vector<std::string> bind;       // "host:port"; the port is always present
+    std::vector<std::string> advertise;  // empty: the bind addresses
+    std::vector<std::string> join;
+    bool rejoin_after_leave = false;
+    std::string profile = "lan";
+    std::string patience = "steady";
+    ProtocolOptions protocol;  // the profile with individual overrides applied
+  };
+  struct Encryption {
+    bool allow_weak_key = false;
+    bool allow_hex_looking_key = false;
+    std::string kek;         // a KEK source (store/files/kek_source.h); empty: none
+    std::string kek_active;  // the active KEK's file name; empty: there is only one
+    bool accept_plain_update = false;
+  };
+  struct Store {
+    std::string url;
+    std::string password;       // its source: "env:NAME", "credential:NAME", "file:/path"
+    std::string password_file;  // the same as "file:…"
+    bool create = false;
+    Duration poll = Duration::Seconds(10);
+    std::string when_down = "cached";  // or "refuse"
+  };
+  struct Discovery {
+    bool enabled = false;  // default: whether the store is on a server
+    Duration interval = Duration::Seconds(60);
+  };
+  struct Rotation {
+    Duration interval = Duration::Hours(24 * 30);  // 0: no schedule
+    Duration retire_after = Duration::Hours(24);
+    int64_t frames_max = int64_t{1} << 40;  // per node and key; 0: no limit
+  };
+  struct Tls {  // paths; crl may be empty
+    std::string ca;
+    std::string cert;
+    std::string key;
+    std::string crl;
+  };
+
+  Node node;
+  Gossip gossip;
+  Encryption encryption;
+  Store store;
+  Discovery discovery;
+  Rotation rotation;
+  Tls tls;  // [sync.tls]
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_AGENT_CONFIG_H_

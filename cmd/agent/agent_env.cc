@@ -1,0 +1,53 @@
+#include "cmd/agent/agent_env.h"
+
+#include <algorithm>
+#include <condition_variable>
+#include <mutex>
+
+#include "cmd/agent/certs/ephemeral_members.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/protocol/said.h"
+
+namespace sotto {
+
+std::string OwnNameIn(const NodeView& view) {
+  const auto self = std::ranges::find_if(view.members, &MemberInfo::is_self);
+  return self == view.members.end() ? "" : self->name;
+}
+
+absl::StatusOr<AgentEnv::Answers> AgentEnv::AskAgents(std::string_view topic, std::string_view body,
+                                                      std::vector<std::string> names,
+                                                      std::chrono::milliseconds timeout) {
+  QueryParams ask;
+  ask.name = std::string(kAgentQueryName);
+  ask.payload = std::string(topic) + "\n" + std::string(body);
+  ask.filter.names = std::move(names);
+  ask.timeout = timeout;
+  return Ask(std::move(ask));
+}
+
+Instant NodeEnv::Now() const { return Instant::FromNanos(SteadyNanos()); }
+
+int64_t NodeEnv::UnixMs() const { return UnixMillis(); }
+
+std::map<std::string, int64_t> NodeEnv::EphemeralDelays() const {
+  return sotto::EphemeralDelays(*node_);
+}
+
+bool NodeEnv::Sleep(std::chrono::milliseconds pause) {
+  std::mutex unshared;
+  std::unique_lock lock(unshared);
+  std::condition_variable_any().wait_for(lock, stop_.get_token(), pause, [] { return false; });
+  return !stop_.stop_requested();
+}
+
+absl::StatusOr<AgentEnv::Answers> NodeEnv::Ask(QueryParams params) {
+  Answers answers;
+  SOTTO_RETURN_IF_ERROR(AskAndWait(
+      *node_, std::move(params),
+      [&](const QueryReply& reply) { answers[reply.from] = reply.payload; }, stop_.get_token()));
+  return answers;
+}
+
+}  // namespace sotto

@@ -1,0 +1,286 @@
+#include "cmd/agent/agent_parts.h"
+
+#include <unistd.h>
+
+#include <chrono>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/eviction/stored_eviction.h"
+#include "cmd/agent/eviction/token_revocation.h"
+#include "cmd/agent/hosts/first_contacts.h"
+#include "cmd/agent/keys/gift.h"
+#include "cmd/agent/paused_loop_internal.h"
+#include "cmd/agent/settings.h"
+#include "cmd/agent/ticker_internal.h"
+#include "crypto/secure_random.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/state_directory.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::chrono::seconds kAgentTickInterval{5};
+
+absl::StatusOr<std::shared_ptr<NodeState>> OpenState(const AgentConfig& config,
+                                                     const LogSink& log) {
+  SOTTO_ASSIGN_OR_RETURN(
+      std::unique_ptr<NodeState> state,
+      NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name));
+  if (!state->recovered().ok()) {
+    log({LogLevel::kWarn,
+         "state_recovered",
+         {{"code", ErrorCode(state->recovered())},
+          {"message", std::string(state->recovered().message())}}});
+  }
+  return std::shared_ptr<NodeState>(std::move(state));
+}
+
+// Only the host that created a cluster has the CA key before it has met another member.
+bool IsFirstNode(const AgentConfig& config, const PeerBook& peers) {
+  return peers.recovered().ok() && !peers.left() && peers.Peers().empty() &&
+         access((AuthorityFolderIn(config.node.state_dir) + "/ca.key").c_str(), F_OK) == 0;
+}
+
+// Reads everything that the node needs from the disk and the database.
+absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& parts,
+                                          std::unique_ptr<PeerBook>& peers) {
+  const AgentConfig& config = parts.config;
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
+  SOTTO_ASSIGN_OR_RETURN(parts.state, OpenState(config, parts.log));
+  SOTTO_ASSIGN_OR_RETURN(parts.checked_files, CheckStateFiles(*parts.state, parts.log));
+  parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log);
+  parts.env = std::make_unique<NodeEnv>(nullptr, parts.log);
+  parts.tokens = std::make_unique<TokenDesk>(parts.env.get(), config.node.state_dir, [&parts] {
+    return parts.eviction_guard->CheckMayAdmit();
+  });
+  parts.eviction_guard = std::make_unique<EvictionGuard>(
+      parts.env.get(), parts.tokens.get(), config.node.name, config.node.state_dir,
+      parts.tls->files().cert_pem, [&parts] { parts.runner.Wake(parts.eviction_guard.get()); });
+  parts.runner.Add(parts.eviction_guard.get());
+  // A node cannot start without a key, and a server has the key that replaced the evicted node's.
+  if (IsServerStore(config)) SOTTO_RETURN_IF_ERROR(parts.eviction_guard->CheckMayUseDatabase());
+  // A start undoes `sotto leave`.
+  StateDirectory(config.node.state_dir).Remove(StateFile::kLeft).IgnoreError();
+  peers = OpenPeers(config, parts.log);
+  SOTTO_ASSIGN_OR_RETURN(parts.keys, KeyService::Open({config, parts.state, peers->Peers(),
+                                                       parts.log, accept_rollback}));
+  if (IsServerStore(config) && !parts.keys->started_from_cache()) {
+    SOTTO_RETURN_IF_ERROR(
+        CheckStoredEvictions(config, parts.tls->files(), *parts.keys->keeper()->database()));
+  }
+  parts.eviction_guard->GuardDatabase(parts.keys->keeper().get());
+  parts.boot_number = parts.state->boot_number();  // KeyService::Open has raised it
+  const bool wants_hints = config.discovery.enabled && !parts.keys->started_from_cache();
+  FirstContacts contacts = ChooseFirstContacts(
+      config, parts.boot_number, parts.roster().Get().gone,
+      wants_hints ? parts.keys->keeper()->database() : nullptr, peers.get(), parts.log);
+  if (peers->left() && !config.gossip.rejoin_after_leave) {
+    // This node does not dial its former peers, so their silence means nothing.
+    const std::vector<std::string> former = parts.roster().Awaited();
+    parts.roster().EndWait({former.begin(), former.end()});
+  }
+  parts.is_first_node = IsFirstNode(config, *peers);
+  return contacts;
+}
+
+void MakeJoinServer(AgentParts& parts) {
+  const AgentConfig::Node& own = parts.config.node;
+  const std::shared_ptr<KeyKeeper>& keeper = parts.keys->keeper();
+  Admissions::Options options{
+      own.cluster, own.state_dir,
+      [&parts, keeper] { return GiftOf(parts.config, keeper->agent(), *keeper->database()); },
+      [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
+  parts.admissions =
+      std::make_unique<Admissions>(parts.env.get(), parts.tokens.get(), std::move(options));
+  parts.join_server = std::make_shared<JoinServer>(parts.admissions.get(), parts.log);
+}
+
+// The node binds its sockets, but does nothing until its loop is released.
+absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOptions&)>& configure,
+                        AgentParts& parts) {
+  const AgentConfig& config = parts.config;
+  NodeOptions options;
+  options.bind = config.gossip.bind;
+  options.advertise = config.gossip.advertise;
+  options.join = std::move(contacts.join);
+  options.hints = std::move(contacts.hints);
+  options.expected_members = parts.roster().Awaited();
+  options.tags = config.node.tags;
+  options.protocol = config.gossip.protocol;
+  parts.document = std::make_unique<DocumentFile>(config.node.state_dir);
+  options.state = parts.document->Load(parts.log);
+  options.persist_state = std::bind_front(&DocumentFile::Save, parts.document.get());
+  if (configure) configure(options);
+  options.cluster = config.node.cluster;
+  options.name = config.node.name;
+  options.tls = ToMaterial(parts.tls->files());
+  options.certificates = parts.tls->keeper();
+  options.keys = parts.keys->keeper()->agent().ring().Keys();
+  options.courier = parts.keys->keeper()->courier();
+  options.on_guest = [server = parts.join_server](int fd) { server->Receive(fd); };
+  options.on_agent_query = std::bind_front(&AgentQueries::Answer, parts.queries);
+  options.boot_number = parts.boot_number;
+  options.persist_boot = std::bind_front(&NodeState::RaiseTo, parts.state);
+  options.log = parts.log;
+  parts.protocol_loop = std::make_unique<PausedLoop>("sotto-protocol");
+  options.io = &parts.protocol_loop->io();
+  options.callbacks_io = nullptr;
+  options.post_callback = std::bind_front(&CallbackThread::Post, &parts.callbacks);
+  SOTTO_ASSIGN_OR_RETURN(const uint64_t lease_seed, RandomSeed64());
+  LeaseService::Options lease_options{config.node.name, config.node.state_dir, lease_seed,
+                                      options.post_callback, parts.log};
+  SOTTO_RETURN_IF_ERROR(FillRandom(lease_options.new_handle_key));
+  lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };
+  parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
+  options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
+  SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
+  parts.env->SetNode(parts.node.get());
+  parts.leases->SetNode(parts.node.get());
+  return absl::OkStatus();
+}
+
+void MakeCertificateServices(AgentParts& parts) {
+  const AgentConfig::Node& own = parts.config.node;
+  const CertContext context{own.cluster,
+                            own.name,
+                            own.state_dir,
+                            parts.env.get(),
+                            std::bind_front(&ReconcilerRunner::Wake, &parts.runner),
+                            [&parts] { return parts.eviction_guard->is_evicted(); }};
+  parts.issuers = std::make_unique<IssuerService>(context, parts.tls->keeper().get());
+  const auto replace_secrets = [&parts]() -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(parts.tokens->RevokeAll().status());
+    return ResetClusterKey(*parts.keys->keeper(), parts.config.node.cluster);
+  };
+  // A stolen CA key may have evicted this node. Under its new CA, the node needs the database back.
+  const auto reload_tls = [&parts] {
+    absl::Status status = parts.tls->Reload();
+    parts.eviction_guard->Update();
+    return status;
+  };
+  parts.ca =
+      std::make_unique<CaKeeper>(context, CaReset::Parts{parts.config, replace_secrets, reload_tls},
+                                 &parts.roster(), [&parts] { parts.issuers->Wake(); });
+  parts.runner.Add(parts.issuers.get(), IssuerService::kPause);
+  parts.runner.Add(&parts.issuers->rounds());
+  parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
+}
+
+void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
+  const AgentConfig& config = parts.config;
+  Node* const node = parts.node.get();
+  KeyKeeper* const keeper = parts.keys->keeper().get();
+  parts.hosts = std::make_unique<KnownHosts>(parts.env.get(), &parts.roster(), std::move(peers),
+                                             [&parts, keeper](const std::string& name) {
+                                               keeper->Wake(KeyWake::kNow);
+                                               parts.ca->Forget(name);
+                                             });
+  parts.evictor = std::make_unique<Evictor>(
+      parts.env.get(),
+      Evictor::Parts{config.node.state_dir, keeper->reconciler(), *parts.hosts, *parts.tokens,
+                     *parts.eviction_guard,
+                     [&parts](const std::string& name) { return parts.ca->Forget(name); }});
+  parts.key_operations =
+      std::make_unique<KeyOperations>(keeper, node, keeper->database()->display_url());
+  if (config.discovery.enabled) {
+    const std::chrono::milliseconds interval(config.discovery.interval.millis());
+    parts.discovery = std::make_unique<DiscoveryKeeper>(
+        DiscoveryKeeper::Options{config.node.cluster, config.node.name, interval, parts.log},
+        keeper->database(), node);
+  }
+  MakeCertificateServices(parts);
+  parts.reaper = std::make_unique<EphemeralReaper>(
+      parts.env.get(), parts.roster().Get().gone,
+      [&parts](const std::string& name) { return parts.evictor->Forget(name); });
+  parts.runner.Add(parts.hosts.get(), KnownHosts::kPause);
+  parts.runner.Add(parts.reaper.get());
+}
+
+void TickServices(AgentParts& parts) {
+  parts.callbacks.Tick();
+  if (parts.env->IsResponsive()) parts.eviction_guard->Update();
+  parts.runner.Tick();
+}
+
+}  // namespace
+
+AgentParts::AgentParts() = default;
+
+absl::Status AgentParts::Start(const AgentHost& host,
+                               const std::function<void(NodeOptions&)>& configure_node,
+                               EventFeed::Consumers consumers) {
+  std::unique_ptr<PeerBook> peers;
+  SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, OpenStorage(host.accept_rollback, *this, peers));
+  MakeJoinServer(*this);
+  SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, *this));
+  if (host.io == nullptr) timer_loop = std::make_unique<PausedLoop>("sotto-agent");
+  boost::asio::io_context& timers = host.io != nullptr ? *host.io : timer_loop->io();
+  MakeServices(std::move(peers), *this);
+  SOTTO_RETURN_IF_ERROR(tls->Begin(env.get()));
+  ticker = std::make_unique<Ticker>(timers, kAgentTickInterval, [this] { TickServices(*this); });
+
+  consumers.log = log;
+  consumers.on_view = [this](const std::shared_ptr<const NodeView>& view) {
+    hosts->OnView(*view);
+    eviction_guard->OnView(*view);
+    runner.Wake(hosts.get());
+  };
+  consumers.on_event = [this, next = std::move(consumers.on_event)](const Event& event,
+                                                                    const NodeView& view) {
+    if (IsUrgent(event)) ticker->TickSoon();
+    const bool is_alive = event.kind == EventKind::kJoined || event.kind == EventKind::kReturned;
+    if (is_alive) issuers->OnMemberAlive();
+    const std::optional<Event> reported = hosts->WithoutRepeats(event, view);
+    if (next && reported) next(*reported, view);
+  };
+  events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
+  started_ns = SteadyNanos();
+  events->Subscribe();
+  queries->Register(KnownHosts::kTopic, [this](const std::string& from, const std::string& body) {
+    std::string answer = hosts->Answer(from, body);
+    runner.Wake(hosts.get());
+    return answer;
+  });
+  protocol_loop->Release();
+  leases->Begin();
+
+  ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
+  join_server->Begin();
+  queries->Register(std::string(kRevokeTokensTopic),
+                    [this](const std::string&, const std::string& body) {
+                      return AnswerTokenRevocation(*env, *tokens, body);
+                    });
+  eviction_guard->ReconcileTokens();
+  issuers->Begin(queries.get());
+  if (timer_loop) timer_loop->Release();
+  return absl::OkStatus();
+}
+
+AgentParts::~AgentParts() {
+  if (timer_loop) timer_loop->Stop();
+  if (leases) leases->Stop();
+  if (events == nullptr) return;  // the start failed before the node ran
+  events->Unsubscribe();
+  {
+    const std::lock_guard lock(stop_mutex);
+    is_stopping = true;
+  }
+  join_server->Stop();
+  env->Stop();
+  queries->Clear();
+  runner.Stop();
+  hosts->Store();
+  eviction_guard->Update();
+  eviction_guard->Store();
+  tls->Stop();
+  if (discovery != nullptr) discovery->Stop(/*remove=*/has_left);
+}
+
+}  // namespace sotto

@@ -1,0 +1,104 @@
+// The parts of an agent, and the order in which they start and stop.
+//
+// Threads: the pointers are constant once the agent has started, and each part states its own
+// rules. Ownership: members are destroyed from last to first, and each uses only earlier ones.
+#ifndef SOTTO_CMD_AGENT_AGENT_PARTS_H_
+#define SOTTO_CMD_AGENT_AGENT_PARTS_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "cmd/agent/agent_admin.h"
+#include "cmd/agent/agent_config.h"
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/agent_queries.h"
+#include "cmd/agent/callback_thread.h"
+#include "cmd/agent/certs/ca_keeper.h"
+#include "cmd/agent/certs/issuer_service.h"
+#include "cmd/agent/certs/tls_identity.h"
+#include "cmd/agent/document/document_file.h"
+#include "cmd/agent/enroll/admissions.h"
+#include "cmd/agent/enroll/join_server.h"
+#include "cmd/agent/events/event_feed.h"
+#include "cmd/agent/eviction/eviction_guard.h"
+#include "cmd/agent/eviction/evictor.h"
+#include "cmd/agent/hosts/discovery_keeper.h"
+#include "cmd/agent/hosts/ephemeral_reaper.h"
+#include "cmd/agent/hosts/known_hosts.h"
+#include "cmd/agent/keys/key_operations.h"
+#include "cmd/agent/keys/key_service.h"
+#include "cmd/agent/lease/lease_service.h"
+#include "cmd/agent/reconciler.h"
+#include "cmd/agent/state_loss.h"
+#include "gossip/node.h"
+#include "store/files/node_state.h"
+
+namespace sotto {
+
+class PausedLoop;
+class Ticker;
+
+struct AgentParts {
+  AgentParts();
+  // Locks the state directory, reads the keys, raises the boot number and starts everything.
+  // `config` and `log` must be set. The feed's `on_view` and `log` are filled in here.
+  absl::Status Start(const AgentHost& host, const std::function<void(NodeOptions&)>& configure_node,
+                     EventFeed::Consumers consumers);
+  // Stops the parts that the node and other parts call into.
+  ~AgentParts();
+
+  // The one list of the cluster's hosts. `hosts` keeps it up to date.
+  Roster& roster() const { return keys->keeper()->reconciler().context().roster; }
+
+  AgentAdmin admin{this};
+  AgentConfig config;  // as started
+  LogSink log;         // never null
+  uint32_t boot_number = 0;
+  int64_t started_ns = 0;      // when the node began to run, by SteadyNanos()
+  bool is_first_node = false;  // it has the CA key and knew no peer when it started
+  std::atomic<bool> has_left{false};
+  // The node's callbacks can run until the node is destroyed. To use a part that is declared after
+  // the node, they must hold the mutex and check the flag.
+  std::mutex stop_mutex;
+  bool is_stopping = false;
+
+  // The node uses these.
+  std::unique_ptr<NodeEnv> env;
+  ReconcilerRunner runner;
+  std::shared_ptr<NodeState> state;
+  std::vector<RecoverableFile> checked_files;
+  std::unique_ptr<DocumentFile> document;
+  std::unique_ptr<KeyService> keys;
+  std::unique_ptr<TlsIdentity> tls;
+  std::unique_ptr<TokenDesk> tokens;
+  std::unique_ptr<EvictionGuard> eviction_guard;
+  std::unique_ptr<Admissions> admissions;
+  std::shared_ptr<JoinServer> join_server;
+  const std::shared_ptr<AgentQueries> queries = std::make_shared<AgentQueries>();
+  CallbackThread callbacks;
+  std::unique_ptr<LeaseService> leases;
+  std::unique_ptr<PausedLoop> timer_loop;  // null with AgentHost::io
+  std::unique_ptr<PausedLoop> protocol_loop;
+
+  std::unique_ptr<Node> node;
+
+  // These use the node.
+  std::unique_ptr<KnownHosts> hosts;
+  std::unique_ptr<Evictor> evictor;
+  std::unique_ptr<KeyOperations> key_operations;
+  std::unique_ptr<DiscoveryKeeper> discovery;  // null: not enabled
+  std::unique_ptr<CaKeeper> ca;
+  std::unique_ptr<IssuerService> issuers;
+  std::unique_ptr<EphemeralReaper> reaper;
+  std::unique_ptr<Ticker> ticker;
+  std::unique_ptr<EventFeed> events;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_AGENT_PARTS_H_

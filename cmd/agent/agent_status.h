@@ -1,0 +1,70 @@
+// An agent's state at one moment, and the health findings that follow from it.
+//
+// Threads: plain data and pure functions. They cannot fail.
+#ifndef SOTTO_CMD_AGENT_AGENT_STATUS_H_
+#define SOTTO_CMD_AGENT_AGENT_STATUS_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/certs/certificate_summary.h"
+#include "cmd/agent/health_note.h"
+#include "cmd/agent/keys/unmet.h"
+#include "cmd/agent/lease/lock_statistics.h"
+#include "crypto/keyring.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+// The result of the last database read.
+struct StoreSummary {
+  std::string url;  // without a password
+  bool ok = true;
+  std::string code;  // empty while ok
+  std::string message;
+  std::optional<double> last_read_s_ago;
+  std::optional<double> read_ms;
+};
+
+struct KeySummary {
+  KeyId id;
+  AeadAlgorithm algorithm = AeadAlgorithm::kAes256Gcm;
+  uint64_t generation = 0;
+  std::string kek;  // the id of the KEK that encrypts it in the database; empty: none
+};
+
+struct AgentStatus {
+  std::string cluster;
+  std::string node;
+  double up_s = 0;
+  int64_t unix_ms = 0;
+  Instant now;  // on the clock of the view's instants
+  std::shared_ptr<const NodeView> view;
+  std::vector<MemberInfo> dead_before_start;  // sorted by name
+  LockStatisticsByName locks;
+  std::vector<Refusal> refusals;
+  StoreSummary store;
+  std::vector<KeySummary> keys;  // in the order of installation
+  std::vector<CertificateSummary> certificates;
+  std::vector<Unmet> unmet;               // each is also one of the notes below
+  std::vector<HealthNote> lasting_notes;  // findings that do not follow from the other fields
+  std::optional<double> key_trouble_s_ago;
+  std::vector<std::string> flapping;  // members that repeatedly die and return
+  bool is_first_node = false;         // it has the CA key and knew no peer when it started
+};
+
+// All findings, together with the caller's own. Sorted: the worst first, then by code.
+std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status,
+                                      std::vector<HealthNote> notes = {});
+
+// LOCKED_OUT. Only `former_keys` tells the two sides of a key mismatch apart.
+std::optional<HealthNote> FindLockout(const AgentStatus& status,
+                                      const std::set<KeyId>& former_keys = {});
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_AGENT_STATUS_H_

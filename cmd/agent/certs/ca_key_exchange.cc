@@ -1,0 +1,179 @@
+#include "cmd/agent/certs/ca_key_exchange.h"
+
+#include <chrono>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/issuer_announcement.h"
+#include "crypto/pki/succession.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/spread_record.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+constexpr char kOfferTopic[] = "issuer-offer";
+constexpr char kKeyTopic[] = "issuer-key";
+// The first byte of an answer says what follows.
+constexpr char kOffer = 'o';
+constexpr char kConfirmation = 'c';  // the receiver's issuer entry
+constexpr char kError = 'e';
+
+constexpr std::chrono::seconds kTimeout{3};
+constexpr Duration kRetryWithin = Duration::Seconds(3);
+constexpr std::chrono::milliseconds kRetryPause{50};
+constexpr int kConfirmationRetriesMax = 3;
+constexpr size_t kErrorBytesMax = 400;
+
+absl::Status Pending(std::string_view why) {
+  return CodedError(absl::StatusCode::kUnavailable, "ISSUER_PENDING", why);
+}
+
+std::string AnswerOf(const absl::StatusOr<std::string>& result) {
+  if (result.ok()) return *result;
+  return kError + std::string(result.status().message().substr(0, kErrorBytesMax));
+}
+
+}  // namespace
+
+void CaKeyExchange::Serve(AgentQueries* queries) {
+  queries->Register(kOfferTopic, [this](const std::string& /*from*/, const std::string& body) {
+    return AnswerOf(AnswerOffer(body));
+  });
+  queries->Register(kKeyTopic, [this](const std::string& from, const std::string& body) {
+    return AnswerOf(AnswerKey(from, body));
+  });
+}
+
+bool CaKeyExchange::PauseForRetry(Instant deadline) const {
+  return env_.Now() < deadline && env_.Sleep(kRetryPause);
+}
+
+absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entry) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string line, Sign(issuer, entry));
+  return Store(line, env_.Now() + kRetryWithin);
+}
+
+absl::StatusOr<std::string> CaKeyExchange::Sign(const Issuer& issuer,
+                                                const IssuerEntry& entry) const {
+  return issuer.SignEntry(context_.cluster, EntryFor(entry, env_.Trust()->record()));
+}
+
+absl::Status CaKeyExchange::Store(const std::string& line, Instant deadline) {
+  RecordSpread spread;
+  // If not even this node answers, the rate limit for events and queries has refused the query.
+  do {
+    SOTTO_ASSIGN_OR_RETURN(spread, env_.SpreadRecord(line, kTimeout));
+  } while (spread.stored.empty() && spread.unwritable.empty() && PauseForRetry(deadline));
+  if (!spread.stored.empty()) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+      "no member confirmed that it saved the change to the list of hosts that hold the CA key");
+}
+
+absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::string_view topic,
+                                               std::string_view body, Instant deadline) {
+  auto answers = env_.AskAgents(topic, body, {name}, kTimeout);
+  while (ErrorCode(answers.status()) == "EVENT_RATE_LIMITED" && PauseForRetry(deadline)) {
+    answers = env_.AskAgents(topic, body, {name}, kTimeout);
+  }
+  SOTTO_RETURN_IF_ERROR(answers.status());
+  const std::string& answer = (*answers)[name];
+  if (answer.empty()) return Pending(name + " did not answer");
+  return answer;
+}
+
+// Several transfers to one receiver can overlap. The first key that arrives uses up the offer, and
+// a late "sent" entry replaces the confirmation. In both cases the receiver has the key, so it
+// answers another request for an offer with a confirmation.
+absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiver) {
+  const Instant deadline = env_.Now() + kRetryWithin;
+  const auto ask_for_offer = [&] { return Ask(receiver.name, kOfferTopic, receiver.ca, deadline); };
+  SOTTO_ASSIGN_OR_RETURN(std::string answer, ask_for_offer());
+  if (answer.front() == kOffer) {
+    SOTTO_ASSIGN_OR_RETURN(answer, SendKey(issuer, receiver, answer.substr(1), deadline));
+    if (answer.front() == kError && env_.Sleep(kRetryPause)) {
+      const absl::StatusOr<std::string> again = ask_for_offer();
+      if (again.ok() && again->front() == kConfirmation) answer = *again;
+    }
+  }
+  for (int retries = 0; answer.front() == kConfirmation; ++retries) {
+    SOTTO_RETURN_IF_ERROR(env_.SpreadRecord(answer.substr(1), kTimeout).status());
+    if (StateOf(receiver, env_.Trust()->record()) == IssuerState::kActive) return absl::OkStatus();
+    if (retries == kConfirmationRetriesMax) break;
+    // A crashed member delays each record past the deadline, so the first retry ignores it.
+    if (!(retries == 0 ? env_.Sleep(kRetryPause) : PauseForRetry(deadline))) break;
+    SOTTO_ASSIGN_OR_RETURN(answer, ask_for_offer());
+  }
+  return Pending(receiver.name + (answer.front() == kError ? " reports: " + answer.substr(1)
+                                                           : " has not confirmed the key yet"));
+}
+
+absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
+                                                   const IssuerEntry& receiver,
+                                                   const std::string& offer, Instant deadline) {
+  const CertificateRef certificate = env_.MemberCertificates()[receiver.name];
+  if (certificate == nullptr || AdmittedMs(*certificate) != receiver.admitted_ms) {
+    return Pending("another host now uses the name " + receiver.name);
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string encrypted,
+                         EncryptCaKey(issuer.authority(), *certificate, offer));
+  // From here on, evicting the receiver must warn that it may have the key.
+  const TrustStoreRef trust = env_.Trust();
+  std::string line = trust->record().LineOf(kIssuerKind, SubjectOf(receiver));
+  if (StateOf(receiver, trust->record()) != IssuerState::kSent) {
+    IssuerEntry sent = receiver;
+    sent.state = IssuerState::kSent;
+    SOTTO_ASSIGN_OR_RETURN(line, Sign(issuer, sent));
+  }
+  // An entry of an earlier attempt may exist only in memory.
+  SOTTO_RETURN_IF_ERROR(Store(line, deadline));
+  // An eviction may have arrived meanwhile.
+  SOTTO_RETURN_IF_ERROR(
+      env_.Trust()->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status());
+  SOTTO_ASSIGN_OR_RETURN(std::string answer, Ask(receiver.name, kKeyTopic, encrypted, deadline));
+  if (answer.front() != kError) {
+    env_.Log({LogLevel::kInfo, "ca_key_sent", {{"member", receiver.name}}});
+  }
+  return answer;
+}
+
+std::string CaKeyExchange::HeldCa() const {
+  const auto issuer = context_.OpenIssuer();
+  return issuer.ok() ? CaKeyId(*issuer->credentials()->certificate()) : std::string();
+}
+
+absl::StatusOr<std::string> CaKeyExchange::Confirmation(const std::string& ca) {
+  announce_();
+  const IssuerEntry self{context_.name, AdmittedMs(*keeper_.InUse()->certificate()), ca};
+  return kConfirmation + env_.Trust()->record().LineOf(kIssuerKind, SubjectOf(self));
+}
+
+absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
+  if (!ca.empty() && HeldCa() == ca) return Confirmation(ca);
+  if (FindTrustedCa(*env_.Trust(), ca) == nullptr) {
+    return Pending("it does not trust this CA");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string offer, receiver_.Offer(*keeper_.InUse()));
+  return kOffer + offer;
+}
+
+absl::StatusOr<std::string> CaKeyExchange::AnswerKey(const std::string& from,
+                                                     const std::string& encrypted) {
+  const TrustStoreRef trust = env_.Trust();
+  SOTTO_ASSIGN_OR_RETURN(PemPair pair, receiver_.Accept(encrypted, trust->authorities()));
+  const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef authority,
+                         Certificate::FromPem(pair.certificate_pem));
+  const std::string ca = CaKeyId(*authority), held = HeldCa();
+  if (!held.empty() && held != ca && !IsYoungest(*authority, trust->authorities())) {
+    return Pending("it already has the key of a newer CA");
+  }
+  SOTTO_RETURN_IF_ERROR(InstallAuthority(context_.state_dir, pair));
+  env_.Log({LogLevel::kInfo, "ca_key_received", {{"from", from}}});
+  return Confirmation(ca);
+}
+
+}  // namespace sotto

@@ -1,0 +1,65 @@
+// Both ends of the CA key transfer (cmd/agent/certs/ca_key_transfer.h), over agent queries.
+//
+// The issuer asks for an offer (topic `issuer-offer`), records that the key is about to leave, and
+// sends it (topic `issuer-key`). The receiver confirms with its own signed issuer entry.
+// Threads: safe. Send and Record block, so do not call them from a callback of the node.
+#ifndef SOTTO_CMD_AGENT_CERTS_CA_KEY_EXCHANGE_H_
+#define SOTTO_CMD_AGENT_CERTS_CA_KEY_EXCHANGE_H_
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "cmd/agent/agent_queries.h"
+#include "cmd/agent/certs/ca_key_transfer.h"
+#include "cmd/agent/certs/cert_context.h"
+#include "cmd/agent/certs/certificate_keeper.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_list.h"
+
+namespace sotto {
+
+class CaKeyExchange {
+ public:
+  // `announce` puts this node's issuer entry into its record.
+  CaKeyExchange(CertContext context, CertificateKeeper* keeper, std::function<void()> announce)
+      : context_(std::move(context)), keeper_(*keeper), announce_(std::move(announce)) {}
+
+  // Answers the queries of issuers from now on.
+  void Serve(AgentQueries* queries);
+
+  // Signs `entry` and spreads it. STATE_UNWRITABLE: no member confirmed that it is on disk.
+  absl::Status Record(const Issuer& issuer, const IssuerEntry& entry);
+  // OK: `receiver` has the key on disk. CA_KEY_REJECTED, ISSUER_PENDING, and the codes of Record.
+  absl::Status Send(const Issuer& issuer, const IssuerEntry& receiver);
+
+ private:
+  // False, without a pause, if the deadline has passed or the daemon is stopping.
+  bool PauseForRetry(Instant deadline) const;
+  absl::StatusOr<std::string> Sign(const Issuer& issuer, const IssuerEntry& entry) const;
+  // OK: at least one member has `line` on disk.
+  absl::Status Store(const std::string& line, Instant deadline);
+  // Both return the receiver's answer, which is not empty. It may be a refusal.
+  absl::StatusOr<std::string> Ask(const std::string& name, std::string_view topic,
+                                  std::string_view body, Instant deadline);
+  absl::StatusOr<std::string> SendKey(const Issuer& issuer, const IssuerEntry& receiver,
+                                      const std::string& offer, Instant deadline);
+
+  absl::StatusOr<std::string> AnswerOffer(const std::string& ca);
+  absl::StatusOr<std::string> AnswerKey(const std::string& from, const std::string& encrypted);
+  absl::StatusOr<std::string> Confirmation(const std::string& ca);
+  // The CaKeyId of the usable CA key on this node; empty if there is none.
+  std::string HeldCa() const;
+
+  const CertContext context_;
+  AgentEnv& env_ = *context_.env;
+  CertificateKeeper& keeper_;
+  const std::function<void()> announce_;
+  CaKeyReceiver receiver_;  // used by handlers only, which run one at a time
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CERTS_CA_KEY_EXCHANGE_H_

@@ -1,0 +1,71 @@
+#include "cmd/agent/certs/ca_reset.h"
+
+#include <memory>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "cmd/agent/certs/effective_ca.h"
+#include "cmd/agent/certs/tls_files.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/validity.h"
+#include "gossip/base/status_macros.h"
+#include "store/cluster_key.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+absl::StatusOr<PemPair> IssueOwn(const PemPair& ca, const AgentConfig& config, int64_t unix_ms) {
+  IssueRequest request;
+  request.identity = {config.node.cluster, CertificateRole::kNode, config.node.name};
+  request.admitted_unix_ms = unix_ms;
+  request.not_before_unix_s = unix_ms / 1'000 - kBackdateS;
+  request.not_after_unix_s = unix_ms / 1'000 + kMemberValidS;
+  return IssueCertificate(ca, request);
+}
+
+}  // namespace
+
+CaReset::CaReset(AgentEnv* env, Parts parts)
+    : env_(*env),
+      parts_(std::move(parts)),
+      staged_(parts_.config.node.state_dir, CaChange::kCompromised) {}
+
+absl::Status CaReset::Begin(const PemPair& ca) {
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles configured, ReadConfiguredTlsFiles(parts_.config));
+  WipeText(&configured.key_pem);
+  SOTTO_ASSIGN_OR_RETURN(PemPair own, IssueOwn(ca, parts_.config, env_.UnixMs()));
+  const absl::Cleanup wipe = [&own] { WipeText(&own.key_pem); };
+  SOTTO_RETURN_IF_ERROR(staged_.Write(ca));
+  // This write is the commit point.
+  const absl::Status status = KeepReplacedCa(parts_.config.node.state_dir, configured.ca_pem,
+                                             configured.cert_pem, ca.certificate_pem, own);
+  if (!status.ok()) staged_.Discard();
+  return status;
+}
+
+// The order matters. The node stops trusting the old CA before the new key exists, and it can
+// admit hosts only after the old tokens and keys are gone.
+absl::Status CaReset::Finish() {
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, staged_.Read());
+  SOTTO_RETURN_IF_ERROR(parts_.reload_tls());
+  if (FindCa(*env_.Trust(), CaFingerprint(*ca->certificate())) == nullptr) {
+    staged_.Discard();  // the daemon stopped before the commit point
+    return absl::OkStatus();
+  }
+  StagedCa(parts_.config.node.state_dir, CaChange::kPlanned).Discard();
+  SOTTO_RETURN_IF_ERROR(parts_.replace_secrets());
+  return staged_.Install();
+}
+
+absl::Status ResetClusterKey(KeyKeeper& keys, const std::string& cluster) {
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.Table());
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(cluster, 1));
+  KeyContext& context = keys.reconciler().context();
+  // The evictions in the table were signed by the former CA.
+  KeyTable attached = context.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
+  SOTTO_RETURN_IF_ERROR(context.ReplaceAtOnce(attached, {key, 0, "ca rotate"}));
+  return keys.DestroyOlderKeys();
+}
+
+}  // namespace sotto

@@ -1,0 +1,225 @@
+#include "cmd/agent/certs/ca_rotator.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/succession.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/ask_and_wait.h"
+#include "gossip/node/spread_record.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::chrono::seconds kAskWithin{2};
+constexpr Duration kRoundPause = Duration::Seconds(2);
+
+absl::Status Refused(const std::string& why) {
+  return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED", why);
+}
+
+bool IsNewest(const Credentials& ca, const TrustStore& trust) {
+  return ca.certificate()->der() == NewestCa(trust)->der();
+}
+
+}  // namespace
+
+CaRotator::CaRotator(CertContext context, std::function<void()> renew_soon)
+    : context_(std::move(context)),
+      renew_soon_(std::move(renew_soon)),
+      staged_(context_.state_dir, CaChange::kPlanned) {}
+
+absl::StatusOr<CredentialsRef> CaRotator::OwnCa() const {
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, context_.RequireIssuer());
+  return issuer.credentials();
+}
+
+bool CaRotator::HasNewestKey() const {
+  const TrustStoreRef trust = env_.Trust();
+  const absl::StatusOr<CredentialsRef> staged = staged_.Read();
+  const absl::StatusOr<CredentialsRef> installed = OwnCa();
+  return (staged.ok() && IsNewest(**staged, *trust)) ||
+         (installed.ok() && IsNewest(**installed, *trust));
+}
+
+absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, OwnCa());
+  const Certificate& own = *ca->certificate();
+  if (!own.IsSelfIssued()) {
+    return Refused(
+        "this host signs certificates with an intermediate CA. Replace it at the CA that issued "
+        "it");
+  }
+  if (own.not_after_unix_s() <= env_.UnixS()) {
+    return Refused(
+        "the CA has expired, so members can no longer connect. If this host's clock is right, run "
+        "sotto ca rotate --compromised and rejoin each host");
+  }
+  std::vector<std::string> earlier;
+  for (const auto& [name, host] : hosts) {
+    if (host.is_earlier_release) earlier.push_back(name);
+  }
+  if (earlier.empty()) return absl::OkStatus();
+  return Refused(absl::StrCat(
+      "members of an earlier release cannot follow a CA rotation: ", absl::StrJoin(earlier, ", "),
+      ". Upgrade them, or remove them with sotto forget"));
+}
+
+absl::Status CaRotator::Begin(const PemPair& successor) {
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
+                         Certificate::FromPem(successor.certificate_pem));
+  SOTTO_RETURN_IF_ERROR(staged_.Write(successor));
+  const absl::Status status = Introduce(*certificate);
+  if (!status.ok()) staged_.Discard();
+  return status;
+}
+
+absl::Status CaRotator::Introduce(const Certificate& successor) {
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, OwnCa());
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignSuccession(*ca, *env_.Trust(), successor));
+  return env_.MergeRecord(lines);
+}
+
+absl::Status CaRotator::LockOut(const std::vector<std::string>& names) {
+  if (names.empty()) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, OwnCa());
+  const TrustStoreRef trust = env_.Trust();
+  std::string lines;
+  for (const std::string& name : names) {
+    SOTTO_ASSIGN_OR_RETURN(const std::string line, SignLockOut(*ca, *trust, name));
+    lines += line;
+  }
+  return env_.MergeRecord(lines);
+}
+
+absl::Status CaRotator::Continue(const CaHosts& hosts) {
+  lagging_.clear();
+  if (staged_.Exists()) SOTTO_RETURN_IF_ERROR(ContinueStaged());
+  if (!IsRotatingCa(*env_.Trust())) {
+    if (is_retiring_) {
+      SOTTO_ASSIGN_OR_RETURN(const bool is_stored, Spread());
+      is_retiring_ = !is_stored;
+    }
+    return absl::OkStatus();
+  }
+  const absl::StatusOr<CredentialsRef> ca = OwnCa();
+  if (!ca.ok() || !IsNewest(**ca, *env_.Trust())) return absl::OkStatus();
+
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<std::string> keyless, CarryIssuers(**ca, hosts));
+  SOTTO_RETURN_IF_ERROR(SignAgain(**ca));
+  const TrustStoreRef trust = env_.Trust();
+  const std::vector<CaStatus::Host> steps = CaSteps(*trust, hosts);
+  const auto count = [&](CaStep step) {
+    return std::count_if(steps.begin(), steps.end(), [&](auto& host) { return host.step == step; });
+  };
+  // An issuer with the old key could still sign an eviction, which the retirement would then drop.
+  const bool is_ready =
+      keyless.empty() && count(CaStep::kDone) + count(CaStep::kLockedOut) == std::ssize(steps);
+  // Queries are rate limited, and the renewals need most of them.
+  if (is_ready || trust->record().Digest() != stored_digest_) {
+    SOTTO_RETURN_IF_ERROR(Spread().status());
+  }
+  for (const std::string& name : keyless) {
+    lagging_[name] = hosts.at(name).is_live ? CaStep::kNeedsKey : CaStep::kDown;
+  }
+  const auto now = env_.Now();
+  if ((count(CaStep::kRenewing) > 0 || !keyless.empty()) && now >= next_round_) {
+    next_round_ = now + kRoundPause;
+    renew_soon_();
+  }
+  if (!is_ready || !lagging_.empty()) return absl::OkStatus();
+  // A line that arrived in the meantime may have only the old CA's signature.
+  if (env_.Trust()->record().Digest() != trust->record().Digest()) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRetirement(**ca, *trust));
+  SOTTO_RETURN_IF_ERROR(env_.MergeRecord(lines));
+  is_retiring_ = true;
+  return Spread().status();
+}
+
+// Overwrites the old CA's key once the stored record introduces the new CA.
+absl::Status CaRotator::ContinueStaged() {
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef staged, staged_.Read());
+  const std::string fingerprint = CaFingerprint(*staged->certificate());
+  if (FindCa(*env_.Trust(), fingerprint) == nullptr) {
+    // The daemon stopped before it stored the record, or another rotation has finished since.
+    const bool is_superseded = !IsYoungest(*staged->certificate(), env_.Trust()->authorities()) ||
+                               ErrorCode(OwnCa().status()) == "ISSUER_NOT_TRUSTED";
+    if (is_superseded) {
+      staged_.Discard();
+      return absl::OkStatus();
+    }
+    SOTTO_RETURN_IF_ERROR(Introduce(*staged->certificate()));
+  }
+  if (!IsNewest(*staged, *env_.Trust())) {
+    staged_.Discard();  // a concurrent rotation has won
+    return absl::OkStatus();
+  }
+  SOTTO_RETURN_IF_ERROR(SignAgain(*staged));
+  SOTTO_RETURN_IF_ERROR(Spread().status());
+  SOTTO_RETURN_IF_ERROR(env_.View()->record_status);
+  const std::string line = env_.Trust()->record().LineOf("ca-new", fingerprint);
+  const bool is_durable = ReadEvicted(context_.state_dir).find(line) != std::string::npos;
+  return is_durable ? staged_.Install() : absl::OkStatus();
+}
+
+absl::Status CaRotator::SignAgain(const Credentials& ca) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRecordAgain(ca, *env_.Trust()));
+  return lines.empty() ? absl::OkStatus() : env_.MergeRecord(lines);
+}
+
+absl::StatusOr<bool> CaRotator::Spread() {
+  const uint64_t digest = env_.Trust()->record().Digest();
+  SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env_.SpreadRecord("", kAskWithin));
+  lagging_.clear();
+  // In a large cluster, some answer is lost in every query. An earlier answer then counts.
+  if (std::exchange(spread_digest_, digest) != digest || !IsLargeCluster(*env_.View()))
+    confirmed_.clear();
+  confirmed_.insert(spread.stored.begin(), spread.stored.end());
+  for (const std::string& name : spread.pending) {
+    if (!confirmed_.contains(name)) lagging_[name] = CaStep::kStoring;
+  }
+  for (const std::string& name : spread.unwritable) lagging_[name] = CaStep::kStoring;
+  if (!lagging_.empty()) return false;
+  stored_digest_ = digest;
+  confirmed_.clear();
+  return true;
+}
+
+absl::StatusOr<std::vector<std::string>> CaRotator::CarryIssuers(const Credentials& ca,
+                                                                 const CaHosts& hosts) {
+  const std::string key_id = CaKeyId(*ca.certificate());
+  const TrustStoreRef trust = env_.Trust();
+  std::vector<IssuerEntry> issuers = Issuers(trust->record());
+  for (IssuerEntry& one : PendingIssuers(trust->record())) issuers.push_back(std::move(one));
+  std::vector<std::string> keyless;
+  for (IssuerEntry& issuer : issuers) {
+    const auto host = hosts.find(issuer.name);
+    if (issuer.ca == key_id || issuer.name == context_.name || host == hosts.end()) continue;
+    const CertificateRef& used = host->second.certificate;
+    if (used != nullptr && AdmittedMs(*used) != issuer.admitted_ms) continue;
+    issuer.ca = key_id;
+    issuer.state = IssuerState::kPending;
+    const std::optional<IssuerState> state = StateOf(issuer, env_.Trust()->record());
+    if (!state) {
+      SOTTO_ASSIGN_OR_RETURN(
+          const std::string line,
+          SignRecordEntry(ca, trust->cluster(), EntryFor(issuer, env_.Trust()->record())));
+      SOTTO_RETURN_IF_ERROR(env_.MergeRecord(line));
+    }
+    // An issuer that looks down may be on the other side of a partition, and sign evictions there.
+    const bool is_awaited = host->second.is_live || !IsLockedOut(*trust, issuer.name);
+    if (is_awaited && state <= IssuerState::kSent) keyless.push_back(issuer.name);
+  }
+  return keyless;
+}
+
+}  // namespace sotto

@@ -1,0 +1,252 @@
+#include "cmd/agent/certs/certificate_keeper.h"
+
+#include <cstdlib>
+#include <span>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/renewal_rules.h"
+#include "cmd/agent/certs/renewed_pair.h"
+#include "crypto/pki/succession.h"
+#include "crypto/pki/validity.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+// A CA that expires soon cannot sign a better certificate, so the node waits before it asks again.
+constexpr int64_t kPauseAfterRefusalS = 86'400;
+
+// Empty if an intermediate CA signed it.
+std::string SignerNameOf(const Certificate& certificate, const TrustStore& trust) {
+  const CertificateRef signer = SignerOf(certificate, trust.authorities());
+  return signer == nullptr ? std::string() : AuthorityName(*signer);
+}
+
+absl::Status Refused(std::string_view why) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "RENEWAL_REFUSED", why);
+}
+
+absl::Status WithAdvice(const absl::Status& status, std::string_view before,
+                        std::string_view after) {
+  if (status.ok()) return status;
+  return CodedError(status.code(), ErrorCode(status),
+                    std::string(before).append(std::string(status.message())).append(after));
+}
+
+absl::Status NotStored(const absl::Status& status) {
+  return WithAdvice(status, "this node cannot store its renewed certificate: ",
+                    ". Free disk space or fix the permissions; the daemon retries");
+}
+
+void Replace(PemPair* pair, PemPair next) {
+  WipeText(&pair->key_pem);
+  *pair = std::move(next);
+}
+
+}  // namespace
+
+CertificateKeeper::CertificateKeeper(std::string cluster, std::string name, std::string state_dir,
+                                     LogSink log, std::function<int64_t()> unix_s)
+    : cluster_(std::move(cluster)),
+      name_(std::move(name)),
+      state_dir_(std::move(state_dir)),
+      log_(std::move(log)),
+      unix_s_(std::move(unix_s)) {}
+
+CertificateKeeper::~CertificateKeeper() {
+  WipeText(&key_pem_);
+  WipeText(&in_use_.key_pem);
+  WipeText(&unwritten_.key_pem);
+}
+
+void CertificateKeeper::SetConfigured(std::string fingerprint) {
+  const MutexLock lock(mutex_);
+  configured_ = std::move(fingerprint);
+}
+
+void CertificateKeeper::SetInUse(const std::string& certificate_pem, const std::string& key_pem) {
+  const MutexLock lock(mutex_);
+  if (certificate_pem == in_use_.certificate_pem) return;
+  Replace(&in_use_, {certificate_pem, key_pem});
+  Replace(&unwritten_, {});
+  credentials_ = Credentials::FromPem(certificate_pem, key_pem).value_or(nullptr);
+  in_use_fingerprint_ = credentials_ ? FingerprintOf(*credentials_->certificate()) : std::string();
+}
+
+CredentialsRef CertificateKeeper::InUse() const {
+  const MutexLock lock(mutex_);
+  return credentials_;
+}
+
+bool CertificateKeeper::UsesRenewed() const {
+  const MutexLock lock(mutex_);
+  return in_use_fingerprint_ != configured_;
+}
+
+absl::Status CertificateKeeper::Problem() const {
+  const MutexLock lock(mutex_);
+  return problem_;
+}
+
+void CertificateKeeper::Repair() {
+  const MutexLock file_lock(file_mutex_);
+  bool must_apply = false;
+  absl::Status status = RepairFile(&must_apply);
+  if (must_apply && apply_ != nullptr) {
+    status = WithAdvice(
+        apply_(), "this node cannot load its renewed certificate: ", ". Run `sotto config check`");
+  }
+  const MutexLock lock(mutex_);
+  problem_ = status;
+}
+
+absl::Status CertificateKeeper::RepairFile(bool* must_apply) {
+  mutex_.lock();
+  const std::string configured = configured_, in_use = in_use_fingerprint_;
+  const CertificateRef present = credentials_->certificate();
+  const bool has_unwritten = !unwritten_.key_pem.empty();
+  PemPair pair = has_unwritten ? unwritten_ : in_use_;
+  mutex_.unlock();
+  absl::StatusOr<PemPair> stored = ReadRenewedPair(state_dir_, configured);
+  const absl::Cleanup wipe = [&] {
+    WipeText(&pair.key_pem);
+    if (stored.ok()) WipeText(&stored->key_pem);
+  };
+  if (has_unwritten || (!stored.ok() && in_use != configured)) {
+    SOTTO_RETURN_IF_ERROR(NotStored(KeepRenewedPair(state_dir_, configured, pair)));
+    if (has_unwritten) Close(absl::OkStatus());
+    if (!has_unwritten && log_ != nullptr) {
+      log_({LogLevel::kWarn, "renewed_pair_restored", {{"message", Describe(stored.status())}}});
+    }
+    *must_apply = has_unwritten;
+    return absl::OkStatus();
+  }
+  if (absl::IsNotFound(stored.status())) return absl::OkStatus();
+  if (!stored.ok()) {
+    return WithAdvice(stored.status(), "this node cannot read its renewed certificate: ",
+                      ". It uses the configured one until an issuer renews that. If the "
+                      "configured one is not due in `sotto certs`, delete the file");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef renewed,
+                         Certificate::FromPem(stored->certificate_pem));
+  // The clock or the file's permissions may have changed since the node chose its pair.
+  *must_apply = FingerprintOf(*stored) == in_use ? unix_s_() < present->not_before_unix_s()
+                                                 : IsValidAt(*renewed, unix_s_());
+  return absl::OkStatus();
+}
+
+void CertificateKeeper::ApplyBy(std::function<absl::Status()> apply) {
+  const MutexLock lock(file_mutex_);
+  apply_ = std::move(apply);
+}
+
+std::string CertificateKeeper::Request(const Certificate& used, bool succeeds) {
+  if (!succeeds && !NeedsRenewal(used, unix_s_())) return {};
+  const MutexLock lock(mutex_);
+  if (!succeeds && std::abs(unix_s_() - refused_unix_s_) < kPauseAfterRefusalS) return {};
+  if (!request_.empty()) return request_;
+  const bool is_ed25519 = used.KeyText() == "ED25519";
+  absl::StatusOr<std::string> key =
+      CreatePrivateKey(is_ed25519 ? SigningKeyKind::kEd25519 : SigningKeyKind::kP256);
+  if (!key.ok()) {
+    LogRefusal(key.status());
+    return {};
+  }
+  absl::StatusOr<std::string> request = CreateCertificateRequest(*key);
+  if (!request.ok()) {
+    LogRefusal(request.status());
+    return {};
+  }
+  key_pem_ = *std::move(key);
+  request_ = *std::move(request);
+  return request_;
+}
+
+std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificate,
+                                                   const TlsMaterial& used) {
+  const MutexLock file_lock(file_mutex_);
+  std::string key_pem, configured;
+  const absl::Cleanup wipe = [&key_pem] { WipeText(&key_pem); };
+  {
+    const MutexLock lock(mutex_);
+    // Another issuer may have answered first.
+    if (request_.empty()) return std::nullopt;
+    key_pem = key_pem_;
+    configured = configured_;
+  }
+  absl::StatusOr<PemPair> renewed = Verify(certificate, used, key_pem);
+  if (renewed.ok()) {
+    const absl::Status kept = KeepRenewedPair(state_dir_, configured, *renewed);
+    if (!kept.ok()) {
+      const MutexLock lock(mutex_);
+      problem_ = NotStored(kept);
+      Replace(&unwritten_, *std::move(renewed));
+      renewed = kept;
+    }
+  }
+  Close(renewed.status());
+  if (!renewed.ok()) {
+    LogRefusal(renewed.status());
+    return std::nullopt;
+  }
+  if (apply_ == nullptr) {
+    TlsMaterial next = used;
+    next.cert_pem = std::move(renewed->certificate_pem);
+    next.key_pem = std::move(renewed->key_pem);
+    return next;
+  }
+  WipeText(&renewed->key_pem);
+  // The pair is stored, so the next start uses it even if this fails.
+  if (const absl::Status status = apply_(); !status.ok()) LogRefusal(status);
+  return std::nullopt;
+}
+
+absl::Status CertificateKeeper::StoreRecord(const std::string& record) {
+  return WriteEvicted(state_dir_, record);
+}
+
+// After an answer to the open request.
+void CertificateKeeper::Close(const absl::Status& kept) {
+  const MutexLock lock(mutex_);
+  if (absl::IsOutOfRange(kept)) refused_unix_s_ = unix_s_();
+  if (!kept.ok()) return;
+  WipeText(&key_pem_);
+  request_.clear();
+  Replace(&unwritten_, {});
+}
+
+absl::StatusOr<PemPair> CertificateKeeper::Verify(const std::string& der, const TlsMaterial& used,
+                                                  const std::string& key_pem) const {
+  const std::span bytes(reinterpret_cast<const uint8_t*>(der.data()), der.size());
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef offered, Certificate::FromDer(bytes));
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef present, Certificate::FromPem(used.cert_pem));
+  SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust,
+                         TrustStore::Create(used.ca_pem, used.crl_pem, cluster_, 1));
+  // The new certificate needs the same intermediate CAs as the present one.
+  SOTTO_ASSIGN_OR_RETURN(
+      const CredentialsRef pair,
+      Credentials::FromPem(absl::StrCat(ToPem(*offered), used.cert_pem), key_pem));
+  SOTTO_ASSIGN_OR_RETURN(
+      const CertificateIdentity who,
+      trust->Verify(*pair->certificate(), pair->chain(), CertificateRole::kNode, unix_s_()));
+  if (who.name != name_) return Refused("the new certificate is for node " + who.name);
+  const bool succeeds = IsSuccessor(SignerNameOf(*offered, *trust), *present, trust->authorities());
+  SOTTO_RETURN_IF_ERROR(CheckRenewal(*present, *offered, succeeds, unix_s_()));
+  PemPair renewed{ToPem(*offered), key_pem};
+  for (const CertificateRef& above : pair->chain()) renewed.certificate_pem += ToPem(*above);
+  return renewed;
+}
+
+void CertificateKeeper::LogRefusal(const absl::Status& status) const {
+  if (log_ == nullptr) return;
+  log_({LogLevel::kWarn,
+        "certificate_not_renewed",
+        {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+}
+
+}  // namespace sotto

@@ -1,0 +1,79 @@
+// A member's side of certificate renewal. It gives an issuer a request when the certificate is due,
+// then verifies and stores the result.
+//
+// The private key is created here, and is written only to the state directory. Threads: safe.
+#ifndef SOTTO_CMD_AGENT_CERTS_CERTIFICATE_KEEPER_H_
+#define SOTTO_CMD_AGENT_CERTS_CERTIFICATE_KEEPER_H_
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/log.h"
+#include "gossip/base/mutex.h"
+#include "gossip/certificate_courier.h"
+
+namespace sotto {
+
+class CertificateKeeper final : public CertificateCourier {
+ public:
+  // `log` null: silent.
+  CertificateKeeper(std::string cluster, std::string name, std::string state_dir, LogSink log,
+                    std::function<int64_t()> unix_s = UnixSeconds);
+  ~CertificateKeeper() override;
+
+  // Pass the result of UseRenewedPair, at the start and after each reload.
+  void SetConfigured(std::string fingerprint);
+  // The pair that the node uses now; call it after SetConfigured. The next four need it.
+  void SetInUse(const std::string& certificate_pem, const std::string& key_pem);
+  CredentialsRef InUse() const;
+  bool UsesRenewed() const;
+  // Rewrites a damaged, missing or unwritten renewed.pem, and makes the node use the pair that a
+  // restart would use. Blocks on the disk.
+  void Repair();
+  // What Repair or Take could not do, with advice. Call Repair again until it is OK.
+  absl::Status Problem() const;
+  // `apply` makes the node use the stored pair. Null: Take returns the pair to the node instead.
+  // Waits for a running call.
+  void ApplyBy(std::function<absl::Status()> apply);
+
+  std::string Request(const Certificate& used, bool succeeds) override;
+  std::optional<TlsMaterial> Take(const std::string& certificate, const TlsMaterial& used) override;
+  absl::Status StoreRecord(const std::string& record) override;
+
+ private:
+  // The renewed pair, checked as others will check it.
+  absl::StatusOr<PemPair> Verify(const std::string& der, const TlsMaterial& used,
+                                 const std::string& key_pem) const;
+  absl::Status RepairFile(bool* must_apply) ABSL_EXCLUSIVE_LOCKS_REQUIRED(file_mutex_);
+  void Close(const absl::Status& kept);
+  void LogRefusal(const absl::Status& status) const;
+
+  const std::string cluster_, name_, state_dir_;
+  const LogSink log_;
+  const std::function<int64_t()> unix_s_;
+
+  Mutex file_mutex_;  // held while renewed.pem is read, written or applied
+  std::function<absl::Status()> apply_ ABSL_GUARDED_BY(file_mutex_);
+
+  mutable Mutex mutex_;  // never held during I/O, because the node's thread takes it
+  PemPair in_use_ ABSL_GUARDED_BY(mutex_);
+  CredentialsRef credentials_ ABSL_GUARDED_BY(mutex_);  // of in_use_
+  std::string in_use_fingerprint_ ABSL_GUARDED_BY(mutex_);
+  PemPair unwritten_ ABSL_GUARDED_BY(mutex_);  // a renewal that could not be stored
+  absl::Status problem_ ABSL_GUARDED_BY(mutex_);
+  std::string configured_ ABSL_GUARDED_BY(mutex_);
+  std::string key_pem_ ABSL_GUARDED_BY(mutex_);  // of the request, until it is answered
+  std::string request_ ABSL_GUARDED_BY(mutex_);
+  int64_t refused_unix_s_ ABSL_GUARDED_BY(mutex_) = 0;  // when an offer was no better
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CERTS_CERTIFICATE_KEEPER_H_

@@ -1,0 +1,36 @@
+// Certificates as the API and health show them.
+#ifndef SOTTO_CMD_AGENT_CERTS_CERTIFICATE_SUMMARY_H_
+#define SOTTO_CMD_AGENT_CERTS_CERTIFICATE_SUMMARY_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cmd/agent/certs/tls_files.h"
+#include "crypto/pki/certificate.h"
+
+namespace sotto {
+
+struct CertificateSummary {
+  std::string use;  // "node", "ca", "crl": a revocation list, whose serial is its number
+  std::string subject;
+  std::string issuer;
+  std::string serial;
+  std::string key;
+  int64_t not_before_unix_s = 0;
+  int64_t not_after_unix_s = 0;
+  Hash256 sha256;
+  bool counts = true;  // false for a list of an authority that is not known here
+};
+
+CertificateSummary Summarize(std::string_view use, const Certificate& certificate);
+
+// The node's own, then the authorities and their lists.
+absl::StatusOr<std::vector<CertificateSummary>> SummarizeCertificates(const TlsFiles& files,
+                                                                      const std::string& cluster);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CERTS_CERTIFICATE_SUMMARY_H_

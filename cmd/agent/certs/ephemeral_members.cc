@@ -1,0 +1,31 @@
+#include "cmd/agent/certs/ephemeral_members.h"
+
+#include <memory>
+
+#include "cmd/agent/certs/issuer_list.h"
+#include "crypto/pki/authority.h"
+#include "gossip/protocol/event.h"
+
+namespace sotto {
+
+std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
+  const TrustStoreRef trust = node.Trust();
+  std::map<std::string, int64_t> delays;
+  if (trust->record().Entries(kGroupTokenKind).empty()) {
+    // Replacing a compromised CA removes the tokens, and their hosts may rejoin as permanent ones.
+    const std::shared_ptr<const NodeView> view = node.View();
+    for (const MemberInfo& member : view->members) {
+      if (IsLiving(member.state)) delays[member.name] = 0;
+    }
+    return delays;
+  }
+  for (const auto& [name, certificate] : node.MemberCertificates()) {
+    delays[name] = GroupMarkOf(*certificate).ephemeral_s;
+  }
+  for (const IssuerEntry& issuer : Issuers(trust->record())) {
+    if (const auto known = delays.find(issuer.name); known != delays.end()) known->second = 0;
+  }
+  return delays;
+}
+
+}  // namespace sotto

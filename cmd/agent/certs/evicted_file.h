@@ -1,0 +1,23 @@
+// The file `evicted` in the state directory, which stores the cluster record
+// (crypto/pki/cluster_record.h). Release de741cc wrote the same file without a header and a
+// checksum.
+//
+// Threads: stateless functions that block on the disk.
+#ifndef SOTTO_CMD_AGENT_CERTS_EVICTED_FILE_H_
+#define SOTTO_CMD_AGENT_CERTS_EVICTED_FILE_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+
+namespace sotto {
+
+// The lines of the record. A damaged file gives what is left of it, because every line has its own
+// signature. `*problem` receives FILE_MISSING or STATE_CORRUPT.
+std::string ReadEvicted(const std::string& state_dir, absl::Status* problem = nullptr);
+// Durable on return. STATE_UNWRITABLE.
+absl::Status WriteEvicted(const std::string& state_dir, const std::string& lines);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CERTS_EVICTED_FILE_H_

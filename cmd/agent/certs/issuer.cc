@@ -1,0 +1,200 @@
+#include "cmd/agent/certs/issuer.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/renewal_rules.h"
+#include "crypto/pki/certificate_request.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
+
+namespace sotto {
+
+std::string AuthorityFolderIn(const std::string& state_dir) {
+  return StateDirectory(state_dir).PathOf(StateFile::kAuthority);
+}
+
+absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority) {
+  const std::string folder = AuthorityFolderIn(state_dir);
+  SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
+  const AuthorityLock lock(folder);
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(folder + "/ca.crt", authority.certificate_pem, 0644));
+  return AtomicWrite(folder + "/ca.key", authority.key_pem, 0600);
+}
+
+absl::Status SetFormerAside(const std::string& folder, const std::string& name) {
+  const absl::StatusOr<std::string> pem = ReadPlainFile(absl::StrCat(folder, "/", name, ".crt"));
+  if (!pem.ok()) return absl::OkStatus();
+  const absl::StatusOr<CertificateRef> former = Certificate::FromPem(*pem);
+  if (!former.ok()) return absl::OkStatus();
+  SOTTO_RETURN_IF_ERROR(MakeFolders(folder + "/former", 0755));
+  return AtomicWrite(absl::StrCat(folder, "/former/", name, "-", (*former)->SerialHex(), ".crt"),
+                     *pem, 0644);
+}
+
+absl::Status CheckIssuedName(std::string_view name) {
+  if (name != "ca") return absl::OkStatus();
+  return CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+                    "the name \"ca\" is reserved for the CA; choose another node name");
+}
+
+absl::Status CheckTrustedAuthority(std::string_view authority_pem, std::string_view ca_pem) {
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> ours,
+                         Certificate::AllFromPem(authority_pem));
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> trusted,
+                         Certificate::AllFromPem(ca_pem));
+  for (const CertificateRef& one : ours) {
+    for (const CertificateRef& root : trusted) {
+      const bool is_below = !one->IsSelfIssued() && one->IssuerText() == root->SubjectText();
+      if (is_below || one->der() == root->der()) return absl::OkStatus();
+    }
+  }
+  return CodedError(absl::StatusCode::kFailedPrecondition, "ISSUER_NOT_TRUSTED",
+                    "the cluster does not trust this CA, so members would reject what it signs");
+}
+
+AuthorityLock::AuthorityLock(const std::string& folder)
+    : fd_(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)) {
+  while (fd_.ok() && flock(fd_.get(), LOCK_EX) != 0 && errno == EINTR) {
+  }
+}
+
+Issuer::Issuer(std::string folder, std::string evicted, PemPair authority)
+    : folder_(std::move(folder)), evicted_(std::move(evicted)), authority_(std::move(authority)) {}
+
+Issuer::~Issuer() { WipeText(&authority_.key_pem); }
+
+absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<uid_t> also_owner) {
+  const std::string folder = AuthorityFolderIn(state_dir);
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes key,
+                         ReadSecretFile(folder + "/ca.key", {.also_owner = also_owner}));
+  PemPair authority;
+  SOTTO_ASSIGN_OR_RETURN(authority.certificate_pem, ReadPlainFile(folder + "/ca.crt"));
+  authority.key_pem.assign(key.view().begin(), key.view().end());
+  return Issuer(folder, ReadEvicted(state_dir), std::move(authority));
+}
+
+absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::string_view ca_pem) {
+  SOTTO_ASSIGN_OR_RETURN(Issuer issuer, Open(state_dir));
+  const auto pair =
+      Credentials::FromPem(issuer.authority_.certificate_pem, issuer.authority_.key_pem);
+  if (!pair.ok()) return WithContext(pair.status(), issuer.folder_);
+  issuer.credentials_ = *pair;
+  SOTTO_RETURN_IF_ERROR(CheckTrustedAuthority(issuer.authority_.certificate_pem, ca_pem));
+  return issuer;
+}
+
+absl::StatusOr<Issuer> Issuer::Require(const std::string& state_dir, std::string_view ca_pem) {
+  absl::StatusOr<Issuer> issuer = OpenTrusted(state_dir, ca_pem);
+  if (issuer.ok() || ErrorCode(issuer.status()) == "ISSUER_NOT_TRUSTED") return issuer;
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "NO_ISSUER",
+      absl::StrCat("this node does not have the CA key: ", std::string(issuer.status().message())));
+}
+
+absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
+                                            std::string_view request, std::string_view challenge,
+                                            Admission admission, int64_t now_unix_ms) const {
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,
+                         Certificate::AllFromPem(authority_.certificate_pem));
+  Evictions out;
+  out.Add(evicted_, member.cluster, authorities);
+  admission.earliest_ms = PlanAdmissionMs(out.UntilMs(member.name), LastAdmittedMs(member.name),
+                                          std::max(now_unix_ms, admission.earliest_ms));
+  return SignFor(member, request, challenge, nullptr, admission, now_unix_ms / 1'000);
+}
+
+absl::StatusOr<CertificateRef> Issuer::Renew(const CertificateIdentity& member,
+                                             const Certificate& present, std::string_view request,
+                                             int64_t now_unix_s) const {
+  return SignFor(member, request, {}, &present, {AdmittedMs(present), GroupMarkOf(present)},
+                 now_unix_s);
+}
+
+absl::StatusOr<std::string> Issuer::Evict(const CertificateIdentity& member, int64_t admitted_ms,
+                                          int64_t now_unix_ms) const {
+  return EvictUntil(member, std::max({now_unix_ms, admitted_ms, LastAdmittedMs(member.name)}));
+}
+
+absl::StatusOr<std::string> Issuer::EvictUntil(const CertificateIdentity& member,
+                                               int64_t until_ms) const {
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef pair,
+                         Credentials::FromPem(authority_.certificate_pem, authority_.key_pem));
+  return SignEviction(*pair, member.cluster, member.name, until_ms);
+}
+
+absl::StatusOr<std::string> Issuer::SignEntry(const std::string& cluster,
+                                              const RecordEntry& entry) const {
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef pair,
+                         Credentials::FromPem(authority_.certificate_pem, authority_.key_pem));
+  return SignRecordEntry(*pair, cluster, entry);
+}
+
+absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member,
+                                               std::string_view request, std::string_view challenge,
+                                               const Certificate* present,
+                                               const Admission& admission, int64_t now) const {
+  SOTTO_RETURN_IF_ERROR(CheckIssuedName(member.name));
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef above,
+                         Certificate::FromPem(authority_.certificate_pem));
+  if (above->not_after_unix_s() <= now) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_EXPIRED",
+                      "the CA certificate has expired, so the CA cannot sign certificates");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string key, PublicKeyOf(request, challenge));
+  const AuthorityLock lock(folder_);
+  const CertificateRef last = LastIssued(member.name);
+  if (last != nullptr && last->PublicKeyDer() == key) {
+    const absl::Status verdict = Judge(*last, member.cluster);
+    if (ErrorCode(verdict) == "CERT_REVOKED") return verdict;
+    // A repeated request: the first response was lost or is still in transit.
+    if (verdict.ok() && !NeedsRenewal(*last, now)) return last;
+  }
+  IssueRequest issue;
+  issue.identity = member;
+  issue.admitted_unix_ms = admission.earliest_ms;
+  issue.mark = admission.mark;
+  const ValidityPeriod period = PlanValidity(*above, present, now);
+  issue.not_before_unix_s = period.not_before_unix_s;
+  issue.not_after_unix_s = period.not_after_unix_s;
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem,
+                         SignCertificateRequest(authority_, request, issue, challenge));
+  if (!admission.is_former_revoked) SOTTO_RETURN_IF_ERROR(SetFormerAside(folder_, member.name));
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(absl::StrCat(folder_, "/", member.name, ".crt"), pem, 0644));
+  return Certificate::FromPem(pem);
+}
+
+CertificateRef Issuer::LastIssued(const std::string& name) const {
+  const absl::StatusOr<std::string> pem = ReadPlainFile(absl::StrCat(folder_, "/", name, ".crt"));
+  if (name == "ca" || !pem.ok()) return nullptr;
+  return Certificate::FromPem(*pem).value_or(nullptr);
+}
+
+int64_t Issuer::LastAdmittedMs(const std::string& name) const {
+  const CertificateRef last = LastIssued(name);
+  return last == nullptr ? 0 : AdmittedMs(*last);
+}
+
+absl::Status Issuer::Judge(const Certificate& certificate, const std::string& cluster) const {
+  const std::string revoked = ReadPlainFile(folder_ + "/ca.crl").value_or("");
+  SOTTO_ASSIGN_OR_RETURN(
+      const TrustStoreRef trust,
+      TrustStore::Create(authority_.certificate_pem, revoked, cluster, 1, nullptr, evicted_));
+  return trust->Verify(certificate, {}, CertificateRole::kNode, kAnyTime).status();
+}
+
+bool Issuer::IsRevoked(const Certificate& certificate, const std::string& cluster) const {
+  return ErrorCode(Judge(certificate, cluster)) == "CERT_REVOKED";
+}
+
+}  // namespace sotto

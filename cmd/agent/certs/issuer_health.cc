@@ -1,0 +1,180 @@
+#include "cmd/agent/certs/issuer_health.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "crypto/pki/succession.h"
+#include "crypto/pki/validity.h"
+
+namespace sotto {
+namespace {
+
+constexpr int64_t kDayS = 86'400;
+// After a start, the time to learn the member list.
+constexpr int64_t kLearnMembersS = 10;
+// After a member appears, the time for an issuer to renew its certificate.
+constexpr int64_t kFirstRenewalS = 20;
+constexpr size_t kNamesMax = 5;
+
+constexpr char kRecoveryAdvice[] =
+    "run `sotto issuer add --recovery FILE` on a member, with the recovery file from `sotto init`";
+
+// The state of the best issuer, ordered from worst to best.
+enum class Presence : uint8_t { kNeverHadOne, kGone, kUnknown, kDown, kLive };
+
+Presence PresenceOf(const IssuerFacts& facts) {
+  if (facts.has_ca_key) return Presence::kLive;
+  const ClusterRecord& record = facts.trust->record();
+  if (IssuerEntries(record).empty()) return Presence::kNeverHadOne;
+  Presence best = Presence::kGone;
+  for (const IssuerEntry& issuer : Issuers(record)) {
+    if (const MemberFacts* member = FindMember(facts, issuer)) {
+      best = std::max(best, member->is_live() ? Presence::kLive : Presence::kDown);
+    } else if (!facts.members.contains(issuer.name)) {
+      best = std::max(best, Presence::kUnknown);
+    }
+  }
+  return best;
+}
+
+std::string ListOf(std::vector<std::string> names) {
+  const size_t count = names.size();
+  if (count <= kNamesMax) return absl::StrJoin(names, ", ");
+  names.resize(kNamesMax);
+  return absl::StrCat(absl::StrJoin(names, ", "), " and ", count - kNamesMax, " more");
+}
+
+std::string IssuerNames(const IssuerFacts& facts) {
+  std::set<std::string> names;
+  for (const IssuerEntry& issuer : Issuers(facts.trust->record())) names.insert(issuer.name);
+  return ListOf({names.begin(), names.end()});
+}
+
+void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthNote>* out) {
+  if (presence == Presence::kLive || presence == Presence::kNeverHadOne) return;
+  const bool knows_members = facts.up_s >= kLearnMembersS;
+  const std::string names = IssuerNames(facts);
+  if (presence == Presence::kGone ||
+      (presence == Presence::kUnknown && (knows_members || facts.contact.is_lost))) {
+    out->push_back({"NO_ISSUER", NoteLevel::kYellow,
+                    absl::StrCat("no member has the CA key, so nobody can renew certificates, "
+                                 "invite hosts or evict members. ",
+                                 names.empty() ? "To restore an issuer, "
+                                               : "Start the missing issuer (" + names + "), or ",
+                                 kRecoveryAdvice)});
+    return;
+  }
+  const int64_t absent_s = facts.now_unix_s - facts.contact.last_seen_unix_s;
+  if (!knows_members || absent_s < kIssuerPatienceS) return;
+  out->push_back(
+      {"ISSUER_ABSENT", NoteLevel::kYellow,
+       absl::StrCat("no issuer (a host with the CA key) has been reachable for more than ",
+                    kIssuerPatienceS / kDayS,
+                    " days, so certificates are not being renewed. Start the issuer (", names,
+                    "), or ", kRecoveryAdvice)});
+}
+
+// A certificate that expires with its CA cannot be renewed; the CA's own warning covers that.
+bool IsOverdue(const Certificate& certificate, const IssuerFacts& facts) {
+  if (facts.now_unix_s < RenewalDueAt(certificate) + kIssuerPatienceS) return false;
+  const CertificateRef signer = SignerOf(certificate, facts.trust->authorities());
+  return signer == nullptr || certificate.not_after_unix_s() < signer->not_after_unix_s();
+}
+
+void AddOverdue(const IssuerFacts& facts, Presence presence, std::vector<HealthNote>* out) {
+  if (presence == Presence::kNeverHadOne && !facts.was_renewed) return;
+  std::vector<std::string> names;
+  bool has_earlier_release = false;
+  for (const auto& [name, member] : facts.members) {
+    const bool is_settled = std::min(member.in_state_s, facts.up_s) >= kFirstRenewalS;
+    if (!member.is_live() || !is_settled || member.certificate == nullptr) continue;
+    if (!IsOverdue(*member.certificate, facts)) continue;
+    names.push_back(name);
+    has_earlier_release = has_earlier_release || member.is_earlier_release;
+  }
+  if (names.empty()) return;
+  std::string text = absl::StrCat("certificate renewal is overdue for ", ListOf(names), ". ");
+  if (presence != Presence::kLive) {
+    absl::StrAppend(&text, "No issuer is known to be running. Start one, or ", kRecoveryAdvice);
+  } else {
+    absl::StrAppend(&text, "Check the clock and `sotto status` there and on an issuer",
+                    has_earlier_release ? ". Upgrade members that run an earlier release" : "");
+  }
+  out->push_back({"RENEWAL_OVERDUE", NoteLevel::kYellow, text});
+}
+
+}  // namespace
+
+const MemberFacts* FindMember(const IssuerFacts& facts, const IssuerEntry& issuer) {
+  const auto found = facts.members.find(issuer.name);
+  if (found == facts.members.end()) return nullptr;
+  const MemberFacts& member = found->second;
+  const bool is_other = member.certificate && AdmittedMs(*member.certificate) != issuer.admitted_ms;
+  return is_other || member.state == MemberState::kForgotten ? nullptr : &member;
+}
+
+IssuerContact NextContact(const IssuerFacts& facts) {
+  const Presence presence = PresenceOf(facts);
+  IssuerContact next = facts.contact;
+  if (presence == Presence::kNeverHadOne) return next;
+  const int64_t age_s = facts.now_unix_s - next.last_seen_unix_s;
+  // A time in the future comes from a wrong clock, and would delay the warning.
+  if (age_s < 0 || next.last_seen_unix_s == 0 ||
+      (presence == Presence::kLive && age_s > kDayS / 4)) {
+    next.last_seen_unix_s = facts.now_unix_s;
+  }
+  if (presence != Presence::kUnknown) next.is_lost = presence == Presence::kGone;
+  return next;
+}
+
+std::string ExplainPending(const IssuerFacts& facts, const IssuerEntry& issuer) {
+  const std::string& name = issuer.name;
+  const MemberFacts* member = FindMember(facts, issuer);
+  if (member == nullptr || !member->is_live()) {
+    return absl::StrCat(name,
+                        " is down. It gets the key when it reconnects. If a CA rotation locked it "
+                        "out, it must rejoin with a token");
+  }
+  if (member->is_earlier_release) {
+    return absl::StrCat(name, " runs an earlier release. It gets the key after its upgrade");
+  }
+  const auto error = facts.transfer_errors.find(name);
+  if (error != facts.transfer_errors.end()) return absl::StrCat(error->second, ". Retrying");
+  const Presence presence = PresenceOf(facts);
+  if (presence == Presence::kLive) {
+    return "An issuer is sending it. If this lasts, run `sotto status` on the issuer";
+  }
+  if (presence == Presence::kUnknown && facts.up_s < kLearnMembersS) {
+    return "This node has just started and is looking for an issuer";
+  }
+  return "No issuer is running that could send it. Start one. If every copy of the key is lost, "
+         "see `sotto explain ISSUER_PENDING`";
+}
+
+std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
+  IssuerFacts facts = given;
+  facts.contact = NextContact(given);
+  const ClusterRecord& record = facts.trust->record();
+  std::vector<HealthNote> out;
+  if (const std::vector<std::string> names = EvictedIssuers(record); !names.empty()) {
+    out.push_back(
+        {"EVICTED_ISSUER", NoteLevel::kYellow,
+         absl::StrCat("an evicted host still has the CA key (", ListOf(names),
+                      "). Its copy can still sign certificates that this "
+                      "cluster accepts. Replace the CA: `sotto ca rotate --compromised`")});
+  }
+  const Presence presence = PresenceOf(facts);
+  AddAbsence(facts, presence, &out);
+  AddOverdue(facts, presence, &out);
+  for (const IssuerEntry& issuer : PendingIssuers(record)) {
+    if (FindMember(facts, issuer) == nullptr) continue;
+    out.push_back({"ISSUER_PENDING", NoteLevel::kYellow,
+                   absl::StrCat(issuer.name, " has not received the CA key yet. ",
+                                ExplainPending(facts, issuer))});
+  }
+  return out;
+}
+
+}  // namespace sotto

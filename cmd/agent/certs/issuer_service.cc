@@ -1,0 +1,315 @@
+#include "cmd/agent/certs/issuer_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/issuer_announcement.h"
+#include "cmd/agent/certs/issuer_files.h"
+#include "cmd/agent/certs/renewal_rules.h"
+#include "crypto/pki/validity.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/spread_record.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::chrono::seconds kSpreadTimeout{2};
+// A node that has a CA key or a renewed certificate checks those files at every tick. Other nodes
+// check this often whether one has appeared.
+constexpr Duration kFileCheckInterval = Duration::Seconds(30);
+
+std::string MessageOf(const absl::Status& status) { return std::string(status.message()); }
+
+bool CanReceiveKey(const IssuerFacts& facts, const IssuerEntry& receiver) {
+  const MemberFacts* member = FindMember(facts, receiver);
+  return member != nullptr && member->is_live() && !member->is_earlier_release;
+}
+
+}  // namespace
+
+IssuerService::IssuerService(CertContext context, CertificateKeeper* keeper)
+    : context_(std::move(context)),
+      keeper_(*keeper),
+      rounds_(context_,
+              [this](const IssuerRounds::Report& report) {
+                const MutexLock lock(mutex_);
+                round_ = report;
+              }),
+      exchange_(context_, keeper, [this] { Maintain(); }),
+      contact_(ReadIssuerContact(context_.state_dir)) {}
+
+void IssuerService::Begin(AgentQueries* queries) {
+  Maintain();
+  exchange_.Serve(queries);
+}
+
+void IssuerService::Wake() {
+  context_.wake(this);
+  rounds_.Wake();
+}
+
+IssuerFacts IssuerService::ContactFacts() const {
+  IssuerFacts facts;
+  facts.trust = env_.Trust();
+  const std::shared_ptr<const NodeView> view = env_.View();
+  for (const IssuerEntry& issuer : Issuers(facts.trust->record())) {
+    const auto member = std::ranges::lower_bound(view->members, issuer.name, {}, &MemberInfo::name);
+    if (member == view->members.end() || member->name != issuer.name) continue;
+    facts.members[issuer.name].state = member->state;
+  }
+  facts.now_unix_s = env_.UnixS();
+  facts.has_ca_key = has_ca_key_;
+  const MutexLock lock(mutex_);
+  facts.contact = contact_;
+  return facts;
+}
+
+IssuerFacts IssuerService::Facts() const {
+  IssuerFacts facts = ContactFacts();
+  std::map<std::string, CertificateRef> certificates = env_.MemberCertificates();
+  certificates[context_.name] = keeper_.InUse()->certificate();
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const Instant now = env_.Now();
+  for (const MemberInfo& member : view->members) {
+    facts.members[member.name] = {member.state, certificates[member.name],
+                                  (now - member.since).millis() / 1'000,
+                                  RunsEarlierRelease(member)};
+  }
+  facts.was_renewed = keeper_.UsesRenewed();
+  facts.up_s = (now - started_).millis() / 1'000;
+  const MutexLock lock(mutex_);
+  facts.transfer_errors = transfer_errors_;
+  return facts;
+}
+
+// Changes with everything that can create work for Maintain or for the rounds.
+std::string IssuerService::Fingerprint() const {
+  const int64_t now = env_.UnixS();
+  std::string text =
+      absl::StrCat(CertificateFilesStamp(context_.state_dir), env_.Trust()->generation(), " ",
+                   IsValidAt(*keeper_.InUse()->certificate(), now));
+  if (!has_ca_key_) return text;
+  const IssuerFacts facts = Facts();
+  for (const auto& [name, member] : facts.members) {
+    if (!member.is_live() || member.certificate == nullptr) continue;
+    if (NeedsRenewal(*member.certificate, now)) absl::StrAppend(&text, " ", name);
+  }
+  return text;
+}
+
+// Whether Maintain has failed, or the stored contact is out of date.
+bool IssuerService::NeedsMaintenance() const {
+  const IssuerFacts facts = ContactFacts();
+  if (NextContact(facts) != facts.contact || !keeper_.Problem().ok()) return true;
+  const MutexLock lock(mutex_);
+  return !key_problem_.ok() || !renewal_problem_.ok() || !write_problem_.ok();
+}
+
+bool IssuerService::IsDue() {
+  if (context_.is_evicted() || !env_.IsResponsive()) return false;
+  return has_ca_key_ || must_spread_ || keeper_.UsesRenewed() || env_.Now() >= next_check_ ||
+         NeedsMaintenance();
+}
+
+bool IssuerService::Step() {
+  if (context_.is_evicted()) return false;
+  next_check_ = env_.Now() + kFileCheckInterval;
+  const std::string former = std::exchange(fingerprint_, Fingerprint());
+  if (fingerprint_ != former || NeedsMaintenance()) Maintain();
+  // The first round waits until the node has found its members.
+  if (fingerprint_ != former && !former.empty()) rounds_.Wake();
+  // A member that misses this gets the record at its next TLS connection.
+  if (must_spread_.exchange(false)) env_.SpreadRecord("", kSpreadTimeout).IgnoreError();
+  if (has_ca_key_) SendToReceivers();
+  return false;
+}
+
+void IssuerService::OnMemberAlive() {
+  if (has_ca_key_) context_.wake(this);
+}
+
+void IssuerService::SendToReceivers() {
+  for (const IssuerEntry& receiver : PendingIssuers(env_.Trust()->record())) {
+    if (!CanReceiveKey(Facts(), receiver)) continue;
+    const auto issuer = context_.OpenIssuer();
+    if (!issuer.ok() || CaKeyId(*issuer->credentials()->certificate()) != receiver.ca) continue;
+    Transfer(*issuer, receiver).IgnoreError();  // reported as ISSUER_PENDING
+  }
+}
+
+void IssuerService::Maintain() {
+  const MutexLock maintaining(maintain_mutex_);
+  keeper_.Repair();
+  const auto issuer = context_.OpenIssuer();
+  const bool has_no_key = !MayHaveCaKey(context_.state_dir);
+  const absl::Status renewed = issuer.ok() ? RenewOwn(*issuer) : absl::OkStatus();
+  absl::Status written = Announce(issuer.ok() ? issuer->credentials().get() : nullptr);
+  const bool is_listed =
+      IsIssuer(env_.Trust()->record(), context_.name, AdmittedMs(*keeper_.InUse()->certificate()));
+  {
+    const MutexLock lock(mutex_);
+    has_ca_key_ = issuer.ok();
+    key_problem_ = has_no_key && !is_listed ? absl::OkStatus() : issuer.status();
+    renewal_problem_ = renewed;
+  }
+  written.Update(StoreContact());
+  const MutexLock lock(mutex_);
+  write_problem_ = written;
+}
+
+// Returns the result of the write.
+absl::Status IssuerService::Announce(const Credentials* authority) {
+  const absl::StatusOr<Announcement> plan =
+      PlanAnnouncement(authority, *keeper_.InUse()->certificate(), *env_.Trust(),
+                       ReadIssuerWithdrawal(context_.state_dir));
+  // An RSA key signs certificates, but no entries. Such an issuer works without being listed.
+  if (!plan.ok()) return absl::OkStatus();
+  if (!plan->lines.empty() && env_.MergeRecord(plan->lines).ok()) {
+    env_.Log({LogLevel::kInfo,
+              authority != nullptr ? "issuer_announced" : "issuer_withdrawn",
+              {{"node", context_.name}}});
+    must_spread_ = true;
+  }
+  if (plan->withdrawal.empty()) return absl::OkStatus();
+  return WriteIssuerWithdrawal(context_.state_dir, plan->withdrawal);
+}
+
+// Nobody hears a node whose certificate is not valid, not even the node itself.
+absl::Status IssuerService::RenewOwn(const Issuer& issuer) {
+  const Certificate& authority = *issuer.credentials()->certificate();
+  const CertificateRef present = keeper_.InUse()->certificate();
+  const int64_t now = env_.UnixS();
+  if (IsValidAt(*present, now) || !ShouldRenew(authority, *present, now) ||
+      issuer.IsRevoked(*present, context_.cluster)) {
+    return absl::OkStatus();
+  }
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef renewed,
+                         issuer.Renew({context_.cluster, CertificateRole::kNode, context_.name},
+                                      *present, keeper_.Request(*present, true), now));
+  // The keeper applies it through the daemon, and reports a failed write.
+  keeper_.Take(renewed->der(), env_.Tls());
+  return absl::OkStatus();
+}
+
+absl::Status IssuerService::StoreContact() {
+  const IssuerContact next = NextContact(Facts());
+  {
+    const MutexLock lock(mutex_);
+    if (std::exchange(contact_, next) == next && write_problem_.ok()) return absl::OkStatus();
+  }
+  return WriteIssuerContact(context_.state_dir, next);
+}
+
+absl::Status IssuerService::Transfer(const Issuer& issuer, const IssuerEntry& receiver) {
+  const absl::Status status = exchange_.Send(issuer, receiver);
+  const MutexLock lock(mutex_);
+  if (status.ok()) {
+    transfer_errors_.erase(receiver.name);
+  } else {
+    transfer_errors_[receiver.name] = MessageOf(status);
+  }
+  return status;
+}
+
+absl::StatusOr<IssuerEntry> IssuerService::AdmissionOf(const Issuer& issuer,
+                                                       const std::string& name) const {
+  CertificateRef certificate = env_.MemberCertificates()[name];
+  if (certificate == nullptr && IsValidMemberName(name)) certificate = issuer.LastIssued(name);
+  if (certificate == nullptr) {
+    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+                      absl::StrCat("this node knows no certificate of a member named \"", name,
+                                   "\". Check the name, or start that member first"));
+  }
+  const TrustStoreRef trust = env_.Trust();
+  const absl::Status verdict =
+      trust->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status();
+  if (ErrorCode(verdict) == "CERT_REVOKED") return verdict;
+  const CredentialsRef& authority = issuer.credentials();
+  const std::string ca = CaKeyId(*authority->certificate());
+  if (FindTrustedCa(*trust, ca) == nullptr || !authority->Sign(name).ok()) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "ISSUER_UNSUPPORTED",
+                      "this CA cannot sign the cluster's list of hosts that hold the CA key, so "
+                      "its key cannot be sent to another host");
+  }
+  return IssuerEntry{name, AdmittedMs(*certificate), ca, IssuerState::kPending};
+}
+
+absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
+  Maintain();
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, context_.RequireIssuer());
+  if (name == context_.name) {
+    env_.SpreadRecord("", kSpreadTimeout).status().IgnoreError();
+    return IssuerOutcome{true, ""};
+  }
+  SOTTO_ASSIGN_OR_RETURN(const IssuerEntry receiver, AdmissionOf(issuer, name));
+  const std::optional<IssuerState> state = StateOf(receiver, env_.Trust()->record());
+  if (state != IssuerState::kActive) {
+    // A host that had the key stays marked as one that may have it.
+    IssuerEntry wanted = receiver;
+    if (state && state != IssuerState::kPending) wanted.state = IssuerState::kSent;
+    SOTTO_RETURN_IF_ERROR(exchange_.Record(issuer, wanted));
+  }
+  const bool is_reachable = CanReceiveKey(Facts(), receiver);
+  if (is_reachable ? Transfer(issuer, receiver).ok() : state == IssuerState::kActive) {
+    return IssuerOutcome{true, ""};
+  }
+  if (is_reachable && state == IssuerState::kActive) {
+    // The entry may be stale. This makes the daemons retry until the host confirms.
+    IssuerEntry wanted = receiver;
+    wanted.state = IssuerState::kSent;
+    SOTTO_RETURN_IF_ERROR(exchange_.Record(issuer, wanted));
+  }
+  return IssuerOutcome{false, ExplainPending(Facts(), receiver)};
+}
+
+void IssuerService::MarkIssuers(std::vector<MemberCertificate>* members) const {
+  const IssuerFacts facts = Facts();
+  const auto names = [&](const std::vector<IssuerEntry>& issuers, const std::string& name) {
+    return std::any_of(issuers.begin(), issuers.end(), [&](const IssuerEntry& one) {
+      return one.name == name && FindMember(facts, one) != nullptr;
+    });
+  };
+  const std::vector<IssuerEntry> active = Issuers(facts.trust->record());
+  const std::vector<IssuerEntry> pending = PendingIssuers(facts.trust->record());
+  for (MemberCertificate& member : *members) {
+    const bool has_key = member.is_self ? facts.has_ca_key : names(active, member.member);
+    member.ca_key = has_key ? "yes" : names(pending, member.member) ? "pending" : "no";
+  }
+}
+
+void IssuerService::AddNotes(std::vector<HealthNote>* notes) const {
+  const auto warn = [notes](std::string code, std::string text) {
+    notes->push_back({std::move(code), NoteLevel::kYellow, std::move(text)});
+  };
+  for (HealthNote& note : FindIssuerWarnings(Facts())) notes->push_back(std::move(note));
+  if (const absl::Status problem = keeper_.Problem(); !problem.ok()) {
+    warn("RENEWAL_FAILED", MessageOf(problem));
+  }
+  const MutexLock lock(mutex_);
+  if (!round_.blocked_by.empty()) {
+    warn("RENEWAL_BLOCKED",
+         absl::StrCat("no certificate is renewed under the new CA until every live member trusts "
+                      "it. Waiting for ",
+                      round_.blocked_by,
+                      ". Check that this host reaches it over TCP. If you changed the CA files by "
+                      "hand, add the new CA to sync.tls.ca there and reload"));
+  }
+  if (const absl::Status& failure = renewal_problem_.ok() ? round_.failure : renewal_problem_;
+      !failure.ok()) {
+    warn("RENEWAL_FAILED", absl::StrCat("this node could not sign a certificate, and will retry: ",
+                                        MessageOf(failure)));
+  }
+  if (!key_problem_.ok()) {
+    warn("ISSUER_UNUSABLE",
+         absl::StrCat("this node cannot use its CA key: ", MessageOf(key_problem_),
+                      ". Run `sotto issuer add ", context_.name,
+                      "` on another host that has the CA key, or `sotto issuer add --replace "
+                      "--recovery FILE` here"));
+  }
+  if (!write_problem_.ok()) warn("STATE_UNWRITABLE", MessageOf(write_problem_));
+}
+
+}  // namespace sotto

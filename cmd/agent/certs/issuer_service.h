@@ -1,0 +1,95 @@
+// A daemon's work on issuers and on its own certificate (decision 0029).
+//
+// It keeps the node's issuer entry true, renews an issuer's own expired certificate, repairs
+// renewed.pem, runs the renewal rounds and the CA key transfers, and reports what is unmet.
+// Threads: safe. Ownership: the keeper outlives it, and the owner clears the queries first.
+#ifndef SOTTO_CMD_AGENT_CERTS_ISSUER_SERVICE_H_
+#define SOTTO_CMD_AGENT_CERTS_ISSUER_SERVICE_H_
+
+#include <atomic>
+#include <chrono>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cmd/agent/agent_queries.h"
+#include "cmd/agent/certs/ca_key_exchange.h"
+#include "cmd/agent/certs/certificate_keeper.h"
+#include "cmd/agent/certs/issuer_health.h"
+#include "cmd/agent/certs/issuer_rounds.h"
+#include "cmd/agent/certs/member_certificate.h"
+#include "cmd/agent/health_note.h"
+#include "gossip/base/mutex.h"
+
+namespace sotto {
+
+class IssuerService final : public Reconciler {
+ public:
+  // The pause between steps. It limits the work when many members join.
+  static constexpr std::chrono::milliseconds kPause{200};
+
+  IssuerService(CertContext context, CertificateKeeper* keeper);
+  // The runner needs it too. A round can take minutes, and must not delay a CA key transfer.
+  IssuerRounds& rounds() { return rounds_; }
+
+  // Does the local work once, so that the first host to join already learns who is an issuer.
+  void Begin(AgentQueries* queries);
+  // Call it when a member becomes alive. A pending issuer then gets the CA key before the next
+  // tick, because this node may have the only copy.
+  void OnMemberAlive();
+  // Starts a step and a round of renewals.
+  void Wake();
+
+  bool IsDue() override;
+  bool Step() override;
+
+  // The next three wait for the node's strand.
+  void AddNotes(std::vector<HealthNote>* notes) const;
+  // Sets `ca_key` of each.
+  void MarkIssuers(std::vector<MemberCertificate>* members) const;
+  // Records that `name` is to be an issuer, and tries the transfer once.
+  // NO_ISSUER, ISSUER_NOT_TRUSTED, MEMBER_UNKNOWN, CERT_REVOKED, ISSUER_UNSUPPORTED.
+  absl::StatusOr<IssuerOutcome> Add(const std::string& name);
+
+ private:
+  IssuerFacts Facts() const;
+  // Only for NextContact. It lists just the issuers, so it is cheap in a large cluster.
+  IssuerFacts ContactFacts() const;
+  bool NeedsMaintenance() const;
+  std::string Fingerprint() const;
+  void SendToReceivers();
+  void Maintain() ABSL_LOCKS_EXCLUDED(maintain_mutex_);
+  absl::Status Announce(const Credentials* authority);
+  absl::Status RenewOwn(const Issuer& issuer);
+  absl::Status StoreContact();
+  absl::Status Transfer(const Issuer& issuer, const IssuerEntry& receiver);
+  absl::StatusOr<IssuerEntry> AdmissionOf(const Issuer& issuer, const std::string& name) const;
+
+  const CertContext context_;
+  AgentEnv& env_ = *context_.env;
+  CertificateKeeper& keeper_;
+  const Instant started_ = env_.Now();
+  IssuerRounds rounds_;
+  CaKeyExchange exchange_;
+  std::atomic<bool> has_ca_key_{false};
+  std::atomic<bool> must_spread_{false};
+
+  // As of the last step.
+  std::string fingerprint_;
+  Instant next_check_;
+
+  Mutex maintain_mutex_;  // held during Maintain, and never while waiting for a member
+
+  mutable Mutex mutex_;  // never held during I/O
+  IssuerContact contact_ ABSL_GUARDED_BY(mutex_);
+  absl::Status key_problem_ ABSL_GUARDED_BY(mutex_);
+  absl::Status renewal_problem_ ABSL_GUARDED_BY(mutex_);
+  absl::Status write_problem_ ABSL_GUARDED_BY(mutex_);
+  IssuerRounds::Report round_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, std::string> transfer_errors_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CERTS_ISSUER_SERVICE_H_

@@ -1,0 +1,31 @@
+// The certificates of members and their role as issuers. Plain data.
+#ifndef SOTTO_CMD_AGENT_CERTS_MEMBER_CERTIFICATE_H_
+#define SOTTO_CMD_AGENT_CERTS_MEMBER_CERTIFICATE_H_
+
+#include <cstdint>
+#include <string>
+
+#include "cmd/agent/certs/certificate_summary.h"
+#include "gossip/base/member.h"
+#include "gossip/protocol/event.h"
+
+namespace sotto {
+
+// What a member signs with.
+struct MemberCertificate {
+  std::string member;
+  MemberState state = MemberState::kAlive;
+  bool is_self = false;
+  CertificateSummary certificate;
+  int64_t renewal_unix_s = 0;  // from when on the member asks for the next one
+  std::string ca_key = "no";   // whether it is an issuer: "yes", "pending" or "no"
+};
+
+struct IssuerOutcome {
+  bool is_done = false;
+  std::string waiting_for;  // why the member does not have the CA key yet
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CERTS_MEMBER_CERTIFICATE_H_

@@ -1,0 +1,65 @@
+#include "cmd/agent/certs/staged_ca.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <string_view>
+
+#include "absl/cleanup/cleanup.h"
+#include "cmd/agent/certs/issuer.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+
+StagedCa::StagedCa(const std::string& state_dir, CaChange change)
+    : directory_(AuthorityFolderIn(state_dir)),
+      path_(directory_ + (change == CaChange::kPlanned ? "/next-ca.pem" : "/emergency-ca.pem")) {}
+
+bool StagedCa::Exists() const { return access(path_.c_str(), F_OK) == 0; }
+
+absl::Status StagedCa::Write(const PemPair& ca) const {
+  SOTTO_RETURN_IF_ERROR(MakeFolders(directory_, 0700));
+  std::string text = ca.certificate_pem + ca.key_pem;
+  const absl::Status written = AtomicWrite(path_, text, 0600);
+  WipeText(&text);
+  return written;
+}
+
+absl::Status StagedCa::ReadPair(PemPair* ca) const {
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes file, ReadSecretFile(path_));
+  const std::string_view text(reinterpret_cast<const char*>(file.view().data()), file.size());
+  const size_t key = std::min(text.find("-----BEGIN PRIVATE KEY-----"), text.size());
+  ca->certificate_pem = text.substr(0, key);
+  ca->key_pem = text.substr(key);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<CredentialsRef> StagedCa::Read() const {
+  PemPair ca;
+  const absl::Cleanup wipe = [&ca] { WipeText(&ca.key_pem); };
+  SOTTO_RETURN_IF_ERROR(ReadPair(&ca));
+  absl::StatusOr<CredentialsRef> read = Credentials::FromPem(ca.certificate_pem, ca.key_pem);
+  if (!read.ok()) return WithContext(read.status(), path_);
+  return read;
+}
+
+absl::Status StagedCa::Install() const {
+  SOTTO_RETURN_IF_ERROR(Read().status());
+  PemPair ca;
+  const absl::Cleanup wipe = [&ca] { WipeText(&ca.key_pem); };
+  SOTTO_RETURN_IF_ERROR(ReadPair(&ca));
+  const AuthorityLock lock(directory_);
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(directory_ + "/ca.key", ca.key_pem, 0600));
+  // The new CA cannot extend the old CA's revocation list. Most issuers have none.
+  std::rename((directory_ + "/ca.crl").c_str(), (directory_ + "/former-ca.crl").c_str());
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(directory_ + "/ca.crt", ca.certificate_pem, 0644));
+  Discard();
+  return absl::OkStatus();
+}
+
+void StagedCa::Discard() const { unlink(path_.c_str()); }
+
+}  // namespace sotto

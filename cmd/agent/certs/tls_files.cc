@@ -1,0 +1,113 @@
+#include "cmd/agent/certs/tls_files.h"
+
+#include <unistd.h>
+
+#include <utility>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "cmd/agent/certs/effective_ca.h"
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/renewed_pair.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/certificate_request.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+#include "store/files/revocation_file.h"
+#include "store/files/secret_text.h"
+#include "store/files/state_directory.h"
+
+namespace sotto {
+namespace {
+
+// An issuer that has lost `renewed.pem` after a CA rotation has only a certificate of the retired
+// CA. It may be the only host that can sign a new one.
+absl::Status RenewUnderNewCa(const AgentConfig& config) {
+  const std::string& state_dir = config.node.state_dir;
+  SOTTO_RETURN_IF_ERROR(Issuer::Open(state_dir).status());
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
+  const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
+  const std::string cas = EffectiveCaPem(state_dir, config.node.cluster, files.ca_pem);
+  if (cas == files.ca_pem) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> chain,
+                         Certificate::AllFromPem(files.cert_pem));
+  SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust,
+                         TrustStore::Create(cas, "", config.node.cluster, 1, nullptr, ""));
+  if (chain.empty()) return absl::OkStatus();
+  const absl::Status verdict =
+      trust->Verify(*chain.front(), chain, CertificateRole::kNode, kAnyTime).status();
+  if (ErrorCode(verdict) != "CERT_UNTRUSTED") return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::OpenTrusted(state_dir, cas));
+  SOTTO_ASSIGN_OR_RETURN(const std::string request, CreateCertificateRequest(files.key_pem));
+  SOTTO_ASSIGN_OR_RETURN(
+      const CertificateRef renewed,
+      issuer.Renew({config.node.cluster, CertificateRole::kNode, config.node.name}, *chain.front(),
+                   request));
+  PemPair pair{ToPem(*renewed), files.key_pem};
+  const absl::Cleanup wipe_pair = [&pair] { WipeText(&pair.key_pem); };
+  return KeepRenewedPair(state_dir, files.configured, pair);
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::string& path) {
+  return key == "sync.tls.crl" ? ReadRevocationFile(path) : ReadPemFile(path);
+}
+
+absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config, std::optional<uid_t> also_owner) {
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadConfiguredTlsFiles(config, also_owner));
+  PemPair pair{std::move(files.cert_pem), std::move(files.key_pem)};
+  SOTTO_RETURN_IF_ERROR(UseReplacedCa(config.node.state_dir, &files.ca_pem, &pair, also_owner));
+  files.configured = UseRenewedPair(config.node.state_dir, &pair, also_owner);
+  files.evicted = ReadEvicted(config.node.state_dir);
+  files.cert_pem = std::move(pair.certificate_pem);
+  files.key_pem = std::move(pair.key_pem);
+  return files;
+}
+
+absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
+                                                std::optional<uid_t> also_owner) {
+  TlsFiles files;
+  struct Source {
+    std::string_view key;
+    const std::string& path;
+    std::string* text;
+  };
+  for (const Source& source : {Source{"sync.tls.ca", config.tls.ca, &files.ca_pem},
+                               Source{"sync.tls.cert", config.tls.cert, &files.cert_pem},
+                               Source{"sync.tls.crl", config.tls.crl, &files.crl_pem}}) {
+    if (source.path.empty()) continue;
+    absl::StatusOr<std::string> text = ReadPublicFile(source.key, source.path);
+    if (!text.ok()) return WithContext(text.status(), source.key);
+    *source.text = *std::move(text);
+  }
+  if (!config.tls.crl.empty()) files.crl_pem = RevocationText(std::move(files.crl_pem));
+  const absl::StatusOr<SecretBytes> key =
+      ReadSecretText(config.tls.key, SecretForm::kPem, {.also_owner = also_owner});
+  if (!key.ok()) return WithContext(key.status(), "sync.tls.key");
+  files.key_pem.assign(key->view().begin(), key->view().end());
+  return files;
+}
+
+std::string RevocationText(std::string text) { return text.empty() ? "\n" : std::move(text); }
+
+TlsMaterial ToMaterial(const TlsFiles& files) {
+  TlsMaterial material{files.ca_pem, files.cert_pem, files.key_pem, files.crl_pem};
+  material.evicted = files.evicted;
+  return material;
+}
+
+absl::Status PrepareIdentity(const AgentConfig& config) {
+  const std::string& state_dir = config.node.state_dir;
+  if (StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished)) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "REJOIN_UNFINISHED",
+                      "the last `sotto join` on this host did not finish");
+  }
+  // If this fails, the configuration check reports the untrusted certificate.
+  static_cast<void>(RenewUnderNewCa(config));
+  return absl::OkStatus();
+}
+
+}  // namespace sotto

@@ -1,0 +1,49 @@
+// Reads a node's certificates, with the renewals and CA replacements in its state directory.
+//
+// Threads: as plain functions; they block on the disk.
+#ifndef SOTTO_CMD_AGENT_CERTS_TLS_FILES_H_
+#define SOTTO_CMD_AGENT_CERTS_TLS_FILES_H_
+
+#include <sys/types.h>
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/agent/agent_config.h"
+#include "gossip/node/tls_material.h"
+
+namespace sotto {
+
+// The four files of [sync.tls], read under the rules of store/files/file_rules.h.
+struct TlsFiles {
+  std::string ca_pem, cert_pem, key_pem, crl_pem;
+  std::string configured;  // the fingerprint of the configured certificate: renewed_pair.h
+  std::string evicted;     // what the state folder says of them: evicted_file.h
+};
+// The first error, with the setting's name in it. `also_owner` as in FileRules.
+absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
+                                                std::optional<uid_t> also_owner = std::nullopt);
+// Reads the files that the node uses. These include the renewed certificate and key, if any
+// (renewed_pair.h), and the list of evicted members.
+absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config,
+                                      std::optional<uid_t> also_owner = std::nullopt);
+
+// The PEM text of the certificate or revocation file that the setting `key` names.
+absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::string& path);
+
+// The text of a file of revocation lists, for TrustStore::Create: an empty file is no list, which
+// is refused, and not the same as no file.
+std::string RevocationText(std::string text);
+
+TlsMaterial ToMaterial(const TlsFiles& files);
+
+// Call it before the certificates are checked. It lets an issuer replace its own certificate if a
+// CA rotation has retired it. FAILED_PRECONDITION REJOIN_UNFINISHED.
+absl::Status PrepareIdentity(const AgentConfig& config);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CERTS_TLS_FILES_H_

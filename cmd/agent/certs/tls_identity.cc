@@ -1,0 +1,75 @@
+#include "cmd/agent/certs/tls_identity.h"
+
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+
+TlsIdentity::TlsIdentity(AgentConfig config, TlsFiles files, LogSink log,
+                         std::function<int64_t()> unix_s)
+    : keeper_(std::make_shared<CertificateKeeper>(config.node.cluster, config.node.name,
+                                                  config.node.state_dir, std::move(log),
+                                                  std::move(unix_s))),
+      config_(std::move(config)),
+      files_(std::move(files)) {
+  keeper_->SetConfigured(files_.configured);
+  keeper_->SetInUse(files_.cert_pem, files_.key_pem);
+}
+
+TlsIdentity::~TlsIdentity() { WipeText(&files_.key_pem); }
+
+absl::Status TlsIdentity::Begin(AgentEnv* env) {
+  env_ = env;
+  keeper_->ApplyBy([this] { return UseRenewed(); });
+  const MutexLock lock(mutex_);
+  SOTTO_ASSIGN_OR_RETURN(summaries_, SummarizeCertificates(files_, config_.node.cluster));
+  return absl::OkStatus();
+}
+
+absl::Status TlsIdentity::Reload() {
+  const std::lock_guard change(change_mutex_);
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
+  const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
+  return Apply(files);
+}
+
+absl::Status TlsIdentity::UseRenewed() {
+  SOTTO_RETURN_IF_ERROR(Reload());
+  const int64_t end = env_->View()->certificate_not_after_unix_s;
+  env_->Log({LogLevel::kInfo,
+             "certificate_renewed",
+             {{"days", absl::StrCat((end - env_->UnixS()) / 86'400)}}});
+  return absl::OkStatus();
+}
+
+absl::Status TlsIdentity::Apply(const TlsFiles& files) {
+  // The node checks this too, but its message names a field of the library.
+  SOTTO_RETURN_IF_ERROR(Credentials::FromPem(files.cert_pem, files.key_pem).status());
+  // The node's record may have changed the CAs since it was last stored.
+  TlsFiles current = files;
+  current.evicted += "\n" + env_->Tls().evicted;
+  absl::StatusOr<std::vector<CertificateSummary>> certificates =
+      SummarizeCertificates(current, config_.node.cluster);
+  WipeText(&current.key_pem);
+  SOTTO_RETURN_IF_ERROR(certificates.status());
+  SOTTO_RETURN_IF_ERROR(env_->ReloadTls(ToMaterial(files)));
+  // In this order, a concurrent repair cannot store the former pair in place of the new one.
+  keeper_->SetInUse(files.cert_pem, files.key_pem);
+  keeper_->SetConfigured(files.configured);
+  WipeText(&files_.key_pem);
+  files_ = files;
+  const MutexLock lock(mutex_);
+  summaries_ = *std::move(certificates);
+  return absl::OkStatus();
+}
+
+std::vector<CertificateSummary> TlsIdentity::Summaries() const {
+  const MutexLock lock(mutex_);
+  return summaries_;
+}
+
+}  // namespace sotto

@@ -1,0 +1,66 @@
+// Owns the certificates that an agent's node uses, and replaces them after a renewal, a CA change
+// or a reload.
+//
+// Threads: safe; one change runs at a time. Ownership: `env` is borrowed from Begin to Stop.
+#ifndef SOTTO_CMD_AGENT_CERTS_TLS_IDENTITY_H_
+#define SOTTO_CMD_AGENT_CERTS_TLS_IDENTITY_H_
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/agent/agent_config.h"
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/certs/certificate_keeper.h"
+#include "cmd/agent/certs/certificate_summary.h"
+#include "cmd/agent/certs/tls_files.h"
+#include "gossip/base/mutex.h"
+
+namespace sotto {
+
+class TlsIdentity {
+ public:
+  // `files` are those that the node starts with.
+  TlsIdentity(AgentConfig config, TlsFiles files, LogSink log,
+              std::function<int64_t()> unix_s = UnixSeconds);
+  ~TlsIdentity();
+
+  const std::shared_ptr<CertificateKeeper>& keeper() const { return keeper_; }
+
+  // Applies renewed certificates to the node from now on.
+  absl::Status Begin(AgentEnv* env);
+  // Waits for a renewal that is being applied.
+  void Stop() { keeper_->ApplyBy(nullptr); }
+
+  // Reads the files again and makes the node use them. Codes of ReadTlsFiles and Node::ReloadTls.
+  absl::Status Reload();
+  // Never blocks.
+  std::vector<CertificateSummary> Summaries() const;
+
+  // Delays renewals while the caller changes the files. The next three calls need this lock.
+  [[nodiscard]] std::unique_lock<std::mutex> Lock() { return std::unique_lock(change_mutex_); }
+  const TlsFiles& files() const { return files_; }
+  absl::Status Apply(const TlsFiles& files);
+  void SetPaths(const AgentConfig::Tls& paths) { config_.tls = paths; }
+
+ private:
+  absl::Status UseRenewed();
+
+  const std::shared_ptr<CertificateKeeper> keeper_;
+  AgentEnv* env_ = nullptr;
+
+  std::mutex change_mutex_;  // guards the next two; held while the disk and the node work
+  AgentConfig config_;
+  TlsFiles files_;
+
+  mutable Mutex mutex_;
+  std::vector<CertificateSummary> summaries_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CERTS_TLS_IDENTITY_H_

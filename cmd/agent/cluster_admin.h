@@ -1,0 +1,57 @@
+// The operator's commands for hosts, tokens, keys, the CA and leases.
+//
+// AgentAdmin implements them, and the admin API calls them. Tests use a double.
+// Threads: any but the node's own. The calls block on the disk, the database and members.
+#ifndef SOTTO_CMD_AGENT_CLUSTER_ADMIN_H_
+#define SOTTO_CMD_AGENT_CLUSTER_ADMIN_H_
+
+#include <chrono>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cmd/agent/certs/member_certificate.h"
+#include "cmd/agent/diagnostics/reach_findings.h"
+#include "cmd/agent/enroll/invitations.h"
+#include "cmd/agent/eviction/evict_order.h"
+#include "cmd/agent/keys/key_admin.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+class CaAdmin;
+class LeaseDriver;
+
+class ClusterAdmin {
+ public:
+  virtual ~ClusterAdmin() = default;
+
+  // Tells all members to forget a host. Returns false if one of them runs an earlier release.
+  virtual absl::StatusOr<bool> Forget(std::string_view name) = 0;
+  // Evicts a host, revokes its tokens and forgets it. The codes of evictor.h.
+  virtual absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order) = 0;
+  // Asks `member` to ping this node. The codes of reverse_ping.h.
+  virtual absl::StatusOr<PingResult> ReversePing(std::string_view member,
+                                                 std::chrono::milliseconds timeout) = 0;
+  // Asks all live members whom they can reach.
+  virtual absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) = 0;
+  // Sorted by name.
+  virtual std::vector<MemberCertificate> MemberCertificates() = 0;
+  // The codes of IssuerService::Add.
+  virtual absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) = 0;
+  // Creates a join token. This and the next three have the codes of TokenDesk.
+  virtual absl::StatusOr<std::string> Invite(const InviteParams& params) = 0;
+  // Revokes all of this issuer's tokens, and returns their number.
+  virtual absl::StatusOr<size_t> EndInvitations() = 0;
+  virtual absl::StatusOr<std::vector<TokenInfo>> ListTokens() = 0;
+  virtual absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) = 0;
+  virtual KeyAdmin& keys() = 0;
+  // These are null where the feature is not available.
+  virtual CaAdmin* ca() { return nullptr; }
+  virtual LeaseDriver* leases() { return nullptr; }
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CLUSTER_ADMIN_H_

@@ -1,0 +1,110 @@
+#include "cmd/agent/diagnostics/reverse_ping.h"
+
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/base/worker_pool.h"
+
+namespace sotto {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+// The body is an id, which the sender repeats until the answer is no longer kPending. The result is
+// "UDP TCP": two round-trip times in nanoseconds, or "-" for no reply.
+constexpr char kTopic[] = "reverse-ping";
+constexpr char kPending[] = "pending";
+constexpr std::chrono::seconds kPingTimeout{2};
+constexpr std::chrono::milliseconds kFirstPause{250};
+constexpr std::chrono::milliseconds kLaterPause{1'000};
+
+std::string TimeText(const std::optional<Duration>& time) {
+  return time ? absl::StrCat(time->nanos()) : "-";
+}
+
+std::optional<Duration> ParseTime(const std::string& text) {
+  int64_t nanos = 0;
+  if (!absl::SimpleAtoi(text, &nanos) || nanos < 0) return std::nullopt;
+  return Duration::Nanos(nanos);
+}
+
+class Pinger {
+ public:
+  explicit Pinger(PingFunction ping) : ping_(std::move(ping)) {}
+
+  // Empty while the ping for another request is in progress.
+  std::string Answer(const std::string& from, const std::string& id) {
+    const std::lock_guard lock(mutex_);
+    if (from == member_ && id == id_) return answer_;
+    if (answer_ == kPending || !worker_.Post([this, from] { Ping(from); })) return "";
+    member_ = from;
+    id_ = id;
+    answer_ = kPending;
+    return answer_;
+  }
+
+ private:
+  void Ping(const std::string& member) {
+    const absl::StatusOr<PingResult> result = ping_(member, kPingTimeout);
+    const std::lock_guard lock(mutex_);
+    answer_ = result.ok() ? absl::StrCat(TimeText(result->udp), " ", TimeText(result->tcp)) : "";
+  }
+
+  const PingFunction ping_;
+  std::mutex mutex_;
+  std::string member_, id_, answer_;    // of the latest request; guarded by mutex_
+  WorkerPool worker_{"sotto-ping", 1};  // last, because its work uses the other members
+};
+
+// Repeats the request while the member's ping is in progress and there is time left.
+absl::StatusOr<std::string> AwaitAnswer(Node& node, const std::string& member,
+                                        std::chrono::milliseconds timeout) {
+  const Clock::time_point start = Clock::now();
+  const std::string id = absl::StrCat(start.time_since_epoch().count());
+  std::chrono::milliseconds left = timeout;
+  for (std::chrono::milliseconds pause = kFirstPause;; pause = kLaterPause) {
+    SOTTO_ASSIGN_OR_RETURN(auto answers, AskAgents(node, kTopic, id, {member}, left));
+    left = timeout - pause - std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start);
+    if (answers[member] != kPending || left.count() <= 0) return answers[member];
+    std::this_thread::sleep_for(pause);
+  }
+}
+
+}  // namespace
+
+void ServeReversePings(PingFunction ping, AgentQueries* queries) {
+  const auto pinger = std::make_shared<Pinger>(std::move(ping));
+  queries->Register(kTopic, [pinger](const std::string& from, const std::string& id) {
+    return pinger->Answer(from, id);
+  });
+}
+
+absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member,
+                                             std::chrono::milliseconds timeout) {
+  const std::string name(member);
+  SOTTO_ASSIGN_OR_RETURN(const std::string answer, AwaitAnswer(node, name, timeout));
+  const std::vector<std::string> times = absl::StrSplit(answer, ' ');
+  if (times.size() != 2) {
+    return CodedError(absl::StatusCode::kDeadlineExceeded, "PING_UNANSWERED",
+                      absl::StrCat(name,
+                                   " did not ping this node. It is not another live member, "
+                                   "is busy, or runs a release before 0.2.0"));
+  }
+  PingResult result;
+  result.udp = ParseTime(times[0]);
+  result.tcp = ParseTime(times[1]);
+  return result;
+}
+
+}  // namespace sotto

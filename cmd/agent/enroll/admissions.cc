@@ -1,0 +1,394 @@
+#include "cmd/agent/enroll/admissions.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <vector>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/admission_entries.h"
+#include "cmd/agent/enroll/group_tokens.h"
+#include "cmd/agent/enroll/invite.pb.h"
+#include "cmd/agent/enroll/issuer_admission.h"
+#include "cmd/agent/enroll/replacement.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/certificate_request.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/protocol/event.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+constexpr int kJoinContactsMax = 5;
+// How long a restarted issuer waits for the others before it accepts a join secret alone.
+constexpr Duration kOtherIssuersWait = Duration::Seconds(10);
+// As long as `sotto status` shows PEERS_REFUSED.
+constexpr int64_t kLockedOutForMs = 600'000;
+// Members accept only a few events per second from one node.
+constexpr Duration kAnnounceWithin = Duration::Seconds(2);
+constexpr std::chrono::milliseconds kAnnouncePause{100};
+
+absl::Status Refused(std::string_view code, std::string_view message) {
+  return CodedError(absl::StatusCode::kPermissionDenied, code, message);
+}
+
+// This node comes first, because the host has reached it. Ephemeral members may soon be gone.
+void AddContacts(const AgentEnv& env, invite::JoinAnswer* answer) {
+  const std::shared_ptr<const NodeView> view = env.View();
+  std::map<std::string, int64_t> ephemeral_s = env.EphemeralDelays();
+  for (const bool want_self : {true, false}) {
+    for (const MemberInfo& member : view->members) {
+      const bool is_wanted = member.is_self == want_self && member.state == MemberState::kAlive;
+      if (!is_wanted || member.claims->addresses.empty()) continue;
+      if (!member.is_self && ephemeral_s[member.name] > 0) continue;
+      if (answer->contacts_size() >= kJoinContactsMax) return;
+      answer->add_contacts(ToString(member.claims->addresses.front()));
+      answer->add_contact_names(member.name);
+    }
+  }
+}
+
+bool IsIssuerName(const ClusterRecord& record, const std::string& name) {
+  const auto has_name = [&](const IssuerEntry& issuer) { return issuer.name == name; };
+  return std::ranges::any_of(Issuers(record), has_name) ||
+         std::ranges::any_of(PendingIssuers(record), has_name);
+}
+
+// Anyone can present a foreign certificate or send a TLS alert, so neither is evidence. Keys are
+// compared only after TLS has authenticated the peer. An unauthenticated alert has an address as
+// its peer, not a name.
+bool IsLockoutEvidence(const Refusal& refusal) {
+  return refusal.code == "KEY_MISMATCH" ||
+         (refusal.code == "TLS_REFUSED_REVOKED" && IsValidMemberName(refusal.peer));
+}
+
+// The node is isolated or has met no member, and an authenticated peer has recently rejected it.
+// A node that saw the other members leave was running after them, so it is not the outdated one.
+bool MayBeLockedOut(const AgentEnv& env) {
+  const std::shared_ptr<const NodeView> view = env.View();
+  if (view->members.size() > 1 && !view->standing.isolated) return false;
+  const std::vector<Refusal> refusals = env.Refusals();
+  return std::ranges::any_of(refusals, [&](const Refusal& refusal) {
+    return env.UnixMs() - refusal.unix_ms < kLockedOutForMs && IsLockoutEvidence(refusal);
+  });
+}
+
+bool HasEarlierRelease(const NodeView& view) {
+  return std::ranges::any_of(view.members, [](const MemberInfo& member) {
+    return member.state != MemberState::kForgotten && RunsEarlierRelease(member);
+  });
+}
+
+// The certificate, followed by the intermediate CAs above it.
+absl::StatusOr<std::string> ChainOf(const Certificate& certificate, const std::string& issuer_pem) {
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> above,
+                         Certificate::AllFromPem(issuer_pem));
+  std::string pem = ToPem(certificate);
+  for (const CertificateRef& authority : above) {
+    if (!authority->IsSelfIssued()) pem += ToPem(*authority);
+  }
+  return pem;
+}
+
+// An eviction revokes the host's token only where that token is known. An issuer that never saw the
+// host must assume that it has any token from before the eviction.
+absl::Status CheckTokenIsNew(const Invitations::Grant& grant, const std::string& name,
+                             const ClusterRecord& record) {
+  if (grant.knows_evicted_host || grant.created_unix_ms > EvictedUntilMs(record, name))
+    return absl::OkStatus();
+  return Refused(
+      "NAME_TAKEN",
+      absl::StrCat("a host named ", name,
+                   " was evicted and may have this token. Create a new token with `sotto invite ",
+                   name, "`"));
+}
+
+bool HasKey(const CertificateRef& certificate, const std::string& key) {
+  return certificate != nullptr && certificate->PublicKeyDer() == key;
+}
+
+}  // namespace
+
+// What the issuer knows about a host with a valid token.
+struct Admissions::Applicant {
+  Invitations::Guest guest;
+  std::string key, previous_key;  // public keys; the second is empty unless it was proved
+  Invitations::Grant grant;
+  std::optional<JoinRole> preshared;  // the role, if the token is pre-shared
+  NameReuse reuse;
+  uint64_t record_digest = 0;  // before the token was checked
+  int64_t superseded_ms = 0;   // of the name, before the request was checked
+  CertificateRef last_issued;  // for the name, by this issuer; may be null
+  CertificateRef in_use;       // by the member with the name; may be null
+};
+
+absl::StatusOr<Issuer> Admissions::OpenIssuer() const {
+  return Issuer::Require(options_.state_dir, env_.Tls().ca_pem);
+}
+
+void Admissions::NoteAdmission(const std::string& name) {
+  const Instant now = env_.Now();
+  std::erase_if(admitted_, [&](const auto& admission) {
+    return now - admission.second > Duration::Seconds(kStartWithinS);
+  });
+  admitted_[name] = now;
+}
+
+std::optional<int64_t> Admissions::AdmittedAgoMs(const std::string& name) const {
+  const MutexLock lock(mutex_);
+  const auto found = admitted_.find(name);
+  if (found == admitted_.end()) return std::nullopt;
+  return (env_.Now() - found->second).millis();
+}
+
+// Another issuer may have revoked the token while this one was down.
+absl::Status Admissions::CheckSynced(const Applicant& applicant) const {
+  const std::vector<IssuerEntry> issuers = Issuers(env_.Trust()->record());
+  const auto down = std::ranges::find_if(
+      issuers, [this](const IssuerEntry& other) { return DownState(other.name).has_value(); });
+  if (down == issuers.end()) return absl::OkStatus();
+  if (applicant.preshared) {
+    if (MayBeLockedOut(env_)) {
+      return Refused("ISSUER_NOT_SYNCED",
+                     "the issuer may be locked out: it reaches no member, and a peer has another "
+                     "cluster key or rejects its certificate. Run `sotto status` on the issuer");
+    }
+    // The other issuers may have lost their disks, and then they need this one to come back.
+    if (env_.Now() - started_ >= kOtherIssuersWait) return absl::OkStatus();
+  }
+  const Invitations::Grant& grant = applicant.grant;
+  if (!grant.is_revocable_elsewhere || grant.created_unix_ms >= started_unix_ms_ ||
+      env_.View()->members.size() > 1) {
+    return absl::OkStatus();
+  }
+  return Refused("ISSUER_NOT_SYNCED",
+                 absl::StrCat("the issuer has reached no member since it started, and ", down->name,
+                              " may have revoked this token in the meantime"));
+}
+
+absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
+                                                const Issuer& issuer) const {
+  const std::string& name = applicant.guest.name;
+  SOTTO_RETURN_IF_ERROR(CheckIssuedName(name));
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const auto member = std::find_if(view->members.begin(), view->members.end(),
+                                   [&](const MemberInfo& one) { return one.name == name; });
+  const bool is_known = member != view->members.end() && member->state != MemberState::kForgotten;
+  if (is_known && member->is_self) {
+    return Refused("NAME_TAKEN", absl::StrCat(name, " is the name of the inviting host"));
+  }
+  const bool is_same_host =
+      applicant.grant.is_for_name && HasKey(applicant.in_use, applicant.previous_key);
+  if (is_known && IsLiving(member->state) && !is_same_host) {
+    return Refused("NAME_TAKEN", absl::StrCat("a member named ", name,
+                                              " is alive. If its host is gone, try again when "
+                                              "`sotto members` shows it as dead"));
+  }
+  const CertificateRef& last = applicant.last_issued;
+  const bool is_revoked = last != nullptr && issuer.IsRevoked(*last, options_.cluster);
+  if (is_revoked && HasKey(last, applicant.key)) {
+    return Refused("CERT_REVOKED", "the certificate for this host's private key was revoked");
+  }
+  if (applicant.grant.is_for_name) return NameReuse();
+  const TrustStoreRef trust = env_.Trust();
+  if (applicant.preshared == JoinRole::kIssuer) {
+    return PlanIssuerName(applicant.guest, last, applicant.in_use, trust->record(), env_.UnixMs());
+  }
+  SOTTO_RETURN_IF_ERROR(CheckTokenIsNew(applicant.grant, name, trust->record()));
+  const bool is_issuer = IsIssuerName(trust->record(), name);
+  // A member that asks with its present key is no new host. It needs a token for its name.
+  const bool is_rejoin =
+      HasKey(last, applicant.previous_key) || HasKey(applicant.in_use, applicant.previous_key);
+  if (!is_issuer && !is_rejoin) {
+    NameFacts facts{applicant.guest,  applicant.grant, last,
+                    applicant.in_use, std::nullopt,    DownState(name) == MemberState::kDead,
+                    env_.UnixMs()};
+    if (member != view->members.end()) facts.state = member->state;
+    facts.admitted_ago_ms = AdmittedAgoMs(name);
+    facts.is_cut_off = MayBeCutOff(*view, env_.EphemeralDelays());
+    SOTTO_ASSIGN_OR_RETURN(const NameReuse reuse, PlanNameReuse(facts, trust->record()));
+    if (reuse.is_own) return reuse;
+  }
+  // An evicted member stays in the table until it is forgotten, but without a certificate.
+  const bool is_evicted = applicant.in_use == nullptr && EvictedUntilMs(trust->record(), name) != 0;
+  const bool has_other_certificate = last != nullptr && !HasKey(last, applicant.key) &&
+                                     last->not_after_unix_s() > env_.UnixS() && !is_revoked;
+  // A group token works at every issuer, so it also respects names that other issuers have given.
+  const bool is_foreign = !applicant.grant.mark.group.empty() &&
+                          (applicant.in_use != nullptr || DownState(name).has_value());
+  if ((!is_known || is_evicted) && !has_other_certificate && !is_foreign && !is_issuer) {
+    return NameReuse();
+  }
+  return Refused("NAME_TAKEN", absl::StrCat("the name ", name,
+                                            " belongs to an existing member. "
+                                            "Only a token from `sotto invite ",
+                                            name, "` can reuse it"));
+}
+
+// The host gets no certificate unless this event is sent, so a stolen token is not used unseen.
+absl::Status Admissions::Announce(const std::string& name, const Certificate& certificate) const {
+  const std::string text = absl::StrCat(name, " ", certificate.SerialHex());
+  const auto end = env_.Now() + kAnnounceWithin;
+  while (true) {
+    const absl::Status sent = env_.SendEvent(kAdmittedEvent, text);
+    if (ErrorCode(sent) != "EVENT_RATE_LIMITED") return sent;
+    if (env_.Now() > end || !env_.Sleep(kAnnouncePause)) {
+      return Refused("JOIN_BUSY", "too many hosts are joining at the same time");
+    }
+  }
+}
+
+// A request that is refused here does not use up the token.
+absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::JoinRequest& request,
+                                                               const std::string& session) {
+  if (request.version() != kEnrollVersion) {
+    return Refused("JOIN_VERSION", "the two hosts use different versions of the join protocol");
+  }
+  if (!IsValidMemberName(request.name())) {
+    return Refused("MEMBER_NAME_INVALID",
+                   "a node name has 1 to 128 characters from A-Z a-z 0-9 . _ - and starts with a "
+                   "letter or a digit");
+  }
+  Applicant applicant;
+  SOTTO_ASSIGN_OR_RETURN(applicant.key, PublicKeyOf(request.certificate_request(), session));
+  applicant.guest = {request.name(), KeyHashOf(applicant.key)};
+  // Only a host with a known token causes work, or learns anything about this node.
+  const absl::Status known =
+      invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status();
+  if (ErrorCode(known) == "TOKEN_UNKNOWN") return known;
+  SOTTO_RETURN_IF_ERROR(desk_.CheckMayAdmit());
+  applicant.record_digest = env_.Trust()->record().Digest();
+  SOTTO_RETURN_IF_ERROR(desk_.Reconcile());
+  applicant.superseded_ms = SupersededUntilMs(env_.Trust()->record(), request.name());
+  SOTTO_ASSIGN_OR_RETURN(applicant.grant,
+                         invitations_.Inspect(request.secret(), applicant.guest, env_.UnixS()));
+  applicant.preshared = PresharedRoleOf(env_.Trust()->record(), applicant.grant.mark.token);
+  SOTTO_RETURN_IF_ERROR(CheckSynced(applicant));
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
+  if (!request.previous_key_proof().empty()) {
+    applicant.previous_key = PublicKeyOf(request.previous_key_proof(), session).value_or("");
+  }
+  applicant.last_issued = issuer.LastIssued(request.name());
+  applicant.in_use = env_.MemberCertificates()[request.name()];
+  SOTTO_ASSIGN_OR_RETURN(applicant.reuse, CheckName(applicant, issuer));
+  applicant.guest.reuses_name = applicant.reuse.is_own;
+  SOTTO_RETURN_IF_ERROR(
+      invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status());
+  return applicant;
+}
+
+// Revokes the certificates of the name's former host.
+absl::Status Admissions::Supersede(const Issuer& issuer, const Applicant& applicant) {
+  const CertificateIdentity member{options_.cluster, CertificateRole::kNode, applicant.guest.name};
+  const int64_t until_ms = applicant.reuse.revoke_until_ms;
+  if (SupersededUntilMs(env_.Trust()->record(), member.name) != applicant.superseded_ms) {
+    return Refused("NAME_TAKEN", absl::StrCat("another host has just joined as ", member.name));
+  }
+  // Release de741cc ignores the entry, and would mistake the new host for the former one.
+  if (HasEarlierRelease(*env_.View())) {
+    const TrustStoreRef trust = env_.Trust();
+    if (trust->evictions().size() >= Evictions::kMax / 2 &&
+        trust->evictions().UntilMs(member.name) == 0) {
+      return Refused("EVICTIONS_FULL",
+                     absl::StrCat("reusing the name ", member.name,
+                                  " needs an eviction while a member runs an earlier release, and "
+                                  "the list of evicted hosts is half full. Upgrade or forget those "
+                                  "members, or choose another name"));
+    }
+    SOTTO_RETURN_IF_ERROR(RevokeReplaced(env_, issuer, member, until_ms));
+  }
+  SOTTO_ASSIGN_OR_RETURN(
+      const std::string line,
+      issuer.SignEntry(member.cluster, SupersededEntry(applicant.guest, until_ms)));
+  return PublishLines(env_, line);
+}
+
+// Uses the token and returns the new certificate.
+absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& request,
+                                                 const std::string& session, Applicant applicant,
+                                                 std::string* chain_pem) {
+  const CertificateIdentity member{options_.cluster, CertificateRole::kNode, request.name()};
+  const bool supersedes = applicant.reuse.revoke_until_ms != 0;
+  // Anyone can prove some key, so a group token must not spend an eviction on that proof.
+  const bool is_rejoin = !applicant.previous_key.empty() && !applicant.reuse.is_own &&
+                         applicant.grant.mark.group.empty();
+  const bool may_replace = applicant.grant.is_for_name || is_rejoin;
+  const MutexLock lock(mutex_);
+  SOTTO_ASSIGN_OR_RETURN(const Issuer before, OpenIssuer());
+  if (supersedes) SOTTO_RETURN_IF_ERROR(Supersede(before, applicant));
+  const CertificateRef last = before.LastIssued(member.name);
+  const TrustStoreRef trust = env_.Trust();
+  const bool is_repeat = HasKey(last, applicant.key);
+  const int64_t until_ms = is_repeat || !may_replace
+                               ? 0
+                               : ReplacementUntilMs(trust->record(), member.name,
+                                                    {last, applicant.in_use}, env_.UnixMs());
+  const int64_t revoked_ms = std::max(until_ms, SupersededUntilMs(trust->record(), member.name));
+  applicant.guest.admitted_ms = is_repeat
+                                    ? AdmittedMs(*last)
+                                    : std::max({env_.UnixMs(), revoked_ms + kAdmissionMarginMs,
+                                                EarliestAdmissionMs(trust->record(), member.name)});
+  // From here on the host may repeat its request if the answer is lost.
+  SOTTO_RETURN_IF_ERROR(invitations_.Use(request.secret(), applicant.guest, env_.UnixS()));
+  if (until_ms != 0) SOTTO_RETURN_IF_ERROR(RevokeReplaced(env_, before, member, until_ms));
+  // The issuer dates the admission after the evictions that it reads from the disk.
+  if (!is_repeat) SOTTO_RETURN_IF_ERROR(AwaitStoredEviction(env_, options_.state_dir, member));
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
+  // An eviction or a revocation may have arrived during the waits above.
+  if (env_.Trust()->record().Digest() != applicant.record_digest) {
+    SOTTO_RETURN_IF_ERROR(desk_.Reconcile());
+    SOTTO_RETURN_IF_ERROR(
+        invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status());
+  }
+  const Admission admission{applicant.guest.admitted_ms, applicant.grant.mark,
+                            applicant.reuse.is_own && !is_repeat};
+  SOTTO_ASSIGN_OR_RETURN(
+      CertificateRef certificate,
+      issuer.Sign(member, request.certificate_request(), session, admission, env_.UnixMs()));
+  NoteAdmission(member.name);
+  if (applicant.preshared == JoinRole::kIssuer) {
+    SOTTO_RETURN_IF_ERROR(RecordNewIssuer(env_, issuer, member, AdmittedMs(*certificate)));
+  }
+  SOTTO_ASSIGN_OR_RETURN(*chain_pem, ChainOf(*certificate, issuer.authority().certificate_pem));
+  return certificate;
+}
+
+absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest& request,
+                                                      const std::string& session) {
+  SOTTO_ASSIGN_OR_RETURN(const Applicant applicant, CheckRequest(request, session));
+  SOTTO_ASSIGN_OR_RETURN(ClusterGift gift, options_.gift());
+  const absl::Cleanup wipe = [&gift] {
+    WipeText(&gift.key);
+    WipeText(&gift.kek);
+  };
+  invite::JoinAnswer answer;
+  answer.set_is_check(request.check_only());
+  if (!request.check_only()) {
+    SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
+                           Admit(request, session, applicant, answer.mutable_certificate()));
+    SOTTO_RETURN_IF_ERROR(Announce(request.name(), *certificate));
+    AddContacts(env_, &answer);
+    answer.set_key(gift.key);
+    answer.set_kek(gift.kek);
+  }
+  const TlsMaterial trust = env_.Tls();
+  answer.set_cluster(options_.cluster);
+  answer.set_authority(trust.ca_pem);
+  answer.set_revoked(trust.crl_pem);
+  answer.set_evicted(trust.evicted);
+  answer.set_uses_kek(!gift.kek.empty());
+  // The new key is known if the host repeats an interrupted rejoin.
+  answer.set_knows_previous_key(HasKey(applicant.last_issued, applicant.previous_key) ||
+                                HasKey(applicant.last_issued, applicant.key) ||
+                                HasKey(applicant.in_use, applicant.previous_key));
+  answer.set_profile(gift.profile);
+  answer.set_store_url(gift.store_url);
+  return answer;
+}
+
+}  // namespace sotto

@@ -1,0 +1,22 @@
+// The secrets and settings that a joining host receives in addition to its certificate.
+#ifndef SOTTO_CMD_AGENT_ENROLL_CLUSTER_GIFT_H_
+#define SOTTO_CMD_AGENT_ENROLL_CLUSTER_GIFT_H_
+
+#include <string>
+
+namespace sotto {
+
+struct ClusterGift {
+  // The cluster key and the KEK, in their file formats. Wipe them after use. `key` is empty if the
+  // host reads it from a shared database.
+  std::string key, kek;
+  // Settings. None of them may name a program or a file.
+  std::string profile, store_url;
+};
+
+// The version of the messages in invite.proto.
+inline constexpr uint32_t kEnrollVersion = 1;
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_ENROLL_CLUSTER_GIFT_H_

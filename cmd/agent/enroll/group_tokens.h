@@ -1,0 +1,59 @@
+// Group tokens: long-lived join tokens that every issuer accepts (decision 0031).
+//
+// Each is one entry of the cluster record. An issuer also keeps a copy in its `invitations` file,
+// with the token's hosts, so that evictions revoke it like any other token.
+// Threads: as plain functions. They block on the disk.
+#ifndef SOTTO_CMD_AGENT_ENROLL_GROUP_TOKENS_H_
+#define SOTTO_CMD_AGENT_ENROLL_GROUP_TOKENS_H_
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/enroll/invitations.h"
+#include "cmd/agent/enroll/preshared_token.h"
+#include "cmd/agent/enroll/token.h"
+#include "crypto/pki/certificate.h"
+
+namespace sotto {
+
+inline constexpr int64_t kGroupTokenValidMaxS = 36'500 * 86'400LL;
+inline constexpr int64_t kEphemeralMaxS = 86'400;
+
+// Completes `token`, which has its addresses, and returns the signed line for the record.
+// INVITATION_INVALID, INVITATIONS_FULL, ISSUER_UNSUPPORTED.
+absl::StatusOr<std::string> CreateGroupToken(const TrustStore& trust, const std::string& creator,
+                                             const Issuer& issuer, const InviteParams& params,
+                                             int64_t now_unix_ms, InviteToken* token);
+
+// The signed line that adds a pre-shared token to the record. ISSUER_UNSUPPORTED.
+absl::StatusOr<std::string> PresharedTokenLine(const Issuer& issuer,
+                                               const CertificateIdentity& self,
+                                               const PresharedToken& token);
+// Nothing unless `id` is that of a pre-shared token in the record.
+std::optional<JoinRole> PresharedRoleOf(const ClusterRecord& record, const std::string& id);
+
+// Brings the issuer's copies up to date with the record and the members. Deletes the issued
+// certificates of the hosts that the copies no longer have room for.
+absl::Status CopyGroupTokens(const ClusterRecord& record,
+                             const std::vector<Invitations::GroupHost>& members, int64_t now_unix_s,
+                             const Issuer& issuer, const std::string& state_dir,
+                             Invitations& invitations);
+// The signed lines that the record lacks: revocations, and host keys encrypted under a new CA.
+absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Issuer& issuer,
+                                              Invitations& invitations);
+// The signed line that revokes a token; empty if the record lacks the token. It needs no disk.
+absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const Issuer& issuer,
+                                                 const std::string& id);
+
+// The longest delay of any group token's ephemeral hosts, in seconds. 0: there is none.
+int64_t LongestEphemeralDelay(const ClusterRecord& record);
+
+// Fills in what only the record knows about the group tokens among `tokens`.
+void DescribeGroupTokens(const ClusterRecord& record, std::vector<TokenInfo>* tokens);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_ENROLL_GROUP_TOKENS_H_

@@ -1,0 +1,121 @@
+#include "cmd/agent/enroll/host_store.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+
+#include "cmd/agent/settings.h"
+#include "crypto/kek/kek.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/error_lines.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_info.h"
+#include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
+#include "store/open_store.h"
+#include "store/sql/store_url.h"
+#include "store/systems_table.h"
+#include "store/tables/key_table.h"
+
+namespace sotto {
+namespace {
+
+absl::Status SettingsDiffer(const std::string& message, const std::string& fix) {
+  return WithLine(
+      CodedError(absl::StatusCode::kFailedPrecondition, "JOIN_SETTINGS_DIFFER", message), "do",
+      fix + ", then run the same command again.");
+}
+
+absl::StatusOr<KekRingRef> OwnKeks(const AgentConfig& config) {
+  return LookAtKeks(KekSettingsOf(config, ServiceOwner(config)));
+}
+
+// Only sottod can read a KEK from a systemd credential or from its environment. The cluster's KEK
+// is assumed to be that one.
+absl::StatusOr<KekRingRef> KeksFor(const AgentConfig& config, const Joined& joined) {
+  absl::StatusOr<KekRingRef> own = OwnKeks(config);
+  if (own.ok() || joined.gift.kek.empty()) return own;
+  SOTTO_ASSIGN_OR_RETURN(const KekRef kek, ParseKekText(joined.gift.kek));
+  return KekRing::Create(kek, {});
+}
+
+absl::StatusOr<std::shared_ptr<Database>> OpenOrCreate(const AgentConfig& config) {
+  StoreOptions options = StoreOptionsOf(config, ServiceOwner(config));
+  options.create = true;
+  const absl::StatusOr<std::string> path = SqlitePath(config.store.url);
+  if (path.ok()) {
+    SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(*path), 0700));
+    options.also_owner = FolderOwner(FolderOf(*path));
+  }
+  SOTTO_ASSIGN_OR_RETURN(std::shared_ptr<Database> database,
+                         OpenDatabase(config.store.url, options));
+  SOTTO_RETURN_IF_ERROR(CheckStore(*database, /*create=*/true));
+  return database;
+}
+
+absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key,
+                             const KeyPolicy& policy) {
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
+  KeyTable table(database, config.node.cluster);
+  const absl::StatusOr<KeyRows> rows = table.Read();
+  if (ErrorCode(rows.status()) != "DB_TABLE_MISSING") {
+    SOTTO_RETURN_IF_ERROR(rows.status());
+    // Several nodes on one machine can share a file or a local server.
+    const bool has_other_members =
+        std::any_of(rows->members.begin(), rows->members.end(),
+                    [&](const KeyMember& member) { return member.name != config.node.name; });
+    if (has_other_members && rows->FindLive(key->id()) != nullptr) return false;
+    SOTTO_RETURN_IF_ERROR(table.ForgetMember(config.node.name).status());
+    const auto delete_keys = [&](SqlTransaction& transaction) -> absl::Status {
+      for (const KeyRow& row : rows->keys) {
+        SOTTO_RETURN_IF_ERROR(DeleteKeyRow(transaction, config.node.cluster, row.generation));
+      }
+      return absl::OkStatus();
+    };
+    SOTTO_RETURN_IF_ERROR(database->Transact(SqlMode::kLocked, delete_keys));
+  }
+  SystemsTable systems(database);
+  SOTTO_RETURN_IF_ERROR(ImportClusterKey(systems, key, policy, /*replace=*/true).status());
+  return true;
+}
+
+// Only the default file in the state directory is certain to hold nothing but this node's keys.
+bool DeleteDefaultStore(const AgentConfig& config) {
+  const std::string path = StateDirectory(config.node.state_dir).PathOf(StateFile::kDatabase);
+  if (config.store.url != "sqlite:" + path) return false;
+  for (const char* suffix : {"-wal", "-shm", "-journal", ""}) unlink((path + suffix).c_str());
+  return true;
+}
+
+}  // namespace
+
+absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
+  if (!offer.gift.store_url.empty() && !IsServerStore(config)) {
+    return SettingsDiffer("the cluster keeps its key in " + RedactStoreUrl(offer.gift.store_url) +
+                              ", but this host is configured for an SQLite file",
+                          "Set store.url and store.password_file for that database");
+  }
+  if (!offer.gift.store_url.empty() && offer.uses_kek && config.encryption.kek.empty()) {
+    return SettingsDiffer("the cluster uses a key-encryption key, but this host has none",
+                          "Set encryption.kek = \"file:PATH\" (join writes the file)");
+  }
+  if (!offer.gift.store_url.empty() || IsRemoteStore(config)) return absl::OkStatus();
+  if (!offer.uses_kek) SOTTO_RETURN_IF_ERROR(OwnKeks(config).status());
+  return IsServerStore(config) ? OpenOrCreate(config).status() : absl::OkStatus();
+}
+
+absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {
+  if (!joined.gift.store_url.empty() || IsRemoteStore(config)) return false;
+  SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, KeksFor(config, joined));
+  const KeyPolicy policy = KeyPolicyOf(config, std::move(keks));
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
+                         ParseClusterKeyText(joined.gift.key, joined.cluster, policy));
+  const absl::StatusOr<bool> replaced = Replace(config, key, policy);
+  const std::string code = ErrorCode(replaced.status());
+  const bool is_damaged = code == "DB_CORRUPT" || code == "DB_NOT_A_DATABASE";
+  return is_damaged && DeleteDefaultStore(config) ? Replace(config, key, policy) : replaced;
+}
+
+}  // namespace sotto

@@ -1,0 +1,24 @@
+// The terms of a join token. Plain data.
+#ifndef SOTTO_CMD_AGENT_ENROLL_INVITE_PARAMS_H_
+#define SOTTO_CMD_AGENT_ENROLL_INVITE_PARAMS_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace sotto {
+
+struct InviteParams {
+  int64_t valid_s = 3'600;
+  uint32_t uses = 1;
+  std::string name;  // who may join with it; empty: any name that is free
+  // Not empty: a group token (group_tokens.h), which has neither `uses` nor `name`.
+  std::string group = {};
+  int64_t ephemeral_s = 0;  // for a group token, as in GroupMark
+  // Where hosts find an issuer, as "host:port". Empty: the issuer's advertised addresses.
+  std::vector<std::string> addresses = {};
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_ENROLL_INVITE_PARAMS_H_

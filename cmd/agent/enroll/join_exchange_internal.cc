@@ -1,0 +1,122 @@
+#include "cmd/agent/enroll/join_exchange_internal.h"
+
+#include <poll.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <memory>
+
+#include "absl/strings/str_cat.h"
+#include "crypto/pki/certificate_request.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/network/udp_transport.h"
+#include "store/files/file_rules.h"
+
+namespace sotto::internal {
+namespace {
+
+using boost::asio::ip::tcp;
+using boost::system::error_code;
+
+// Large enough for the CA file and the revocation list at their size limits.
+constexpr size_t kAnswerBytesMax = size_t{20} << 20;
+constexpr size_t kAddressesPerNameMax = 16;
+constexpr int kFirstByteWithinMs = 1'000;
+
+}  // namespace
+
+std::vector<Endpoint> AddressesOf(const InviteToken& token, std::mt19937& random,
+                                  std::string* failures) {
+  std::vector<Endpoint> all = token.addresses;
+  for (const std::string& name : token.dns_names) {
+    const HostPort parts = SplitHostPort(name).value_or(HostPort());
+    boost::asio::io_context io;
+    error_code error;
+    std::vector<Endpoint> found;
+    for (const auto& entry : tcp::resolver(io).resolve(parts.host, absl::StrCat(parts.port),
+                                                       tcp::resolver::numeric_service, error)) {
+      const Endpoint address = FromAsio(entry.endpoint().address(), parts.port);
+      if (std::ranges::find(found, address) == found.end()) found.push_back(address);
+    }
+    if (error)
+      absl::StrAppend(failures, failures->empty() ? "" : "; ", name, ": ", error.message());
+    std::ranges::shuffle(found, random);
+    found.resize(std::min(found.size(), kAddressesPerNameMax));
+    all.insert(all.end(), found.begin(), found.end());
+  }
+  return all;
+}
+
+int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endpoint* own,
+         std::string* why) {
+  boost::asio::io_context io;
+  tcp::socket socket(io);
+  boost::asio::steady_timer timer(io, deadline);
+  error_code result = boost::asio::error::timed_out;
+  timer.async_wait([&](const error_code& cancelled) {
+    if (!cancelled) socket.close();
+  });
+  socket.async_connect(ToTcp(address), [&](const error_code& ec) {
+    result = ec == boost::asio::error::operation_aborted ? boost::asio::error::timed_out : ec;
+    timer.cancel();
+  });
+  io.run();
+  if (result) {
+    *why = result.message();
+    return -1;
+  }
+  *own = FromAsio(socket.local_endpoint(result).address(), 0);
+  return socket.release(result);
+}
+
+absl::StatusOr<invite::JoinAnswer> Exchange(int fd, const InviteToken& token,
+                                            invite::JoinRequest request, const std::string& key_pem,
+                                            const JoinOptions& options,
+                                            GuestChannel::Clock::time_point deadline) {
+  const std::string selector = token.is_for_group ? kGroupSelector + TokenIdOf(token) : "";
+  SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<GuestChannel> channel,
+                         GuestChannel::Connect(fd, token.host_key, deadline, selector));
+  request.set_version(kEnrollVersion);
+  request.set_secret(std::string(token.secret.begin(), token.secret.end()));
+  request.set_unix_s(UnixSeconds());
+  SOTTO_ASSIGN_OR_RETURN(*request.mutable_certificate_request(),
+                         CreateCertificateRequest(key_pem, channel->session()));
+  request.set_check_only(options.check_only);
+  if (!options.previous_key_pem.empty()) {
+    // A damaged key proves nothing, and the host can still rejoin without the proof.
+    request.set_previous_key_proof(
+        CreateCertificateRequest(options.previous_key_pem, channel->session()).value_or(""));
+  }
+  SOTTO_RETURN_IF_ERROR(channel->Write(request.SerializeAsString()));
+  SOTTO_ASSIGN_OR_RETURN(std::string bytes, channel->Read(kAnswerBytesMax));
+  invite::JoinAnswer answer;
+  const bool is_whole = answer.ParseFromString(bytes);
+  WipeText(&bytes);
+  if (!is_whole) {
+    return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the response is malformed");
+  }
+  return answer;
+}
+
+absl::StatusOr<std::string> ReadSelector(int fd) {
+  pollfd ready{fd, POLLIN, 0};
+  std::string first(1 + kTokenIdDigits, '\0');
+  // The guest sends the selector in one write.
+  const ssize_t size = poll(&ready, 1, kFirstByteWithinMs) <= 0
+                           ? 0
+                           : recv(fd, first.data(), first.size(), MSG_PEEK | MSG_DONTWAIT);
+  if (size > 0 && first.front() != kGroupSelector) return "";
+  if (size == std::ssize(first) && recv(fd, first.data(), first.size(), MSG_DONTWAIT) == size) {
+    return first.substr(1);
+  }
+  return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
+                    "the joining host sent nothing");
+}
+
+}  // namespace sotto::internal

@@ -1,0 +1,152 @@
+#include "cmd/agent/enroll/token.h"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "crypto/sha256.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+
+namespace sotto {
+namespace {
+
+// Lowercase base32 (RFC 4648), which survives shells, email and selection by double click.
+constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyz234567";
+constexpr size_t kChecksumBytes = 4;
+// An address is encoded as its length (4 or 16), its bytes and the port.
+constexpr size_t kIp4Bytes = 4, kIp6Bytes = 16;
+// Tags that replace that length. They mark a length-prefixed DNS name and a group token.
+constexpr char kDnsNameTag = 1, kGroupTag = 2;
+constexpr size_t kDnsNameBytesMax = 255;
+
+std::string Encode(std::string_view bytes) {
+  std::string text;
+  uint32_t held = 0;
+  int bits = 0;
+  for (const char c : bytes) {
+    held = held << 8 | static_cast<uint8_t>(c);
+    for (bits += 8; bits >= 5; bits -= 5) text += kLetters[held >> (bits - 5) & 31];
+  }
+  if (bits > 0) text += kLetters[held << (5 - bits) & 31];
+  return text;
+}
+
+// Returns an empty string if a character is invalid.
+std::string Decode(std::string_view text) {
+  std::string bytes;
+  uint32_t held = 0;
+  int bits = 0;
+  for (const char c : text) {
+    const size_t value = kLetters.find(c);
+    if (value == std::string_view::npos) return {};
+    held = held << 5 | static_cast<uint32_t>(value);
+    if ((bits += 5) < 8) continue;
+    bits -= 8;
+    bytes += static_cast<char>(held >> bits);
+  }
+  return bytes;
+}
+
+std::string Checksum(std::string_view bytes) {
+  const Hash256 hash = Sha256(bytes);
+  return std::string(hash.bytes.begin(), hash.bytes.begin() + kChecksumBytes);
+}
+
+absl::Status Incomplete() {
+  return CodedError(absl::StatusCode::kInvalidArgument, "TOKEN_INCOMPLETE",
+                    "the token is truncated or mistyped");
+}
+
+// Moves one address, name or flag from `rest` into the token. Returns false if it is malformed.
+bool TakeField(std::string_view* rest, InviteToken* token) {
+  const char tag = rest->front();
+  rest->remove_prefix(1);
+  if (tag == kGroupTag) {
+    token->is_for_group = true;
+    return true;
+  }
+  if (tag == kDnsNameTag) {
+    const size_t size = rest->empty() ? 0 : static_cast<uint8_t>(rest->front());
+    if (rest->size() <= size || !IsTokenDnsName(rest->substr(1, size))) return false;
+    token->dns_names.emplace_back(rest->substr(1, size));
+    rest->remove_prefix(size + 1);
+    return true;
+  }
+  const size_t size = static_cast<uint8_t>(tag);
+  if ((size != kIp4Bytes && size != kIp6Bytes) || rest->size() < size + 2) return false;
+  Endpoint address;
+  if (size == kIp4Bytes) address.ip[10] = address.ip[11] = 0xff;
+  std::copy_n(rest->begin(), size, address.ip.end() - static_cast<std::ptrdiff_t>(size));
+  address.port = static_cast<uint16_t>(static_cast<uint8_t>((*rest)[size]) << 8 |
+                                       static_cast<uint8_t>((*rest)[size + 1]));
+  token->addresses.push_back(address);
+  rest->remove_prefix(size + 2);
+  return true;
+}
+
+}  // namespace
+
+std::string TokenIdOf(const InviteToken& token) {
+  const Hash256 hash = Sha256(std::string(token.secret.begin(), token.secret.end()));
+  return TokenIdOfHash(std::string(hash.bytes.begin(), hash.bytes.end()));
+}
+
+std::string TokenIdOfHash(std::string_view secret_hash) {
+  return absl::BytesToHexString(std::string(secret_hash.substr(0, kTokenIdDigits / 2)));
+}
+
+bool IsTokenDnsName(std::string_view text) {
+  const absl::StatusOr<HostPort> parts = SplitHostPort(text);
+  const auto is_allowed = [](char c) {
+    return absl::ascii_isalnum(static_cast<uint8_t>(c)) || c == '.' || c == '-' || c == '_';
+  };
+  return text.size() <= kDnsNameBytesMax && parts.ok() && parts->port != 0 &&
+         !parts->host.empty() && std::all_of(parts->host.begin(), parts->host.end(), is_allowed);
+}
+
+std::string ToString(const InviteToken& token) {
+  std::string bytes(token.secret.begin(), token.secret.end());
+  bytes.append(token.host_key.begin(), token.host_key.end());
+  for (const Endpoint& address : token.addresses) {
+    const size_t size = IsV4(address) ? kIp4Bytes : kIp6Bytes;
+    bytes += static_cast<char>(size);
+    bytes.append(address.ip.end() - static_cast<std::ptrdiff_t>(size), address.ip.end());
+    bytes += static_cast<char>(address.port >> 8);
+    bytes += static_cast<char>(address.port & 0xff);
+  }
+  for (const std::string& name : token.dns_names) {
+    bytes += {kDnsNameTag, static_cast<char>(name.size())};
+    bytes += name;
+  }
+  if (token.is_for_group) bytes += kGroupTag;
+  return absl::StrCat(std::string(kTokenPrefix), Encode(bytes + Checksum(bytes)));
+}
+
+absl::StatusOr<InviteToken> ParseToken(std::string_view text) {
+  const std::string word = absl::AsciiStrToLower(
+      std::string(absl::StripAsciiWhitespace(absl::string_view(text.data(), text.size()))));
+  if (!word.starts_with(kTokenPrefix)) {
+    return CodedError(absl::StatusCode::kInvalidArgument, "TOKEN_INVALID",
+                      absl::StrCat("a join token starts with ", std::string(kTokenPrefix)));
+  }
+  const std::string bytes = Decode(std::string_view(word).substr(kTokenPrefix.size()));
+  InviteToken token;
+  const size_t fixed = token.secret.size() + token.host_key.size();
+  if (bytes.size() <= fixed + kChecksumBytes) return Incomplete();
+  std::string_view rest = std::string_view(bytes).substr(0, bytes.size() - kChecksumBytes);
+  if (Checksum(rest) != bytes.substr(rest.size())) return Incomplete();
+  std::copy_n(rest.begin(), token.secret.size(), token.secret.begin());
+  std::copy_n(rest.begin() + token.secret.size(), token.host_key.size(), token.host_key.begin());
+  for (rest.remove_prefix(fixed); !rest.empty();) {
+    if (!TakeField(&rest, &token)) return Incomplete();
+  }
+  const size_t places = token.addresses.size() + token.dns_names.size();
+  // Accept only the canonical encoding, so that an extra character is an error too.
+  if (places == 0 || places > kTokenAddressesMax || ToString(token) != word) return Incomplete();
+  return token;
+}
+
+}  // namespace sotto

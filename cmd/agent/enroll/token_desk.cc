@@ -1,0 +1,227 @@
+#include "cmd/agent/enroll/token_desk.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/ephemeral_members.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/admission_entries.h"
+#include "cmd/agent/enroll/group_tokens.h"
+#include "cmd/agent/enroll/name_reuse.h"
+#include "cmd/agent/enroll/preshared_token.h"
+#include "cmd/agent/enroll/replacement.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/node/spread_record.h"
+#include "store/files/file_info.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::chrono::milliseconds kIssuersConfirmWithin{1'500};
+
+absl::Status InvalidToken(const std::string& message) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "INVITATION_INVALID", message);
+}
+
+// This node's first address, those of the other live issuers, then its other addresses.
+std::vector<Endpoint> IssuerAddresses(const AgentEnv& env) {
+  const std::shared_ptr<const NodeView> view = env.View();
+  std::vector<Endpoint> addresses = view->advertised;
+  if (addresses.empty()) return addresses;
+  std::set<std::string> issuers;
+  for (const IssuerEntry& issuer : Issuers(env.Trust()->record())) issuers.insert(issuer.name);
+  for (const MemberInfo& member : view->members) {
+    if (member.is_self || member.state != MemberState::kAlive) continue;
+    if (!issuers.contains(member.name) || member.claims->addresses.empty()) continue;
+    addresses.insert(addresses.begin() + 1, member.claims->addresses.front());
+  }
+  return addresses;
+}
+
+// A token that has only its addresses.
+absl::StatusOr<InviteToken> AddressedToken(const AgentEnv& env, const InviteParams& params) {
+  InviteToken token;
+  if (params.addresses.empty()) {
+    token.addresses = params.group.empty() ? env.View()->advertised : IssuerAddresses(env);
+    token.addresses.resize(std::min(token.addresses.size(), kTokenAddressesMax));
+    if (token.addresses.empty()) return InvalidToken("this node has no advertised address");
+  }
+  if (params.addresses.size() > kTokenAddressesMax) {
+    return InvalidToken(absl::StrCat("a token holds at most ", kTokenAddressesMax, " addresses"));
+  }
+  for (const std::string& text : params.addresses) {
+    const absl::StatusOr<Endpoint> address = ParseEndpoint(text);
+    if (address.ok() ? IsUnroutable(*address) : !IsTokenDnsName(text)) {
+      return InvalidToken(
+          "each address of a token must be a DNS name or a host's IP address, with a port");
+    }
+    if (address.ok()) {
+      token.addresses.push_back(*address);
+    } else {
+      token.dns_names.push_back(text);
+    }
+  }
+  return token;
+}
+
+// The issuers that have not stored this node's record. This node is among them if it has not.
+absl::StatusOr<UnconfirmedIssuers> ConfirmRecord(AgentEnv& env, const std::string& lines) {
+  SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env.SpreadRecord(lines, kIssuersConfirmWithin));
+  std::set<std::string> issuers;
+  for (const IssuerEntry& issuer : Issuers(env.Trust()->record())) issuers.insert(issuer.name);
+  const std::shared_ptr<const NodeView> view = env.View();
+  for (const MemberInfo& member : view->members) {
+    if (member.state == MemberState::kForgotten) issuers.erase(member.name);
+  }
+  for (const std::string& name : spread.stored) issuers.erase(name);
+  return UnconfirmedIssuers(issuers.begin(), issuers.end());
+}
+
+std::vector<Invitations::GroupHost> GroupMembers(const AgentEnv& env) {
+  if (env.Trust()->record().Entries(kGroupTokenKind).empty()) return {};
+  const std::map<std::string, CertificateRef> certificates = env.MemberCertificates();
+  const std::shared_ptr<const NodeView> view = env.View();
+  std::vector<Invitations::GroupHost> hosts;
+  for (const MemberInfo& member : view->members) {
+    const auto used = certificates.find(member.name);
+    if (member.state == MemberState::kForgotten || used == certificates.end()) continue;
+    const Certificate& certificate = *used->second;
+    GroupMark mark = GroupMarkOf(certificate);
+    if (mark.group.empty()) continue;
+    hosts.push_back(
+        {std::move(mark.token),
+         {member.name, KeyHashOf(certificate.PublicKeyDer()), AdmittedMs(certificate)}});
+  }
+  return hosts;
+}
+
+}  // namespace
+
+absl::StatusOr<InviteToken> TokenDesk::Create(const InviteParams& params) {
+  SOTTO_RETURN_IF_ERROR(CheckMayAdmit());
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir_, env_.Tls().ca_pem));
+  SOTTO_ASSIGN_OR_RETURN(InviteToken token, AddressedToken(env_, params));
+  if (params.group.empty()) {
+    if (params.ephemeral_s != 0)
+      return InvalidToken("only a group token can admit ephemeral hosts");
+    const int64_t created_ms =
+        std::max(env_.UnixMs(), EarliestAdmissionMs(env_.Trust()->record(), params.name));
+    SOTTO_ASSIGN_OR_RETURN(InviteToken own,
+                           invitations_.Add(params, token.addresses, env_.UnixS(), created_ms));
+    own.dns_names = std::move(token.dns_names);
+    return own;
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string line,
+                         CreateGroupToken(*env_.Trust(), OwnNameIn(*env_.View()), issuer, params,
+                                          env_.UnixMs(), &token));
+  SOTTO_RETURN_IF_ERROR(env_.MergeRecord(line));
+  absl::Status status = Reconcile();
+  // An issuer that does not confirm gets the token at its next TLS connection.
+  if (status.ok()) status = ConfirmRecord(env_, line).status();
+  if (status.ok()) status = env_.View()->record_status;
+  if (status.ok()) return token;
+  // The record cannot drop the entry, and nobody will ever have this token.
+  const auto revocation = GroupTokenRevocation(*env_.Trust(), issuer, TokenIdOf(token));
+  if (revocation.ok()) PublishLines(env_, *revocation).IgnoreError();
+  return status;
+}
+
+absl::StatusOr<std::vector<TokenInfo>> TokenDesk::List() {
+  SOTTO_RETURN_IF_ERROR(Issuer::Require(state_dir_, env_.Tls().ca_pem).status());
+  SOTTO_RETURN_IF_ERROR(Reconcile());
+  SOTTO_ASSIGN_OR_RETURN(std::vector<TokenInfo> tokens, invitations_.List(env_.UnixS()));
+  DescribeGroupTokens(env_.Trust()->record(), &tokens);
+  return tokens;
+}
+
+absl::StatusOr<UnconfirmedIssuers> TokenDesk::Revoke(const std::string& id) {
+  SOTTO_RETURN_IF_ERROR(Issuer::Require(state_dir_, env_.Tls().ca_pem).status());
+  SOTTO_RETURN_IF_ERROR(Reconcile());
+  SOTTO_ASSIGN_OR_RETURN(const bool is_known, invitations_.End(id, env_.UnixS()));
+  if (!is_known) {
+    return CodedError(absl::StatusCode::kNotFound, "TOKEN_UNKNOWN",
+                      "this issuer has no token with that id; `sotto invite --list` shows the ids");
+  }
+  SOTTO_RETURN_IF_ERROR(Reconcile());
+  const std::string line = env_.Trust()->record().LineOf(kGroupTokenKind, id);
+  return line.empty() ? UnconfirmedIssuers() : ConfirmRecord(env_, line);
+}
+
+absl::StatusOr<size_t> TokenDesk::RevokeAll() {
+  SOTTO_RETURN_IF_ERROR(Reconcile());
+  SOTTO_ASSIGN_OR_RETURN(const size_t ended, invitations_.EndAll(env_.UnixS()));
+  SOTTO_RETURN_IF_ERROR(Reconcile());
+  return ended;
+}
+
+absl::Status TokenDesk::Reconcile() {
+  const MutexLock lock(reconcile_mutex_);
+  const absl::StatusOr<Issuer> issuer = Issuer::OpenTrusted(state_dir_, env_.Tls().ca_pem);
+  if (issuer.ok()) {
+    SOTTO_RETURN_IF_ERROR(CopyGroupTokens(env_.Trust()->record(), GroupMembers(env_), env_.UnixS(),
+                                          *issuer, state_dir_, invitations_));
+  }
+  const TrustStoreRef trust = env_.Trust();
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<RecordEntry> missing,
+                         invitations_.Reconcile(trust->record(), env_.UnixS()));
+  if (!issuer.ok()) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::string updates,
+                         GroupTokenUpdates(*trust, *issuer, invitations_));
+  if (!updates.empty()) SOTTO_RETURN_IF_ERROR(PublishLines(env_, updates));
+  // These tokens are revoked on disk. The entries only protect against a restore of that file, and
+  // the next call tries again.
+  std::string lines;
+  for (const RecordEntry& entry : missing) {
+    lines += issuer->SignEntry(trust->cluster(), entry).value_or("");
+  }
+  // The connection carries the record.
+  if (!lines.empty() && env_.MergeRecord(lines).ok()) env_.SyncSoon();
+  return absl::OkStatus();
+}
+
+std::string TokenDesk::CaKeyStamp() const {
+  return FileStamp(AuthorityFolderIn(state_dir_) + "/ca.key");
+}
+
+std::string TokenDesk::ReconcileInputs() const {
+  const TrustStoreRef trust = env_.Trust();
+  // An issuer copies the group tokens, and notes the members that joined with them.
+  const std::string ca_key = trust->record().Entries(kGroupTokenKind).empty() ? "" : CaKeyStamp();
+  const std::string file = invitations_.Stamp();
+  if (file.empty() && ca_key.empty()) return "no tokens";
+  return absl::StrCat(trust->record().Digest(), " ", ca_key.empty() ? 0 : env_.View()->set_hash.low,
+                      " ", ca_key, " ", file);
+}
+
+absl::StatusOr<RevokedTokens> TokenDesk::RevokeTokensOf(const std::string& name) {
+  SOTTO_RETURN_IF_ERROR(Reconcile());
+  return invitations_.RevokedFor(name);
+}
+
+absl::StatusOr<PemPair> TokenDesk::HostKey(const std::string& id) {
+  if (id.empty()) return invitations_.HostKey();
+  if (env_.Trust()->record().Find(kGroupTokenKind, id) == nullptr) return PemPair();
+  SOTTO_ASSIGN_OR_RETURN(auto copies, invitations_.GroupCopies());
+  if (copies[id].host_key.empty()) {
+    SOTTO_RETURN_IF_ERROR(Reconcile());
+    SOTTO_ASSIGN_OR_RETURN(copies, invitations_.GroupCopies());
+  }
+  const std::string& text = copies[id].host_key;
+  const size_t split = std::min(text.find("-----BEGIN CERTIFICATE"), text.size());
+  PemPair pair{text.substr(split), text.substr(0, split)};
+  for (auto& [other, copy] : copies) WipeText(&copy.host_key);
+  if (!pair.key_pem.empty() && pair.certificate_pem.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(pair.certificate_pem, CertificateForHostKey(pair.key_pem));
+  }
+  return pair;
+}
+
+}  // namespace sotto

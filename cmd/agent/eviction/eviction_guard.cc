@@ -1,0 +1,220 @@
+#include "cmd/agent/eviction/eviction_guard.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/agent/keys/key_host.h"
+#include "crypto/pki/certificate.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/protocol/event.h"
+#include "store/files/state_directory.h"
+
+namespace sotto {
+namespace {
+
+constexpr Duration kFirstContactWithin = Duration::Seconds(1);
+constexpr int kPingsMax = 3;
+constexpr std::chrono::milliseconds kPingWithin{250};
+constexpr size_t kNamesShownMax = 5;
+
+// A renewal keeps the admission time. Certificates without one differ by their serial numbers.
+std::string AdmissionOf(const std::string& certificate_pem) {
+  const CertificateRef certificate = Certificate::FromPem(certificate_pem).value_or(nullptr);
+  if (certificate == nullptr) return "unknown";
+  const int64_t admitted_ms = AdmittedMs(*certificate);
+  return admitted_ms != 0 ? absl::StrCat(admitted_ms) : certificate->SerialHex();
+}
+
+// A node that has just started learns of the evictions that it missed from its first contact.
+void AwaitFirstContact(AgentEnv& env) {
+  const auto end = env.Now() + kFirstContactWithin;
+  while (env.Now() < end) {
+    const std::shared_ptr<const NodeView> view = env.View();
+    const bool is_dialing =
+        std::any_of(view->contacts.begin(), view->contacts.end(), [](const ContactInfo& contact) {
+          return !contact.is_self && !contact.answered && contact.failure.ok();
+        });
+    if (!is_dialing || view->members.size() > 1) return;
+    if (!env.Sleep(std::chrono::milliseconds(10))) return;
+  }
+}
+
+// Returns at the first member that answers. A member that rejects this node leaves a refusal.
+bool IsAnsweredByAMember(AgentEnv& env) {
+  const std::shared_ptr<const NodeView> view = env.View();
+  int pings = 0;
+  for (const MemberInfo& member : view->members) {
+    if (member.is_self || !IsLiving(member.state)) continue;
+    if (++pings > kPingsMax) break;
+    const absl::StatusOr<PingResult> result = env.Ping(member.name, kPingWithin);
+    if (!result.ok() || result->udp || result->tcp) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+EvictionGuard::EvictionGuard(AgentEnv* env, TokenDesk* tokens, std::string name,
+                             std::string state_dir, const std::string& certificate_pem,
+                             std::function<void()> wake)
+    : env_(*env),
+      tokens_(*tokens),
+      name_(std::move(name)),
+      state_dir_(std::move(state_dir)),
+      wake_(std::move(wake)),
+      self_(state_dir_, AdmissionOf(certificate_pem)),
+      stored_text_(self_.stored_text()) {}
+
+absl::Status EvictionGuard::DatabaseRefusal() const {
+  if (!self_.is_evicted() || self_.RejectedBy().empty()) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED",
+                    absl::StrCat(name_, " has been evicted, so it no longer uses the database"));
+}
+
+absl::Status EvictionGuard::CheckMayUseDatabase() const {
+  const MutexLock lock(mutex_);
+  return DatabaseRefusal();
+}
+
+void EvictionGuard::GuardDatabase(KeyHost* keys) {
+  const MutexLock lock(mutex_);
+  keys_ = keys;
+  if (!DatabaseRefusal().ok()) ApplyToDatabase();
+}
+
+void EvictionGuard::ApplyToDatabase() {
+  if (absl::Status refusal = DatabaseRefusal(); refusal.ok()) {
+    keys_->database()->Resume();
+  } else {
+    keys_->database()->Suspend(std::move(refusal));
+  }
+  keys_->Wake(KeyWake::kNow);  // its thread owns the LISTEN connection
+}
+
+void EvictionGuard::Update() {
+  const std::vector<Refusal> refusals = env_.Refusals();
+  const TrustStoreRef trust = env_.Trust();
+  const bool has_reloaded = trust_generation_.exchange(trust->generation()) != trust->generation();
+  const std::string admission = has_reloaded ? AdmissionOf(env_.Tls().cert_pem) : "";
+  const MutexLock lock(mutex_);
+  const bool was_evicted = self_.is_evicted();
+  const bool had_database = DatabaseRefusal().ok();
+  const bool is_readmitted = has_reloaded && admission != self_.admission();
+  if (is_readmitted) self_.SetAdmission(admission, env_.UnixMs());
+  self_.Update(*env_.View(), refusals, trust->evictions(), env_.UnixMs());
+  if (is_readmitted || DatabaseRefusal().ok() != had_database) ApplyToDatabase();
+  if (self_.is_evicted() == was_evicted) return;
+  if (was_evicted) {
+    env_.Log({LogLevel::kInfo, "node_accepted_again", {}});
+    return;
+  }
+  env_.Log({LogLevel::kError, "node_evicted", {{"code", "EVICTED"}, {"message", EvictedText()}}});
+  wake_();
+}
+
+bool EvictionGuard::IsDue() {
+  if (!env_.IsResponsive()) return false;
+  const std::string inputs = tokens_.ReconcileInputs();
+  const MutexLock lock(mutex_);
+  return inputs != reconciled_inputs_ || self_.Text() != stored_text_ || !store_status_.ok();
+}
+
+bool EvictionGuard::Step() {
+  Store();
+  ReconcileTokens();
+  return false;
+}
+
+std::string EvictionGuard::TextToStore() const {
+  const MutexLock lock(mutex_);
+  return self_.Text();
+}
+
+void EvictionGuard::Store() {
+  const std::string text = TextToStore();
+  const absl::Status status =
+      text == stored_text_ ? absl::OkStatus() : SelfEviction::Store(state_dir_, text);
+  if (status.ok()) stored_text_ = text;
+  const MutexLock lock(mutex_);
+  store_status_ = status;
+}
+
+void EvictionGuard::ReconcileTokens() {
+  const std::string inputs = tokens_.ReconcileInputs();
+  const absl::Status status = tokens_.Reconcile();
+  const MutexLock lock(mutex_);
+  if (!status.ok() && token_status_.ok()) {
+    env_.Log({LogLevel::kWarn,
+              "tokens_not_reconciled",
+              {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+  }
+  token_status_ = status;
+  reconciled_inputs_ = status.ok() ? inputs : "";
+}
+
+bool EvictionGuard::is_evicted() const {
+  const MutexLock lock(mutex_);
+  return self_.is_evicted();
+}
+
+absl::Status EvictionGuard::CheckMayAdmit() {
+  AwaitFirstContact(env_);
+  const bool is_answered = IsAnsweredByAMember(env_);
+  Update();
+  const MutexLock lock(mutex_);
+  if (!self_.is_evicted() && (is_answered || self_.RejectedBy().empty())) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "ISSUER_EVICTED",
+      absl::StrCat(name_, " has been evicted, so it issues no tokens and admits no hosts"));
+}
+
+bool EvictionGuard::MayRunHandlers(const Event& event) {
+  // These two make a node give up what it holds, which is right for an evicted node.
+  if (event.kind == EventKind::kIsolated || event.kind == EventKind::kMinority) return true;
+  const bool is_loss = event.kind == EventKind::kSuspected || event.kind == EventKind::kDied;
+  if (is_loss || is_evicted()) Update();
+  const MutexLock lock(mutex_);
+  return !self_.is_evicted() && !(is_loss && self_.IsRejectedBy(event.member));
+}
+
+std::string EvictionGuard::EvictedText() const {
+  std::vector<std::string> members = self_.RejectedBy();
+  if (members.size() > kNamesShownMax) members.resize(kNamesShownMax);
+  const std::string reason =
+      members.empty() ? absl::StrCat("according to the damaged file ",
+                                     StateDirectory(state_dir_).PathOf(StateFile::kRevoked))
+                      : absl::StrCat("its certificate is rejected as revoked by ",
+                                     absl::StrJoin(members, ", "));
+  return absl::StrCat("this node has been evicted (", reason,
+                      "). It admits no hosts and runs no failover handlers. To rejoin, run `sotto "
+                      "invite ",
+                      name_, "` on an issuer and `sotto join TOKEN` on this host");
+}
+
+std::vector<HealthNote> EvictionGuard::Notes() const {
+  const MutexLock lock(mutex_);
+  std::vector<HealthNote> notes;
+  if (self_.is_evicted()) notes.push_back({"EVICTED", NoteLevel::kRed, EvictedText()});
+  if (!store_status_.ok()) {
+    notes.push_back({"STATE_UNWRITABLE", NoteLevel::kYellow,
+                     absl::StrCat(name_, " cannot store whether it is evicted, and keeps trying: ",
+                                  store_status_.message())});
+  }
+  if (ErrorCode(token_status_) == "INVITATIONS_CORRUPT") {
+    notes.push_back(
+        {"INVITATIONS_CORRUPT", NoteLevel::kYellow, std::string(token_status_.message())});
+  } else if (!token_status_.ok()) {
+    notes.push_back(
+        {"TOKENS_NOT_REVOKED", NoteLevel::kYellow,
+         absl::StrCat(name_, " cannot update its join tokens (", token_status_.message(),
+                      "). It keeps trying and admits no hosts until then. Check `df ", state_dir_,
+                      "` and the directory's permissions")});
+  }
+  return notes;
+}
+
+}  // namespace sotto

@@ -1,0 +1,211 @@
+#include "cmd/agent/eviction/evictor.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/eviction/token_revocation.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/removal.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/protocol/event.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::chrono::milliseconds kConfirmWithin{1'500};
+
+absl::Status Invalid(const std::string& message) {
+  return CodedError(absl::StatusCode::kInvalidArgument, "EVICTION_INVALID", message);
+}
+
+absl::Status CheckLines(const std::string& lines, const std::string& name, const TrustStore& trust,
+                        int64_t admitted_ms) {
+  const Evictions& known = trust.evictions();
+  if (known.size() >= Evictions::kMax && known.UntilMs(name) == 0) {
+    return CodedError(absl::StatusCode::kResourceExhausted, "EVICTIONS_FULL",
+                      absl::StrCat(known.size(), " hosts are evicted already, which is the limit"));
+  }
+  Evictions told;
+  if (!told.Add(lines, trust.cluster(), trust.authorities()) || told.UntilMs(name) == 0) {
+    return Invalid(absl::StrCat("no CA of this cluster signed the eviction of ", name));
+  }
+  if (told.UntilMs(name) >= admitted_ms) return absl::OkStatus();
+  return Invalid(absl::StrCat("the eviction is dated before ", name,
+                              " joined. The clock of the host that signed it is behind"));
+}
+
+// Whether the host can read this node's key table. A server may be stalled, so it is not asked.
+bool SharesStore(KeyContext& keys, const std::string& name) {
+  // A missing row proves nothing on a remote server: `forget` or the host itself can delete it.
+  if (!keys.options.sharing.one_machine) return true;
+  if (keys.sharing.IsApart(name)) return false;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.host.Table();
+  const absl::StatusOr<KeyRows> rows = table.ok() ? (*table)->Read() : table.status();
+  return !rows.ok() || rows->FindMember(name) != nullptr;
+}
+
+// An eviction covers the admissions up to now, so a clock that is behind would revoke nothing.
+absl::Status CheckClock(const AgentEnv& env) {
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(env.Tls().cert_pem));
+  if (env.UnixS() >= own->not_before_unix_s()) return absl::OkStatus();
+  return Invalid(
+      "this host's clock is behind the start of its own certificate. Set the clock, or "
+      "run the command on another host that has the CA key. Nothing was changed");
+}
+
+absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std::string& state_dir,
+                                      const EvictOrder& order) {
+  const TrustStoreRef trust = env.Trust();
+  const ClusterRecord& record = trust->record();
+  SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir, env.Tls().ca_pem));
+  const Removal former = FindRemoval(record, order.name).value_or(Removal{order.name});
+  Removal removal = former;
+  std::string lines = record.evictions().LineOf(order.name);
+  if (order.access_removed) {
+    removal.has_store_access = false;
+  } else {
+    SOTTO_ASSIGN_OR_RETURN(lines,
+                           issuer.Evict({trust->cluster(), CertificateRole::kNode, order.name},
+                                        keys.host.AdmittedMsOf(order.name), env.UnixMs()));
+    removal.has_store_access = former.has_store_access || SharesStore(keys, order.name);
+  }
+  Evictions signed_now;
+  signed_now.Add(lines, trust->cluster(), trust->authorities());
+  const int64_t until_ms = signed_now.UntilMs(order.name);
+  if (order.rekey) removal.rekey = std::max(former.rekey + 1, until_ms);
+  if (removal == former) return lines;
+  removal.until_ms = until_ms;
+  SOTTO_ASSIGN_OR_RETURN(const std::string entry,
+                         issuer.SignEntry(trust->cluster(), EntryFor(removal, record)));
+  return lines + entry;
+}
+
+// The lines that the members must confirm.
+absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyContext& keys, const std::string& state_dir,
+                                     const EvictOrder& order) {
+  const TrustStoreRef trust = env.Trust();
+  const std::string eviction = trust->evictions().LineOf(order.name);
+  const bool is_new = !order.check && !order.access_removed;
+  if (!is_new && eviction.empty()) {
+    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+                      absl::StrCat("no host named ", order.name, " was evicted"));
+  }
+  if (order.check)
+    return eviction + trust->record().LineOf(ClusterRecord::kRemovalKind, order.name);
+  if (is_new && order.name == keys.options.node) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, "MEMBER_IS_SELF",
+                      "a node cannot evict itself. Run the command on another member");
+  }
+  SOTTO_RETURN_IF_ERROR(CheckClock(env));
+  std::string lines = order.line;
+  if (lines.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(lines, SignLines(env, keys, state_dir, order));
+  } else if (!is_new) {
+    lines = eviction + lines;
+  }
+  if (!lines.ends_with('\n')) lines += '\n';
+  if (is_new) {
+    SOTTO_RETURN_IF_ERROR(
+        CheckLines(lines, order.name, *trust, keys.host.AdmittedMsOf(order.name)));
+  }
+  return lines;
+}
+
+absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyContext& keys,
+                                            const std::string& state_dir, const EvictOrder& order) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, LinesFor(env, keys, state_dir, order));
+  SOTTO_ASSIGN_OR_RETURN(RecordSpread spread, env.SpreadRecord(lines, kConfirmWithin));
+  EvictOutcome outcome;
+  outcome.refused_by = std::move(spread.stored);
+  outcome.unwritable = spread.unwritable;
+  std::merge(spread.pending.begin(), spread.pending.end(), spread.unwritable.begin(),
+             spread.unwritable.end(), std::back_inserter(outcome.unheard));
+  const std::shared_ptr<const NodeView> view = env.View();
+  for (const MemberInfo& member : view->members) {
+    const bool is_live = IsLiving(member.state) && member.name != order.name;
+    if (is_live && RunsEarlierRelease(member)) outcome.earlier_release.push_back(member.name);
+  }
+  keys.UpdateRoster(*view);
+  outcome.down = keys.Down(KeyRows());
+  const TrustStoreRef trust = env.Trust();
+  const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);
+  outcome.has_store_access = removal && removal->has_store_access;
+  const std::vector<std::string> issuers = EvictedIssuers(trust->record());
+  outcome.was_issuer = std::binary_search(issuers.begin(), issuers.end(), order.name);
+  return outcome;
+}
+
+}  // namespace
+
+absl::Status Evictor::Forget(const std::string& name) {
+  const bool was_counted = parts_.keys.context().roster.Get().Knows(name);
+  const absl::Status status = env_.Forget(name);
+  // A host that the member table lacks may still have a row that keeps a key in use.
+  if (!status.ok() && ErrorCode(status) != "MEMBER_UNKNOWN") return status;
+  const absl::StatusOr<bool> had_row = parts_.keys.Forget(name);
+  const bool was_awaited = parts_.stop_awaiting(name);
+  if (!status.ok() && !was_counted) {
+    return was_awaited || (had_row.ok() && *had_row) ? absl::OkStatus() : status;
+  }
+  if (!had_row.ok()) {
+    return WithContext(had_row.status(),
+                       absl::StrCat("the member ", name,
+                                    " was removed from the member list but is still in the "
+                                    "database; run `sotto forget` for it again"));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
+  const bool is_alive =
+      member != view->members.end() && (member->is_self || member->state == MemberState::kAlive);
+  absl::Status status = Forget(name);
+  KnownHosts::Announced announced;
+  if (!is_alive && IsValidMemberName(name)) announced = parts_.hosts.AnnounceForgotten(name);
+  if (status.ok() || (announced.was_known && ErrorCode(status) == "MEMBER_UNKNOWN")) {
+    return announced.is_understood;
+  }
+  return status;
+}
+
+absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
+  // Notes the host's group token while its certificate is still known. A failure is reported below.
+  parts_.tokens.Reconcile().IgnoreError();
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
+                         RecordEviction(env_, parts_.keys.context(), parts_.state_dir, order));
+  // If only the evicted host rejected this node, the key change needs the database back.
+  parts_.guard.Update();
+  if (order.access_removed) return outcome;
+  const TokenRevocation tokens = AskTokenRevocation(env_, order.name, std::chrono::seconds(1));
+  outcome.ended_invitations = tokens.tokens;
+  outcome.admitted_hosts = tokens.admitted;
+  outcome.admitted_hosts_truncated = tokens.admitted_omitted > 0;
+  outcome.issuers_pending = tokens.pending;
+  for (const auto& [issuer, code] : tokens.failed) outcome.issuers_pending.push_back(issuer);
+  if (order.check) return outcome;
+  // The eviction stands even if a step below fails, so a failure is only logged.
+  const absl::Status forgotten = Forget(order.name);
+  if (!forgotten.ok() && ErrorCode(forgotten) != "MEMBER_UNKNOWN") {
+    env_.Log({LogLevel::kWarn,
+              "evicted_not_forgotten",
+              {{"member", order.name},
+               {"code", ErrorCode(forgotten)},
+               {"message", std::string(forgotten.message())}}});
+  }
+  const absl::Status told = env_.SendEvent(kEvictedEvent, order.name);
+  if (!told.ok()) {
+    env_.Log({LogLevel::kInfo, "eviction_no_event", {{"code", ErrorCode(told)}}});
+  }
+  return outcome;
+}
+
+}  // namespace sotto

@@ -1,0 +1,45 @@
+// Asks the issuers whether they have revoked the join tokens of an evicted host.
+//
+// Issuers revoke the tokens by themselves when the eviction reaches their record. The query makes
+// them do it at once and reports the result. It can be repeated and gives the same tokens again.
+// Threads: AskTokenRevocation blocks; do not call it from a callback of the node.
+#ifndef SOTTO_CMD_AGENT_EVICTION_TOKEN_REVOCATION_H_
+#define SOTTO_CMD_AGENT_EVICTION_TOKEN_REVOCATION_H_
+
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/enroll/token_desk.h"
+
+namespace sotto {
+
+inline constexpr std::string_view kRevokeTokensTopic = "revoke-tokens";
+
+// All lists are sorted. They contain only live members, this node included. An issuer that is down
+// revokes the tokens when it returns and learns of the eviction.
+struct TokenRevocation {
+  std::vector<std::string> revoked_on;        // issuers that have the revocation on disk
+  std::map<std::string, std::string> failed;  // error code by issuer; they retry, and admit nobody
+  std::vector<std::string> pending;           // no answer in time, or the eviction has not arrived
+  // Members of an earlier release. If one is an issuer, `sotto invite --end` must be run on it.
+  std::vector<std::string> unsupported;
+  size_t tokens = 0;                  // revoked before their expiry, on all issuers
+  std::vector<std::string> admitted;  // other hosts that joined with the evicted host's tokens
+  size_t admitted_omitted = 0;        // further such hosts; each issuer logs them all
+};
+
+// Call it after the eviction of `name` is in this node's record. Takes `timeout` at most.
+TokenRevocation AskTokenRevocation(AgentEnv& env, const std::string& name,
+                                   std::chrono::milliseconds timeout);
+
+// The handler for kRevokeTokensTopic. Blocks on the disk.
+std::string AnswerTokenRevocation(AgentEnv& env, TokenDesk& desk, const std::string& body);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_EVICTION_TOKEN_REVOCATION_H_

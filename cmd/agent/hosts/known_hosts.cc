@@ -1,0 +1,393 @@
+#include "cmd/agent/hosts/known_hosts.h"
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/agent/hosts/host_verdicts.pb.h"
+#include "crypto/pki/certificate.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/protocol/event.h"
+
+namespace sotto {
+namespace {
+
+using HostVerdict = Roster::Verdict;
+
+// A query and its answer must each fit into one datagram.
+constexpr size_t kVerdictBytesMax = 700;
+constexpr size_t kVerdictOverheadBytes = 20;
+// Every member answers, so one comparison covers only the most recent verdicts.
+constexpr int kVerdictQueriesMax = 4;
+constexpr Duration kComparisonPause = Duration::Seconds(5);
+// With more awaited hosts, the whole cluster is starting and nobody knows about them yet.
+constexpr size_t kAwaitedToCompareMax = 16;
+constexpr size_t kNewlyForgottenMax = 1'024;
+constexpr std::array kVerdictNames = {"missing", "dead", "left", "forgotten"};
+
+std::string EncodeVerdicts(std::span<const HostVerdict> verdicts, bool is_answer) {
+  hosts::Verdicts message;
+  message.set_is_answer(is_answer);
+  for (const HostVerdict& verdict : verdicts) {
+    hosts::Verdict& out = *message.add_hosts();
+    out.set_name(verdict.name);
+    out.set_boot(verdict.boot);
+    out.set_forgotten_unix_ms(verdict.forgotten_unix_ms);
+    out.set_kind(static_cast<hosts::Verdict::Kind>(verdict.kind));
+  }
+  return message.SerializeAsString();
+}
+
+std::vector<HostVerdict> DecodeVerdicts(const std::string& bytes) {
+  hosts::Verdicts message;
+  std::vector<HostVerdict> verdicts;
+  if (!message.ParseFromString(bytes)) return verdicts;
+  for (const hosts::Verdict& in : message.hosts()) {
+    if (!IsValidMemberName(in.name()) || !hosts::Verdict::Kind_IsValid(in.kind())) continue;
+    verdicts.push_back(
+        {in.name(), in.boot(), static_cast<HostVerdict::Kind>(in.kind()), in.forgotten_unix_ms()});
+  }
+  return verdicts;
+}
+
+// Removes and returns the first verdicts that fit into one query.
+std::span<const HostVerdict> TakeBatch(std::span<const HostVerdict>* verdicts) {
+  size_t count = 0;
+  for (size_t bytes = 0; count < verdicts->size(); ++count) {
+    bytes += (*verdicts)[count].name.size() + kVerdictOverheadBytes;
+    if (bytes > kVerdictBytesMax) break;
+  }
+  return std::exchange(*verdicts, verdicts->subspan(count)).first(count);
+}
+
+MemberState StateInTable(const NodeView& view, const std::string& name) {
+  const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
+  return member == view.members.end() || member->name != name ? MemberState::kForgotten
+                                                              : member->state;
+}
+
+}  // namespace
+
+KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> peers,
+                       std::function<void(const std::string&)> on_forgotten)
+    : env_(*env),
+      roster_(*roster),
+      on_forgotten_(std::move(on_forgotten)),
+      live_at_stop_(roster->Awaited()),
+      dead_at_stop_(roster->DeadBeforeStart()),
+      has_peer_(!peers->Peers().empty()),
+      peers_(std::move(peers)) {
+  ListDead();
+}
+
+bool KnownHosts::Step() {
+  Store();
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const Instant now = env_.Now();
+  NoteArrivals(*view);
+  if (view->standing.announced) wait_until_ = std::min(wait_until_, now + kWait);
+  const size_t awaited = roster_.Awaited().size();
+  const bool ends_wait = awaited > 0 && now >= wait_until_;
+  const bool compares =
+      must_compare_ && !live_.empty() && awaited <= kAwaitedToCompareMax && now >= next_comparison_;
+  if (ends_wait) {
+    const std::vector<std::string> dead = roster_.EndWait(Compare(*view));
+    if (!dead.empty()) {
+      env_.Log({LogLevel::kWarn, "members_missing", {{"members", absl::StrJoin(dead, ",")}}});
+    }
+  } else if (compares) {
+    Compare(*view);
+  }
+  if (ends_wait || compares) Store();
+  ApplyForgotten(*env_.View());
+  const MutexLock lock(store_mutex_);
+  is_unfinished_ = !is_stored_ || !are_peers_stored_ || (must_compare_ && !live_.empty());
+  return awaited > 0 && !ends_wait;
+}
+
+// ---- comparing verdicts -------------------------------------------------------------------------
+
+// The members on one side of a partition have the same verdicts, so only one of them compares.
+void KnownHosts::NoteArrivals(const NodeView& view) {
+  std::vector<std::string> live;
+  bool has_arrival = false, is_first = true, is_below_self = true;
+  for (const MemberInfo& member : view.members) {
+    is_below_self &= !member.is_self;
+    if (member.is_self || !IsLiving(member.state)) continue;
+    const bool was_live = std::ranges::binary_search(live_, member.name);
+    has_arrival |= !was_live;
+    is_first &= !(was_live && is_below_self);
+    live.push_back(member.name);
+  }
+  live_ = std::move(live);
+  const MutexLock lock(mutex_);
+  must_compare_ |= std::exchange(has_unannounced_, false) || (has_arrival && is_first);
+}
+
+std::set<std::string> KnownHosts::Compare(const NodeView& view) {
+  if (live_.empty()) return {};
+  must_compare_ = false;
+  const std::vector<HostVerdict> verdicts = roster_.VerdictsToCompare();
+  if (!verdicts.empty()) next_comparison_ = env_.Now() + kComparisonPause;
+  std::span<const HostVerdict> rest = verdicts;
+  std::set<std::string> unconfirmed;
+  for (int i = 0; i < kVerdictQueriesMax && !rest.empty(); ++i) {
+    const std::span<const HostVerdict> batch = TakeBatch(&rest);
+    AgentEnv::Answers answers =
+        env_.AskAgents(kTopic, EncodeVerdicts(batch, false)).value_or(AgentEnv::Answers());
+    answers.erase(OwnNameIn(view));
+    must_compare_ |= answers.empty();
+    const bool are_all_earlier =
+        std::ranges::all_of(answers, [](const auto& answer) { return answer.second.empty(); });
+    for (const auto& [member, answer] : answers) {
+      const std::vector<HostVerdict> theirs = DecodeVerdicts(answer);
+      for (const HostVerdict& verdict : theirs) Merge(verdict, member, *env_.View());
+      // A member that knew the host has dropped it, so it may have left cleanly long ago.
+      const bool knew_them = !answer.empty() && std::ranges::binary_search(live_at_stop_, member);
+      if (!knew_them && !are_all_earlier) continue;
+      for (const HostVerdict& own : batch) {
+        if (std::ranges::count(theirs, own.name, &HostVerdict::name) == 0) {
+          unconfirmed.insert(own.name);
+        }
+      }
+    }
+  }
+  return unconfirmed;
+}
+
+void KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
+                       const NodeView& view) {
+  if (StateInTable(view, verdict.name) == MemberState::kAlive) return;
+  const bool has_changed = roster_.Merge(verdict);
+  if (has_changed) {
+    env_.Log({LogLevel::kInfo,
+              "host_verdict",
+              {{"member", verdict.name},
+               {"verdict", kVerdictNames.at(verdict.kind)},
+               {"from", sender}}});
+  }
+  // A CA replacement can wait for a host that the roster has dropped.
+  const bool is_news = has_changed || verdict.boot == HostVerdict::kAnyBoot;
+  if (!is_news || verdict.kind != HostVerdict::kForgotten) return;
+  const MutexLock lock(mutex_);
+  if (newly_forgotten_.size() < kNewlyForgottenMax) newly_forgotten_.insert(verdict.name);
+}
+
+std::string KnownHosts::Answer(const std::string& sender, const std::string& body) {
+  const std::shared_ptr<const NodeView> view = env_.View();
+  std::vector<HostVerdict> own;
+  for (const HostVerdict& verdict : DecodeVerdicts(body)) {
+    if (auto known = roster_.VerdictOn(verdict.name)) own.push_back(*std::move(known));
+    Merge(verdict, sender, *view);
+  }
+  return EncodeVerdicts(own, true);
+}
+
+KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
+  const HostVerdict command{name, HostVerdict::kAnyBoot, HostVerdict::kForgotten};
+  absl::StatusOr<AgentEnv::Answers> answers =
+      env_.AskAgents(kTopic, EncodeVerdicts({&command, 1}, false));
+  Announced result;
+  if (!answers.ok()) {
+    const MutexLock lock(mutex_);
+    has_unannounced_ = true;
+    return {.is_understood = false};
+  }
+  for (const auto& [member, answer] : *answers) {
+    result.is_understood &= !answer.empty();
+    for (const HostVerdict& theirs : DecodeVerdicts(answer)) {
+      if (theirs.name != name) continue;
+      result.was_known |= theirs.kind != HostVerdict::kForgotten;
+      // The member may know a later boot, which the tombstone must cover.
+      Merge({name, theirs.boot, HostVerdict::kForgotten, env_.UnixMs()}, member, *env_.View());
+    }
+  }
+  return result;
+}
+
+// The member table can declare a host dead after the roster has learned that it was forgotten.
+void KnownHosts::ApplyForgotten(const NodeView& view) {
+  std::set<std::string> names;
+  {
+    const MutexLock lock(mutex_);
+    names.swap(newly_forgotten_);
+  }
+  for (const MemberInfo& member : view.members) {
+    const bool has_left = member.state == MemberState::kLeft && names.contains(member.name);
+    if (member.state != MemberState::kDead && !has_left) continue;
+    const std::optional<HostVerdict> verdict = roster_.VerdictOn(member.name);
+    if (names.contains(member.name) || (verdict && verdict->kind == HostVerdict::kForgotten &&
+                                        verdict->boot >= member.incarnation.boot_number())) {
+      env_.Forget(member.name).IgnoreError();  // the table may have dropped the host meanwhile
+    }
+  }
+  for (const std::string& name : names) on_forgotten_(name);
+}
+
+// ---- dead hosts ---------------------------------------------------------------------------------
+
+void KnownHosts::ListDead() {
+  const std::map<std::string, int64_t> dead = roster_.DeadBeforeStart();
+  const std::vector<KnownPeer> peers = dead.empty() ? std::vector<KnownPeer>() : peers_->Peers();
+  const MutexLock lock(mutex_);
+  std::erase_if(dead_, [&](const auto& entry) { return !dead.contains(entry.first); });
+  for (const auto& [name, absent_ms] : dead) {
+    if (dead_.contains(name)) continue;
+    auto claims = std::make_shared<AliveClaims>();
+    const auto peer = std::ranges::find(peers, name, &KnownPeer::name);
+    if (peer != peers.end()) claims->addresses = peer->addresses;
+    MemberInfo& member = dead_[name];
+    member.name = name;
+    member.state = MemberState::kDead;
+    member.since = env_.Now() - Duration::Millis(absent_ms);
+    member.claims = std::move(claims);
+  }
+}
+
+std::vector<MemberInfo> KnownHosts::Dead() const {
+  const MutexLock lock(mutex_);
+  std::vector<MemberInfo> members;
+  if (dead_.empty()) return members;
+  for (const auto& [name, absent_ms] : roster_.DeadBeforeStart()) {
+    if (const auto member = dead_.find(name); member != dead_.end()) {
+      members.push_back(member->second);
+    }
+  }
+  return members;
+}
+
+void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const {
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const Standing& standing = view->standing;
+  const std::vector<MemberInfo> earlier = Dead();
+  if (earlier.empty() || standing.isolated || standing.minority || standing.left) return;
+  const Roster::Census census = roster_.Get();
+  std::set<std::string> live, dead;
+  for (const std::string& name : roster_.Awaited()) {
+    if (census.Knows(name)) live.insert(name);
+  }
+  for (const std::vector<MemberInfo>* members : {&view->members, &earlier}) {
+    for (const MemberInfo& member : *members) {
+      const bool is_permanent =
+          member.is_self ? !census.is_self_ephemeral
+                         : census.Knows(member.name) && !census.ephemeral.contains(member.name);
+      if (!is_permanent || live.contains(member.name)) continue;
+      if (IsLiving(member.state)) live.insert(member.name);
+      if (member.state == MemberState::kDead && env_.Now() - member.since <= show_dead)
+        dead.insert(member.name);
+    }
+  }
+  if (live.size() >= dead.size()) return;
+  notes->push_back(
+      {"MINORITY", NoteLevel::kRed,
+       absl::StrCat(
+           "this node sees ", dead.size(), " of the ", live.size() + dead.size(),
+           " known members as dead. It may be on the smaller side of a network partition")});
+}
+
+std::optional<MemberState> KnownHosts::DownState(const std::string& name) const {
+  const Roster::Census census = roster_.Get();
+  if (census.dead.contains(name)) return MemberState::kDead;
+  return census.left.contains(name) ? std::optional(MemberState::kLeft) : std::nullopt;
+}
+
+std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& view) {
+  if (!dead_at_stop_.contains(event.member)) return event;
+  const MemberState state = StateInTable(view, event.member);
+  if (event.kind == EventKind::kJoined && state == MemberState::kSuspect) {
+    repeated_.insert(event.member);
+  }
+  if (!repeated_.contains(event.member)) return event;
+  if (state != MemberState::kSuspect) repeated_.erase(event.member);
+  if (state == MemberState::kSuspect || state == MemberState::kDead) return std::nullopt;
+  if (state == MemberState::kAlive) event.kind = EventKind::kReturned;
+  return event;
+}
+
+// ---- storage ------------------------------------------------------------------------------------
+
+void KnownHosts::OnView(const NodeView& view) {
+  if (has_peer_) return;
+  has_peer_ = std::ranges::any_of(
+      view.members, [](const MemberInfo& one) { return !one.is_self && IsLiving(one.state); });
+  if (!has_peer_) return;
+  const MutexLock storing(store_mutex_);
+  NotePeers(view, /*is_leaving=*/true);  // the view may be old, so it must remove no peer
+  SavePeers();
+}
+
+void KnownHosts::Store() {
+  const MutexLock storing(store_mutex_);
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const auto admitted_at = [this](const std::string& name) {
+    const CertificateRef certificate = env_.MemberCertificates()[name];
+    return certificate == nullptr ? 0 : AdmittedMs(*certificate);
+  };
+  roster_.Update(*view, admitted_at, env_.EphemeralDelays());
+  ListDead();
+  mutex_.lock();
+  const std::shared_ptr<const NodeView> before_leave = std::exchange(view_at_leave_, nullptr);
+  const bool is_leaving = is_leaving_;
+  mutex_.unlock();
+  if (before_leave) NotePeers(*before_leave, /*is_leaving=*/false);
+  NotePeers(*view, is_leaving);
+  // The key code reports a roster that cannot be written.
+  is_stored_ = roster_.Save().ok();
+  SavePeers();
+}
+
+void KnownHosts::NotePeers(const NodeView& view, bool is_leaving) {
+  const int64_t now_s = env_.UnixMs() / 1'000;
+  auto living_left = static_cast<size_t>(std::ranges::count_if(
+      view.members, [](const MemberInfo& one) { return !one.is_self && IsLiving(one.state); }));
+  // A node that was removed has joined again.
+  if (living_left > 0 && !is_leaving && view.standing.announced) peers_->set_left(false);
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self) continue;
+    const bool is_gone =
+        member.state == MemberState::kLeft || member.state == MemberState::kForgotten;
+    const bool is_living = IsLiving(member.state);
+    // The later live members would displace this one, and each displacement searches the book.
+    if (is_living && living_left-- > PeerBook::kPeersMax) continue;
+    if (is_living || (member.state == MemberState::kDead && !peers_->Contains(member.name))) {
+      const int64_t ago_s = is_living ? 0 : (view.now - member.since).nanos() / 1'000'000'000;
+      peers_->Set({member.name, member.claims->addresses, now_s - ago_s});
+    } else if (is_gone && !is_leaving) {
+      peers_->Remove(member.name);
+    }
+  }
+  if (is_leaving) return;
+  for (const HostVerdict& verdict : roster_.VerdictsToCompare()) {
+    if (verdict.kind == HostVerdict::kForgotten) peers_->Remove(verdict.name);
+  }
+}
+
+void KnownHosts::SavePeers() {
+  const absl::Status saved = peers_->Save();
+  const bool is_repeated = !std::exchange(are_peers_stored_, saved.ok());
+  if (saved.ok() || is_repeated) return;
+  env_.Log({LogLevel::kWarn,
+            "peers_not_kept",
+            {{"code", ErrorCode(saved)}, {"message", std::string(saved.message())}}});
+}
+
+void KnownHosts::BeginLeave() {
+  const MutexLock lock(mutex_);
+  if (!std::exchange(is_leaving_, true)) view_at_leave_ = env_.View();
+}
+
+void KnownHosts::MarkLeft(bool has_left) {
+  const MutexLock storing(store_mutex_);
+  mutex_.lock();
+  const bool was_leaving = std::exchange(is_leaving_, has_left);
+  view_at_leave_ = nullptr;
+  mutex_.unlock();
+  NotePeers(*env_.View(), was_leaving);
+  peers_->set_left(has_left);
+  SavePeers();
+}
+
+}  // namespace sotto

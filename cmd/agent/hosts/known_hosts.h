@@ -1,0 +1,117 @@
+// Keeps the roster, which is the agent's one list of hosts, and their addresses in the peers file.
+//
+// The member table is in memory, and members send each other only its live rows. This class covers
+// the other hosts, so that a restart changes no verdict:
+// - It lists the dead hosts that the member table lacks.
+// - It waits for the hosts that were live when this node stopped, and then declares them dead.
+// - It compares verdicts with the other members after a start or a partition. A node thus learns
+//   which hosts left or were forgotten in its absence.
+//
+// Ownership: the environment and the roster are borrowed. Threads: any but the node's own.
+// Errors: a failed write is logged, and the next step tries again.
+#ifndef SOTTO_CMD_AGENT_HOSTS_KNOWN_HOSTS_H_
+#define SOTTO_CMD_AGENT_HOSTS_KNOWN_HOSTS_H_
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/health_note.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/reconciler.h"
+#include "gossip/base/mutex.h"
+#include "store/files/peer_book.h"
+
+namespace sotto {
+
+class KnownHosts final : public Reconciler {
+ public:
+  static constexpr char kTopic[] = "hosts";
+  static constexpr std::chrono::seconds kPause{1};  // a burst of changes is written once
+  static constexpr Duration kWait = Duration::Seconds(10);
+
+  // A step calls `on_forgotten` for each host that was forgotten on another node.
+  KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> peers,
+             std::function<void(const std::string&)> on_forgotten);
+
+  // Wake it after each change of the member table, and after Answer.
+  bool IsDue() override { return is_unfinished_; }
+  bool Step() override;
+  // Stores the node's first peer without waiting for a step. A node that restarts without a peer
+  // dials nobody, and would never learn that it was evicted. One call at a time.
+  void OnView(const NodeView& view);
+  // Writes what has changed. Call it once more when the node stops.
+  void Store();
+
+  // Sorted by name. A host that has just returned can still be included. It does not block.
+  std::vector<MemberInfo> Dead() const;
+  // Adds MINORITY if only those hosts put this node in the minority. As in the member table, a
+  // dead host counts for `show_dead`. It does not block.
+  void AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const;
+  // kDead or kLeft for a permanent host that the roster counts as down.
+  std::optional<MemberState> DownState(const std::string& name) const;
+  // The event to report; none if it only repeats a death from before the start. One call at a time.
+  std::optional<Event> WithoutRepeats(Event event, const NodeView& view);
+
+  // The handler of kTopic. It does not block.
+  std::string Answer(const std::string& sender, const std::string& body);
+  struct Announced {
+    bool was_known = false;     // another member counted the host
+    bool is_understood = true;  // false: it was not sent, or a member runs an earlier release
+  };
+  // Tells the live members that an operator has forgotten a host that is down. It waits for them.
+  Announced AnnounceForgotten(const std::string& name);
+
+  // From now on, peers that leave stay in the peers file. A cluster that is stopped as a whole
+  // thus finds itself again. It does not block.
+  void BeginLeave();
+  // Records that an operator removes this node from the cluster, or has failed to. It blocks.
+  void MarkLeft(bool has_left);
+
+ private:
+  void NoteArrivals(const NodeView& view);
+  // Returns the hosts whose death the members cannot confirm.
+  std::set<std::string> Compare(const NodeView& view);
+  void Merge(const Roster::Verdict& verdict, const std::string& sender, const NodeView& view);
+  void ApplyForgotten(const NodeView& view);
+  void NotePeers(const NodeView& view, bool is_leaving) ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
+  void ListDead() ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
+  void SavePeers() ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
+
+  AgentEnv& env_;
+  Roster& roster_;
+  const std::function<void(const std::string&)> on_forgotten_;
+  const std::vector<std::string> live_at_stop_;
+  const std::map<std::string, int64_t> dead_at_stop_;
+  std::set<std::string> repeated_;  // dead hosts that the member table suspects again
+  bool has_peer_;                   // only OnView uses it
+
+  // Only steps use these.
+  Instant wait_until_ = Instant::Never();
+  Instant next_comparison_;
+  std::vector<std::string> live_;  // at the last step, sorted, without this node
+  bool must_compare_ = true;
+  bool is_unfinished_ = true;
+
+  Mutex store_mutex_;  // held while the disk writes; before mutex_
+  const std::unique_ptr<PeerBook> peers_ ABSL_PT_GUARDED_BY(store_mutex_);
+  bool is_stored_ ABSL_GUARDED_BY(store_mutex_) = true;
+  bool are_peers_stored_ ABSL_GUARDED_BY(store_mutex_) = true;
+
+  mutable Mutex mutex_;
+  std::map<std::string, MemberInfo> dead_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> newly_forgotten_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<const NodeView> view_at_leave_ ABSL_GUARDED_BY(mutex_);  // not stored yet
+  bool is_leaving_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_unannounced_ ABSL_GUARDED_BY(mutex_) = false;  // AnnounceForgotten could not ask
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_HOSTS_KNOWN_HOSTS_H_

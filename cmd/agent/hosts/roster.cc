@@ -1,0 +1,415 @@
+#include "cmd/agent/hosts/roster.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/protocol/event.h"
+#include "store/files/state_directory.h"
+
+namespace sotto {
+namespace {
+
+// The stored time of absence is this coarse, so that a node rarely writes while a host is down.
+constexpr int64_t kAbsenceStepMs = 600'000;
+// One such host is enough to pause the schedule, and the key history must fit into one message.
+constexpr size_t kLegacyBytesMax = 1'024;
+constexpr size_t kTombstonesMax = 1'024;
+
+}  // namespace
+
+bool Roster::Exists(const std::string& state_dir) {
+  return StateDirectory(state_dir).Has(StateFile::kRoster);
+}
+
+Roster::Roster(Options options) : options_(std::move(options)) {
+  if (!options_.state_dir.empty()) {
+    const absl::StatusOr<std::string> body =
+        StateDirectory(options_.state_dir).Read(StateFile::kRoster);
+    if (body.ok()) {
+      Parse(*body);
+      is_new_ = hosts_.empty();
+      return;
+    }
+    if (ErrorCode(body.status()) != "FILE_MISSING") damage_ = body.status();
+  }
+  for (const auto& [name, absent_ms] : options_.peers) hosts_[name].absent_ms = absent_ms;
+}
+
+// Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT", and " ephemeral" for such a host.
+// The marks "dead", "live", "boot=NUMBER" and "returned=TIME" can follow. A tombstone is
+// "NAME forgotten BOOT AGE TIME". 0.2.0 ignores these marks and the tombstones.
+void Roster::Parse(const std::string& body) {
+  on_disk_ = body;
+  for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    if (Tombstone tombstone; words.size() == 5 && IsValidMemberName(words[0]) &&
+                             words[1] == "forgotten" &&
+                             absl::SimpleAtoi(words[2], &tombstone.boot) &&
+                             absl::SimpleAtoi(words[3], &tombstone.age_ms) &&
+                             absl::SimpleAtoi(words[4], &tombstone.forgotten_unix_ms)) {
+      tombstones_[words[0]] = tombstone;
+    }
+    Host host;
+    uint32_t state = 0, keys = 0;
+    if (words.size() < 6 || !IsValidMemberName(words[0]) || !absl::SimpleAtoi(words[1], &state) ||
+        !absl::SimpleAtoi(words[2], &keys) || !absl::SimpleAtoi(words[3], &host.absent_ms) ||
+        !absl::SimpleAtoi(words[4], &host.readmitted_ms) ||
+        !absl::SimpleAtoi(words[5], &host.asked_boot) || state > 2 || keys > 2) {
+      continue;
+    }
+    host.state = static_cast<State>(state);
+    host.keys = static_cast<Keys>(keys);
+    host.last_boot = host.asked_boot;
+    for (size_t i = 6; i < words.size(); ++i) {
+      host.is_ephemeral |= words[i] == "ephemeral";
+      host.was_declared_dead |= words[i] == "dead";
+      host.is_awaited |= words[i] == "live";
+      uint32_t boot = 0;
+      if (words[i].starts_with("boot=") && absl::SimpleAtoi(words[i].substr(5), &boot)) {
+        host.last_boot = boot;
+      }
+      int64_t time = 0;
+      if (words[i].starts_with("returned=") && absl::SimpleAtoi(words[i].substr(9), &time)) {
+        host.returned_unix_ms = time;
+      }
+    }
+    hosts_[words[0]] = host;
+  }
+}
+
+void Roster::OnEvictions(const Evictions& evictions) {
+  const std::lock_guard lock(mutex_);
+  evicted_until_.clear();
+  for (const std::string& name : evictions.Names()) evicted_until_[name] = evictions.UntilMs(name);
+}
+
+bool Roster::IsEvicted(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  return IsEvictedLocked(name);
+}
+
+std::vector<std::string> Roster::Evicted() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> names;
+  for (const auto& [name, until_ms] : evicted_until_) {
+    if (IsEvictedLocked(name)) names.push_back(name);
+  }
+  return names;
+}
+
+bool Roster::IsEvictedLocked(const std::string& name) const {
+  const auto until = evicted_until_.find(name);
+  if (until == evicted_until_.end()) return false;
+  const auto host = hosts_.find(name);
+  return host == hosts_.end() || host->second.readmitted_ms < until->second;
+}
+
+void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
+                    const std::map<std::string, int64_t>& ephemeral_s) {
+  // Asked without the lock, because the node calls OnEvictions while it holds its own.
+  std::map<std::string, int64_t> admitted;
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self || member.state == MemberState::kForgotten) continue;
+    if (IsEvicted(member.name)) admitted[member.name] = admitted_at(member.name);
+  }
+  const std::lock_guard lock(mutex_);
+  // Another thread may have brought a newer view.
+  if (view.now < updated_) return;
+  const int64_t elapsed_ms = has_met_member_ ? (view.now - updated_).millis() : 0;
+  updated_ = view.now;
+  gone_.clear();
+  std::set<std::string> shown;
+  for (const MemberInfo& member : view.members) {
+    const auto delay = ephemeral_s.find(member.name);
+    const bool is_told = delay != ephemeral_s.end();
+    if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
+    if (member.is_self) continue;
+    if (const auto at = admitted.find(member.name);
+        at != admitted.end() && at->second > evicted_until_[member.name]) {
+      hosts_[member.name].readmitted_ms = at->second - 1;
+    }
+    if (member.state == MemberState::kForgotten || IsEvictedLocked(member.name)) {
+      if (const auto host = hosts_.extract(member.name); host && !IsEvictedLocked(member.name)) {
+        // A tombstone from another member keeps its date.
+        AddTombstone(member.name, host.mapped(), member.incarnation.boot_number(),
+                     tombstones_.contains(member.name) ? 0 : options_.unix_ms());
+      }
+      gone_.insert(member.name);
+    } else if (hosts_.size() < kHostsMax || hosts_.contains(member.name)) {
+      shown.insert(member.name);
+      See(member);
+      if (is_told) hosts_[member.name].is_ephemeral = delay->second > 0;
+    }
+  }
+  for (auto& [name, host] : hosts_) {
+    host.absent_ms = host.state == State::kLive ? 0 : host.absent_ms + elapsed_ms;
+    if (host.state == State::kLive && !shown.contains(name)) host.state = State::kDead;
+  }
+  std::erase_if(hosts_, [&](const auto& host) {
+    return !shown.contains(host.first) && (IsEvictedLocked(host.first) || HasExpired(host.second));
+  });
+  for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
+  std::erase_if(tombstones_,
+                [&](const auto& entry) { return entry.second.age_ms > options_.keep_dead_ms; });
+}
+
+void Roster::AddTombstone(const std::string& name, const Host& host, uint32_t boot,
+                          int64_t forgotten_unix_ms) {
+  if (host.is_ephemeral) return;  // each permanent member forgets it after its delay
+  if (tombstones_.size() >= kTombstonesMax && !tombstones_.contains(name)) {
+    tombstones_.erase(std::ranges::max_element(
+        tombstones_, {}, [](const auto& entry) { return entry.second.age_ms; }));
+  }
+  Tombstone& tombstone = tombstones_[name];
+  tombstone.boot = std::max({tombstone.boot, host.last_boot, boot});
+  tombstone.forgotten_unix_ms = std::max(tombstone.forgotten_unix_ms, forgotten_unix_ms);
+}
+
+void Roster::See(const MemberInfo& member) {
+  Host& host = hosts_[member.name];
+  // Gossip about a recent death reaches a restarted node as a suspicion.
+  if (host.was_declared_dead && host.boot == 0 && member.state == MemberState::kSuspect) return;
+  host.boot = std::max<uint32_t>(member.incarnation.boot_number(), 1);
+  host.last_boot = host.boot;
+  host.is_awaited = false;
+  if (const auto tombstone = tombstones_.find(member.name);
+      tombstone != tombstones_.end() &&
+      (member.state == MemberState::kAlive || host.boot > tombstone->second.boot)) {
+    tombstones_.erase(tombstone);
+  }
+  if (!member.claims->software.empty()) {
+    host.keys = Keys::kTakes;
+    host.asked_boot = host.boot;
+  }
+  host.was_declared_dead = member.state == MemberState::kDead;
+  host.is_alive &= IsLiving(member.state);
+  if (IsLiving(member.state)) {
+    // Gossip can report a dead host as suspect, so only `alive` proves a return.
+    if (member.state == MemberState::kAlive && !std::exchange(host.is_alive, true)) {
+      host.returned_unix_ms = options_.unix_ms();
+    }
+    host.state = State::kLive;
+    has_met_member_ = true;
+    return;
+  }
+  // The member table cannot forget a member that left, so the roster remembers that decision.
+  if (host.state == State::kForgotten) return;
+  host.state = member.state == MemberState::kLeft ? State::kLeft : State::kDead;
+}
+
+// For a host that the member table does not show.
+bool Roster::HasExpired(const Host& host) const {
+  if (host.keys == Keys::kTakesNone && host.state != State::kForgotten) return false;
+  if (host.boot != 0) return true;  // the table has dropped it
+  // This node itself may have been down for longer than the retention time.
+  if (!has_met_member_) return false;
+  return host.absent_ms >
+         (host.state == State::kDead ? options_.keep_dead_ms : options_.keep_left_ms);
+}
+
+void Roster::NoteAnswer(const std::string& name, bool takes_keys) {
+  const std::lock_guard lock(mutex_);
+  const auto host = hosts_.find(name);
+  if (host == hosts_.end()) return;
+  host->second.keys = takes_keys ? Keys::kTakes : Keys::kTakesNone;
+  host->second.asked_boot = host->second.boot;
+}
+
+bool Roster::Forget(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const auto host = hosts_.find(name);
+  if (host == hosts_.end()) return false;
+  AddTombstone(name, host->second, 0, options_.unix_ms());
+  host->second.is_alive = false;
+  host->second.is_awaited = false;
+  return std::exchange(host->second.state, State::kForgotten) != State::kForgotten;
+}
+
+Roster::Census Roster::Get() const {
+  const std::lock_guard lock(mutex_);
+  Census census;
+  census.gone = gone_;
+  census.has_met_member = has_met_member_;
+  census.is_self_ephemeral = is_self_ephemeral_;
+  for (const auto& [name, host] : hosts_) {
+    const bool is_live = host.state == State::kLive;
+    if (host.state == State::kForgotten || IsEvictedLocked(name) ||
+        (host.is_ephemeral && !is_live)) {
+      census.gone.insert(name);
+      continue;
+    }
+    if (host.is_ephemeral) census.ephemeral.insert(name);
+    (is_live ? census.live : host.state == State::kLeft ? census.left : census.dead).insert(name);
+    if (host.keys != Keys::kTakes) census.legacy.insert(name);
+    if (host.keys == Keys::kTakesNone) census.take_none.insert(name);
+    if (is_live && host.asked_boot != host.boot) census.unasked.insert(name);
+  }
+  return census;
+}
+
+std::pair<size_t, size_t> Roster::Census::Voters() const {
+  size_t living = live.size() - ephemeral.size() + (is_self_ephemeral ? 0 : 1);
+  if (living + dead.size() == 0) living = live.size() + 1;
+  return {living, living + dead.size()};
+}
+
+std::vector<std::string> Roster::Down() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> names;
+  for (const auto& [name, host] : hosts_) {
+    if (host.state <= State::kLeft && !host.is_ephemeral && !IsEvictedLocked(name))
+      names.push_back(name);
+  }
+  return names;
+}
+
+std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
+  const std::lock_guard lock(mutex_);
+  std::map<std::string, int64_t> dead;
+  for (const auto& [name, host] : hosts_) {
+    if (host.was_declared_dead && host.boot == 0 && host.state == State::kDead &&
+        !IsEvictedLocked(name)) {
+      dead[name] = host.absent_ms;
+    }
+  }
+  return dead;
+}
+
+std::vector<std::string> Roster::Awaited() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> names;
+  for (const auto& [name, host] : hosts_) {
+    if (host.is_awaited && !IsEvictedLocked(name)) names.push_back(name);
+  }
+  return names;
+}
+
+std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirmed) {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> dead;
+  for (auto& [name, host] : hosts_) {
+    if (!std::exchange(host.is_awaited, false) || host.is_ephemeral) continue;
+    if (unconfirmed.contains(name) || IsEvictedLocked(name)) continue;
+    host.was_declared_dead = true;
+    dead.push_back(name);
+  }
+  return dead;
+}
+
+std::optional<Roster::Verdict> Roster::VerdictOnHost(const std::string& name,
+                                                     const Host& host) const {
+  if (host.state > State::kLeft || host.is_ephemeral || IsEvictedLocked(name)) return std::nullopt;
+  if (host.state == State::kLeft) return Verdict{name, host.last_boot, Verdict::kLeft};
+  return Verdict{name, host.last_boot, host.was_declared_dead ? Verdict::kDead : Verdict::kMissing};
+}
+
+std::optional<Roster::Verdict> Roster::VerdictOn(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  if (const auto tombstone = tombstones_.find(name); tombstone != tombstones_.end()) {
+    return Verdict{name, tombstone->second.boot, Verdict::kForgotten,
+                   tombstone->second.forgotten_unix_ms};
+  }
+  const auto host = hosts_.find(name);
+  return host == hosts_.end() ? std::nullopt : VerdictOnHost(name, host->second);
+}
+
+std::vector<Roster::Verdict> Roster::VerdictsToCompare() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::pair<int64_t, Verdict>> by_age;
+  for (const auto& [name, tombstone] : tombstones_) {
+    by_age.push_back({tombstone.age_ms,
+                      {name, tombstone.boot, Verdict::kForgotten, tombstone.forgotten_unix_ms}});
+  }
+  for (const auto& [name, host] : hosts_) {
+    const std::optional<Verdict> verdict = VerdictOnHost(name, host);
+    if (verdict && host.boot == 0) by_age.emplace_back(host.absent_ms, *verdict);
+  }
+  std::ranges::stable_sort(by_age, {}, [](const auto& entry) { return entry.first; });
+  std::vector<Verdict> verdicts;
+  verdicts.reserve(by_age.size());
+  for (auto& [age_ms, verdict] : by_age) verdicts.push_back(std::move(verdict));
+  return verdicts;
+}
+
+bool Roster::Merge(const Verdict& verdict) {
+  const std::lock_guard lock(mutex_);
+  const auto found = hosts_.find(verdict.name);
+  if (found == hosts_.end() || verdict.boot < found->second.last_boot) return false;
+  Host& host = found->second;
+  const bool is_command = verdict.boot == Verdict::kAnyBoot;
+  if (verdict.kind == Verdict::kForgotten) {
+    // A forgotten host can return with the same boot number, and a new host can take its name.
+    if (!is_command && verdict.forgotten_unix_ms < host.returned_unix_ms) return false;
+    const int64_t now_ms = options_.unix_ms();
+    AddTombstone(verdict.name, host, is_command ? 0 : verdict.boot,
+                 is_command ? now_ms : std::min(verdict.forgotten_unix_ms, now_ms));
+    host.is_alive = false;
+    host.is_awaited = false;
+    return std::exchange(host.state, State::kForgotten) != State::kForgotten;
+  }
+  // This node judges the hosts of its member table itself.
+  const std::optional<Verdict> own = VerdictOnHost(verdict.name, host);
+  if (!own || is_command || host.boot != 0 || verdict.kind == Verdict::kMissing) return false;
+  if (verdict.boot == own->boot && verdict.kind <= own->kind) return false;
+  host.state = verdict.kind == Verdict::kLeft ? State::kLeft : State::kDead;
+  host.was_declared_dead = verdict.kind == Verdict::kDead;
+  host.is_awaited = false;
+  host.last_boot = verdict.boot;
+  return true;
+}
+
+std::string Roster::ExportLegacy() const {
+  std::string text;
+  for (const std::string& name : Get().take_none) {
+    if (text.size() < kLegacyBytesMax) absl::StrAppend(&text, "legacy ", name, "\n");
+  }
+  return text;
+}
+
+void Roster::InheritLegacy(std::string_view history) {
+  const std::lock_guard lock(mutex_);
+  if (!std::exchange(is_new_, false)) return;
+  for (const absl::string_view line :
+       absl::StrSplit(absl::string_view(history.data(), history.size()), '\n')) {
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    if (words.size() != 2 || words[0] != "legacy" || !IsValidMemberName(words[1])) continue;
+    if (hosts_.size() >= kHostsMax) return;
+    Host& host = hosts_[words[1]];
+    if (host.keys == Keys::kUnknown) host.keys = Keys::kTakesNone;
+  }
+}
+
+absl::Status Roster::Save() {
+  if (options_.state_dir.empty()) return absl::OkStatus();
+  const std::lock_guard saving(save_mutex_);
+  std::string text;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [name, host] : hosts_) {
+      const State state = host.state == State::kLive ? State::kDead : host.state;
+      const char* mark = host.is_ephemeral ? " ephemeral" : host.was_declared_dead ? " dead" : "";
+      absl::StrAppend(&text, name, " ", static_cast<int>(state), " ", static_cast<int>(host.keys),
+                      " ", host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
+                      host.readmitted_ms, " ", host.asked_boot, mark);
+      if (host.state == State::kLive || host.is_awaited) text += " live";
+      if (host.last_boot != host.asked_boot) absl::StrAppend(&text, " boot=", host.last_boot);
+      if (host.returned_unix_ms != 0) absl::StrAppend(&text, " returned=", host.returned_unix_ms);
+      text += '\n';
+    }
+    for (const auto& [name, tombstone] : tombstones_) {
+      absl::StrAppend(&text, name, " forgotten ", tombstone.boot, " ",
+                      tombstone.age_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
+                      tombstone.forgotten_unix_ms, "\n");
+    }
+  }
+  if (text == on_disk_) return absl::OkStatus();
+  absl::Status status = StateDirectory(options_.state_dir).Write(StateFile::kRoster, text);
+  if (status.ok()) on_disk_ = std::move(text);
+  return status;
+}
+
+}  // namespace sotto

@@ -1,0 +1,181 @@
+// The hosts that a node counts as members of the cluster, including those that are down.
+//
+// The member table forgets absent hosts when the whole cluster restarts. The roster does not. It
+// decides who counts toward the schedule's majority, and who `keys rotate --now` would lock out.
+// A host drops out when it is forgotten or evicted, or after the member table's retention time. A
+// member of an earlier release that cannot receive keys stays until it is upgraded or forgotten.
+// An ephemeral host counts only while it is live. A forgotten host leaves a tombstone, so that
+// nodes that were down can learn of it.
+//
+// It is stored in the file `roster` of the state directory. Absence is measured by the steady
+// clock while this node runs and has met a member, so a wrong clock makes it forget nobody.
+// Threads: every method from any thread. The constructor and Save block on the disk.
+#ifndef SOTTO_CMD_AGENT_HOSTS_ROSTER_H_
+#define SOTTO_CMD_AGENT_HOSTS_ROSTER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "crypto/pki/eviction.h"
+#include "gossip/node.h"
+#include "gossip/protocol/options.h"
+
+namespace sotto {
+
+class Roster {
+ public:
+  // A full member table, and as many hosts again that the table no longer shows.
+  static constexpr size_t kHostsMax = 2 * ProtocolOptions().members_max;
+
+  struct Options {
+    std::string state_dir;  // empty: nothing is stored
+    int64_t keep_dead_ms = int64_t{7} * 86'400'000;
+    int64_t keep_left_ms = int64_t{2} * 86'400'000;
+    // How long ago each known peer was seen. Used if there is no roster yet, as after an upgrade.
+    std::map<std::string, int64_t> peers = {};
+    // Dates returns and tombstones. A wrong clock affects only which tombstones are accepted.
+    std::function<int64_t()> unix_ms = [] { return int64_t{0}; };
+  };
+
+  struct Census {
+    std::set<std::string> live;  // without this node
+    std::set<std::string> dead;
+    std::set<std::string> left;
+    // Names that no longer count, although the member table or the key table may list them.
+    std::set<std::string> gone;
+    // Run an earlier release, and are not known to receive keys from members.
+    std::set<std::string> legacy;
+    std::set<std::string> take_none;  // of `legacy`: have another store, and said that they cannot
+    // Live members of an earlier release that were not asked since their start.
+    std::set<std::string> unasked;
+    std::set<std::string> ephemeral;  // of `live`
+    bool is_self_ephemeral = false;
+    bool has_met_member = false;  // since this node's start
+
+    // The members that count toward the schedule's majority, this node included: the live ones, and
+    // all of them. Ephemeral members count only if no other member does.
+    std::pair<size_t, size_t> Voters() const;
+    bool Knows(const std::string& name) const {
+      return live.contains(name) || dead.contains(name) || left.contains(name);
+    }
+  };
+  // What became of a permanent host that is not live. Members exchange verdicts. The later boot
+  // wins, and then the later kind.
+  struct Verdict {
+    enum Kind : uint8_t { kMissing, kDead, kLeft, kForgotten };  // as in host_verdicts.proto
+    static constexpr uint32_t kAnyBoot = UINT32_MAX;             // for an operator's command
+    std::string name;
+    uint32_t boot = 0;  // the host's last known boot number
+    Kind kind = kMissing;
+    int64_t forgotten_unix_ms = 0;
+  };
+  // When the host behind a member's certificate was admitted; 0 if that is unknown.
+  using AdmittedAt = std::function<int64_t(const std::string& name)>;
+
+  static bool Exists(const std::string& state_dir);
+  explicit Roster(Options options);
+  // STATE_CORRUPT if the file was damaged.
+  const absl::Status& damage() const { return damage_; }
+  const Options& options() const { return options_; }
+
+  void OnEvictions(const Evictions& evictions);
+  // `ephemeral_s` is above 0 for ephemeral members. A host that it omits stays what it was.
+  void Update(const NodeView& view, const AdmittedAt& admitted_at,
+              const std::map<std::string, int64_t>& ephemeral_s = {});
+  // A member with another store answered whether it receives keys from members.
+  void NoteAnswer(const std::string& name, bool takes_keys);
+  // Returns whether the host was counted.
+  bool Forget(const std::string& name);
+  // Whether the record evicts this name, and no later host with the name was seen.
+  bool IsEvicted(const std::string& name) const;
+  // All such names, sorted.
+  std::vector<std::string> Evicted() const;
+  Census Get() const;
+  // The hosts in `dead` and `left` of the census, sorted.
+  std::vector<std::string> Down() const;
+  // The permanent hosts that count as dead, although the member table has not shown them since
+  // the start. The value is the length of the absence in milliseconds.
+  std::map<std::string, int64_t> DeadBeforeStart() const;
+  // The hosts that were live when this node stopped, and of which it has no news yet. Sorted.
+  std::vector<std::string> Awaited() const;
+  // Declares the awaited permanent hosts dead, except those in `unconfirmed`. Returns their names.
+  std::vector<std::string> EndWait(const std::set<std::string>& unconfirmed);
+
+  std::optional<Verdict> VerdictOn(const std::string& name) const;
+  // The tombstones, and the hosts that the member table has not shown since the start. The most
+  // recent come first.
+  std::vector<Verdict> VerdictsToCompare() const;
+  // Applies a member's verdict on a known host. Returns whether it changed the host's state.
+  bool Merge(const Verdict& verdict);
+
+  // Lines for the key history that name the hosts which cannot receive keys. The member table may
+  // have dropped such a host before a new node joins.
+  std::string ExportLegacy() const;
+  // Only a new node reads them, and only once, so that a forgotten host does not return.
+  void InheritLegacy(std::string_view history);
+
+  // Writes the file if it changed. STATE_UNWRITABLE.
+  absl::Status Save();
+
+ private:
+  enum class State : uint8_t { kDead = 0, kLeft = 1, kForgotten = 2, kLive = 3 };
+  enum class Keys : uint8_t { kUnknown = 0, kTakes = 1, kTakesNone = 2 };
+  struct Host {
+    State state = State::kDead;
+    Keys keys = Keys::kUnknown;
+    bool is_ephemeral = false;
+    // The member table last showed it as dead. A host that was live is also stored as kDead.
+    bool was_declared_dead = false;
+    bool is_awaited = false;
+    bool is_alive =
+        false;  // not stored; `returned_unix_ms` is the start of its current live period
+    int64_t absent_ms = 0;
+    int64_t readmitted_ms = 0;  // the eviction of this name that the host is known to be newer than
+    int64_t returned_unix_ms = 0;  // when this node last saw it become live
+    uint32_t asked_boot = 0;       // the boot number at which `keys` was determined
+    uint32_t last_boot = 0;        // as `boot`, but stored
+    uint32_t boot = 0;  // not stored; 0: the member table has not shown it since this start
+  };
+
+  struct Tombstone {
+    uint32_t boot = 0;
+    int64_t age_ms = 0;
+    int64_t forgotten_unix_ms = 0;
+  };
+
+  void Parse(const std::string& body);
+  void AddTombstone(const std::string& name, const Host& host, uint32_t boot,
+                    int64_t forgotten_unix_ms);
+  std::optional<Verdict> VerdictOnHost(const std::string& name, const Host& host) const;
+  void See(const MemberInfo& member);
+  bool IsEvictedLocked(const std::string& name) const;
+  bool HasExpired(const Host& host) const;
+
+  const Options options_;
+  absl::Status damage_;
+  mutable std::mutex mutex_;  // guards what follows
+  std::map<std::string, Host> hosts_;
+  std::map<std::string, Tombstone> tombstones_;
+  std::map<std::string, int64_t> evicted_until_;
+  std::set<std::string> gone_;
+  bool has_met_member_ = false;
+  bool is_self_ephemeral_ = false;
+  Instant updated_;
+  bool is_new_ = true;     // it knew no host at its start, and has not received a key history
+  std::mutex save_mutex_;  // held during Save; guards on_disk_
+  std::string on_disk_ = "none";
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_HOSTS_ROSTER_H_

@@ -1,0 +1,561 @@
+#include "cmd/agent/keys/key_operations.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <set>
+#include <thread>
+#include <utility>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/agent/keys/key_holders.h"
+#include "cmd/agent/temporary_error.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/protocol/event.h"
+#include "store/cluster_key.h"
+#include "store/schema.h"
+
+namespace sotto {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+// A progress display asks twice a second; the members are asked once.
+constexpr std::chrono::milliseconds kAskAgain{900};
+// How long one request waits for all its queries together. `sotto` gives a request 15 s.
+constexpr std::chrono::seconds kAnswersWithin{12};
+constexpr std::chrono::seconds kProbeWithin{1};
+constexpr std::chrono::seconds kRowsWithin{3};
+// As long a refusal is told of in the status.
+constexpr int64_t kMismatchMs = 600'000;
+
+std::string KekText(const std::string& value) {
+  const std::optional<KekId> kek = WrappingKekOf(value);
+  return kek ? ToString(*kek) : std::string();
+}
+
+// After a repair, the members that share the server need a moment to write their rows again.
+void AwaitMemberRows(KeyTable& table, KeySurvey& survey) {
+  if (table.database().dialect() == SqlDialect::kSqlite) return;
+  const Clock::time_point end = Clock::now() + kRowsWithin;
+  while (Clock::now() < end) {
+    const absl::StatusOr<KeyRows> rows = table.Read();
+    if (!rows.ok() || NotSharing(*rows, survey.Living(*rows)).empty()) return;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
+
+absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
+                             const KeyPolicy& policy) {
+  SOTTO_RETURN_IF_ERROR(rows.row_status);
+  SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster, policy));
+  if (found.known != nullptr && found.known->state == KeyState::kActive) return absl::OkStatus();
+  const KeyId id = found.known != nullptr ? found.known->id : found.key->id();
+  return CodedError(absl::StatusCode::kFailedPrecondition, "ROW_CHANGED",
+                    absl::StrCat("the database table Systems holds the cluster key ", ToString(id),
+                                 ", which was written manually and is not ACTIVE yet"));
+}
+
+}  // namespace
+
+KeyOperations::KeyOperations(KeyKeeper* keeper, Node* node, std::string store_url)
+    : keeper_(keeper), keys_(keeper->reconciler()), node_(node), store_url_(std::move(store_url)) {}
+
+void KeyOperations::Ask(KeyTable* table, bool is_news, Clock::time_point deadline) {
+  const std::lock_guard lock(ask_mutex_);
+  const auto read = [table] {
+    absl::StatusOr<KeyRows> rows = table == nullptr ? KeyRows() : table->Read();
+    return rows.ok() ? *std::move(rows) : KeyRows();
+  };
+  if (is_news) keeper_->Wake(KeyWake::kNow);
+  const KeyRows rows = read();
+  const uint64_t active = rows.active() == nullptr ? 0 : rows.active()->generation;
+  const std::pair table_state(active, rows.newest());
+  // Answers from before a change of the table would show members as lagging.
+  if (std::exchange(asked_about_, table_state) != table_state || is_news ||
+      Clock::now() - asked_ >= kAskAgain) {
+    KeyQuery query = keys_.survey().QueryFor(rows);
+    // A generation makes the members that share the table read it.
+    if (is_news && query.generation == 0) query.generation = active;
+    keeper_->AskAndWait(query, deadline);
+    asked_ = Clock::now();
+  } else {
+    keeper_->AwaitAnswers(deadline);
+  }
+  if (table != nullptr) keys_.survey().RecordAnswers(read(), *table);
+}
+
+// ---- what there is ------------------------------------------------------------------------------
+
+absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  KeyOverview out;
+  const std::shared_ptr<const NodeView> view = node_->View();
+  keys_.context().UpdateRoster(*view);
+  out.cluster = keeper_->agent().cluster();
+  out.store_url = store_url_;
+  out.leader = view->leader;
+  out.retire_after_s = keys_.context().options.rotation.retire_after_ms / 1'000;
+  const KeyReport report = keeper_->Report();
+  out.store = report.status;
+  out.blocked = report.blocked;
+
+  const bool is_away = keys_.context().store_away && !report.status.ok();
+  if (is_away) keeper_->Wake(KeyWake::kHint);
+  absl::StatusOr<std::shared_ptr<KeyTable>> table =
+      is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
+  absl::StatusOr<KeyRows> rows = table.ok() ? ReadShared(**table) : table.status();
+  if (ask) {
+    Ask(rows.ok() ? table->get() : nullptr, /*is_news=*/false, deadline);
+    if (rows.ok()) rows = ReadShared(**table);
+  }
+  if (rows.ok() && rows->keys.empty()) {
+    out.store = CodedError(absl::StatusCode::kNotFound, "KEY_TABLE_EMPTY",
+                           "the table ClusterKeys has no key for this cluster");
+    AddHeldKeys(&out);
+    AddMembers(*rows, &out);
+  } else if (rows.ok()) {
+    AddKeys(*rows, removed, &out);
+    AddMembers(*rows, &out);
+    out.next_rotation_ms = NextRotationAt(*rows, keys_.context().options.rotation);
+    AddObstacles(*rows, report, &out);
+  } else {
+    out.store = rows.status();
+    AddHeldKeys(&out);
+    AddMembers(KeyRows(), &out);
+  }
+  const KeyRows none;
+  AddUnmet(rows.ok() ? *rows : none, &out);
+  return out;
+}
+
+void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
+  out->unmet = keys_.FindUnmet(rows);
+  const KeyLedger& ledger = keys_.context().ledger;
+  const KeyAnswers answers = keys_.survey().Answers();
+  const std::set<std::string> programs = keys_.context().sharing.Get().programs;
+  const std::shared_ptr<const NodeView> view = node_->View();
+  for (const MemberInfo& member : view->members) {
+    if (!IsLiving(member.state)) continue;
+    const auto answer = answers.find(member.name);
+    bool is_exposed = member.is_self && ledger.Verdict(view->sealing_key) != KeyMark::kNone;
+    if (!member.is_self && answer != answers.end()) {
+      const KeyClaim& claim = answer->second.claim;
+      is_exposed = claim.is_exposed || ledger.Verdict(claim.sealing_id) != KeyMark::kNone;
+    }
+    if (is_exposed) out->exposed.push_back(member.name);
+    const bool lacks_labels = answer != answers.end() && answer->second.claim.orders_digest == 0;
+    if (lacks_labels || member.claims->software.empty() || programs.contains(member.name)) {
+      out->cannot_confirm.push_back(member.name);
+    }
+  }
+  out->has_leaked_keys = ledger.HasLeak();
+  if (out->has_leaked_keys) out->needing = keys_.cleanup().Needing(rows);
+  const KeyLabels labels = ledger.labels();
+  if (labels.leaks.size() > labels.OpenLeaks().size() ||
+      !ledger.marks().With(KeyMark::kDestroyed).empty())
+    out->unconfirmed = keys_.cleanup().Unconfirmed(rows);
+}
+
+// What will be in the way of the next rotation is told before it is due.
+void KeyOperations::AddObstacles(const KeyRows& rows, const KeyReport& report,
+                                 KeyOverview* out) const {
+  const absl::Status own_table = CheckOwnTable(rows);
+  out->remark = own_table.ok() ? report.remark : own_table;
+  if (!own_table.ok() && !report.remark.ok()) {
+    out->remark = CodedError(own_table.code(), ErrorCode(own_table),
+                             absl::StrCat(own_table.message(), "; ", ErrorCode(report.remark), ": ",
+                                          report.remark.message()));
+  }
+  absl::Status standing = keys_.CheckReach(rows);
+  if (standing.ok()) standing = own_table;
+  if (standing.ok()) return;
+  out->next_rotation_ms = 0;
+  if (out->blocked.ok()) out->blocked = standing;
+}
+
+void KeyOperations::AddKeys(const KeyRows& rows, bool removed, KeyOverview* out) const {
+  const NodeKeys ring = keeper_->agent().ring();
+  const uint64_t sealed = node_->Stats().frames_sealed;
+  for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
+    if (row->state == KeyState::kRemoved && !removed) continue;
+    KeyRowView view;
+    view.generation = row->generation;
+    view.id = row->id;
+    view.state = absl::AsciiStrToLower(std::string(ToString(row->state)));
+    view.kek = KekText(row->value);
+    const NodeKey* held = ring.Find(row->id);
+    if (held != nullptr) view.algorithm = held->key->algorithm();
+    view.held_here = held != nullptr;
+    view.seals_here = row->id == ring.sealing;
+    if (view.seals_here) view.frames_sealed = sealed;
+    view.created_ms = row->created_ms;
+    view.activated_ms = row->activated_ms;
+    view.retire_at_ms = row->retire_at_ms;
+    view.actor = row->actor;
+    view.automatic = row->automatic;
+    out->keys.push_back(std::move(view));
+  }
+}
+
+// Without the table: what this node has.
+void KeyOperations::AddHeldKeys(KeyOverview* out) const {
+  const NodeKeys ring = keeper_->agent().ring();
+  for (const NodeKey& held : ring.keys) {
+    KeyRowView view;
+    view.generation = held.key->generation();
+    view.id = held.key->id();
+    view.seals_here = held.key->id() == ring.sealing;
+    view.state =
+        view.seals_here ? "active" : absl::AsciiStrToLower(std::string(ToString(held.state)));
+    view.kek = KekText(held.wrapped);
+    view.algorithm = held.key->algorithm();
+    view.held_here = true;
+    if (view.seals_here) view.frames_sealed = node_->Stats().frames_sealed;
+    out->keys.push_back(std::move(view));
+  }
+}
+
+// Who has another store has no row here, so its last word is kept while it is away.
+KeyAnswers KeyOperations::Heard(const NodeView& view) {
+  const KeyAnswers answers = keys_.survey().Answers();
+  const std::lock_guard lock(heard_mutex_);
+  for (const auto& [name, answer] : answers) heard_[name] = answer;
+  std::set<std::string_view> known;
+  for (const MemberInfo& member : view.members) known.insert(member.name);
+  std::erase_if(heard_, [&known](const auto& answer) { return !known.contains(answer.first); });
+  return heard_;
+}
+
+void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
+  const KeyClaim own = keys_.gossip().OwnClaim(node_->View()->sealing_key);
+  const Roster::Census census = keys_.context().roster.Get();
+  const int64_t now_ms = UnixMillis();
+  std::map<std::string, KeyHolderView> holders;
+  for (const KeyMember& row : rows.members) {
+    KeyHolderView& holder = holders[row.name];
+    holder.held = row.held;
+    holder.sealing = row.sealing;
+    holder.trouble = row.trouble;
+    holder.seen_s_ago = std::max<double>(0, static_cast<double>(now_ms - row.last_seen_ms) / 1e3);
+    holder.in_store = true;
+  }
+  const NodeStats stats = node_->Stats();
+  const std::shared_ptr<const NodeView> view = node_->View();
+  const KeyAnswers heard = Heard(*view);
+  for (const MemberInfo& member : view->members) {
+    const bool is_gone =
+        member.state == MemberState::kForgotten || census.gone.contains(member.name);
+    if (is_gone && !holders.contains(member.name)) continue;
+    KeyHolderView& holder = holders[member.name];
+    holder.state = member.state;
+    const auto answer = heard.find(member.name);
+    const KeyClaim* claim = nullptr;
+    if (member.is_self) {
+      claim = &own;
+      holder.seen_s_ago = 0;
+      holder.key_drops = stats.drops[static_cast<size_t>(DropReason::kUnknownKey)] +
+                         stats.drops[static_cast<size_t>(DropReason::kBadTag)];
+      holder.answered = true;
+    } else if (answer != heard.end()) {
+      const int64_t age_ms = now_ms - answer->second.at_ms;
+      holder.answered = age_ms < kKeyAnswerFreshMs;
+      if (!holder.answered && holder.in_store) continue;  // its row is newer
+      claim = &answer->second.claim;
+      holder.seen_s_ago = static_cast<double>(age_ms) / 1e3;
+      if (holder.answered) holder.key_drops = claim->key_drops;
+    }
+    if (claim == nullptr) continue;
+    AddClaim(*claim, rows, &holder);
+    if (!holder.answered) continue;
+    for (const KekId& kek : claim->keks) holder.keks.push_back(ToString(kek));
+  }
+  for (const std::string& name : keys_.context().Down(rows)) holders[name];
+  for (auto& [name, holder] : holders) {
+    holder.name = name;
+    out->members.push_back(std::move(holder));
+  }
+}
+
+// ---- the steps ----------------------------------------------------------------------------------
+
+absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
+  const absl::Status status = keeper_->Report().status;
+  if (ErrorCode(status) == "EVICTED") return status;
+  const bool was_away = keys_.context().store_away && IsTemporary(status);
+  if (was_away) keeper_->Wake(KeyWake::kNow);
+  if (was_away || keeper_->database()->dialect() != SqlDialect::kSqlite) {
+    // A short probe tells whether the server is down, without the usual retries.
+    const absl::Status probe =
+        ReadSchemaVersion(*keeper_->database(), Clock::now() + kProbeWithin).status();
+    if (was_away && !probe.ok()) return status;
+    if (IsServerDown(probe)) return probe;
+  }
+  return keeper_->Table();
+}
+
+absl::StatusOr<KeyRows> KeyOperations::ReadShared(KeyTable& table) const {
+  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
+  keys_.Adjust(&rows);
+  return rows;
+}
+
+absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared& prepared,
+                                                       KeyTable& table,
+                                                       Clock::time_point deadline) {
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.Read());
+  PrepareOutcome out;
+  out.generation = prepared.generation;
+  out.id = prepared.id;
+  out.resumed = prepared.resumed;
+  // The daemons may have activated the new key by now.
+  for (const KeyRow& row : rows.keys) {
+    if (row.generation >= prepared.generation || row.activated_ms == 0) continue;
+    out.active_generation = row.generation;
+    out.active_id = row.id;
+  }
+  if (const KeyRow* next = rows.Find(out.generation)) out.kek = KekText(next->value);
+  Ask(&table, /*is_news=*/true, deadline);
+  return out;
+}
+
+absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
+  // The answers tell who cannot receive keys.
+  Ask(table.get(), /*is_news=*/false, deadline);
+  if (!keys_.CheckReach(rows, order.skip).ok()) {
+    Ask(table.get(), /*is_news=*/true, deadline);
+    SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
+  }
+  const KeyRow* newest = rows.newest_usable();
+  const bool is_stale =
+      newest != nullptr && keys_.context().ledger.Verdict(newest->id) != KeyMark::kNone;
+  SOTTO_ASSIGN_OR_RETURN(
+      const KeyTable::Prepared prepared,
+      is_stale ? keys_.driver().Replace(*table, order.actor, order.skip)
+               : keys_.driver().Prepare(*table, {nullptr, order.automatic, order.actor}));
+  return Describe(prepared, *table, deadline);
+}
+
+absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  if (const absl::Status status = keeper_->Report().status; ErrorCode(status) == "EVICTED") {
+    return status;
+  }
+  if (order.leaked) {
+    SOTTO_RETURN_IF_ERROR(keys_.cleanup().Begin({order.lock_out.begin(), order.lock_out.end()}));
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  // One failed read ends the request, before further calls wait for their deadlines too.
+  SOTTO_RETURN_IF_ERROR(table->Read().status());
+  // The members get the order before the new key.
+  Ask(table.get(), /*is_news=*/true, deadline);
+  SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared,
+                         keys_.driver().Replace(*table, order.actor, order.skip));
+  return Describe(prepared, *table, deadline);
+}
+
+// Members with a store of their own have no row here; what they say counts, by the key's id.
+absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
+                                              const std::vector<LivingMember>& living,
+                                              const ActivateOrder& order,
+                                              std::vector<std::string>* must) const {
+  std::vector<std::string> lacking;
+  for (const LivingMember& member : living) {
+    // Who has just said that it holds the key needs no row that says so.
+    if (absl::c_linear_search(order.skip, member.name) ||
+        member.held.value_or(0) >= order.generation)
+      continue;
+    (rows.FindMember(member.name) != nullptr ? *must : lacking).push_back(member.name);
+  }
+  if (lacking.empty()) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "KEY_NOT_SPREAD",
+      absl::StrCat("generation ", order.generation, " of the cluster key has not reached ",
+                   absl::StrJoin(lacking, ", ")));
+}
+
+absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadShared(*table));
+  ActivateOrder order = asked;
+  // Two were made at once, each in a store of its own: the newer one is everybody's.
+  if (const KeyRow* next = rows.next(); next != nullptr && keys_.context().is_apart) {
+    order.generation = std::max(order.generation, next->generation);
+  }
+  std::vector<LivingMember> living = keys_.survey().Living(rows);
+  if (!Lacking(rows, living, order.generation).empty()) {
+    Ask(table.get(), /*is_news=*/false, deadline);
+    SOTTO_ASSIGN_OR_RETURN(rows, ReadShared(*table));
+    living = keys_.survey().Living(rows);
+  }
+  KeyTable::ActivateParams params;
+  params.generation = order.generation;
+  params.actor = order.actor;
+  params.retire_after_ms = order.retire_after_s ? *order.retire_after_s * 1'000
+                                                : keys_.context().options.rotation.retire_after_ms;
+  const KeyRow* row = rows.Find(order.generation);
+  if (row != nullptr && row->state == KeyState::kPrepared) {
+    SOTTO_RETURN_IF_ERROR(CheckUnsharedHold(rows, living, order, &params.must_hold));
+  }
+  params.without = order.skip;
+  SOTTO_RETURN_IF_ERROR(table->Activate(keeper_->agent().policy(), params));
+  if (row != nullptr) keys_.survey().NoteActivated(row->id);
+  Ask(table.get(), /*is_news=*/true, deadline);
+  return absl::OkStatus();
+}
+
+// Known members that have no row here: they have another store, and only their own word tells what
+// they seal with.
+absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveOrder& order) const {
+  const KeyAnswers answers = keys_.survey().Answers();
+  std::vector<std::string> needed;
+  std::vector<std::string> known = keys_.context().Down(rows);
+  for (LivingMember& member : keys_.survey().Living(rows)) known.push_back(std::move(member.name));
+  std::sort(known.begin(), known.end());
+  for (const std::string& name : known) {
+    const bool counts = name != keys_.context().options.node && rows.FindMember(name) == nullptr;
+    if (!counts || absl::c_linear_search(order.lock_out, name)) continue;
+    const auto answer = answers.find(name);
+    const KeyRow* sealing =
+        answer == answers.end() ? nullptr : rows.FindLive(answer->second.claim.sealing_id);
+    if (sealing == nullptr || sealing->generation <= order.generation) needed.push_back(name);
+  }
+  if (needed.empty()) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
+      absl::StrCat(absl::StrJoin(needed, ", "),
+                   " may still encrypt with the cluster key of generation ", order.generation));
+}
+
+absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order) {
+  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
+  const std::set<std::string> uncounted = keys_.context().Uncounted(rows);
+  rows.DropMembers(uncounted);
+  const KeyRow* row = rows.Find(order.generation);
+  const bool was_used = row != nullptr && row->activated_ms != 0;
+  if (row != nullptr && row->state == KeyState::kRetired) {
+    SOTTO_RETURN_IF_ERROR(CheckUnsharedNeed(rows, order));
+  }
+  SOTTO_RETURN_IF_ERROR(table.Remove({order.generation, order.lock_out, order.actor, uncounted}));
+  if (row == nullptr) return absl::OkStatus();
+  // The schedule lets a host that was down trade this key for the new one. An operator ends that.
+  keys_.survey().NoteRemoved(row->id);
+  if (was_used || row->state == KeyState::kRetired) return keys_.cleanup().Destroy({row->id});
+  keeper_->agent().ForgetSecretOf(row->id);
+  return absl::OkStatus();
+}
+
+absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  SOTTO_RETURN_IF_ERROR(table->Read().status());
+  // A live member's row may be older than what it does.
+  Ask(table.get(), /*is_news=*/false, deadline);
+  absl::Status status = TryRemove(*table, order);
+  if (ErrorCode(status) == "KEY_STILL_NEEDED") {
+    Ask(table.get(), /*is_news=*/true, deadline);
+    status = TryRemove(*table, order);
+  }
+  SOTTO_RETURN_IF_ERROR(status);
+  Ask(table.get(), /*is_news=*/true, deadline);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<KeyEvent>> KeyOperations::KeyHistory(uint64_t limit) {
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  return table->History(limit);
+}
+
+// ---- verify -------------------------------------------------------------------------------------
+
+// Members refuse this node for its key, and none takes it in: the store is not to be set to what is
+// held here.
+absl::Status KeyOperations::CheckNotSplit() const {
+  const std::shared_ptr<const NodeView> view = node_->View();
+  const bool has_company = std::any_of(
+      view->members.begin(), view->members.end(),
+      [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
+  if (has_company) return absl::OkStatus();
+  const std::vector<Refusal> refusals = node_->Refusals();
+  const auto last = std::find_if(refusals.rbegin(), refusals.rend(), [](const Refusal& refusal) {
+    return refusal.code == "KEY_MISMATCH" && UnixMillis() - refusal.unix_ms < kMismatchMs;
+  });
+  if (last == refusals.rend()) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_MISMATCH", last->message);
+}
+
+absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
+                                                                const std::string& actor) {
+  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  bool repaired = false;
+  const absl::Status not_split = CheckNotSplit();
+  if (repair && not_split.ok()) {
+    const absl::Status status = keys_.repair().Restore(*table, actor);
+    repaired = status.ok();
+    if (!status.ok() && ErrorCode(status) != "KEY_STATE") return status;
+    if (repaired) {
+      Ask(table.get(), /*is_news=*/true, deadline);
+      AwaitMemberRows(*table, keys_.survey());
+    }
+  }
+  // Whoever has another store says by the key's id what it holds.
+  Ask(table.get(), /*is_news=*/false, deadline);
+  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table->Read());
+  std::vector<KeyCheck> checks;
+  const auto add = [&](std::string name, absl::Status status) {
+    checks.push_back({std::move(name), std::move(status), false});
+  };
+  add("the other members accept this node's key", not_split);
+  const KeyRow* active = rows.active();
+  add("the table has exactly one ACTIVE key",
+      active != nullptr ? absl::OkStatus()
+                        : CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
+                                     "the table ClusterKeys must have exactly one ACTIVE key"));
+  add("the table is as new as this node's keys",
+      IsBehind(rows, keeper_->agent().generation_seen())
+          ? Rollback(rows, keeper_->agent().generation_seen())
+          : absl::OkStatus());
+  for (const KeyRow& row : rows.keys) {
+    if (row.state == KeyState::kRemoved) continue;
+    absl::StatusOr<ClusterKeyRef> key = KeyOfRow(row, table->cluster(), keeper_->agent().policy());
+    absl::Status status = key.ok() ? SelfTestKey(**key) : key.status();
+    add(absl::StrCat("generation ", row.generation, " (", ToString(row.id),
+                     ") passes an encryption test"),
+        std::move(status));
+  }
+  add(absl::StrCat("the row ", rows.row, " holds the ACTIVE key"),
+      CheckSystemsRow(rows, table->cluster(), keeper_->agent().policy()));
+  add("the keys were not moved to another store", CheckNotMoved(rows));
+  const std::vector<LivingMember> living = keys_.survey().Living(rows);
+  // Hosts with a file each are made so.
+  if (table->database().dialect() != SqlDialect::kSqlite) {
+    add("every live member shares this store", CheckShared(rows, living));
+  }
+  add("every live member holds the ACTIVE key", [&]() -> absl::Status {
+    const std::vector<std::string> names =
+        active == nullptr ? std::vector<std::string>() : Lacking(rows, living, active->generation);
+    if (names.empty()) return absl::OkStatus();
+    return CodedError(
+        absl::StatusCode::kFailedPrecondition, "KEY_NOT_SPREAD",
+        absl::StrCat(absl::StrJoin(names, ", "), names.size() == 1 ? " lacks" : " lack",
+                     " generation ", active->generation));
+  }());
+  if (repaired) {
+    checks.insert(checks.begin(),
+                  {"the table and the Systems row were restored from this node's keys",
+                   absl::OkStatus(), true});
+  }
+  return checks;
+}
+
+}  // namespace sotto

@@ -1,0 +1,68 @@
+// What operators ask of the cluster's keys (key_admin.h), over the keeper's table and node.
+#ifndef SOTTO_CMD_AGENT_KEYS_KEY_OPERATIONS_H_
+#define SOTTO_CMD_AGENT_KEYS_KEY_OPERATIONS_H_
+
+#include <chrono>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/agent/keys/key_admin.h"
+#include "cmd/agent/keys/key_answers.h"
+#include "cmd/agent/keys/key_keeper.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+class KeyOperations final : public KeyAdmin {
+ public:
+  // Both borrowed; `store_url` without a password.
+  KeyOperations(KeyKeeper* keeper, Node* node, std::string store_url);
+
+  absl::StatusOr<KeyOverview> Keys(bool ask, bool removed) override;
+  absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) override;
+  absl::StatusOr<PrepareOutcome> ReplaceKey(const ReplaceOrder& order) override;
+  absl::Status ActivateKey(const ActivateOrder& order) override;
+  absl::Status RemoveKey(const RemoveOrder& order) override;
+  absl::StatusOr<std::vector<KeyEvent>> KeyHistory(uint64_t limit) override;
+  absl::StatusOr<std::vector<KeyCheck>> VerifyKeys(bool repair, const std::string& actor) override;
+
+ private:
+  // Gets the members' answers, and tells them what the table holds. With `is_news` false, answers
+  // of the last second are good enough. `table` null: the database is down. All queries of one
+  // request share its `deadline`.
+  void Ask(KeyTable* table, bool is_news, std::chrono::steady_clock::time_point deadline);
+  absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table,
+                                          std::chrono::steady_clock::time_point deadline);
+  void AddUnmet(const KeyRows& rows, KeyOverview* out) const;
+  void AddObstacles(const KeyRows& rows, const KeyReport& report, KeyOverview* out) const;
+  void AddKeys(const KeyRows& rows, bool removed, KeyOverview* out) const;
+  void AddHeldKeys(KeyOverview* out) const;
+  absl::StatusOr<KeyRows> ReadShared(KeyTable& table) const;
+  KeyAnswers Heard(const NodeView& view);
+  void AddMembers(const KeyRows& rows, KeyOverview* out);
+  absl::Status CheckUnsharedNeed(const KeyRows& rows, const RemoveOrder& order) const;
+  absl::Status TryRemove(KeyTable& table, const RemoveOrder& order);
+  absl::Status CheckUnsharedHold(const KeyRows& rows, const std::vector<LivingMember>& living,
+                                 const ActivateOrder& order, std::vector<std::string>* must) const;
+  absl::Status CheckNotSplit() const;
+  // Fails quickly if this node is evicted or the database is known to be down.
+  absl::StatusOr<std::shared_ptr<KeyTable>> UsableTable() const;
+
+  KeyKeeper* const keeper_;
+  KeyReconciler& keys_;
+  Node* const node_;
+  const std::string store_url_;
+  std::mutex ask_mutex_;  // one question at a time; guards what follows
+  std::chrono::steady_clock::time_point asked_;
+  std::pair<uint64_t, uint64_t> asked_about_;  // the active and the newest generation
+  std::mutex heard_mutex_;                     // guards what follows
+  KeyAnswers heard_;  // what each member said last, also of those who went away since
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_KEY_OPERATIONS_H_

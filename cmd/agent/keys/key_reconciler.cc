@@ -1,0 +1,398 @@
+#include "cmd/agent/keys/key_reconciler.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/cluster_key.h"
+#include "store/schema.h"
+#include "store/systems_table.h"
+
+namespace sotto {
+namespace {
+
+// A time further ahead than this was written by a wrong clock.
+constexpr int64_t kFutureMs = 3'600'000;
+// A live member writes its row at least this often.
+constexpr int64_t kRowLifeMs = 180'000;
+
+std::string KekOf(const NodeKeys& ring) {
+  const NodeKey* key = ring.Find(ring.sealing);
+  const std::optional<KekId> kek = key == nullptr ? std::nullopt : WrappingKekOf(key->wrapped);
+  return kek ? ToString(*kek) : std::string();
+}
+
+absl::Status RemarkOn(const KeyRows& rows) {
+  if (rows.same_key.empty()) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "KEY_OF_TWO_CLUSTERS",
+      absl::StrCat("the cluster ", absl::StrJoin(rows.same_key, ", "),
+                   " in this database uses the same key. Members of either cluster can decrypt the "
+                   "other's traffic, and a key change affects both"));
+}
+
+// Another writer came first. The next step sees its change.
+absl::Status UnlessRaced(const absl::Status& status) {
+  return ErrorCode(status) == "ROW_CHANGED" ? absl::OkStatus() : status;
+}
+
+}  // namespace
+
+KeyReconciler::KeyReconciler(KeyOptions options, KeyHost* host, std::shared_ptr<KeyAgent> agent)
+    : context_(std::move(options), host, std::move(agent)) {
+  report_.status = context_.options.table_status;
+  report_.from_cache = context_.options.from_cache;
+  report_.kek = KekOf(context_.agent->ring());
+}
+
+KeyReport KeyReconciler::Report() const {
+  const std::lock_guard lock(mutex_);
+  return report_;
+}
+
+// ---- one step -----------------------------------------------------------------------------------
+
+void KeyReconciler::Step() {
+  write_status_ = absl::OkStatus();
+  refresh_due_ = context_.ledger.ApplyToAgent() || refresh_due_;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = context_.host.Table();
+  absl::StatusOr<KeyLook> look =
+      table.ok() ? absl::StatusOr<KeyLook>(ReadTable(**table)) : table.status();
+  absl::Status status = look.ok() ? look->status : look.status();
+  const bool has_rows = look.ok() && look->read;
+  bool is_read = has_rows;
+  if (has_rows) {
+    Reconcile(&look->rows, **table);
+  } else {
+    const bool is_row_alone = IsNotAllowed(status);
+    if (is_row_alone) status = ReadRowAlone();
+    context_.agent->NoteTrouble(status);
+    is_read = is_row_alone && status.ok();
+    RefreshNode();
+  }
+  context_.store_away = !is_read;
+  // This also stores what the node learned from members while the database was down.
+  const absl::Status saved = context_.ledger.Save();
+  state_log_.Report(context_.host, "state_not_kept", saved, LogLevel::kWarn);
+  write_status_.Update(saved);
+  if (!write_status_.ok()) context_.host.Wake(KeyWake::kHint);
+  Publish(status, has_rows ? &look->rows : nullptr);
+  gossip_.AnswerHeld();
+  gossip_.SeekMissing();
+}
+
+// Exchanges the orders with the table, and only then takes its keys.
+KeyLook KeyReconciler::Look(KeyTable& table) {
+  using IfForeign = TableOrders::IfForeign;
+  TableOrders& orders = context_.orders;
+  KeyLook look;
+  absl::StatusOr<KeyRows> rows = orders.Attach(table, IfForeign::kSkip).Read();
+  if (!rows.ok()) {
+    look.status = rows.status();
+    return look;
+  }
+  if (orders.is_table_behind()) {
+    // A member that lacked the eviction may have updated these rows, so they prove no access.
+    for (const KeyMember& row : rows->members) {
+      if (row.name != context_.options.node && context_.roster.IsEvicted(row.name))
+        table.ForgetMember(row.name).IgnoreError();
+    }
+    // A node that sees a majority knows every CA of the cluster.
+    const IfForeign if_foreign =
+        context_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
+    write_status_.Update(orders.Attach(table, if_foreign).RunHook());
+  } else {
+    context_.evicted_rows.Observe(*rows, context_.host.UnixMs());
+  }
+  refresh_due_ = context_.ledger.ApplyToAgent() || refresh_due_;
+  look.status = repair_.Check(*rows);
+  if (!look.status.ok()) {
+    look.rows = *std::move(rows);
+    return look;
+  }
+  look = context_.agent->Judge(*std::move(rows));
+  // The key that was in use until now may be one that must be destroyed.
+  if (look.ring_changed) context_.ledger.ApplyToAgent();
+  refresh_due_ = refresh_due_ || look.ring_changed;
+  return look;
+}
+
+KeyLook KeyReconciler::ReadTable(KeyTable& table) {
+  KeyLook look = Look(table);
+  const auto read_again = [&] { look = Look(table); };
+  if (ErrorCode(look.status) == "KEY_TABLE_EMPTY") {
+    look.read = false;
+    look.status = table.Adopt(context_.agent->policy(), context_.options.node);
+    if (look.status.ok()) read_again();
+  }
+  if (repair_.Run(look, table)) read_again();
+  if (!look.read) return look;
+  ObserveMembers(look.rows);
+  if (context_.own_store && StoreTakenKeys(look.rows.newest(), table)) read_again();
+  if (look.read && survey_.RecordAnswers(look.rows, table)) read_again();
+  if (look.read && look.status.ok()) {
+    const absl::StatusOr<bool> removed = cleanup_.RemoveDestroyed(look.rows, table);
+    write_status_.Update(removed.status());
+    if (removed.value_or(false)) read_again();
+  }
+  if (look.read && look.external) FollowSystemsRow(&look, table);
+  return look;
+}
+
+void KeyReconciler::ObserveMembers(const KeyRows& rows) {
+  write_status_.Update(context_.ObserveMembers(rows));
+  const Roster::Census census = context_.roster.Get();
+  if (census.dead.empty()) context_.ledger.OnCaughtUp(census.live.empty() && census.left.empty());
+  const auto is_live = [&](const std::string& name) { return census.live.contains(name); };
+  if (std::any_of(known_at_start_.begin(), known_at_start_.end(), is_live)) {
+    context_.has_met_known_host = true;
+  }
+  // If every node asked at each join, every member would answer every other. So a node asks ahead
+  // of a key change only where the rows do not show who shares its store, and asks members of
+  // earlier releases whether they can receive keys.
+  const StoreSharing sharing = context_.sharing.Get();
+  const bool rows_tell = sharing.one_machine && sharing.unsure.empty();
+  if (!rows_tell && context_.sharing.WantsAnswers(context_.host.SteadyMs())) survey_.Ask({});
+  std::vector<std::string> unasked;
+  for (const std::string& name : census.unasked) {
+    if (sharing.apart.contains(name)) unasked.push_back(name);
+  }
+  if (unasked.empty()) return;
+  if (survey_.SinceLastAsk() >= 2 * KeyHost::kAskTimeoutMs) survey_.Ask({}, std::move(unasked));
+  context_.host.Wake(KeyWake::kHint);
+}
+
+// A key from a member is in this store before the node reports that it holds the key.
+bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
+  absl::Status status;
+  const std::vector<NodeKey> taken = context_.agent->TakenKeys();
+  for (const NodeKey& key : taken) {
+    KeyTable::PrepareParams params{key.key, key.automatic, kActorMember, /*own_store=*/true};
+    params.before_row = [this, &key](const ClusterKey& /*stored*/) {
+      SOTTO_RETURN_IF_ERROR(context_.agent->NoteStored(key));
+      return context_.ledger.Save();
+    };
+    status.Update(context_.orders.Attach(table, TableOrders::IfForeign::kSkip)
+                      .TakeOver(context_.agent->policy(), params, newest++));
+  }
+  if (ErrorCode(status) == "KEY_RETURNS") return false;  // the agent drops such a key
+  if (!status.ok()) {
+    context_.agent->KeepTaken();
+    context_.host.Wake(KeyWake::kHint);
+  }
+  taken_log_.Report(context_.host, "key_not_stored", UnlessRaced(status), LogLevel::kError);
+  write_status_.Update(UnlessRaced(status));
+  return !taken.empty() && status.ok();
+}
+
+// Somebody has written a new key into the Systems row.
+void KeyReconciler::FollowSystemsRow(KeyLook* look, KeyTable& table) {
+  if (context_.sharing.WantsAnswers(context_.host.SteadyMs())) survey_.Ask({});
+  if (survey_.AnyOpen() != 0) return;
+  if (const absl::Status reach = CheckReach(look->rows); !reach.ok()) {
+    look->status = WithContext(
+        reach, absl::StrCat("the row ", look->rows.row, " holds a new key, which is not used"));
+    return;
+  }
+  // The new value would otherwise block an urgent replacement, or a rotation that has begun.
+  const bool makes_room = look->rows.next() != nullptr ||
+                          context_.ledger.Verdict(context_.agent->ring().sealing) != KeyMark::kNone;
+  look->status = table.TakeExternal(context_.agent->policy(), makes_room);
+  if (!look->status.ok()) return;
+  context_.host.Log({LogLevel::kInfo,
+                     "key_written_by_hand",
+                     {{"row", look->rows.row}, {"store", table.database().display_url()}}});
+  *look = Look(table);
+}
+
+// For a database role that may not create sotto's tables. A change of the Systems row is only
+// reported, because no node could tell when all have the new key.
+absl::Status KeyReconciler::ReadRowAlone() {
+  SystemsTable table(context_.host.database());
+  SOTTO_ASSIGN_OR_RETURN(const StoredKey stored,
+                         LoadClusterKey(table, context_.options.cluster, context_.agent->policy()));
+  context_.ledger.NoteRowKey(stored.key->id());
+  const NodeKeys ring = context_.agent->ring();
+  const NodeKey* key = ring.Find(ring.sealing);
+  if (key != nullptr && key->key->secret() == stored.key->secret()) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, "KEY_CHANGED",
+      absl::StrCat("the database row ", stored.row, " holds the key ", ToString(stored.key->id()),
+                   ", but this node encrypts with ", ToString(ring.sealing),
+                   ". The key cannot be changed while the database lacks sotto's own tables"));
+}
+
+void KeyReconciler::Reconcile(KeyRows* rows, KeyTable& table) {
+  DropExpiredRows(*rows, table);
+  Adjust(rows);
+  const std::optional<KeyGossip::Sighting> in_use = gossip_.reports().in_use;
+  if (removals_.Apply(in_use ? std::optional(in_use->id) : std::nullopt, rows, table)) {
+    refresh_due_ = true;
+  }
+  const std::optional<KeyGossip::Sighting> announced = gossip_.reports().announced;
+  if (announced && context_.agent->DropUnnumbered(announced->id)) refresh_due_ = true;
+  // The node's generation is on disk before it encrypts with a newer key.
+  if (refresh_due_) write_status_.Update(context_.ledger.Save());
+  RefreshNode();
+  if (context_.options.cache != nullptr) context_.options.cache->Note(context_.agent->ring());
+  if (!refresh_due_) Acknowledge(*rows, table);
+  const std::optional<RotationPlan> plan = driver_.Drive(*rows, table);
+  cleanup_.Finish(*rows);
+  // The node stops decrypting with a destroyed key before it confirms the destruction.
+  if (context_.ledger.ApplyToAgent()) {
+    refresh_due_ = true;
+    RefreshNode();
+  }
+  if (!plan) return;
+  blocked_log_.Report(context_.host, "rotation_blocked", plan->blocked,
+                      plan->by_design ? LogLevel::kInfo : LogLevel::kWarn);
+  const std::lock_guard lock(mutex_);
+  report_.blocked = plan->blocked;
+  report_.by_design = plan->by_design;
+  report_.waits_for = plan->waits_for;
+  report_.remark = RemarkOn(*rows);
+}
+
+void KeyReconciler::Adjust(KeyRows* rows) {
+  context_.DropUncounted(rows);
+  if (rows->active() == nullptr) return;
+  const int64_t now_ms = context_.host.UnixMs();
+  const int64_t since_ms = context_.ledger.ActiveSince(*rows->active(), now_ms);
+  bool was_clock_ahead = false;
+  for (auto key = rows->keys.rbegin(); key != rows->keys.rend(); ++key) {
+    if (key->state == KeyState::kRetired && was_clock_ahead) {
+      key->retire_at_ms =
+          std::min(key->retire_at_ms, since_ms + context_.options.rotation.retire_after_ms);
+    }
+    was_clock_ahead = was_clock_ahead || key->activated_ms > now_ms + kFutureMs;
+    if (key->state == KeyState::kActive) key->activated_ms = since_ms;
+  }
+}
+
+// The rows of hosts that are gone would otherwise keep old keys in a shared table indefinitely.
+void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
+  const Roster::Census census = context_.roster.Get();
+  const std::string& node = context_.options.node;
+  if (!census.has_met_member || context_.host.View()->leader != node) return;
+  const int64_t keep_ms = std::max(context_.roster.options().keep_dead_ms, kRowLifeMs);
+  for (const KeyMember& row : rows.members) {
+    if (row.name == node || census.Knows(row.name)) continue;
+    // On failure the next step tries again.
+    if (table.Now() - row.last_seen_ms > keep_ms) table.ForgetMember(row.name).IgnoreError();
+  }
+}
+
+void KeyReconciler::RefreshNode() {
+  if (!refresh_due_) return;
+  const NodeKeys ring = context_.agent->ring();
+  const absl::Status status = context_.host.RefreshKeys();
+  refresh_due_ = !status.ok();
+  LogRecord record{
+      status.ok() ? LogLevel::kInfo : LogLevel::kError,
+      "keys_changed",
+      {{"sealing", ToString(ring.sealing)},
+       {"generation", absl::StrCat(ring.sealing_generation())},
+       {"held", absl::StrJoin(ring.keys, ",", [](std::string* out, const NodeKey& key) {
+          absl::StrAppend(out, key.key->generation());
+        })}}};
+  if (!status.ok()) record.fields.emplace_back("message", std::string(status.message()));
+  context_.host.Log(record);
+}
+
+void KeyReconciler::Acknowledge(const KeyRows& rows, KeyTable& table) {
+  const std::lock_guard lock(row_mutex_);
+  const int64_t now_ms = table.Now();
+  if (has_left_ || !context_.agent->NeedsAck(rows, now_ms)) return;
+  ack_log_.Report(context_.host, "key_not_acknowledged",
+                  table.Acknowledge(context_.agent->Ack(now_ms)), LogLevel::kWarn);
+}
+
+// ---- reporting ----------------------------------------------------------------------------------
+
+void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
+  const NodeKeys ring = context_.agent->ring();
+  if (status.ok() && !store_log_.code().empty()) {
+    context_.host.Log({LogLevel::kInfo, "store_ok", {{"key", ToString(ring.sealing)}}});
+  }
+  store_log_.Report(context_.host, "store_trouble", status, LogLevel::kError);
+  damage_log_.Report(context_.host, "state_recovered", context_.ledger.damage(), LogLevel::kWarn);
+  gossip_.SetWriteStatus(write_status_.ok() ? write_status_
+                                            : CodedError(write_status_.code(), "STATE_UNWRITABLE",
+                                                         std::string(write_status_.message())));
+  const KeyRows none;
+  std::vector<Unmet> unmet = FindUnmet(rows != nullptr ? *rows : none);
+  const std::lock_guard lock(mutex_);
+  report_.status = status;
+  report_.unmet = std::move(unmet);
+  report_.kek = KekOf(ring);
+  if (!context_.store_away) report_.from_cache = false;
+  if (status.ok()) report_.last_read_ms = context_.host.UnixMs();
+  if (rows == nullptr) report_.waits_for.clear();
+}
+
+std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
+  std::vector<Unmet> unmet;
+  const KeyGossip::Reports reports = gossip_.reports();
+  const KeyReport report = Report();
+  const KeyId key = context_.agent->ring().sealing;
+  if (const KeyMark mark = context_.ledger.Verdict(key); mark != KeyMark::kNone) {
+    unmet.push_back(KeyStillInUse(ToString(key), mark >= KeyMark::kLeaked,
+                                  report.waits_for.empty() ? reports.waits_for : report.waits_for,
+                                  report.blocked.ok() ? report.status : report.blocked));
+  } else if (context_.ledger.HasLeak()) {
+    const std::set<std::string> absent = cleanup_.DownAnywhere(rows);
+    std::vector<std::string> down;
+    for (std::string& name : cleanup_.Needing(rows)) {
+      if (absent.contains(name)) down.push_back(std::move(name));
+    }
+    std::vector<std::string> behind = reports.waits_for;
+    std::erase_if(behind, [&](const std::string& name) { return absent.contains(name); });
+    unmet.push_back(KeysStillNeeded(down, behind));
+  } else if (std::vector<std::string> names = cleanup_.Uninformed(rows); !names.empty()) {
+    unmet.push_back(KeysNotConfirmed(std::move(names)));
+  }
+  if (auto hosts = context_.evicted_rows.Writing(context_.roster); !hosts.empty()) {
+    unmet.push_back(StoreUsedByEvicted(std::move(hosts)));
+  }
+  if (auto hosts = context_.evicted_rows.WithAccess(); !hosts.empty()) {
+    unmet.push_back(StoreStillReadable(std::move(hosts)));
+  }
+  if (!reports.write_status.ok()) {
+    unmet.push_back(StateNotWritten(context_.options.node, reports.write_status));
+  }
+  if (const absl::Status damage = context_.ledger.damage(); !damage.ok()) {
+    const std::set<std::string> dead = context_.roster.Get().dead;
+    unmet.push_back(StateDamaged(damage, {dead.begin(), dead.end()}));
+  }
+  return unmet;
+}
+
+// ---- for operators ------------------------------------------------------------------------------
+
+absl::Status KeyReconciler::CheckReach(const KeyRows& rows, const std::vector<std::string>& skip) {
+  // A member may have joined since the last step. That step reports a failed write.
+  context_.ObserveMembers(rows).IgnoreError();
+  return CheckShared(rows, survey_.Living(rows), context_.Sharing(/*for_operator=*/true), skip);
+}
+
+absl::Status KeyReconciler::GiveUpRow() {
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.host.Table());
+  const std::lock_guard lock(row_mutex_);
+  has_left_ = true;
+  return table->ForgetMember(context_.options.node).status();
+}
+
+absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
+  const bool was_counted = context_.roster.Forget(name);
+  const bool was_apart = context_.sharing.Forget(name);
+  context_.host.Wake(KeyWake::kNow);
+  SOTTO_RETURN_IF_ERROR(context_.roster.Save());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.host.Table());
+  SOTTO_ASSIGN_OR_RETURN(const bool had_row, table->ForgetMember(name));
+  return had_row || was_apart || was_counted;
+}
+
+}  // namespace sotto

@@ -1,0 +1,105 @@
+// Key management of one node, without a thread or a clock (docs/internals/rotation.md, decision
+// 0028).
+//
+// Each Step reads the key table, gives the node its key ring, stores what members sent, and works
+// toward what the orders and the schedule require. The last good ring stays in use whatever happens
+// to the database. KeyKeeper runs the steps in a daemon; the simulator runs the same code.
+// Threads: Step from one thread, and it blocks on the database. The rest from any thread.
+// Ownership: the host is borrowed.
+#ifndef SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_
+#define SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_
+
+#include <chrono>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_gossip.h"
+#include "cmd/agent/keys/key_removals.h"
+#include "cmd/agent/keys/key_survey.h"
+#include "cmd/agent/keys/leak_cleanup.h"
+#include "cmd/agent/keys/rotation_driver.h"
+#include "cmd/agent/keys/table_repair.h"
+#include "cmd/agent/keys/unmet.h"
+
+namespace sotto {
+
+// The result of the last step.
+struct KeyReport {
+  absl::Status status;      // OK, or what is wrong with the table, the row or the database
+  bool from_cache = false;  // the keys are from the cache; the table has not been read since
+  std::string kek;          // the KEK that wraps the table's active key; empty: none
+  absl::Status blocked;     // what prevents a key change that is due
+  bool by_design = false;   // `blocked` needs no repair
+  absl::Status remark;      // KEY_OF_TWO_CLUSTERS
+  std::vector<std::string> waits_for;  // live members that lack the next key
+  std::vector<Unmet> unmet;
+  int64_t last_read_ms = 0;                // Unix time of the last step without an error
+  std::chrono::microseconds read_time{0};  // how long the last step took; set by KeyKeeper
+};
+
+class KeyReconciler {
+ public:
+  KeyReconciler(KeyOptions options, KeyHost* host, std::shared_ptr<KeyAgent> agent);
+
+  // Call it at the start, every `poll`, and when the host is asked to wake it.
+  void Step();
+  KeyReport Report() const;
+
+  // The table's rows as planning sees them: without uncounted members, with the key's true age.
+  void Adjust(KeyRows* rows);
+  // What the orders require and the members' answers do not confirm.
+  std::vector<Unmet> FindUnmet(const KeyRows& rows) const;
+  // Whether a key made in this store reaches every live member except the programs in `skip`.
+  absl::Status CheckReach(const KeyRows& rows, const std::vector<std::string>& skip = {});
+  // This node leaves the cluster: its row is deleted and not written again.
+  absl::Status GiveUpRow();
+  // An operator says that the host will not return. Returns whether it was known.
+  absl::StatusOr<bool> Forget(const std::string& name);
+
+  KeyContext& context() { return context_; }
+  KeyGossip& gossip() { return gossip_; }
+  KeySurvey& survey() { return survey_; }
+  RotationDriver& driver() { return driver_; }
+  LeakCleanup& cleanup() { return cleanup_; }
+  TableRepair& repair() { return repair_; }
+
+ private:
+  KeyLook Look(KeyTable& table);
+  KeyLook ReadTable(KeyTable& table);
+  bool StoreTakenKeys(uint64_t newest, KeyTable& table);
+  void FollowSystemsRow(KeyLook* look, KeyTable& table);
+  absl::Status ReadRowAlone();
+  void RefreshNode();
+  void Acknowledge(const KeyRows& rows, KeyTable& table);
+  void Reconcile(KeyRows* rows, KeyTable& table);
+  void ObserveMembers(const KeyRows& rows);
+  void DropExpiredRows(const KeyRows& rows, KeyTable& table);
+  void Publish(const absl::Status& status, const KeyRows* rows);
+
+  KeyContext context_;
+  KeyRemovals removals_{&context_};
+  KeyGossip gossip_{&context_, &removals_};
+  KeySurvey survey_{&context_};
+  RotationDriver driver_{&context_, &gossip_, &survey_};
+  LeakCleanup cleanup_{&context_, &survey_};
+  TableRepair repair_{&context_, &survey_};
+
+  mutable std::mutex mutex_;  // guards report_
+  KeyReport report_;
+  std::mutex row_mutex_;  // held while this node's row is written or deleted; guards has_left_
+  bool has_left_ = false;
+
+  // By Step alone.
+  bool refresh_due_ = false;  // the node does not have the agent's ring yet
+  const std::vector<std::string> known_at_start_ = context_.roster.Down();
+  absl::Status write_status_;  // the first write of this step that failed
+  StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_

@@ -1,0 +1,282 @@
+#include "cmd/agent/keys/key_startup.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/keys/key_cache.h"
+#include "cmd/agent/keys/key_lineage.h"
+#include "cmd/agent/keys/table_orders.h"
+#include "cmd/agent/keys/table_repair.h"
+#include "cmd/agent/settings.h"
+#include "cmd/agent/temporary_error.h"
+#include "crypto/kek/envelope.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_macros.h"
+#include "store/open_store.h"
+#include "store/schema.h"
+#include "store/systems_table.h"
+#include "store/tables/key_table.h"
+#include "store/tables/local_server.h"
+
+namespace sotto {
+namespace {
+
+KeyCachePlace KeyCachePlaceOf(const AgentConfig& config) {
+  return {config.node.state_dir, config.node.cluster, config.node.name};
+}
+
+bool UsesKeyCache(const AgentConfig& config) { return config.store.when_down == "cached"; }
+
+// A node that knows members on other hosts must not generate a key. That would split the cluster.
+bool KnowsOtherMachines(const AgentConfig& config, const std::vector<KnownPeer>& peers) {
+  for (const KnownPeer& peer : peers) {
+    for (const Endpoint& address : peer.addresses) {
+      if (IsOutsideThisMachine(ToString(address), config.gossip.bind)) return true;
+    }
+  }
+  return false;
+}
+
+// Reads the keyring from the key cache.
+absl::StatusOr<NodeKeys> ReadCache(const AgentConfig& config, const KekRing& keks,
+                                   uint64_t generation_seen) {
+  SOTTO_ASSIGN_OR_RETURN(const KeyCache cache,
+                         ReadKeyCache(KeyCachePlaceOf(config), keks, UnixSeconds()));
+  if (cache.active()->generation() < generation_seen) {
+    return CodedError(
+        absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+        absl::StrCat(KeyCachePlaceOf(config).path(),
+                     ": the cached cluster key is out of date: it is generation ",
+                     cache.active()->generation(), ", but this node has already used generation ",
+                     generation_seen));
+  }
+  NodeKeys ring;
+  ring.sealing = cache.active()->id();
+  for (const CachedKey& cached : cache.keys) {
+    SOTTO_ASSIGN_OR_RETURN(std::string wrapped, WrapKey(*cached.key, *keks.active()));
+    ring.keys.push_back({cached.key, cached.state, std::move(wrapped)});
+  }
+  std::sort(ring.keys.begin(), ring.keys.end(), [](const NodeKey& one, const NodeKey& other) {
+    return one.key->generation() > other.key->generation();
+  });
+  return ring;
+}
+
+std::shared_ptr<KeyAgent> MakeAgent(const KeyStartup& start, const KeyPolicy& policy,
+                                    NodeKeys ring) {
+  return std::make_shared<KeyAgent>(
+      KeyAgent::Options{start.config.node.cluster, start.config.node.name, policy,
+                        start.state->removed_keys(), KeyLineage::Load(start.state->folder())},
+      std::move(ring));
+}
+
+// Starts from the key cache after the database failed with `table_status`. Returns that error if
+// the cache is unusable or the failure needs an operator.
+absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& table_status,
+                               FirstKeys* keys) {
+  const AgentConfig& config = start.config;
+  const LogSink& log = start.log;
+  const bool is_away = IsTemporary(table_status);
+  if (!is_away || !UsesKeyCache(config) || keys->policy.keks == nullptr) return table_status;
+  absl::StatusOr<NodeKeys> ring =
+      ReadCache(config, *keys->policy.keks, keys->policy.generation_seen);
+  if (!ring.ok()) {
+    log({LogLevel::kWarn,
+         "key_cache_unusable",
+         {{"code", ErrorCode(ring.status())}, {"message", std::string(ring.status().message())}}});
+    return table_status;
+  }
+  keys->table_status = table_status;
+  keys->from_cache = true;
+  log({LogLevel::kWarn,
+       "started_from_key_cache",
+       {{"code", ErrorCode(table_status)},
+        {"message", std::string(table_status.message())},
+        {"key", ToString(ring->sealing)}}});
+  keys->agent = MakeAgent(start, keys->policy, *std::move(ring));
+  return absl::OkStatus();
+}
+
+// Reads the key from the Systems row. Creates a missing key if this node is allowed to.
+absl::StatusOr<StoredKey> KeyOfSystems(const KeyStartup& start, const FirstKeys& keys) {
+  const AgentConfig& config = start.config;
+  const LogSink& log = start.log;
+  SystemsTable systems(keys.database);
+  if (start.is_read_only) return LoadClusterKey(systems, config.node.cluster, keys.policy);
+  SOTTO_ASSIGN_OR_RETURN(StoredKey key,
+                         LoadOrCreateClusterKey(systems, config.node.cluster, keys.policy));
+  if (key.created) {
+    log({LogLevel::kInfo,
+         "key_created",
+         {{"key", ToString(key.key->id())}, {"row", key.row}, {"store", systems.DisplayUrl()}}});
+  }
+  if (key.created && !config.gossip.join.empty() && IsLocalServer(config.store.url)) {
+    log({LogLevel::kWarn,
+         "key_may_be_alone",
+         {{"message",
+           "this node created a new cluster key. The nodes in gossip.join will reject this node "
+           "unless they share its database. To use their key, run `sotto keys import --prepared "
+           "--from FILE`, then `sotto keys activate FINGERPRINT`"}}});
+  }
+  return key;
+}
+
+void UseSingleKey(const KeyStartup& start, ClusterKeyRef key, FirstKeys* keys) {
+  NodeKeys ring;
+  ring.sealing = key->id();
+  ring.keys.push_back({std::move(key), KeyState::kActive, ""});
+  keys->agent = MakeAgent(start, keys->policy, std::move(ring));
+}
+
+// For a database role that may not use the key table.
+absl::Status StartWithRowAlone(const KeyStartup& start, const absl::Status& why, FirstKeys* keys) {
+  SOTTO_ASSIGN_OR_RETURN(StoredKey key, KeyOfSystems(start, *keys));
+  UseSingleKey(start, std::move(key.key), keys);
+  start.log({LogLevel::kWarn,
+             "no_key_table",
+             {{"code", ErrorCode(why)}, {"message", std::string(why.message())}}});
+  return absl::OkStatus();
+}
+
+// Takes the keys of the table, or that of Systems if the table is missing or empty. The keeper
+// fills the table later.
+absl::Status PeekAtTable(const KeyStartup& start, FirstKeys* keys) {
+  KeyTable table(keys->database, start.config.node.cluster);
+  keys->agent = MakeAgent(start, keys->policy, NodeKeys());
+  const KeyLook look = keys->agent->Look(table);
+  if (!keys->agent->ring().keys.empty()) {
+    return IsServerStore(start.config) ? CheckKeyAtStart(*keys->agent, start.state->folder(), table)
+                                       : absl::OkStatus();
+  }
+  const std::string code = ErrorCode(look.status);
+  if (code != "KEY_TABLE_EMPTY" && code != "DB_TABLE_MISSING") return look.status;
+  SOTTO_ASSIGN_OR_RETURN(StoredKey stored, KeyOfSystems(start, *keys));
+  KeyRows first;
+  first.keys.emplace_back();
+  first.keys.back().generation = std::max<uint64_t>(stored.key->generation(), 1);
+  first.keys.back().state = KeyState::kActive;
+  const uint64_t seen = keys->policy.generation_seen;
+  if (IsBehind(first, seen)) return Rollback(first, seen);
+  UseSingleKey(start, std::move(stored.key), keys);
+  return absl::OkStatus();
+}
+
+// Reads the key table for the first time. If it has no row for this cluster, it adopts the key from
+// the Systems row.
+absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
+  const AgentConfig& config = start.config;
+  const LogSink& log = start.log;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
+                         OpenKeyTable(keys->database, config.node.cluster));
+  keys->agent = MakeAgent(start, keys->policy, NodeKeys());
+  KeyLook look = keys->agent->Look(*table);
+  if (ErrorCode(look.status) == "KEY_TABLE_EMPTY") {
+    SOTTO_RETURN_IF_ERROR(KeyOfSystems(start, *keys).status());
+    SOTTO_RETURN_IF_ERROR(table->Adopt(keys->policy, config.node.name));
+    look = keys->agent->Look(*table);
+  }
+  const std::string code = ErrorCode(look.status);
+  if ((code == "KEY_ROLLBACK" || code == "KEY_RETURNS") && start.accept_rollback) {
+    keys->agent->AcceptRollback();
+    look = keys->agent->Look(*table);
+    // Keep the stored generation if the table has no usable key.
+    if (keys->agent->ring().keys.empty()) return look.status;
+    SOTTO_RETURN_IF_ERROR(start.state->AcceptRollbackTo(keys->agent->ring().sealing_generation()));
+    log({LogLevel::kWarn,
+         "rollback_accepted",
+         {{"generation", absl::StrCat(keys->agent->ring().sealing_generation())}}});
+  }
+  // An invalid Systems row does not prevent the start if the key table has keys.
+  if (keys->agent->ring().keys.empty()) {
+    if (IsServerStore(config)) RecordRefusedStart(*keys->agent, *table);
+    return look.status;
+  }
+  if (IsServerStore(config) && !start.accept_rollback) {
+    SOTTO_RETURN_IF_ERROR(CheckKeyAtStart(*keys->agent, start.state->folder(), *table));
+  }
+  keys->table_status = look.status;
+  // Write the row before this node appears alive, so that members know that it shares the database.
+  const absl::Status acknowledged = table->Acknowledge(keys->agent->Ack(table->Now()));
+  if (!acknowledged.ok()) {
+    log({LogLevel::kWarn,
+         "key_not_acknowledged",
+         {{"code", ErrorCode(acknowledged)}, {"message", std::string(acknowledged.message())}}});
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks) {
+  const AgentConfig& config = start.config;
+  FirstKeys keys;
+  keys.policy = KeyPolicyOf(config, std::move(keks));
+  keys.policy.generation_seen = start.state->key_generation();
+  // On a server, all hosts find the same key, whoever created it. A node that has used a key and
+  // finds none has lost it, and a new one would start a second cluster.
+  const bool is_first =
+      IsServerStore(config) || (MayMintKey(config) && !KnowsOtherMachines(config, start.peers));
+  keys.policy.may_create = keys.policy.generation_seen == 0 && is_first && !start.is_read_only;
+  const StoreOptions options = StoreOptionsOf(config);
+  SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
+  absl::Status status = CheckStore(*keys.database, options.create);
+  if (start.is_read_only) {
+    SOTTO_RETURN_IF_ERROR(status);
+    status = PeekAtTable(start, &keys);
+  } else if (status.ok()) {
+    status = ReadTable(start, &keys);
+  }
+  if (status.ok()) return keys;
+  SOTTO_RETURN_IF_ERROR(IsNotAllowed(status) ? StartWithRowAlone(start, status, &keys)
+                                             : StartWithoutTable(start, status, &keys));
+  return keys;
+}
+
+absl::Status RecordStart(const KeyAgent& agent, NodeState* state) {
+  return state->BumpWithKeys(agent.generation_seen(), agent.removed()).status();
+}
+
+std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {
+  if (!UsesKeyCache(start.config)) return nullptr;
+  auto cache = std::make_unique<KeyCacheKeeper>(KeyCachePlaceOf(start.config), start.log);
+  cache->SetKeks(keys.policy.keks);
+  if (!keys.from_cache) cache->Note(keys.agent->ring());
+  return cache;
+}
+
+std::shared_ptr<KeyKeeper> MakeKeyKeeper(const KeyStartup& start, const FirstKeys& keys,
+                                         KeyCacheKeeper* cache) {
+  const AgentConfig& config = start.config;
+  KeyKeeper::Options options;
+  options.cluster = config.node.cluster;
+  options.node = config.node.name;
+  options.poll = std::chrono::milliseconds(config.store.poll.millis());
+  options.rotation.interval_ms = config.rotation.interval.millis();
+  options.rotation.retire_after_ms = config.rotation.retire_after.millis();
+  options.frames_max = static_cast<uint64_t>(config.rotation.frames_max);
+  options.table_status = keys.table_status;
+  options.from_cache = keys.from_cache;
+  if (!start.is_read_only) options.log = start.log;
+  options.state = start.state;
+  options.cache = cache;
+  options.may_create_tables = StoreOptionsOf(config).create;
+  options.sharing.one_machine = !IsServerStore(config);
+  options.sharing.local_server = IsLocalServer(config.store.url);
+  options.sharing.state_dir = config.node.state_dir;
+  options.sharing.poll = options.poll;
+  options.roster = {config.node.state_dir, config.gossip.protocol.keep_dead.millis(),
+                    config.gossip.protocol.keep_left.millis()};
+  for (const KnownPeer& peer : start.peers) {
+    options.sharing.known.push_back(peer.name);
+    options.roster.peers[peer.name] =
+        std::max<int64_t>(UnixSeconds() - peer.seen_unix_s, 0) * 1'000;
+  }
+  return std::make_shared<KeyKeeper>(std::move(options), keys.database, keys.agent);
+}
+
+}  // namespace sotto

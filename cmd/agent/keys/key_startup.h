@@ -1,0 +1,57 @@
+// Reads the cluster keys for the start of a node, and creates the keeper that maintains them.
+//
+// Threads: as plain functions; they block on the disk and the database.
+#ifndef SOTTO_CMD_AGENT_KEYS_KEY_STARTUP_H_
+#define SOTTO_CMD_AGENT_KEYS_KEY_STARTUP_H_
+
+#include <memory>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/agent/agent_config.h"
+#include "cmd/agent/keys/key_agent.h"
+#include "cmd/agent/keys/key_cache_keeper.h"
+#include "cmd/agent/keys/key_keeper.h"
+#include "gossip/base/log.h"
+#include "store/files/node_state.h"
+#include "store/files/peer_book.h"
+#include "store/sql/database.h"
+
+namespace sotto {
+
+struct KeyStartup {
+  AgentConfig config;
+  std::shared_ptr<NodeState> state;
+  std::vector<KnownPeer> peers;  // remembered from earlier runs
+  LogSink log = [](const LogRecord&) {};
+  bool accept_rollback = false;  // trust a database that is older than this node, once
+  // Write no key to the database before the node runs, and let the keeper use the node's log.
+  bool is_read_only = false;
+};
+
+struct FirstKeys {
+  std::shared_ptr<Database> database;  // may be down
+  KeyPolicy policy;
+  std::shared_ptr<KeyAgent> agent;
+  absl::Status table_status;  // what is wrong with the database, although there are keys to use
+  bool from_cache = false;
+};
+
+// If the database is down, the keys come from the key cache, unless store.when_down forbids that.
+absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks);
+
+// Raises the boot number, which must be on disk before the node sends anything. The same write
+// stores the key generation and the removed keys, so that a later start detects a rollback.
+absl::Status RecordStart(const KeyAgent& agent, NodeState* state);
+
+// Null if store.when_down forbids the cache.
+std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys);
+
+// The keeper starts to work when a node takes its courier. `cache` may be null, and is borrowed.
+std::shared_ptr<KeyKeeper> MakeKeyKeeper(const KeyStartup& start, const FirstKeys& keys,
+                                         KeyCacheKeeper* cache);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_KEY_STARTUP_H_

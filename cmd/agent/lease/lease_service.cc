@@ -1,0 +1,221 @@
+#include "cmd/agent/lease/lease_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_join.h"
+#include "cmd/agent/lease/boot_clock.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/lease/lease_text.h"
+#include "gossip/node.h"
+#include "gossip/wire/lease_codec.h"
+#include "store/files/checked_file.h"
+#include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
+
+namespace sotto {
+namespace {
+
+std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::string>& text) {
+  const absl::StatusOr<std::string> body =
+      CheckedBody(InfoOf(StateFile::kLeases).header, text.value_or(""));
+  std::string bytes;
+  if (!body.ok() || !absl::Base64Unescape(*body, &bytes)) return std::nullopt;
+  return lease::DecodeState(bytes);
+}
+
+}  // namespace
+
+bool IsStoredLockVoter(const std::string& state_dir, const std::string& name) {
+  const auto state =
+      ParseLeaseFile(ReadPlainFile(StateDirectory(state_dir).PathOf(StateFile::kLeases)));
+  const lease::NamedVoter* voter = state ? state->list.Find(name) : nullptr;
+  return voter != nullptr && voter->id == state->id;
+}
+
+LeaseService::LeaseService(Options options)
+    : options_(std::move(options)),
+      path_(StateDirectory(options_.state_dir).PathOf(StateFile::kLeases)) {
+  LeaseDriver::Host host{
+      .name = options_.name,
+      .seed = options_.seed,
+      .now = BootNow,
+      .wake = [this] { Wake(); },
+      .view = [this] { return node_->View(); },
+      .send = [this](const std::string& member,
+                     std::string payload) { node_->SendLeaseDatagram(member, std::move(payload)); },
+      .store = [this](const lease::StoredState& state) { Store(state); },
+      .post = options_.post_callback,
+      .is_evicted = options_.is_evicted,
+      .on_change = std::bind_front(&LeaseService::OnHolderChange, this)};
+  lease::StoredState state = Load();
+  runs_at_start_ = state.had_voters || state.list.exists();
+  logged_rank_ = state.list.rank;
+  if (state.handle_key.empty()) {
+    state.handle_key.assign(options_.new_handle_key.begin(), options_.new_handle_key.end());
+  }
+  driver_ = std::make_shared<LeaseDriver>(std::move(host), std::move(state));
+}
+
+void LeaseService::Begin() {
+  if (runs_at_start_) Wake();
+}
+
+// ---- the file -----------------------------------------------------------------------------------
+
+lease::StoredState LeaseService::Load() {
+  has_marker_ = StateDirectory(options_.state_dir).Has(StateFile::kLockVoters);
+  const absl::StatusOr<std::string> text = ReadPlainFile(path_);
+  if (absl::IsNotFound(text.status())) return {.had_voters = has_marker_};
+  read_failure_ = text.status();
+  if (std::optional<lease::StoredState> state = ParseLeaseFile(text)) {
+    state->had_voters = has_marker_;
+    return *std::move(state);
+  }
+  const std::string message =
+      text.ok() ? path_ + " is damaged, so this host does not vote. See `sotto lock voters`"
+                : std::string(text.status().message()) + ". Repair the file and restart";
+  options_.log(
+      {LogLevel::kWarn, "lock_state_lost", {{"code", "STATE_CORRUPT"}, {"message", message}}});
+  return {.had_voters = true};
+}
+
+absl::Status LeaseService::Write(const lease::StoredState& state) {
+  SOTTO_RETURN_IF_ERROR(read_failure_);
+  if (!has_marker_ && (state.had_voters || state.list.exists())) {
+    SOTTO_RETURN_IF_ERROR(StateDirectory(options_.state_dir).Write(StateFile::kLockVoters, ""));
+    has_marker_ = true;
+  }
+  return StateDirectory(options_.state_dir)
+      .Write(StateFile::kLeases, absl::Base64Escape(lease::EncodeState(state)) + "\n");
+}
+
+void LeaseService::Store(const lease::StoredState& state) {
+  if (const lease::ListRank before = std::exchange(logged_rank_, state.list.rank);
+      before != logged_rank_) {
+    if (state.list.Find(options_.name) == nullptr) {
+      const std::lock_guard lock(statistics_mutex_);
+      statistics_.clear();
+    }
+    // A node that has lost its list has no generation to compare. A reset starts at epoch 0.
+    const bool is_reset = before.generation == 0 ? state.had_voters && logged_rank_.epoch == 0
+                                                 : before.generation != logged_rank_.generation;
+    options_.log({LogLevel::kInfo,
+                  is_reset ? "lock_voters_reset" : "lock_voters_changed",
+                  {{"voters", absl::StrJoin(state.list.Names(), ",")}}});
+  }
+  const bool is_posted = disk_.Post([this, state] {
+    const absl::Status status = Write(state);
+    if (!std::exchange(is_disk_failing_, !status.ok()) && !status.ok()) {
+      options_.log({LogLevel::kWarn,
+                    "lock_state_unwritable",
+                    {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    }
+    driver_->OnStored(status.ok());
+  });
+  if (!is_posted) driver_->OnStored(false);
+}
+
+// ---- the thread ---------------------------------------------------------------------------------
+
+// If the system grants no thread, the next input tries again.
+void LeaseService::Wake() {
+  const std::lock_guard lock(mutex_);
+  is_woken_ = true;
+  changed_.notify_one();
+  if (!is_running_ && !is_stopping_) is_running_ = thread_.Post([this] { Run(); });
+}
+
+void LeaseService::Run() {
+  std::unique_lock lock(mutex_);
+  for (bool is_last = false; !is_last;) {
+    is_last = is_stopping_;
+    is_woken_ = false;
+    lock.unlock();
+    const Instant wake = driver_->Step();
+    lock.lock();
+    if (wake == Instant::Never() && !is_woken_) break;
+    if (wake == Instant::Never()) continue;
+    changed_.wait_for(lock, std::chrono::nanoseconds((wake - BootNow()).nanos()),
+                      [this] { return is_woken_ || is_stopping_; });
+  }
+  is_running_ = false;
+}
+
+void LeaseService::Stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    is_stopping_ = true;
+    changed_.notify_one();
+  }
+  thread_.Join();
+  driver_->Stop();
+  disk_.Join();
+}
+
+// ---- health -------------------------------------------------------------------------------------
+
+void LeaseService::OnHolderChange(const lease::HolderChange& change) {
+  using Type = lease::HolderChange::Type;
+  constexpr const char* kEvents[] = {"lock_acquired", "lock_released", "lock_expired"};
+  const lease::GrantInfo& grant = change.grant;
+  options_.log({change.type == Type::kExpired ? LogLevel::kWarn : LogLevel::kInfo,
+                kEvents[static_cast<size_t>(change.type)],
+                {{"lock", grant.name},
+                 {"member", grant.member},
+                 {"fence", std::to_string(grant.token)},
+                 {"held_s", std::to_string(grant.age.seconds())}}});
+  const std::lock_guard lock(statistics_mutex_);
+  LockStatistics& entry = statistics_[grant.name];
+  entry.holder = change.type == Type::kAcquired ? grant.member : "";
+  entry.changed_unix_ms = UnixMillis();
+  if (change.type == Type::kAcquired) ++entry.acquisitions;
+  if (change.type == Type::kExpired) ++entry.expiries;
+  if (statistics_.size() <= lease::kNamesMax) return;
+  statistics_.erase(std::ranges::min_element(statistics_, {}, [](const auto& other) {
+    return std::pair(!other.second.holder.empty(), other.second.changed_unix_ms);
+  }));
+}
+
+LockStatisticsByName LeaseService::Statistics() const {
+  const std::lock_guard lock(statistics_mutex_);
+  LockStatisticsByName recent = statistics_;
+  std::erase_if(recent, [oldest = UnixMillis() - Duration::Hours(24).millis()](const auto& entry) {
+    return entry.second.holder.empty() && entry.second.changed_unix_ms < oldest;
+  });
+  return recent;
+}
+
+std::vector<HealthNote> LeaseService::Notes() const {
+  const LeaseDriver::Health health = driver_->health();
+  const std::string problems = DescribeVoterProblems(health.voters);
+  switch (VotersStateOf(health.list, health.voters, health.is_list_lost)) {
+    case VotersState::kNoVoters:
+      return {};
+    case VotersState::kNeedsReset:
+      if (health.is_list_lost) {
+        return {
+            {"LOCK_RESET_NEEDED", NoteLevel::kYellow,
+             "this node cannot acquire a lock, because no reachable member has the voter list"}};
+      }
+      return {{"LOCK_RESET_NEEDED", NoteLevel::kYellow,
+               "no lock can be held until the voters are reset: " +
+                   (problems.empty() ? "two voter lists conflict" : problems)}};
+    case VotersState::kNoMajority:
+      if (problems.empty()) return {};  // this node does not poll the voters
+      return {{"LOCK_NO_MAJORITY", NoteLevel::kYellow,
+               "this node cannot acquire a lock, because no majority of the voters is available: " +
+                   problems}};
+    case VotersState::kOk:
+      break;
+  }
+  if (problems.empty()) return {};
+  return {{"LOCK_VOTER_DOWN", NoteLevel::kYellow, "locks still work, but " + problems}};
+}
+
+}  // namespace sotto

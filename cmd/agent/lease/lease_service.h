@@ -1,0 +1,94 @@
+// Runs the lease driver of an agent: it gives it a thread, the clock and the file `leases`.
+// The file `lock-voters` only records that the cluster has had voters. Backups include it.
+// An agent whose cluster does not use leases has neither the thread nor the files.
+//
+// Threads: safe. Ownership: the node must outlive Stop. Errors: in the log and in Notes.
+#ifndef SOTTO_CMD_AGENT_LEASE_LEASE_SERVICE_H_
+#define SOTTO_CMD_AGENT_LEASE_LEASE_SERVICE_H_
+
+#include <array>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "cmd/agent/health_note.h"
+#include "cmd/agent/lease/lock_statistics.h"
+#include "gossip/base/log.h"
+#include "gossip/base/worker_pool.h"
+#include "gossip/lease/lease_driver.h"
+
+namespace sotto {
+
+class Node;
+
+// Whether the file `leases` makes the host `name` a voter. False if it cannot be read.
+bool IsStoredLockVoter(const std::string& state_dir, const std::string& name);
+
+class LeaseService {
+ public:
+  struct Options {
+    std::string name;
+    std::string state_dir;  // locked by the caller
+    uint64_t seed = 0;
+    std::function<void(std::function<void()>)> post_callback;
+    LogSink log;
+    std::array<uint8_t, 32> new_handle_key{};  // random; used if the file has no key
+    std::function<bool()> is_evicted;
+  };
+
+  // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.
+  explicit LeaseService(Options options);
+  ~LeaseService() { Stop(); }
+
+  // Call it before any use of the driver.
+  void SetNode(Node* node) { node_ = node; }
+  // Call it when the node begins to run.
+  void Begin();
+  // Sends the releases that are pending, and ends the threads.
+  void Stop();
+
+  LeaseDriver& driver() { return *driver_; }
+  std::vector<HealthNote> Notes() const;
+  // Empty unless this host is a voter. A lock that has been free for a day is left out.
+  LockStatisticsByName Statistics() const;
+
+ private:
+  lease::StoredState Load();
+  void Store(const lease::StoredState& state);
+  absl::Status Write(const lease::StoredState& state);
+  void OnHolderChange(const lease::HolderChange& change);
+  void Wake();
+  void Run();
+
+  const Options options_;
+  const std::string path_;
+  Node* node_ = nullptr;
+  bool runs_at_start_ = false;
+  lease::ListRank logged_rank_;  // only the lease thread uses it
+  absl::Status read_failure_;    // not OK: the file may be intact, so it is never replaced
+  // Only the disk's thread uses these two.
+  bool has_marker_ = false;
+  bool is_disk_failing_ = false;
+  std::shared_ptr<LeaseDriver> driver_;
+
+  mutable std::mutex statistics_mutex_;
+  LockStatisticsByName statistics_;
+
+  std::mutex mutex_;  // guards the three flags
+  std::condition_variable changed_;
+  bool is_woken_ = false;
+  bool is_running_ = false;
+  bool is_stopping_ = false;
+  // A slow disk must not delay renewals.
+  WorkerPool disk_{"sotto-lease-io", 1};
+  WorkerPool thread_{"sotto-leases", 1};
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_LEASE_LEASE_SERVICE_H_

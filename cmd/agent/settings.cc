@@ -1,0 +1,68 @@
+#include "cmd/agent/settings.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "store/sql/store_url.h"
+#include "store/tables/local_server.h"
+
+namespace sotto {
+
+std::optional<uid_t> ServiceOwner(const AgentConfig& config) {
+  struct stat info {};
+  if (geteuid() != 0 || stat(config.node.state_dir.c_str(), &info) != 0) return std::nullopt;
+  return info.st_uid;
+}
+
+KekSettings KekSettingsOf(const AgentConfig& config, std::optional<uid_t> also_owner) {
+  return {config.encryption.kek, config.encryption.kek_active, config.encryption.allow_weak_key,
+          also_owner};
+}
+
+KeyPolicy KeyPolicyOf(const AgentConfig& config, KekRingRef keks) {
+  KeyPolicy policy;
+  policy.allow_weak = config.encryption.allow_weak_key;
+  policy.allow_hex_looking = config.encryption.allow_hex_looking_key;
+  policy.keks = std::move(keks);
+  policy.accept_plain = config.encryption.accept_plain_update;
+  return policy;
+}
+
+bool IsServerStore(const AgentConfig& config) {
+  const absl::StatusOr<StoreUrl> url = ParseStoreUrl(config.store.url);
+  return url.ok() && url->dialect != SqlDialect::kSqlite;
+}
+
+StoreOptions StoreOptionsOf(const AgentConfig& config, std::optional<uid_t> also_owner) {
+  StoreOptions options;
+  options.create = config.store.create;
+  options.also_owner = also_owner;
+  options.password = config.store.password_file.empty()
+                         ? config.store.password
+                         : absl::StrCat("file:", config.store.password_file);
+  return options;
+}
+
+bool MayMintKey(const AgentConfig& config) {
+  if (IsServerStore(config)) return true;
+  return std::none_of(config.gossip.join.begin(), config.gossip.join.end(),
+                      [&config](const std::string& contact) {
+                        return IsOutsideThisMachine(contact, config.gossip.bind);
+                      });
+}
+
+bool IsRemoteStore(const AgentConfig& config) {
+  return IsServerStore(config) && !IsLocalServer(config.store.url);
+}
+
+ProtocolOptions ProtocolOfProfile(std::string_view profile) {
+  return profile == "local" ? ProtocolOptions::Local()
+         : profile == "wan" ? ProtocolOptions::Wan()
+                            : ProtocolOptions::Lan();
+}
+
+}  // namespace sotto

@@ -1,0 +1,48 @@
+// Derives the options of the store and the keys from an agent's settings.
+//
+// Threads: as plain functions.
+#ifndef SOTTO_CMD_AGENT_SETTINGS_H_
+#define SOTTO_CMD_AGENT_SETTINGS_H_
+
+#include <sys/types.h>
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "cmd/agent/agent_config.h"
+#include "store/cluster_key.h"
+#include "store/files/kek_source.h"
+#include "store/open_store.h"
+
+namespace sotto {
+
+// When running as root, returns the state directory's owner, who may also own secret files. Returns
+// nullopt for other users, or if the directory is missing.
+std::optional<uid_t> ServiceOwner(const AgentConfig& config);
+
+// Converts the `encryption` settings for store/files/kek_source.h and store/cluster_key.h.
+// `also_owner` is as in FileRules.
+KekSettings KekSettingsOf(const AgentConfig& config,
+                          std::optional<uid_t> also_owner = std::nullopt);
+KeyPolicy KeyPolicyOf(const AgentConfig& config, KekRingRef keks);
+
+// Whether this node may create a cluster key. A shared database server always allows it. SQLite
+// allows it only if no contact is on another machine, since that contact would have another key.
+bool MayMintKey(const AgentConfig& config);
+// Whether the store is on a database server.
+bool IsServerStore(const AgentConfig& config);
+
+// The options for opening the database in [store]. `also_owner` is as in FileRules.
+StoreOptions StoreOptionsOf(const AgentConfig& config,
+                            std::optional<uid_t> also_owner = std::nullopt);
+
+// Whether the store is on a database server that other hosts can use too.
+bool IsRemoteStore(const AgentConfig& config);
+
+// The timers of gossip.profile: "local", "wan", or else those for a LAN.
+ProtocolOptions ProtocolOfProfile(std::string_view profile);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_SETTINGS_H_

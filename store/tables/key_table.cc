@@ -1,0 +1,670 @@
+#include "store/tables/key_table.h"
+
+#include <algorithm>
+#include <chrono>
+#include <tuple>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "crypto/kek/envelope.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
+#include "store/key_row_choice.h"
+#include "store/systems_rows.h"
+
+namespace sotto {
+namespace {
+
+using absl::StatusCode;
+
+// How long a frame may be under way.
+constexpr int64_t kFlightMs = 2'000;
+// Clocks of members may differ by this much.
+constexpr int64_t kSkewMs = 60'000;
+
+absl::Status Forbidden(std::string_view code, std::string message) {
+  return CodedError(StatusCode::kFailedPrecondition, code, message);
+}
+
+std::string Name(const KeyRow& key) {
+  return absl::StrCat("generation ", key.generation, " (", ToString(key.id), ")");
+}
+
+absl::Status CheckUsable(const KeyRows& rows) {
+  SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
+  SOTTO_RETURN_IF_ERROR(CheckWellFormed(rows));
+  if (!rows.row_status.ok()) return rows.row_status;
+  if (rows.keys.empty()) {
+    return CodedError(StatusCode::kNotFound, "KEY_TABLE_EMPTY",
+                      "table ClusterKeys has no keys for this cluster yet");
+  }
+  if (rows.active() != nullptr) return absl::OkStatus();
+  return Forbidden("KEY_STATE",
+                   "table ClusterKeys must have exactly one ACTIVE key for this cluster, but has "
+                   "none or several");
+}
+
+absl::Status SetState(SqlTransaction& transaction, std::string_view cluster, KeyRow* key,
+                      KeyState state) {
+  key->state = state;
+  if (state == KeyState::kRemoved) WipeText(&key->value);
+  // The whole row again: one statement for every step.
+  return InsertKeyRow(transaction, cluster, *key);
+}
+
+KeyRow* FindRow(KeyRows& rows, uint64_t generation) {
+  for (KeyRow& key : rows.keys) {
+    if (key.generation == generation) return &key;
+  }
+  return nullptr;
+}
+
+absl::Status UnknownKey(uint64_t generation) {
+  return CodedError(StatusCode::kNotFound, "KEY_UNKNOWN",
+                    absl::StrCat("the database has no cluster key of generation ", generation));
+}
+
+// A key beside all that the table knows.
+absl::StatusOr<ClusterKeyRef> DrawBeside(const KeyRows& rows, std::string_view cluster) {
+  while (true) {
+    absl::StatusOr<ClusterKeyRef> key = DrawClusterKey(cluster, rows.newest() + 1);
+    if (!key.ok() && ErrorCode(key.status()) != "KEY_WEAK") return key.status();
+    // Chance, about never; drawing again costs nothing.
+    if (key.ok() && rows.Find((*key)->id()) == nullptr) return key;
+  }
+}
+
+// A member may seal with a PREPARED key already: without it, its frames are lost.
+absl::Status CheckUnused(const KeyRows& rows, const KeyRow& key) {
+  std::vector<std::string> users;
+  for (const KeyMember& member : rows.members) {
+    if (member.sealing == key.generation) users.push_back(member.name);
+  }
+  if (users.empty()) return absl::OkStatus();
+  return Forbidden("KEY_IN_USE",
+                   absl::StrCat(absl::StrJoin(users, ", "),
+                                users.size() == 1 ? " already encrypts" : " already encrypt",
+                                " with ", Name(key), "; activate that key instead of removing it"));
+}
+
+absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
+  return CodedError(
+      StatusCode::kAborted, "ROW_CHANGED",
+      absl::StrCat("the database row ", rows.row, " contains the manually written key ",
+                   ToString(key.id()), ", which must be activated first"));
+}
+
+// Without its own row, the cluster would overwrite the key of another cluster or program.
+void RequireOwnRow(std::string_view cluster, KeyRows* rows) {
+  if (rows->row != kClusterKeyRow) return;
+  rows->row = ClusterKeyRowOf(cluster);
+  rows->row_status = CodedError(StatusCode::kNotFound, "KEY_MISSING", "the row is missing");
+}
+
+// Puts the ACTIVE key back into a Systems row that holds no usable key.
+absl::Status ResetInvalidRow(SqlTransaction& transaction, std::string_view cluster,
+                             const KeyPolicy& policy, KeyRows* rows) {
+  const absl::StatusOr<SystemsKey> found =
+      rows->row_status.ok() ? KeyInSystems(*rows, cluster, policy) : rows->row_status;
+  const bool is_outdated = found.ok() && found->key != nullptr && IsWrappedKey(rows->value) &&
+                           found->key->generation() <= rows->newest();
+  if ((found.ok() && !is_outdated) || rows->active() == nullptr) return absl::OkStatus();
+  SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster, rows->row, rows->active()->value));
+  WipeText(&rows->value);
+  rows->value = rows->active()->value;
+  rows->row_status = absl::OkStatus();
+  return absl::OkStatus();
+}
+
+absl::Status CheckBehind(const KeyRows& rows, const KeyPolicy& policy) {
+  if (!IsBehind(rows, policy.generation_seen)) return absl::OkStatus();
+  return Rollback(rows, policy.generation_seen);
+}
+
+absl::Status CheckSpread(const KeyRows& rows, const KeyTable::ActivateParams& params) {
+  std::vector<std::string> lacking;
+  for (const std::string& name : params.must_hold) {
+    const KeyMember* member = rows.FindMember(name);
+    if (member == nullptr || member->held.value_or(0) < params.generation) lacking.push_back(name);
+  }
+  if (lacking.empty()) return absl::OkStatus();
+  std::sort(lacking.begin(), lacking.end());
+  return Forbidden("KEY_NOT_SPREAD",
+                   absl::StrCat("the cluster key of generation ", params.generation,
+                                " is not installed yet on ", absl::StrJoin(lacking, ", ")));
+}
+
+}  // namespace
+
+KeyTable::KeyTable(std::shared_ptr<Database> database, std::string cluster, Clock clock)
+    : database_(std::move(database)),
+      cluster_(std::move(cluster)),
+      clock_(clock ? std::move(clock) : UnixMillis) {}
+
+KeyTable KeyTable::With(Hook hook) const {
+  KeyTable table(database_, cluster_, clock_);
+  table.hook_ = std::move(hook);
+  return table;
+}
+
+absl::Status KeyTable::RunHook() {
+  return Locked(
+      [](SqlTransaction& /*transaction*/, KeyRows& /*rows*/) { return absl::OkStatus(); });
+}
+
+absl::StatusOr<KeyRows> KeyTable::Read() {
+  KeyRows rows;
+  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster_, /*lock=*/false));
+    return hook_ ? hook_(transaction, rows, /*is_locked=*/false) : absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
+  return rows;
+}
+
+absl::Status KeyTable::Locked(const Change& change) {
+  return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
+    if (!hook_) return change(transaction, rows);
+    SOTTO_RETURN_IF_ERROR(hook_(transaction, rows, /*is_locked=*/true));
+    SOTTO_RETURN_IF_ERROR(change(transaction, rows));
+    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
+    return hook_(transaction, rows, /*is_locked=*/true);
+  });
+}
+
+absl::Status KeyTable::Note(SqlTransaction& transaction, std::string_view actor,
+                            std::string_view action, const KeyRow& key, std::string_view detail) {
+  SOTTO_RETURN_IF_ERROR(InsertKeyEvent(transaction, cluster_,
+                                       {Now(), std::string(actor), std::string(action),
+                                        std::string(detail), key.generation, key.id}));
+  return NotifyKeys(transaction, cluster_);
+}
+
+absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
+  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    if (!rows.keys.empty() || !rows.malformed.empty()) return absl::OkStatus();
+    SOTTO_RETURN_IF_ERROR(rows.row_status);
+    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, ParseClusterKey(rows.value, cluster_, policy));
+    KeyRow row;
+    row.generation = std::max<uint64_t>(key->generation(), 1);
+    row.id = key->id();
+    row.state = KeyState::kActive;
+    row.value = rows.value;
+    row.created_ms = row.activated_ms = Now();
+    row.actor = std::string(actor);
+    SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
+    const absl::Status status =
+        Note(transaction, actor, "adopt", row, "imported from the row " + rows.row);
+    WipeText(&row.value);
+    return status;
+  });
+}
+
+absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, KeyRows& rows, std::string_view actor,
+                                size_t keys_max) {
+  // Prefer the oldest unused retired key. The Systems row must keep a valid key.
+  const auto cost = [&rows](const KeyRow& key) {
+    const bool must_stay = key.state == KeyState::kActive || key.state == KeyState::kRemoved;
+    return std::tuple(must_stay, key.value == rows.value, !CheckUnused(rows, key).ok(),
+                      key.state != KeyState::kRetired);
+  };
+  while (!CheckRoom(rows, keys_max).ok()) {
+    const auto key = std::ranges::min_element(rows.keys, {}, cost);
+    if (std::get<0>(cost(*key))) return CheckRoom(rows, keys_max);
+    key->retire_at_ms = Now();
+    SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &*key, KeyState::kRemoved));
+    SOTTO_RETURN_IF_ERROR(
+        Note(transaction, actor, "remove", *key, "removed to make room for a newer key"));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transaction, KeyRows& rows,
+                                                         const KeyPolicy& policy,
+                                                         const PrepareParams& params,
+                                                         const ClusterKeyRef& drawn) {
+  if (params.own_store || params.makes_room) {
+    SOTTO_RETURN_IF_ERROR(MakeRoom(transaction, rows, params.actor,
+                                   params.own_store ? kOwnStoredKeysMax : kStoredKeysMax));
+  } else {
+    SOTTO_RETURN_IF_ERROR(CheckRoom(rows));
+  }
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, WithGeneration(drawn, rows.newest() + 1));
+  KeyRow row;
+  row.generation = key->generation();
+  row.id = key->id();
+  row.created_ms = Now();
+  row.actor = params.actor;
+  row.automatic = params.automatic;
+  SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
+  const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
+  if (params.before_row) SOTTO_RETURN_IF_ERROR(params.before_row(*key));
+  SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
+  SOTTO_RETURN_IF_ERROR(
+      Note(transaction, params.actor, "prepare", row, params.automatic ? "automatic" : ""));
+  return Prepared{row.generation, row.id, false};
+}
+
+absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& params,
+                                uint64_t newest) {
+  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
+    if (const KeyRow* same = rows.Find(params.key->id())) {
+      if (same->state != KeyState::kRemoved) return absl::OkStatus();
+      return Forbidden(
+          "KEY_RETURNS",
+          absl::StrCat(Name(*same), " was removed, and a removed key cannot be used again"));
+    }
+    if (rows.newest() != newest) {
+      return CodedError(StatusCode::kAborted, "ROW_CHANGED",
+                        "a newer key was added to the database in the meantime");
+    }
+    return AddPrepared(transaction, rows, policy, params, params.key).status();
+  });
+}
+
+absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
+                                                     const PrepareParams& params) {
+  Prepared out;
+  const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    if (params.is_urgent)
+      SOTTO_RETURN_IF_ERROR(ResetInvalidRow(transaction, cluster_, policy, &rows));
+    SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
+    SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
+    SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster_, policy));
+    const bool is_brought = found.key != nullptr && params.key != nullptr &&
+                            found.key->secret() == params.key->secret();
+    if (found.key != nullptr && !is_brought) return HeldByRow(rows, *found.key);
+    const KeyRow* next = rows.next();
+    if (params.key != nullptr) {
+      const KeyRow* same = rows.Find(params.key->id());
+      if (same != nullptr && same != next) {
+        return Forbidden(
+            "KEY_STATE",
+            absl::StrCat("the cluster has already used this key: ", Name(*same), " is ",
+                         ToString(same->state).data(), ". Rotate to a new key"));
+      }
+      if (next != nullptr && same == nullptr) {
+        return Forbidden(
+            "KEY_STATE",
+            absl::StrCat(
+                Name(*next),
+                " is already PREPARED as the next cluster key; activate or remove it first"));
+      }
+    }
+    const KeyRow* newest = rows.newest_usable();
+    if (params.replaces ? newest->id != *params.replaces : next != nullptr) {
+      out = {newest->generation, newest->id, true};
+      return absl::OkStatus();
+    }
+    ClusterKeyRef key = params.key;
+    if (key == nullptr) {
+      SOTTO_ASSIGN_OR_RETURN(key, DrawBeside(rows, cluster_));
+    }
+    SOTTO_ASSIGN_OR_RETURN(out, AddPrepared(transaction, rows, policy, params, key));
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(Locked(change));
+  return out;
+}
+
+absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& params) {
+  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
+    KeyRow* key = FindRow(rows, params.generation);
+    if (key == nullptr) return UnknownKey(params.generation);
+    if (key->state == KeyState::kActive) return absl::OkStatus();
+    const uint64_t old_generation = rows.active()->generation;
+    if (key->state != KeyState::kPrepared || key->generation < old_generation) {
+      return Forbidden("KEY_STATE", absl::StrCat(Name(*key), " is ", ToString(key->state).data(),
+                                                 key->state == KeyState::kPrepared
+                                                     ? " and older than the ACTIVE key"
+                                                     : "; only a PREPARED key can be activated"));
+    }
+    // Somebody's raw UPDATE is not overwritten unseen; what is no key is.
+    const absl::StatusOr<SystemsKey> found = KeyInSystems(rows, cluster_, policy);
+    if (found.ok() && found->key != nullptr) return HeldByRow(rows, *found->key);
+    SOTTO_RETURN_IF_ERROR(CheckSpread(rows, params));
+    const int64_t now = Now();
+    for (KeyRow& other : rows.keys) {
+      const bool overtaken =
+          other.state == KeyState::kPrepared && other.generation < key->generation;
+      if (other.state != KeyState::kActive && !overtaken) continue;
+      // Frames that are under way under the old key arrive before it may go.
+      other.retire_at_ms = now + (overtaken ? 0 : std::max(params.retire_after_ms, kFlightMs));
+      SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &other, KeyState::kRetired));
+    }
+    key->activated_ms = now;
+    SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, key, KeyState::kActive));
+    if (rows.value != key->value) {
+      SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster_, rows.row, key->value));
+    }
+    std::string detail = absl::StrCat("replaces generation ", old_generation);
+    if (!params.without.empty()) {
+      absl::StrAppend(&detail, "; without ", absl::StrJoin(params.without, ", "));
+    }
+    return Note(transaction, params.actor, "activate", *key, detail);
+  });
+}
+
+absl::Status KeyTable::Remove(const RemoveParams& params) {
+  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
+    KeyRow* key = FindRow(rows, params.generation);
+    if (key == nullptr) return UnknownKey(params.generation);
+    if (key->state == KeyState::kRemoved) return absl::OkStatus();
+    rows.DropMembers(params.apart);
+    if (key->state == KeyState::kActive) {
+      return Forbidden(
+          "KEY_IN_USE",
+          absl::StrCat(Name(*key),
+                       " is the ACTIVE key; run `sotto keys rotate` before you remove it"));
+    }
+    std::vector<std::string> needed;
+    if (key->state == KeyState::kRetired && !params.is_forced) {
+      needed = NeededBy(rows, key->generation);
+    }
+    std::erase_if(needed, [&](const std::string& name) {
+      return std::find(params.lock_out.begin(), params.lock_out.end(), name) !=
+             params.lock_out.end();
+    });
+    if (!needed.empty()) {
+      return Forbidden(
+          "KEY_STILL_NEEDED",
+          absl::StrCat(absl::StrJoin(needed, ", "),
+                       needed.size() == 1 ? " still encrypts" : " still encrypt",
+                       " with generation ", key->generation, " or an older key, according to ",
+                       needed.size() == 1 ? "its last report" : "their last reports"));
+    }
+    if (key->state == KeyState::kPrepared) SOTTO_RETURN_IF_ERROR(CheckUnused(rows, *key));
+    // A raw UPDATE that is given up gives the row back.
+    if (key->state == KeyState::kPrepared && rows.value == key->value) {
+      SOTTO_RETURN_IF_ERROR(
+          StoreKeyInSystems(transaction, cluster_, rows.row, rows.active()->value));
+    }
+    const KeyState before = key->state;
+    key->retire_at_ms = Now();
+    SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, key, KeyState::kRemoved));
+    std::string detail = absl::StrCat("was ", ToString(before).data());
+    if (!params.lock_out.empty()) {
+      absl::StrAppend(&detail, "; locked out: ", absl::StrJoin(params.lock_out, ", "));
+    }
+    return Note(transaction, params.actor, "remove", *key, detail);
+  });
+}
+
+absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
+  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
+    SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
+    SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster_, policy));
+    if (found.key == nullptr) {
+      if (found.known->state == KeyState::kActive) return absl::OkStatus();
+      KeyRow* known = FindRow(rows, found.known->generation);
+      if (known->automatic) return absl::OkStatus();
+      known->automatic = true;
+      SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, known, KeyState::kPrepared));
+      return Note(transaction, "external", "prepare", *known, "found in the row " + rows.row);
+    }
+    SOTTO_RETURN_IF_ERROR(makes_room ? MakeRoom(transaction, rows, "external", kStoredKeysMax)
+                                     : CheckRoom(rows));
+    if (IsWrappedKey(rows.value) && found.key->generation() <= rows.newest()) {
+      return Forbidden(
+          "KEY_ROLLBACK",
+          absl::StrCat("the database row ", rows.row, " contains the unknown key ",
+                       ToString(found.key->id()), " as generation ", found.key->generation(),
+                       ", but the newest generation in table ClusterKeys is ", rows.newest()));
+    }
+    const uint64_t generation = std::max(found.key->generation(), rows.newest() + 1);
+    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, WithGeneration(found.key, generation));
+    KeyRow row;
+    row.generation = generation;
+    row.id = key->id();
+    row.created_ms = Now();
+    row.actor = "external";
+    row.automatic = true;
+    SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
+    const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
+    SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
+    return Note(transaction, "external", "prepare", row, "found in the row " + rows.row);
+  });
+}
+
+absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
+                                                     const ReplaceParams& params) {
+  Prepared out;
+  const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
+    SOTTO_RETURN_IF_ERROR(CheckWellFormed(rows));
+    if (params.replaces && rows.Find(*params.replaces) != rows.active()) {
+      return CodedError(StatusCode::kAborted, "ROW_CHANGED", "another key was activated meanwhile");
+    }
+    if (params.has_own_row) RequireOwnRow(cluster_, &rows);
+    const KeyRow* same = rows.Find(params.key->id());
+    const bool is_active = same != nullptr && same == rows.active();
+    if (same != nullptr && same->state != KeyState::kRemoved) {
+      const auto held = KeyOfRow(*same, cluster_, policy);
+      if (held.ok() && (*held)->secret() != params.key->secret()) {
+        return CodedError(
+            StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+            absl::StrCat(Name(*same),
+                         " in the database is a different key with the same fingerprint"));
+      }
+    }
+    const uint64_t generation =
+        is_active ? same->generation : std::max(rows.newest(), params.above) + 1;
+    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, WithGeneration(params.key, generation));
+    KeyRow row = is_active ? KeyRow{*same} : KeyRow();
+    const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
+    WipeText(&row.value);
+    SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
+    if (params.before_row) SOTTO_RETURN_IF_ERROR(params.before_row(*key));
+    SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster_, rows.row, row.value));
+    out = {generation, key->id(), is_active};
+    if (is_active) return NotifyKeys(transaction, cluster_);
+    if (same != nullptr) {
+      // An id has one row.
+      SOTTO_RETURN_IF_ERROR(DeleteKeyRow(transaction, cluster_, same->generation));
+      std::erase_if(rows.keys, [&](const KeyRow& old) { return old.id == key->id(); });
+    }
+    for (KeyRow& old : rows.keys) {
+      if (old.state != KeyState::kActive && old.state != KeyState::kPrepared) continue;
+      old.retire_at_ms = Now() + std::max(params.retire_after_ms, kFlightMs);
+      SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &old, KeyState::kRetired));
+    }
+    SOTTO_RETURN_IF_ERROR(MakeRoom(transaction, rows, params.actor, kStoredKeysMax));
+    row.generation = generation;
+    row.id = key->id();
+    row.state = KeyState::kActive;
+    row.created_ms = row.activated_ms = Now();
+    row.actor = params.actor;
+    SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
+    return Note(transaction, params.actor, "replace", row,
+                params.before_row ? "a new key" : "the other members' key, imported from a file");
+  };
+  SOTTO_RETURN_IF_ERROR(Locked(change));
+  return out;
+}
+
+absl::Status KeyTable::Acknowledge(const KeyMember& member) {
+  return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) {
+    return WriteKeyMember(transaction, cluster_, member);
+  });
+}
+
+absl::Status KeyTable::Record(std::span<const KeyMember> members) {
+  return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
+    for (const KeyMember& member : members) {
+      const auto number = [](const std::optional<uint64_t>& value) {
+        return value ? SqlParam(static_cast<int64_t>(*value)) : SqlParam();
+      };
+      // Never back: an answer may have been under way while the member wrote its own row. But
+      // what is of the future was written by a wrong clock.
+      SOTTO_RETURN_IF_ERROR(
+          transaction
+              .Run("UPDATE ClusterMembers SET GenerationHeld = ?, GenerationSealing = ?, "
+                   "Trouble = ?, LastSeenAt = ? WHERE ClusterName = ? AND Name = ? AND "
+                   "(LastSeenAt <= ? OR LastSeenAt > ?)",
+                   {number(member.held), number(member.sealing), std::string_view(member.trouble),
+                    member.last_seen_ms, std::string_view(cluster_), std::string_view(member.name),
+                    member.last_seen_ms, member.last_seen_ms + kSkewMs})
+              .status());
+    }
+    return absl::OkStatus();
+  });
+}
+
+absl::StatusOr<bool> KeyTable::ForgetMember(std::string_view name) {
+  bool had_row = false;
+  const auto remove = [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(
+        const SqlResult result,
+        transaction.Run("DELETE FROM ClusterMembers WHERE ClusterName = ? AND Name = ?",
+                        {cluster_, name}));
+    had_row = result.changed > 0;
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, remove));
+  return had_row;
+}
+
+namespace {
+
+const KeyTable::HeldKey* FindHeld(std::span<const KeyTable::HeldKey> held, KeyId id) {
+  for (const KeyTable::HeldKey& key : held) {
+    if (key.key->id() == id) return &key;
+  }
+  return nullptr;
+}
+
+// Rows in use whose value is not the key that a node holds under this id.
+std::vector<KeyRow*> DamagedRows(KeyRows& rows, std::span<const KeyTable::HeldKey> held,
+                                 const KeyPolicy& policy) {
+  std::vector<KeyRow*> damaged;
+  for (KeyRow& row : rows.keys) {
+    const KeyTable::HeldKey* key = FindHeld(held, row.id);
+    if (row.state == KeyState::kRemoved || key == nullptr) continue;
+    const auto opened = KeyOfRow(row, key->key->cluster(), policy);
+    if (!opened.ok() || (*opened)->secret() != key->key->secret()) damaged.push_back(&row);
+  }
+  return damaged;
+}
+
+}  // namespace
+
+// The rows of a table that is not behind get their values back.
+absl::Status KeyTable::MendValues(SqlTransaction& transaction, const std::vector<KeyRow*>& damaged,
+                                  std::span<const HeldKey> held, const KeyPolicy& policy,
+                                  std::string_view actor) {
+  for (KeyRow* row : damaged) {
+    const ClusterKeyRef& key = FindHeld(held, row->id)->key;
+    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef numbered, WithGeneration(key, row->generation));
+    WipeText(&row->value);
+    SOTTO_ASSIGN_OR_RETURN(row->value, KeyRowText(*numbered, policy));
+    SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, *row));
+    SOTTO_RETURN_IF_ERROR(
+        Note(transaction, actor, "restore", *row, "the stored value was not this key"));
+  }
+  return absl::OkStatus();
+}
+
+// A table that was set back: what it should not have goes, what it lacks comes.
+absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
+                               std::span<const HeldKey> held, const KeyPolicy& policy,
+                               int64_t retire_after_ms, std::string_view actor) {
+  for (KeyRow& row : rows.keys) {
+    if (row.state == KeyState::kRemoved) continue;
+    const bool known = FindHeld(held, row.id) != nullptr;
+    // Removed everywhere, and brought back by the backup.
+    if (!known || row.state == KeyState::kActive) {
+      SOTTO_RETURN_IF_ERROR(
+          SetState(transaction, cluster_, &row, known ? KeyState::kRetired : KeyState::kRemoved));
+    }
+  }
+  for (const HeldKey& key : held) {
+    const KeyRow* there = rows.Find(key.key->id());
+    if (there != nullptr && there->state == KeyState::kRemoved) continue;
+    KeyRow row;
+    row.generation = key.key->generation();
+    row.id = key.key->id();
+    row.state = key.state;
+    row.automatic = key.automatic;
+    row.created_ms = row.activated_ms = Now();
+    if (key.state == KeyState::kRetired) row.retire_at_ms = Now() + retire_after_ms;
+    row.actor = std::string(actor);
+    SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key.key, policy));
+    const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
+    SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
+    if (key.state != KeyState::kActive) continue;
+    SOTTO_RETURN_IF_ERROR(Note(transaction, actor, "restore", row, "the database was out of date"));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey> held,
+                               int64_t retire_after_ms, std::string_view actor, bool has_own_row) {
+  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
+    if (has_own_row) RequireOwnRow(cluster_, &rows);
+    const auto in_use = std::find_if(held.begin(), held.end(), [](const HeldKey& key) {
+      return key.state == KeyState::kActive;
+    });
+    if (in_use == held.end()) return Forbidden("KEY_STATE", "this node has no ACTIVE key");
+    const KeyRow* same = rows.Find(in_use->key->id());
+    if (same != nullptr && same->state == KeyState::kRemoved) {
+      return Forbidden(
+          "KEY_RETURNS",
+          absl::StrCat(Name(*same),
+                       " was removed from this database, but this node still encrypts with it"));
+    }
+    const KeyRow* active = rows.active();
+    const bool behind = active == nullptr || active->generation < in_use->key->generation();
+    const bool row_wrong = !rows.row_status.ok() || !KeyInSystems(rows, cluster_, policy).ok();
+    const std::vector<KeyRow*> damaged = DamagedRows(rows, held, policy);
+    if (!behind && !row_wrong && damaged.empty()) {
+      if (transaction.may_have_committed()) return absl::OkStatus();
+      return Forbidden("KEY_STATE", absl::StrCat("there is nothing to restore, because the "
+                                                 "database is not older than this node's keys: ",
+                                                 Name(*active), " is ACTIVE"));
+    }
+    const KeyId id = behind ? in_use->key->id() : active->id;
+    const HeldKey* key = FindHeld(held, id);
+    if (key == nullptr) {
+      return Forbidden("KEY_STATE",
+                       absl::StrCat("this node does not have the ACTIVE key, ", Name(*active),
+                                    "; run the command on a node that has it"));
+    }
+    if (behind) {
+      SOTTO_RETURN_IF_ERROR(PutBack(transaction, rows, held, policy, retire_after_ms, actor));
+    } else {
+      SOTTO_RETURN_IF_ERROR(MendValues(transaction, damaged, held, policy, actor));
+      if (damaged.empty()) {
+        SOTTO_RETURN_IF_ERROR(
+            Note(transaction, actor, "restore", *active, "the row did not contain a valid key"));
+      }
+    }
+    // From the key itself: what stands in either table may be the damage.
+    const uint64_t generation = behind ? key->key->generation() : active->generation;
+    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef numbered, WithGeneration(key->key, generation));
+    SOTTO_ASSIGN_OR_RETURN(std::string value, KeyRowText(*numbered, policy));
+    const absl::Cleanup wipe = [&value] { WipeText(&value); };
+    return StoreKeyInSystems(transaction, cluster_, rows.row, value);
+  });
+}
+
+absl::StatusOr<std::vector<KeyEvent>> KeyTable::History(size_t limit) {
+  std::vector<KeyEvent> events;
+  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(events, ReadKeyEvents(transaction, cluster_, limit));
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
+  return events;
+}
+
+}  // namespace sotto

@@ -1,0 +1,90 @@
+#include "store/tables/order_rows.h"
+
+#include <map>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/eviction.h"
+#include "crypto/sha256.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+constexpr char kFromOrderRows[] = " FROM ClusterKeyHistory WHERE ClusterName = ? AND At = -1 AND ";
+constexpr std::string_view kLabelsId = "labels";
+
+absl::Status WriteOrderRow(SqlTransaction& transaction, std::string_view cluster,
+                           std::string_view id, std::string_view text) {
+  constexpr std::string_view kColumns[] = {"ClusterName", "At", "Id", "Action", "Detail"};
+  return transaction
+      .Run(SqlUpsert(transaction.dialect(), "ClusterKeyHistory", kColumns, 3),
+           {cluster, int64_t{-1}, id, std::string_view("order"), text})
+      .status();
+}
+
+absl::StatusOr<std::map<std::string, std::string>> EvictionRowsById(SqlTransaction& transaction,
+                                                                    std::string_view cluster) {
+  // Each eviction has two lines.
+  const std::string sql =
+      absl::StrCat("SELECT Id, Detail", kFromOrderRows, "Id <> ? LIMIT ", 2 * Evictions::kMax);
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, kLabelsId}));
+  std::map<std::string, std::string> rows;
+  for (size_t i = 0; i < result.rows.size(); ++i) {
+    const std::string *id = result.Text(i, 0), *line = result.Text(i, 1);
+    if (id != nullptr && line != nullptr) rows[*id] = *line;
+  }
+  return rows;
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> ReadLabelsRow(SqlTransaction& transaction, std::string_view cluster) {
+  const std::string sql = absl::StrCat("SELECT Detail", kFromOrderRows, "Id = ?");
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, kLabelsId}));
+  const std::string* text = result.Text(0, 0);
+  std::string labels;
+  return text != nullptr && absl::Base64Unescape(*text, &labels) ? labels : std::string();
+}
+
+absl::Status WriteLabelsRow(SqlTransaction& transaction, std::string_view cluster,
+                            const std::string& labels) {
+  return WriteOrderRow(transaction, cluster, kLabelsId, absl::Base64Escape(labels));
+}
+
+absl::StatusOr<std::set<std::string>> ReadEvictionRows(SqlTransaction& transaction,
+                                                       std::string_view cluster) {
+  SOTTO_ASSIGN_OR_RETURN(const auto rows, EvictionRowsById(transaction, cluster));
+  std::set<std::string> lines;
+  for (const auto& [id, line] : rows) lines.insert(line);
+  return lines;
+}
+
+absl::Status WriteEvictionRows(SqlTransaction& transaction, std::string_view cluster,
+                               std::set<std::string> lines) {
+  SOTTO_ASSIGN_OR_RETURN(const auto rows, EvictionRowsById(transaction, cluster));
+  const std::string remove = absl::StrCat("DELETE", kFromOrderRows, "Id = ?");
+  for (const auto& [id, line] : rows) {
+    if (lines.erase(line) != 0) continue;
+    SOTTO_RETURN_IF_ERROR(transaction.Run(remove, {cluster, id}).status());
+  }
+  for (const std::string& line : lines) {
+    SOTTO_RETURN_IF_ERROR(
+        WriteOrderRow(transaction, cluster, absl::StrCat(ShortDigest(line)), line));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckNotEvicted(const Evictions& evictions, const std::string& name,
+                             std::string_view certificate_pem) {
+  const int64_t until_ms = evictions.UntilMs(name);
+  if (until_ms == 0) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(certificate_pem));
+  if (until_ms < AdmittedMs(*own)) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED",
+                    absl::StrCat(name, " has been evicted, so it no longer uses the database"));
+}
+
+}  // namespace sotto
