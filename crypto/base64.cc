@@ -61,10 +61,10 @@ absl::Status BadBase64(std::string_view text) {
                           return c == '-' || c == '_' || c == '=' || ValueOf(c) >= 0;
                         });
   if (url_safe) {
-    return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_BASE64",
+    return CodedError(StatusCode::kInvalidArgument, codes::kKeyBadBase64,
                       "the key uses URL-safe base64; replace - with + and _ with /");
   }
-  return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_BASE64",
+  return CodedError(StatusCode::kInvalidArgument, codes::kKeyBadBase64,
                     absl::StrCat("the key (", text.size(),
                                  " characters) is not strict base64: use the standard alphabet, "
                                  "exact padding, no whitespace and no stray bits"));
@@ -93,15 +93,15 @@ std::string EncodeBase64(std::span<const uint8_t> bytes) {
 absl::StatusOr<SecretBytes> DecodeBase64(std::string_view text) {
   std::optional<SecretBytes> bytes = Decode(text);
   if (bytes.has_value()) return *std::move(bytes);
-  return CodedError(StatusCode::kInvalidArgument, "BASE64_BAD",
+  return CodedError(StatusCode::kInvalidArgument, codes::kBase64Bad,
                     absl::StrCat("the value (", text.size(), " characters) is not strict base64"));
 }
 
 absl::StatusOr<SecretBytes> DecodeKeyBase64(std::string_view text, DecodeKeyOptions options) {
   if (text.empty())
-    return CodedError(StatusCode::kInvalidArgument, "KEY_EMPTY", "the key is empty");
+    return CodedError(StatusCode::kInvalidArgument, codes::kKeyEmpty, "the key is empty");
   if (text.size() > kKeyTextCharsMax) {
-    return CodedError(StatusCode::kInvalidArgument, "KEY_TOO_LONG",
+    return CodedError(StatusCode::kInvalidArgument, codes::kKeyTooLong,
                       absl::StrCat("the key has ", text.size(), " characters, over the limit of ",
                                    kKeyTextCharsMax));
   }
@@ -110,12 +110,12 @@ absl::StatusOr<SecretBytes> DecodeKeyBase64(std::string_view text, DecodeKeyOpti
   const bool hex = AllHex(text);
   if (bytes->size() != 16 && bytes->size() != 24 && bytes->size() != 32) {
     return CodedError(
-        StatusCode::kInvalidArgument, "KEY_BAD_LENGTH",
+        StatusCode::kInvalidArgument, codes::kKeyBadLength,
         absl::StrCat("the key is ", bytes->size(), " bytes long; expected 16, 24 or 32",
                      hex ? "; it looks like hex, but must be base64" : ""));
   }
   if (hex && !options.allow_hex_looking) {
-    return CodedError(StatusCode::kInvalidArgument, "KEY_LOOKS_HEX",
+    return CodedError(StatusCode::kInvalidArgument, codes::kKeyLooksHex,
                       absl::StrCat("the key's ", text.size(),
                                    " characters are all hex digits, so it is probably a key of ",
                                    text.size() / 2, " bytes in hex; convert it to base64"));

@@ -86,7 +86,7 @@ absl::Status HkdfSha256(std::span<const uint8_t> ikm, std::span<const uint8_t> s
     return absl::OkStatus();
   }
   OPENSSL_cleanse(out.data(), out.size());
-  return internal::OpenSslError(absl::StatusCode::kInternal, "CRYPTO_FAILED", "HKDF-SHA256");
+  return internal::OpenSslError(absl::StatusCode::kInternal, codes::kCryptoFailed, "HKDF-SHA256");
 }
 
 }  // namespace sotto

@@ -88,16 +88,16 @@ absl::StatusOr<ClusterKeyRef> ClusterKey::Create(SecretBytes key, std::string_vi
       break;
     default:
       return CodedError(
-          StatusCode::kInvalidArgument, "KEY_BAD_LENGTH",
+          StatusCode::kInvalidArgument, codes::kKeyBadLength,
           absl::StrCat("the key is ", key.size(), " bytes long; expected 16, 24 or 32"));
   }
   if (cluster.empty() || cluster.size() > kClusterBytesMax) {
     return CodedError(
-        StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
+        StatusCode::kInvalidArgument, codes::kClusterNameInvalid,
         absl::StrCat("the cluster name has an invalid length of ", cluster.size(), " bytes"));
   }
   if (!allow_weak && LooksWeak(key.view())) {
-    return CodedError(StatusCode::kInvalidArgument, "KEY_WEAK",
+    return CodedError(StatusCode::kInvalidArgument, codes::kKeyWeak,
                       "the key is not random: it is text, or has too few distinct bytes");
   }
   SOTTO_ASSIGN_OR_RETURN(const KeyId id, DeriveId(key, cluster));
@@ -114,11 +114,11 @@ absl::Status Keyring::Install(ClusterKeyRef key) {
   if (const ClusterKeyRef present = Find(key->id())) {
     if (present->secret() == key->secret()) return absl::OkStatus();
     return CodedError(
-        StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+        StatusCode::kAlreadyExists, codes::kKeyIdCollision,
         absl::StrCat("a different key already has the fingerprint ", ToString(key->id())));
   }
   if (keys_.size() >= kKeysMax) {
-    return CodedError(StatusCode::kResourceExhausted, "KEY_RING_FULL",
+    return CodedError(StatusCode::kResourceExhausted, codes::kKeyRingFull,
                       absl::StrCat("the keyring is full with ", keys_.size(),
                                    " keys; remove one before adding ", ToString(key->id())));
   }
@@ -130,7 +130,7 @@ absl::Status Keyring::Install(ClusterKeyRef key) {
 absl::Status Keyring::Use(KeyId id) {
   ClusterKeyRef key = Find(id);
   if (key == nullptr) {
-    return CodedError(StatusCode::kNotFound, "KEY_UNKNOWN",
+    return CodedError(StatusCode::kNotFound, codes::kKeyUnknown,
                       absl::StrCat("the key ", ToString(id), " is not in the keyring"));
   }
   sealing_ = std::move(key);
@@ -141,11 +141,11 @@ absl::Status Keyring::Remove(KeyId id) {
   const auto at =
       std::find_if(keys_.begin(), keys_.end(), [id](const auto& key) { return key->id() == id; });
   if (at == keys_.end()) {
-    return CodedError(StatusCode::kNotFound, "KEY_UNKNOWN",
+    return CodedError(StatusCode::kNotFound, codes::kKeyUnknown,
                       absl::StrCat("the key ", ToString(id), " is not in the keyring"));
   }
   if (*at == sealing_) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEY_IN_USE",
+    return CodedError(StatusCode::kFailedPrecondition, codes::kKeyInUse,
                       absl::StrCat("key ", ToString(id),
                                    " is the active key; activate another key before removing it"));
   }

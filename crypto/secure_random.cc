@@ -22,7 +22,7 @@ absl::Status FillRandom(std::span<uint8_t> out) {
     } else if (got == 0 || errno != EINTR) {
       const int error = got == 0 ? EIO : errno;
       std::fill(out.begin(), out.end(), uint8_t{0});
-      return CodedError(absl::StatusCode::kInternal, "RANDOM_FAILED",
+      return CodedError(absl::StatusCode::kInternal, codes::kRandomFailed,
                         absl::StrCat("the system's random generator failed, errno ", error));
     }
   }

@@ -108,7 +108,7 @@ class Node::Impl {
     if (MustNotBlock()) return begun;
     if (future.wait_for(timeout + kLoopGrace) == std::future_status::ready) return future.get();
     return CodedError(
-        absl::StatusCode::kDeadlineExceeded, "NODE_UNRESPONSIVE",
+        absl::StatusCode::kDeadlineExceeded, codes::kNodeUnresponsive,
         "the call timed out because no thread of this program runs the node's event loop "
         "(io_context::run)");
   }
@@ -273,7 +273,7 @@ absl::Status Node::MergeRecord(std::string_view lines) {
     return parts.trust.store()->record().Covers(lines);
   });
   if (is_merged) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, "RECORD_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kRecordInvalid,
                     "the change to the cluster's list of CAs and evicted hosts was rejected: no "
                     "trusted CA signed it, the list is full, or it would revoke this node");
 }
@@ -346,7 +346,7 @@ absl::Status Node::SendDatagram(std::string_view member, std::string_view payloa
 absl::StatusOr<PingResult> Node::Ping(std::string_view member, std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
   const absl::Status begun =
-      CodedError(absl::StatusCode::kFailedPrecondition, "MUST_NOT_BLOCK",
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kMustNotBlock,
                  "Node::Ping blocks, so it must not be called from the node's event loop thread");
   return impl_->Wait(timeout, absl::StatusOr<PingResult>(begun),
                      [member = std::string(member), timeout](NodeParts& parts, auto done) {

@@ -34,11 +34,11 @@ absl::Status ValidateEndpoints(const std::string& field, const std::vector<std::
 }
 
 absl::Status ValidateAddresses(const NodeOptions& options) {
-  if (options.bind.empty()) return Invalid("ADDRESS_INVALID", "bind", "no address to bind");
+  if (options.bind.empty()) return Invalid(codes::kAddressInvalid, "bind", "no address to bind");
   SOTTO_RETURN_IF_ERROR(ValidateEndpoints("bind", options.bind));
   SOTTO_RETURN_IF_ERROR(ValidateEndpoints("advertise", options.advertise));
   if (options.join.size() > kContactsMax) {
-    return Invalid("OPTIONS_INVALID", "join",
+    return Invalid(codes::kOptionsInvalid, "join",
                    absl::StrCat("must have at most ", kContactsMax, " addresses"));
   }
   for (const std::string& contact : options.join) {
@@ -46,7 +46,7 @@ absl::Status ValidateAddresses(const NodeOptions& options) {
     if (!parts.ok()) return WithContext(parts.status(), "join");
   }
   if (options.hints.size() > kHintsMax) {
-    return Invalid("OPTIONS_INVALID", "hints",
+    return Invalid(codes::kOptionsInvalid, "hints",
                    absl::StrCat("the number of entries must be at most ", kHintsMax));
   }
   for (const std::string& hint : options.hints) {
@@ -70,16 +70,16 @@ absl::Status ValidateSecrets(const NodeOptions& options) {
       {"tls.key_pem", &options.tls.key_pem},
   };
   for (const auto& [field, text] : texts) {
-    if (text->empty()) return Invalid("OPTIONS_INVALID", field, "must not be empty");
+    if (text->empty()) return Invalid(codes::kOptionsInvalid, field, "must not be empty");
   }
   if (options.keys.empty()) {
-    return Invalid("KEY_MISSING", "keys", "a node cannot start without a key");
+    return Invalid(codes::kKeyMissing, "keys", "a node cannot start without a key");
   }
   std::set<KeyId> ids;
   for (const ClusterKeyRef& key : options.keys) {
-    if (!key) return Invalid("KEY_MISSING", "keys", "must not contain a null key");
+    if (!key) return Invalid(codes::kKeyMissing, "keys", "must not contain a null key");
     if (!ids.insert(key->id()).second) {
-      return Invalid("OPTIONS_INVALID", "keys", "must not contain the same key twice");
+      return Invalid(codes::kOptionsInvalid, "keys", "must not contain the same key twice");
     }
   }
   return absl::OkStatus();
@@ -93,26 +93,26 @@ NodeOptions NodeOptions::Wan() { return With(ProtocolOptions::Wan()); }
 
 absl::Status NodeOptions::Validate() const {
   if (!IsValidClusterName(cluster)) {
-    return Invalid("CLUSTER_NAME_INVALID", "cluster",
+    return Invalid(codes::kClusterNameInvalid, "cluster",
                    "must have 1 to 40 characters from [A-Za-z0-9._-]");
   }
   if (!IsValidMemberName(name)) {
-    return Invalid("MEMBER_NAME_INVALID", "name",
+    return Invalid(codes::kMemberNameInvalid, "name",
                    "must have 1 to 128 characters from [A-Za-z0-9._-]");
   }
   if (const auto error = protocol.Validate()) {
-    return Invalid("OPTIONS_INVALID", absl::StrCat("protocol.", error->field), error->message);
+    return Invalid(codes::kOptionsInvalid, absl::StrCat("protocol.", error->field), error->message);
   }
   SOTTO_RETURN_IF_ERROR(ValidateAddresses(*this));
   std::vector<Tag> sorted = tags;
   std::sort(sorted.begin(), sorted.end());
   if (!AreValidTags(sorted)) {
-    return Invalid("TAGS_INVALID", "tags",
+    return Invalid(codes::kTagsInvalid, "tags",
                    "must have distinct keys and at most 512 bytes in total");
   }
   SOTTO_RETURN_IF_ERROR(ValidateState(*this));
   SOTTO_RETURN_IF_ERROR(ValidateSecrets(*this));
-  if (boot_number == 0) return Invalid("OPTIONS_INVALID", "boot_number", "must be at least 1");
+  if (boot_number == 0) return Invalid(codes::kOptionsInvalid, "boot_number", "must be at least 1");
   return absl::OkStatus();
 }
 

@@ -28,7 +28,7 @@ namespace {
 constexpr size_t kMintedKeyBytes = 32;
 constexpr uint64_t kFirstGeneration = 1;
 
-bool IsMissingRow(const absl::Status& status) { return ErrorCode(status) == "ROW_MISSING"; }
+bool IsMissingRow(const absl::Status& status) { return ErrorCode(status) == codes::kRowMissing; }
 
 struct RowValue {
   std::string row;
@@ -43,7 +43,7 @@ absl::StatusOr<RowValue> ReadRow(SystemsTable& table, std::string_view cluster) 
     if (value.ok()) return RowValue{row, *std::move(value)};
     if (!IsMissingRow(value.status())) return value.status();
   }
-  return CodedError(absl::StatusCode::kNotFound, "KEY_MISSING",
+  return CodedError(absl::StatusCode::kNotFound, codes::kKeyMissing,
                     absl::StrCat(table.DisplayUrl(),
                                  ": no cluster key found: the Systems table has no row named ",
                                  own_row, " or ", std::string(kClusterKeyRow),
@@ -78,7 +78,7 @@ absl::StatusOr<ClusterKeyRef> ParseWrapped(std::string_view value, std::string_v
                                                       {.allow_weak = policy.allow_weak}));
   if (key->generation() >= policy.generation_seen) return key;
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+      absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
       absl::StrCat("the key ", ToString(key->id()), " is generation ", key->generation(),
                    ", but this node has already used generation ", policy.generation_seen,
                    ". The database or the stored key was probably restored from an old backup"));
@@ -165,7 +165,7 @@ absl::StatusOr<ClusterKeyRef> ParseClusterKey(std::string_view value, std::strin
   SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, ParsePlain(value, cluster, policy));
   if (policy.keks == nullptr || policy.accept_plain) return key;
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "KEY_PLAIN_REFUSED",
+      absl::StatusCode::kFailedPrecondition, codes::kKeyPlainRefused,
       absl::StrCat(
           "the key ", ToString(key->id()),
           " is stored unencrypted, but this node has a key-encryption key. The node rejects it, "
@@ -192,7 +192,7 @@ absl::StatusOr<StoredKey> LoadClusterKey(SystemsTable& table, std::string_view c
 absl::StatusOr<StoredKey> LoadOrCreateClusterKey(SystemsTable& table, std::string_view cluster,
                                                  const KeyPolicy& policy) {
   absl::StatusOr<StoredKey> found = LoadClusterKey(table, cluster, policy);
-  if (!policy.may_create || ErrorCode(found.status()) != "KEY_MISSING") return found;
+  if (!policy.may_create || ErrorCode(found.status()) != codes::kKeyMissing) return found;
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef drawn, DrawClusterKey(cluster, kFirstGeneration));
   SOTTO_ASSIGN_OR_RETURN(std::string minted, KeyRowText(*drawn, policy));
   SOTTO_ASSIGN_OR_RETURN(const std::string row, table.RowForKey(cluster, kClusterKeyRow, minted));
@@ -211,7 +211,7 @@ absl::StatusOr<StoredKey> ImportClusterKey(SystemsTable& table, const ClusterKey
                                            const KeyPolicy& policy, bool replace) {
   const std::optional<KekId> kek = WrappingKek(policy);
   absl::StatusOr<RowValue> present = ReadRow(table, key->cluster());
-  if (!present.ok() && ErrorCode(present.status()) != "KEY_MISSING") return present.status();
+  if (!present.ok() && ErrorCode(present.status()) != codes::kKeyMissing) return present.status();
   const std::string row = present.ok() ? present->row : std::string(kClusterKeyRow);
   std::optional<std::string> before;
   ClusterKeyRef held;
@@ -225,7 +225,7 @@ absl::StatusOr<StoredKey> ImportClusterKey(SystemsTable& table, const ClusterKey
   const bool same = held != nullptr && held->secret() == key->secret();
   if (same && WrappingKekOf(*before) == kek) return StoredKey{held, row, false, kek};
   if (before.has_value() && !same && !replace) {
-    return CodedError(absl::StatusCode::kAlreadyExists, "KEY_EXISTS",
+    return CodedError(absl::StatusCode::kAlreadyExists, codes::kKeyExists,
                       absl::StrCat(table.DisplayUrl(), ", row ", row, " already contains ",
                                    held != nullptr ? absl::StrCat("the key ", ToString(held->id()))
                                                    : "a different value",
@@ -242,7 +242,7 @@ absl::StatusOr<StoredKey> ImportClusterKey(SystemsTable& table, const ClusterKey
 
 absl::StatusOr<std::string> GenerateKeyText(size_t key_bytes) {
   if (key_bytes != 16 && key_bytes != 24 && key_bytes != 32) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "KEY_BAD_LENGTH",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kKeyBadLength,
                       absl::StrCat("the key is ", key_bytes, " bytes long; expected 16, 24 or 32"));
   }
   SecretBytes bytes(key_bytes);

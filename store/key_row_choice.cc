@@ -17,7 +17,7 @@ enum class RowContent : uint8_t { kMissing, kWrappedKey, kOther };
 absl::StatusOr<RowContent> ContentOfRow(SqlTransaction& transaction, std::string_view row) {
   absl::StatusOr<std::string> value = ReadSystemsRow(transaction, row);
   const std::string code = ErrorCode(value.status());
-  if (code == "ROW_MISSING") return RowContent::kMissing;
+  if (code == codes::kRowMissing) return RowContent::kMissing;
   if (code.starts_with("KEY_")) return RowContent::kOther;  // for example NULL, or too long
   SOTTO_RETURN_IF_ERROR(value.status());
   const bool is_wrapped = IsWrappedKey(*value);

@@ -48,7 +48,7 @@ absl::StatusOr<std::string> PlainPemPath(const std::string& path) {
   if (!copy.ok()) {
     Descriptor file(memfd_create("database-ca", MFD_CLOEXEC));
     if (!file.ok() || write(file.get(), pem.data(), pem.size()) != std::ssize(pem)) {
-      return CodedError(absl::StatusCode::kUnavailable, "FILE_UNREADABLE",
+      return CodedError(absl::StatusCode::kUnavailable, codes::kFileUnreadable,
                         absl::StrCat(path, ": cannot convert it to PEM: ", std::strerror(errno)));
     }
     copy = std::move(file);
@@ -62,7 +62,7 @@ absl::StatusOr<SecretBytes> ReadStorePassword(const StoreOptions& options) {
       ReadSecretSource(options.password, kStorePasswordBytesMax, options.also_owner);
   if (!password.ok()) return WithContext(password.status(), "the database password");
   if (std::ranges::count(password->view(), 0) == 0) return password;
-  return CodedError(absl::StatusCode::kInvalidArgument, "SECRET_EMPTY",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kSecretEmpty,
                     "the database password contains a NUL byte");
 }
 
@@ -97,8 +97,8 @@ class ReloadingDriver : public SqlDriver {
     const absl::StatusOr<SecretBytes> password = ReadStorePassword(options_);
     SOTTO_RETURN_IF_ERROR(Load(password.ok() ? *password : password_));
     auto connection = driver_->Connect(may_create, deadline);
-    if (password.ok() || ErrorCode(connection.status()) != "DB_AUTH_FAILED") return connection;
-    return CodedError(connection.status().code(), "DB_AUTH_FAILED",
+    if (password.ok() || ErrorCode(connection.status()) != codes::kDbAuthFailed) return connection;
+    return CodedError(connection.status().code(), codes::kDbAuthFailed,
                       absl::StrCat(connection.status().message(),
                                    "; sotto used the previous password, because it cannot read ",
                                    password.status().message()));
@@ -136,7 +136,7 @@ absl::StatusOr<std::shared_ptr<Database>> OpenDatabase(std::string_view url,
 
 absl::Status CheckStore(Database& database, bool create) {
   const absl::Status status = CheckSystemsTable(database);
-  if (ErrorCode(status) != "DB_TABLE_MISSING" || !create) return status;
+  if (ErrorCode(status) != codes::kDbTableMissing || !create) return status;
   return CreateSystemsTable(database);
 }
 

@@ -77,7 +77,7 @@ absl::StatusOr<int64_t> VersionIn(SqlTransaction& transaction) {
 }
 
 absl::Status Newer(Database& database, int64_t found, int64_t known) {
-  return DbError(absl::StatusCode::kFailedPrecondition, "SCHEMA_NEWER", database.display_url(),
+  return DbError(absl::StatusCode::kFailedPrecondition, codes::kSchemaNewer, database.display_url(),
                  absl::StrCat("the database has schema version ", found,
                               ", but this version of sotto supports only up to ", known,
                               "; nothing was changed"));
@@ -85,14 +85,15 @@ absl::Status Newer(Database& database, int64_t found, int64_t known) {
 
 absl::Status RunDdl(SqlTransaction& transaction, const std::string& sql) {
   const absl::Status status = transaction.Run(sql).status();
-  if (ErrorCode(status) == "DB_PERMISSION" || ErrorCode(status) == "DB_READ_ONLY") {
-    return DbError(absl::StatusCode::kPermissionDenied, "SCHEMA_NOT_ALLOWED", transaction.where(),
-                   absl::StrCat(std::string(status.message()), "; the database owner must run: ",
-                                sql, "; `sotto store schema` prints the SQL for all tables"));
+  if (ErrorCode(status) == codes::kDbPermission || ErrorCode(status) == codes::kDbReadOnly) {
+    return DbError(
+        absl::StatusCode::kPermissionDenied, codes::kSchemaNotAllowed, transaction.where(),
+        absl::StrCat(std::string(status.message()), "; the database owner must run: ", sql,
+                     "; `sotto store schema` prints the SQL for all tables"));
   }
   // PostgreSQL, where the same table is made by others who know no lock of ours.
-  if (ErrorCode(status) != "DB_DUPLICATE") return status;
-  return DbError(absl::StatusCode::kAborted, "DB_CONFLICT", transaction.where(),
+  if (ErrorCode(status) != codes::kDbDuplicate) return status;
+  return DbError(absl::StatusCode::kAborted, codes::kDbConflict, transaction.where(),
                  "another process is creating the same table");
 }
 
@@ -115,7 +116,7 @@ absl::Status Lock(SqlTransaction& transaction) {
                       {int64_t{wait.count()}}));
   const int64_t* got = result.Number(0, 0);
   if (got != nullptr && *got == 1) return absl::OkStatus();
-  return DbError(absl::StatusCode::kUnavailable, "DB_LOCKED", transaction.where(),
+  return DbError(absl::StatusCode::kUnavailable, codes::kDbLocked, transaction.where(),
                  "another node is creating the tables");
 }
 
@@ -152,7 +153,7 @@ absl::StatusOr<int64_t> ReadSchemaVersion(Database& database, SqlTime deadline) 
     return found.status();
   };
   const absl::Status status = database.Transact(SqlMode::kRead, read, deadline);
-  if (!status.ok() && ErrorCode(status) != "DB_TABLE_MISSING") return status;
+  if (!status.ok() && ErrorCode(status) != codes::kDbTableMissing) return status;
   return version;
 }
 
@@ -183,7 +184,8 @@ absl::Status CreateMissingTables(Database& database, SqlTime deadline) {
 
 bool IsNotAllowed(const absl::Status& status) {
   const std::string code = ErrorCode(status);
-  return code == "SCHEMA_NOT_ALLOWED" || code == "DB_PERMISSION" || code == "DB_READ_ONLY";
+  return code == codes::kSchemaNotAllowed || code == codes::kDbPermission ||
+         code == codes::kDbReadOnly;
 }
 
 std::string SchemaSql(SqlDialect dialect) {

@@ -52,20 +52,20 @@ absl::StatusOr<std::string> ValueOf(const SqlTransaction& transaction, const std
                                     SqlRow& row) {
   const auto* bytes = std::get_if<int64_t>(&row[1]);
   if (bytes != nullptr && *bytes > static_cast<int64_t>(kSystemsValueBytesMax)) {
-    return InvalidRow(transaction, "KEY_TOO_LONG",
+    return InvalidRow(transaction, codes::kKeyTooLong,
                       absl::StrCat("the value of the database row ", name, " is longer than ",
                                    kSystemsValueBytesMax, " bytes"));
   }
   auto* text = std::get_if<std::string>(&row[2]);
   if (text != nullptr) return std::move(*text);
-  return InvalidRow(transaction, "KEY_ROW_TYPE",
+  return InvalidRow(transaction, codes::kKeyRowType,
                     absl::StrCat("the value of the database row ", name, " is of type ",
                                  TypeOf(row[2]), ", not text"));
 }
 
 absl::Status ClashOf(const SqlTransaction& transaction, const std::string& name) {
   return DbError(
-      absl::StatusCode::kFailedPrecondition, "ROW_NAME_CLASH", transaction.where(),
+      absl::StatusCode::kFailedPrecondition, codes::kRowNameClash, transaction.where(),
       absl::StrCat("the Systems table has a row whose name differs from ", name,
                    " only in case or whitespace, and the database treats the two names as equal"));
 }
@@ -86,11 +86,11 @@ absl::StatusOr<std::string> ReadSystemsRow(SqlTransaction& transaction, std::str
     ++count;
   }
   if (count > 1 || result.rows.size() == kRowsMax) {
-    return InvalidRow(transaction, "KEY_ROW_DUPLICATE",
+    return InvalidRow(transaction, codes::kKeyRowDuplicate,
                       absl::StrCat("the Systems table has several rows named ", wanted));
   }
   if (found == nullptr) {
-    return DbError(absl::StatusCode::kNotFound, "ROW_MISSING", transaction.where(),
+    return DbError(absl::StatusCode::kNotFound, codes::kRowMissing, transaction.where(),
                    absl::StrCat("the Systems table has no row named ", wanted));
   }
   return ValueOf(transaction, wanted, *found);
@@ -100,15 +100,15 @@ absl::Status AddSystemsRow(SqlTransaction& transaction, std::string_view name,
                            std::string_view value) {
   const absl::StatusOr<SqlResult> added =
       transaction.Run("INSERT INTO Systems (Name, Value) VALUES (?, ?)", {name, value});
-  if (ErrorCode(added.status()) != "DB_DUPLICATE") return added.status();
+  if (ErrorCode(added.status()) != codes::kDbDuplicate) return added.status();
   const std::string text(name);
   // A row of that very name is another writer's, who was quicker: begin again, and find it.
   // PostgreSQL answers nothing more in this transaction.
   if (transaction.dialect() != SqlDialect::kPostgres) {
     const absl::StatusOr<std::string> again = ReadSystemsRow(transaction, name);
-    if (ErrorCode(again.status()) == "ROW_MISSING") return ClashOf(transaction, text);
+    if (ErrorCode(again.status()) == codes::kRowMissing) return ClashOf(transaction, text);
   }
-  return DbError(absl::StatusCode::kAborted, "DB_CONFLICT", transaction.where(),
+  return DbError(absl::StatusCode::kAborted, codes::kDbConflict, transaction.where(),
                  absl::StrCat("another process added the row ", text, " at the same time"));
 }
 
@@ -118,7 +118,7 @@ absl::Status SetSystemsRow(SqlTransaction& transaction, std::string_view name,
       const SqlResult result,
       transaction.Run("UPDATE Systems SET Value = ? WHERE Name = ?", {value, name}));
   if (result.changed == 1) return absl::OkStatus();
-  return InvalidRow(transaction, "KEY_ROW_DUPLICATE",
+  return InvalidRow(transaction, codes::kKeyRowDuplicate,
                     absl::StrCat("the Systems table has ", result.changed,
                                  " rows that match the name ", std::string(name)));
 }
@@ -139,9 +139,9 @@ absl::Status CreateSystemsTable(Database& database) {
   return database.Transact(SqlMode::kLocked, [](SqlTransaction& transaction) -> absl::Status {
     const std::string sql = SystemsTableSql(transaction.dialect());
     const absl::Status status = transaction.Run(sql).status();
-    if (ErrorCode(status) != "DB_DUPLICATE") return status;
+    if (ErrorCode(status) != codes::kDbDuplicate) return status;
     // PostgreSQL, where two make it at the same time.
-    return DbError(absl::StatusCode::kAborted, "DB_CONFLICT", transaction.where(),
+    return DbError(absl::StatusCode::kAborted, codes::kDbConflict, transaction.where(),
                    "another process created the Systems table at the same time");
   });
 }

@@ -18,19 +18,19 @@ using internal::DbError;
 
 absl::Status CheckSizes(std::string_view name, std::string_view value) {
   if (name.empty() || name.size() > SystemsTable::kNameBytesMax) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "ROW_NAME_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kRowNameInvalid,
                       absl::StrCat("the name of the database row is ", name.size(),
                                    " bytes long; expected 1 to ", SystemsTable::kNameBytesMax));
   }
   if (value.size() > SystemsTable::kValueBytesMax) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "KEY_TOO_LONG",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kKeyTooLong,
                       absl::StrCat("the value to store in the database is ", value.size(),
                                    " bytes long; the limit is ", SystemsTable::kValueBytesMax));
   }
   return absl::OkStatus();
 }
 
-bool IsMissing(const absl::Status& status) { return ErrorCode(status) == "ROW_MISSING"; }
+bool IsMissing(const absl::Status& status) { return ErrorCode(status) == codes::kRowMissing; }
 
 }  // namespace
 
@@ -84,7 +84,7 @@ absl::Status SystemsTable::Replace(std::string_view name,
     if (is_done) return absl::OkStatus();
     if (!fits) {
       return DbError(
-          absl::StatusCode::kAborted, "ROW_CHANGED", transaction.where(),
+          absl::StatusCode::kAborted, codes::kRowChanged, transaction.where(),
           absl::StrCat("the row ", std::string(name), " was changed by another process"));
     }
     return is_absent ? AddSystemsRow(transaction, name, value)

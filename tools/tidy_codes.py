@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Every code that the sources can give has its page in cmd/codes/codes_*.cc, and only once.
+"""Checks that each code has one constant and one page in cmd/codes/codes_*.cc.
 
-  tools/tidy_codes.py        names the codes without a page; exit 1 when there are any
+  tools/tidy_codes.py        exit 1 if there are findings
 
-A code is a text of capitals with an underscore in it, or a text that is given to CodedError; a
-reason of a dropped frame or an event's word comes from the function that names it.
+The constants are in gossip/base/error_codes.h, and other sources must not spell out a code. Drop
+reasons and event kinds come from their ToString functions.
 """
 
 import glob
@@ -13,6 +13,7 @@ import re
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+CONSTANTS = "gossip/base/error_codes.h"
 FOLDERS = ("gossip", "crypto", "store", "cmd")
 
 # Texts of that shape that are no codes: kinds of status, environment variables, what systemd and
@@ -51,7 +52,7 @@ def used(root=ROOT):
         for path in sorted(glob.glob(os.path.join(root, folder, "**", "*.cc"), recursive=True)
                            + glob.glob(os.path.join(root, folder, "**", "*.h"), recursive=True)):
             name = os.path.relpath(path, root)
-            if name.startswith("cmd/codes/"):
+            if name.startswith("cmd/codes/") or name == CONSTANTS:
                 continue
             with open(path, encoding="utf-8") as file:
                 text = COMMENT.sub("", file.read())
@@ -82,8 +83,14 @@ def check(root=ROOT):
     for code in sorted(set(have)):
         if have.count(code) > 1:
             yield "cmd/codes/codes_*.cc", f"{code} has {have.count(code)} pages"
+    with open(os.path.join(root, CONSTANTS), encoding="utf-8") as file:
+        declared = set(re.findall(r'"(\w+)";', file.read()))
+    for code in sorted(declared ^ {code for code in have if code.isupper()}):
+        yield CONSTANTS, f"{code} needs both a constant and a page"
     for code, place in sorted(used(root).items()):
-        if code not in have:
+        if code.isupper():
+            yield place, f"use a constant of {CONSTANTS} for {code}"
+        elif code not in have:
             yield place, f"{code} has no page in cmd/codes/codes_*.cc"
 
 

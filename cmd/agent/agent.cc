@@ -79,7 +79,7 @@ absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
   const std::shared_ptr<const NodeView> view = node().View();
   if (std::ranges::count(view->members, name, &MemberInfo::name) == 0 &&
       !parts_->roster().Get().Knows(name)) {
-    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+    return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                       "there is no member named " + name + "; nothing was changed");
   }
   return EvictAndWait(admin(), name, timeout);

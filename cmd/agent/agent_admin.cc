@@ -47,7 +47,7 @@ HealthNote DiscoveryNote(const absl::Status& status) {
     absl::StrAppend(&text, "; grant the database user SELECT, INSERT, UPDATE and DELETE on ",
                     "ClusterDiscovery, or set discovery.enabled = false");
   }
-  return {"DISCOVERY_FAILED", NoteLevel::kYellow, std::move(text)};
+  return {codes::kDiscoveryFailed, NoteLevel::kYellow, std::move(text)};
 }
 
 // Discovery's findings are skipped while the database is down.
@@ -72,7 +72,7 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
   out.ok = report.status.ok();
   if (!out.ok) {
     out.code = ErrorCode(report.status);
-    if (out.code.empty()) out.code = "DB_UNAVAILABLE";
+    if (out.code.empty()) out.code = codes::kDbUnavailable;
     out.message = std::string(report.status.message());
   }
   if (report.last_read_ms != 0) {

@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/diagnostics/member_health.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 
@@ -36,11 +37,11 @@ std::optional<HealthNote> FindLockout(const AgentStatus& status,
     const auto is_named = [&](KeyId id) {
       return absl::StrContains(refusal.message, ToString(id));
     };
-    return refusal.code == "KEY_MISMATCH" && status.unix_ms - refusal.unix_ms < kEvidenceMs &&
+    return refusal.code == codes::kKeyMismatch && status.unix_ms - refusal.unix_ms < kEvidenceMs &&
            std::ranges::none_of(former_keys, is_named);
   });
   if (found == status.refusals.end()) return std::nullopt;
-  return HealthNote{"LOCKED_OUT", NoteLevel::kYellow,
+  return HealthNote{codes::kLockedOut, NoteLevel::kYellow,
                     absl::StrCat("this node reaches no majority, and ", found->peer,
                                  " uses another cluster key. It must rejoin the cluster")};
 }

@@ -61,7 +61,7 @@ absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation,
     if (behind.empty() && is_used) return used->id;
     if (poll.Wait()) continue;
     return CodedError(absl::StatusCode::kDeadlineExceeded,
-                      is_used ? "KEY_SEAL_STALLED" : "KEY_SPREAD_STALLED",
+                      is_used ? codes::kKeySealStalled : codes::kKeySpreadStalled,
                       absl::StrCat("generation ", generation, " of the cluster key is waiting for ",
                                    NameList(behind), status.ok() ? "" : ": " + Describe(status)));
   }
@@ -82,7 +82,7 @@ absl::StatusOr<EvictOutcome> EvictAndWait(ClusterAdmin& admin, const std::string
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, admin.Evict({.name = name, .rekey = true}));
   while (!outcome.unheard.empty() || !outcome.issuers_pending.empty()) {
     if (!poll.Wait()) {
-      return CodedError(absl::StatusCode::kDeadlineExceeded, "EVICTION_UNCONFIRMED",
+      return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kEvictionUnconfirmed,
                         absl::StrCat(NameList(outcome.unheard.empty() ? outcome.issuers_pending
                                                                       : outcome.unheard),
                                      " did not confirm the eviction of ", name));

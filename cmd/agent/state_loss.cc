@@ -12,7 +12,7 @@ namespace {
 void LogLoss(const LogSink& log, const std::string& message) {
   log({LogLevel::kWarn,
        "state_file_damaged",
-       {{"code", "STATE_FILE_DAMAGED"}, {"message", message}}});
+       {{"code", codes::kStateFileDamaged}, {"message", message}}});
 }
 
 std::string LossText(const StateDirectory& directory, StateFile file) {
@@ -41,7 +41,7 @@ void RecoverableFile::Load(const std::function<bool(const std::string&)>& parse,
     }
   }
   if (!problem.ok()) {
-    stuck_ = CodedError(absl::StatusCode::kFailedPrecondition, "STATE_UNWRITABLE",
+    stuck_ = CodedError(absl::StatusCode::kFailedPrecondition, codes::kStateUnwritable,
                         absl::StrCat(problem.message(),
                                      ". The node runs without this file. Repair it or its "
                                      "permissions, then restart the node"));
@@ -66,9 +66,9 @@ absl::Status RecoverableFile::Save(const std::string& body) {
 void RecoverableFile::AddNotes(std::vector<HealthNote>* notes) const {
   const std::string copy = directory_.CorruptPathOf(file_);
   if (!stuck_.ok()) {
-    notes->push_back({"STATE_FILE_DAMAGED", NoteLevel::kYellow, std::string(stuck_.message())});
+    notes->push_back({codes::kStateFileDamaged, NoteLevel::kYellow, std::string(stuck_.message())});
   } else if (has_copy_ && FileExists(copy)) {
-    notes->push_back({"STATE_FILE_DAMAGED", NoteLevel::kYellow,
+    notes->push_back({codes::kStateFileDamaged, NoteLevel::kYellow,
                       absl::StrCat(LossText(directory_, file_), ". Then delete ", copy)});
   }
 }
@@ -91,7 +91,7 @@ absl::StatusOr<std::vector<RecoverableFile>> CheckStateFiles(const NodeState& st
     } else if (info.loss == Loss::kLog && IsDamaged(directory, info.file)) {
       LogLoss(log, LossText(directory, info.file));
     } else if (info.loss == Loss::kRefuse && directory.HasLost(info.file)) {
-      return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+      return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
                         absl::StrCat(LossText(directory, info.file),
                                      ". If you removed it on purpose, also delete ",
                                      directory.PathOf(StateFile::kInventory)));

@@ -10,28 +10,28 @@ namespace {
 
 // Sorted.
 constexpr std::string_view kMendedByTime[] = {
-    "ADDRESS_IN_USE",
+    codes::kAddressInUse,
     // An address from DHCP, a VPN or a virtual IP is not assigned yet.
-    "ADDRESS_NOT_LOCAL",
+    codes::kAddressNotLocal,
     // A directory service that is not up yet.
-    "ADMIN_GROUP_UNKNOWN",
-    "ADMIN_SOCKET_IN_USE",
-    "DB_CONFLICT",
-    "DB_CONNECTION_LOST",
-    "DB_FULL",
-    "DB_HOST_UNKNOWN",
-    "DB_HOST_UNREACHABLE",
-    "DB_LOCKED",
+    codes::kAdminGroupUnknown,
+    codes::kAdminSocketInUse,
+    codes::kDbConflict,
+    codes::kDbConnectionLost,
+    codes::kDbFull,
+    codes::kDbHostUnknown,
+    codes::kDbHostUnreachable,
+    codes::kDbLocked,
     // A failover is in progress.
-    "DB_READ_ONLY",
-    "DB_REFUSED",
-    "DB_TIMEOUT",
-    "DB_TOO_MANY_CLIENTS",
-    "DB_UNAVAILABLE",
-    "DISK_FULL",
-    "KEY_RING_FULL",
-    "ROW_CHANGED",
-    "STATE_IN_USE",
+    codes::kDbReadOnly,
+    codes::kDbRefused,
+    codes::kDbTimeout,
+    codes::kDbTooManyClients,
+    codes::kDbUnavailable,
+    codes::kDiskFull,
+    codes::kKeyRingFull,
+    codes::kRowChanged,
+    codes::kStateInUse,
 };
 
 }  // namespace

@@ -259,7 +259,7 @@ absl::StatusOr<json::value> QueryJson(const Target& target, const Type& type) {
 }  // namespace
 
 absl::Status BadRequest(std::string_view message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "API_BAD_REQUEST", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kApiBadRequest, message);
 }
 
 Target ParseTarget(std::string_view method, std::string_view url) {

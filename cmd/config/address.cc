@@ -18,7 +18,7 @@ constexpr size_t kHostBytesMax = 253;  // RFC 1035
 constexpr uint16_t kAnyPort = 1;       // the question is about the address alone
 
 absl::Status Invalid(std::string_view text, std::string_view why) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "ADDRESS_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kAddressInvalid,
                     absl::StrCat("\"", absl::CHexEscape(std::string(text.substr(0, 300))),
                                  "\": ", std::string(why)));
 }

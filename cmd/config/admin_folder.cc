@@ -16,7 +16,7 @@ namespace {
 
 absl::Status Unusable(const std::string& folder, int error) {
   return CodedError(
-      absl::StatusCode::kPermissionDenied, "ADMIN_FOLDER_UNUSABLE",
+      absl::StatusCode::kPermissionDenied, codes::kAdminFolderUnusable,
       absl::StrCat("cannot create the directory ", folder, ": ", std::strerror(error)));
 }
 
@@ -25,7 +25,7 @@ absl::Status Unusable(const std::string& folder, int error) {
 absl::Status JudgeAdminFolder(const std::string& folder, const struct stat& info, uid_t owner) {
   if (info.st_uid == owner && (info.st_mode & 022) == 0) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "ADMIN_FOLDER_UNSAFE",
+      absl::StatusCode::kFailedPrecondition, codes::kAdminFolderUnsafe,
       absl::StrFormat(
           "the admin socket directory %s has owner uid %d and mode %04o. It must be owned by uid "
           "%d and writable only by its owner, or another user could replace the socket",
@@ -49,7 +49,7 @@ absl::Status CheckAdminPlace(const std::string& path, std::optional<uid_t> servi
   SOTTO_RETURN_IF_ERROR(
       JudgeAdminFolder(name, info, is_unknown ? info.st_uid : service.value_or(geteuid())));
   if (lstat(path.c_str(), &info) != 0 || S_ISSOCK(info.st_mode)) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kPermissionDenied, "ADMIN_SOCKET_UNUSABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kAdminSocketUnusable,
                     absl::StrCat("a file that is not a socket already exists at ", path));
 }
 

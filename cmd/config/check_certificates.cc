@@ -89,11 +89,11 @@ class CertificateChecker {
       const std::string code = ErrorCode(identity.status());
       return Add(FindingLevel::kError, kCert, code,
                  absl::StrCat(identity.status().message(),
-                              code == "CERT_UNTRUSTED" ? "; " + HeldText(**pair) : ""),
+                              code == codes::kCertUntrusted ? "; " + HeldText(**pair) : ""),
                  Reissue());
     }
     if (identity->name != config_.node.name) {
-      Add(FindingLevel::kError, kCert, "CERT_WRONG_NAME",
+      Add(FindingLevel::kError, kCert, codes::kCertWrongName,
           absl::StrCat(config_.tls.cert, " was issued for node \"", identity->name,
                        "\", but node.name is \"", config_.node.name, "\""),
           Reissue());
@@ -128,14 +128,14 @@ class CertificateChecker {
   // Certificates are for everybody to read, and their files are copied about.
   void CheckKeysElsewhere() {
     if (texts_.ca && HoldsPrivateKey(*texts_.ca)) {
-      Add(FindingLevel::kWarning, kCa, "CERT_HOLDS_KEY",
+      Add(FindingLevel::kWarning, kCa, codes::kCertHoldsKey,
           absl::StrCat(config_.tls.ca,
                        " contains a private key; anyone who has the CA private key can issue node "
                        "certificates"),
           "remove the private key from the file and move it to safe storage");
     }
     if (texts_.cert && HoldsPrivateKey(*texts_.cert) && IsReadableByOthers(config_.tls.cert)) {
-      Add(FindingLevel::kWarning, kCert, "CERT_HOLDS_KEY",
+      Add(FindingLevel::kWarning, kCert, codes::kCertHoldsKey,
           absl::StrCat(config_.tls.cert, " contains a private key and is readable by other users"),
           absl::StrCat("chmod 0600 ", config_.tls.cert));
     }

@@ -53,13 +53,13 @@ std::string FixForClosed(const std::string& path, const std::string& change) {
 }
 
 std::string FixFor(std::string_view code, const std::string& path) {
-  if (code == "FILE_UNREADABLE" || code == "DB_UNREADABLE") {
+  if (code == codes::kFileUnreadable || code == codes::kDbUnreadable) {
     return FixForClosed(path, "chown " + UserName(geteuid()));
   }
-  if (code == "SECRET_READABLE") return absl::StrCat("chmod 0600 ", path);
-  if (code == "FILE_WRITABLE") return absl::StrCat("chmod go-w ", path);
-  if (code == "FOLDER_WRITABLE") return absl::StrCat("chmod go-w ", FolderOf(path));
-  if (code == "FILE_WRONG_OWNER") return absl::StrCat("ls -l ", path);
+  if (code == codes::kSecretReadable) return absl::StrCat("chmod 0600 ", path);
+  if (code == codes::kFileWritable) return absl::StrCat("chmod go-w ", path);
+  if (code == codes::kFolderWritable) return absl::StrCat("chmod go-w ", FolderOf(path));
+  if (code == codes::kFileWrongOwner) return absl::StrCat("ls -l ", path);
   return absl::StrCat("sotto explain ", std::string(code));
 }
 
@@ -124,10 +124,11 @@ class Checker {
   // Of what another user would find otherwise.
   void TellForWhom(size_t first) {
     constexpr std::string_view kCodes[] = {
-        "ADMIN_FOLDER_UNSAFE",    "ADMIN_FOLDER_UNUSABLE", "DB_PERMISSION",    "DB_READ_ONLY",
-        "DB_UNREADABLE",          "FILE_UNREADABLE",       "FILE_WRONG_OWNER", "FOLDER_WRITABLE",
-        "HANDLER_NOT_EXECUTABLE", "LOG_UNWRITABLE",        "SECRET_READABLE",  "STATE_UNREADABLE",
-        "STATE_UNWRITABLE"};
+        codes::kAdminFolderUnsafe, codes::kAdminFolderUnusable, codes::kDbPermission,
+        codes::kDbReadOnly,        codes::kDbUnreadable,        codes::kFileUnreadable,
+        codes::kFileWrongOwner,    codes::kFolderWritable,      codes::kHandlerNotExecutable,
+        codes::kLogUnwritable,     codes::kSecretReadable,      codes::kStateUnreadable,
+        codes::kStateUnwritable};
     for (size_t i = first; i < findings_.size(); ++i) {
       if (std::find(std::begin(kCodes), std::end(kCodes), findings_[i].code) == std::end(kCodes)) {
         continue;
@@ -173,8 +174,9 @@ class Checker {
       absl::StatusOr<std::string> text = ReadPublicFile(key, path);
       if (text.ok()) return *std::move(text);
       const std::string code = ErrorCode(text.status());
-      AddStatus(key, text.status(),
-                code == "FILE_UNREADABLE" ? FixForClosed(path, "chmod a+r") : FixFor(code, path));
+      AddStatus(
+          key, text.status(),
+          code == codes::kFileUnreadable ? FixForClosed(path, "chmod a+r") : FixFor(code, path));
       return std::nullopt;
     }
     const absl::StatusOr<SecretBytes> bytes =
@@ -217,8 +219,8 @@ class Checker {
         NodeState::Read(config_.node.state_dir, config_.node.cluster, config_.node.name);
     if (memory.ok()) {
       memory_ = *std::move(memory);
-    } else if (ErrorCode(memory.status()) == "STATE_CORRUPT") {
-      Add(FindingLevel::kWarning, "node.state_dir", "STATE_CORRUPT",
+    } else if (ErrorCode(memory.status()) == codes::kStateCorrupt) {
+      Add(FindingLevel::kWarning, "node.state_dir", codes::kStateCorrupt,
           absl::StrCat(memory.status().message(), "; sottod will rename the file when it starts"),
           "");
     } else {
@@ -234,14 +236,14 @@ class Checker {
       const std::string code = ErrorCode(status);
       findings_.push_back({FindingLevel::kError, code, handler.origin,
                            absl::StrCat("handler: run: ", std::string(status.message())),
-                           code == "HANDLER_NOT_EXECUTABLE" ? absl::StrCat("chmod +x ", program)
-                                                            : FixFor(code, program)});
+                           code == codes::kHandlerNotExecutable ? absl::StrCat("chmod +x ", program)
+                                                                : FixFor(code, program)});
     }
   }
 
   // A credential or variable is the daemon's alone: from elsewhere it cannot be judged.
   static bool IsUnseen(std::string_view code) {
-    return code == "KEK_NO_CREDENTIALS" || code == "KEK_VARIABLE_MISSING";
+    return code == codes::kKekNoCredentials || code == codes::kKekVariableMissing;
   }
 
   void CheckKek() {
@@ -271,7 +273,7 @@ class Checker {
     const absl::StatusOr<std::string> database = SqlitePath(config_.store.url);
     if (!source.ok() || !database.ok() || source->kind != KekSource::Kind::kFile) return;
     if (FolderOf(source->name) != FolderOf(*database)) return;
-    Add(FindingLevel::kWarning, "encryption.kek", "KEK_BESIDE_STORE",
+    Add(FindingLevel::kWarning, "encryption.kek", codes::kKekBesideStore,
         absl::StrCat(source->name,
                      " is in the same directory as the database that it protects, so a copy of the "
                      "directory contains both"),
@@ -295,10 +297,10 @@ class Checker {
   void AddKeyToBeMade() {
     const bool is_server = IsServerStore(config_);
     if (config_.gossip.join.empty() || (is_server && !IsLocalServer(config_.store.url))) {
-      Add(FindingLevel::kNote, "store.url", "KEY_MISSING",
+      Add(FindingLevel::kNote, "store.url", codes::kKeyMissing,
           "the database has no cluster key; sottod will generate one when it starts", "");
     } else {
-      Add(FindingLevel::kWarning, "store.url", "KEY_MISSING",
+      Add(FindingLevel::kWarning, "store.url", codes::kKeyMissing,
           absl::StrCat("the database has no cluster key; sottod will generate one, and the nodes "
                        "in gossip.join will reject this node unless they share this ",
                        is_server ? "database" : "file"),
@@ -322,8 +324,8 @@ class Checker {
       status = agent.Look(table).status;
     }
     const std::string code = ErrorCode(status);
-    if (code == "KEY_TABLE_EMPTY" || IsNotAllowed(status)) return false;
-    if (status.ok() || (is_kek_unknown_ && code == "KEK_MISSING")) return true;
+    if (code == codes::kKeyTableEmpty || IsNotAllowed(status)) return false;
+    if (status.ok() || (is_kek_unknown_ && code == codes::kKekMissing)) return true;
     // A node that has a key to seal with starts, and tells the rest.
     const bool starts = !agent.ring().keys.empty();
     Add(starts ? FindingLevel::kWarning : FindingLevel::kError, "store.url", code,
@@ -347,7 +349,7 @@ class Checker {
           absl::StrCat("sotto explain ", code));
       return;
     }
-    if ((code == "DB_MISSING" || code == "DB_TABLE_MISSING") && config_.store.create) {
+    if ((code == codes::kDbMissing || code == codes::kDbTableMissing) && config_.store.create) {
       Add(FindingLevel::kNote, "store.url", code,
           absl::StrCat(status.message(), "; sottod will create it when it starts"), "");
       if (IsLocalServer(config_.store.url)) AddKeyToBeMade();
@@ -355,7 +357,7 @@ class Checker {
     }
     if (!status.ok()) {
       const absl::StatusOr<std::string> path = SqlitePath(config_.store.url);
-      const bool is_new = code == "DB_MISSING" || code == "DB_TABLE_MISSING";
+      const bool is_new = code == codes::kDbMissing || code == codes::kDbTableMissing;
       AddStatus("store.url", status,
                 is_new      ? MissingStoreFix(loaded_.files.empty() ? "" : loaded_.files.front())
                 : path.ok() ? FixFor(code, *path)
@@ -368,12 +370,12 @@ class Checker {
         LoadClusterKey(systems, config_.node.cluster, KeyPolicyOf(config_, keks_));
     if (key.ok()) return;
     // Told already: without the KEK nobody can say more of the row.
-    if (is_kek_unknown_ && ErrorCode(key.status()) == "KEK_MISSING") return;
-    if (ErrorCode(key.status()) == "KEY_MISSING" && MayMintKey(config_)) {
+    if (is_kek_unknown_ && ErrorCode(key.status()) == codes::kKekMissing) return;
+    if (ErrorCode(key.status()) == codes::kKeyMissing && MayMintKey(config_)) {
       AddKeyToBeMade();
       return;
     }
-    const bool is_missing = ErrorCode(key.status()) == "KEY_MISSING";
+    const bool is_missing = ErrorCode(key.status()) == codes::kKeyMissing;
     AddStatus("store.url", key.status(), is_missing ? kImportLine : "");
   }
 

@@ -29,8 +29,8 @@ namespace sotto {
 namespace {
 
 std::string BindFix(const std::string& code, const Endpoint& endpoint) {
-  if (code == "ADDRESS_NOT_LOCAL") return "ip -brief address";
-  if (code == "ADDRESS_NOT_PERMITTED") return "choose a port of 1024 or higher";
+  if (code == codes::kAddressNotLocal) return "ip -brief address";
+  if (code == codes::kAddressNotPermitted) return "choose a port of 1024 or higher";
   return absl::StrCat("ss -lntup sport = :", endpoint.port);
 }
 
@@ -68,10 +68,10 @@ class AddressChecker {
       if (!endpoint.ok()) continue;
       const absl::Status status = UdpTransport::Open(io.get_executor(), {*endpoint}).status();
       const std::string code = ErrorCode(status);
-      if (status.ok() || (code == "ADDRESS_IN_USE" && IsOurs(text))) continue;
+      if (status.ok() || (code == codes::kAddressInUse && IsOurs(text))) continue;
       Add(FindingLevel::kError, "gossip.bind", code, std::string(status.message()),
-          code == "ADDRESS_NOT_LOCAL" ? LostAddressFix(LookAtThisHost(), *endpoint)
-                                      : BindFix(code, *endpoint));
+          code == codes::kAddressNotLocal ? LostAddressFix(LookAtThisHost(), *endpoint)
+                                          : BindFix(code, *endpoint));
     }
   }
 
@@ -85,7 +85,7 @@ class AddressChecker {
       return;
     }
     const std::string code = ErrorCode(listener.status());
-    if (code == "ADDRESS_IN_USE" && is_running_) return;
+    if (code == codes::kAddressInUse && is_running_) return;
     Add(FindingLevel::kError, "http.bind", code, std::string(listener.status().message()),
         BindFix(code, *endpoint));
   }
@@ -106,18 +106,18 @@ class AddressChecker {
       const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(text, kDefaultPort);
       if (!address.ok()) continue;
       if (IsWildcardHost(address->host)) {
-        Add(FindingLevel::kError, key, "ADDRESS_WILDCARD",
+        Add(FindingLevel::kError, key, codes::kAddressWildcard,
             absl::StrCat(text, " is a wildcard address, which other nodes cannot send to",
                          is_given ? "" : "; set gossip.advertise"),
             fix);
       } else if (IsUnroutableHost(address->host)) {
         const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(text);
         const bool refused = endpoint.ok() && IsUnroutable(*endpoint);
-        Add(refused ? FindingLevel::kError : FindingLevel::kWarning, key, "ADDRESS_UNROUTABLE",
+        Add(refused ? FindingLevel::kError : FindingLevel::kWarning, key, codes::kAddressUnroutable,
             absl::StrCat(text, " is not routable from other hosts"), fix);
       } else if (IsLoopbackHost(address->host)) {
         Add(HasOutsideContact() ? FindingLevel::kWarning : FindingLevel::kNote, key,
-            "ADDRESS_LOOPBACK",
+            codes::kAddressLoopback,
             absl::StrCat(text, " is a loopback address, so only nodes on this host can reach it"),
             fix);
       }
@@ -141,7 +141,7 @@ class AddressChecker {
       const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(text, kDefaultPort);
       if (!address.ok() || !address->is_ip) continue;
       if (IsIpv6(*address) ? has_ipv6 : has_ipv4) continue;
-      Add(FindingLevel::kWarning, "gossip.join", "ADDRESS_FAMILY",
+      Add(FindingLevel::kWarning, "gossip.join", codes::kAddressFamily,
           absl::StrCat(text, " is unreachable because gossip.bind has no ",
                        IsIpv6(*address) ? "IPv6" : "IPv4", " address"),
           "sotto explain ADDRESS_FAMILY");
@@ -176,7 +176,7 @@ void CheckStateDir(const Config& config, std::vector<ConfigFinding>* findings) {
     }
   }
   if (why.empty()) return;
-  findings->push_back({FindingLevel::kError, "STATE_UNWRITABLE", "node.state_dir", why, fix});
+  findings->push_back({FindingLevel::kError, codes::kStateUnwritable, "node.state_dir", why, fix});
 }
 
 void CheckGroup(const std::string& name, std::vector<ConfigFinding>* findings) {
@@ -186,7 +186,7 @@ void CheckGroup(const std::string& name, std::vector<ConfigFinding>* findings) {
   group* found = nullptr;
   getgrnam_r(name.c_str(), &entry, space.data(), space.size(), &found);
   if (found != nullptr) return;
-  findings->push_back({FindingLevel::kError, "ADMIN_GROUP_UNKNOWN", "admin.group",
+  findings->push_back({FindingLevel::kError, codes::kAdminGroupUnknown, "admin.group",
                        absl::StrCat("group \"", name, "\" does not exist on this host"),
                        absl::StrCat("groupadd --system ", name)});
 }
@@ -206,7 +206,7 @@ std::vector<ConfigFinding> CheckContactNames(
     const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(text, kDefaultPort);
     if (!address.ok() || address->is_ip || has_address(address->host)) continue;
     findings.push_back(
-        {FindingLevel::kNote, "CONTACT_NOT_RESOLVED", "gossip.join",
+        {FindingLevel::kNote, codes::kContactNotResolved, "gossip.join",
          absl::StrCat("cannot resolve ", address->host, "; sottod will keep retrying"),
          absl::StrCat("getent hosts ", address->host)});
   }

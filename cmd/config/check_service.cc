@@ -16,6 +16,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/config/check_places.h"
 #include "cmd/config/service_user.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -139,7 +140,7 @@ void CheckMembership(Unit& unit, const Config::Admin& admin, std::vector<ConfigF
   if (is_inherited) return;
   const std::string user = UserName(geteuid());
   findings->push_back(
-      {FindingLevel::kError, "ADMIN_GROUP_SHUT_OUT", "admin.group",
+      {FindingLevel::kError, codes::kAdminGroupShutOut, "admin.group",
        absl::StrCat("the user ", user, " is not a member of the group ", admin.group,
                     ", so sottod cannot give that group access to its socket"),
        absl::StrCat("usermod -aG ", admin.group, " ", user)});
@@ -155,9 +156,9 @@ std::vector<ConfigFinding> CheckServiceRights(const Config& config, const std::s
   });
   if (!runs_this_node) unit.clear();
   std::vector<ConfigFinding> findings;
-  CheckSandbox(unit, "admin.socket", "ADMIN_FOLDER_UNUSABLE", config.admin.socket, &findings);
+  CheckSandbox(unit, "admin.socket", codes::kAdminFolderUnusable, config.admin.socket, &findings);
   if (!config.admin.group.empty()) CheckMembership(unit, config.admin, &findings);
-  CheckSandbox(unit, "log.file", "LOG_UNWRITABLE", config.log.file, &findings);
+  CheckSandbox(unit, "log.file", codes::kLogUnwritable, config.log.file, &findings);
   return findings;
 }
 

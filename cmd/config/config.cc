@@ -87,7 +87,7 @@ void Shorten(std::vector<ConfigFinding>* findings) {
     const size_t errors = CountFindings({rest, findings->end()}, FindingLevel::kError);
     const size_t more = static_cast<size_t>(findings->end() - rest);
     const ConfigFinding last{errors > 0 ? FindingLevel::kError : FindingLevel::kWarning,
-                             "CONFIG_INVALID",
+                             codes::kConfigInvalid,
                              rest->where,
                              absl::StrCat("and ", more, " more findings that are not shown"),
                              "",
@@ -108,7 +108,7 @@ class Loader {
  public:
   void Apply(Settings layer) {
     for (ConfigFinding& finding : layer.findings) {
-      is_unread_ = is_unread_ || finding.code == "CONFIG_SYNTAX";
+      is_unread_ = is_unread_ || finding.code == codes::kConfigSyntax;
       result_.findings.push_back(std::move(finding));
     }
     for (Setting& setting : layer.settings) {
@@ -127,7 +127,7 @@ class Loader {
   void ApplyFile(const std::string& path) {
     if (IsDenied(path)) {
       is_unread_ = true;
-      result_.findings.push_back({FindingLevel::kError, "FILE_UNREADABLE", path,
+      result_.findings.push_back({FindingLevel::kError, codes::kFileUnreadable, path,
                                   "permission denied for the configuration file",
                                   "Run the command with sudo, or as the user that runs sottod."});
       return;
@@ -137,7 +137,7 @@ class Loader {
       is_unread_ = true;
       result_.findings.push_back({FindingLevel::kError, ErrorCode(text.status()), path,
                                   std::string(text.status().message()),
-                                  ErrorCode(text.status()) == "FILE_MISSING"
+                                  ErrorCode(text.status()) == codes::kFileMissing
                                       ? absl::StrCat("sotto --config ", path, " config init")
                                       : ""});
       return;
@@ -240,7 +240,7 @@ class Loader {
     const auto before = chosen_.find(setting.spec);
     if (setting.spec->key != "encryption.kek" || before == chosen_.end()) return;
     if (before->second.value == setting.value) return;
-    result_.findings.push_back({FindingLevel::kError, "KEK_TWO_SOURCES", setting.origin,
+    result_.findings.push_back({FindingLevel::kError, codes::kKekTwoSources, setting.origin,
                                 absl::StrCat("encryption.kek: a different value is set at ",
                                              before->second.origin, "; remove one of the two"),
                                 ""});
@@ -268,7 +268,7 @@ class Loader {
     }
     const bool is_folder = source.ok() && source->kind == KekSource::Kind::kFolder;
     if (!encryption.kek_active.empty() && !is_folder) {
-      Error("encryption.kek_active", "CONFIG_CONTRADICTION",
+      Error("encryption.kek_active", codes::kConfigContradiction,
             "this setting requires a folder:PATH source in encryption.kek");
     }
   }
@@ -277,12 +277,12 @@ class Loader {
     const std::string rule =
         "expected a letter or digit followed by letters, digits, \".\", \"_\" or \"-\"";
     if (!config().node.cluster.empty() && !IsValidClusterName(config().node.cluster)) {
-      Error("node.cluster", "CLUSTER_NAME_INVALID",
+      Error("node.cluster", codes::kClusterNameInvalid,
             absl::StrCat("invalid cluster name: ", rule, ", at most ", kClusterNameBytesMax,
                          " characters"));
     }
     if (!IsValidMemberName(config().node.name)) {
-      Error("node.name", "MEMBER_NAME_INVALID",
+      Error("node.name", codes::kMemberNameInvalid,
             absl::StrCat(IsSet("node.name") ? "invalid node name: "
                                             : "the host name is not a valid node name: ",
                          rule, ", at most ", kMemberNameBytesMax, " characters"));
@@ -322,10 +322,10 @@ class Loader {
       address = ToString(*parsed);
       const uint16_t port = parsed->address.port;
       if (port == 0 && !may_be_zero) {
-        Error(key, "ADDRESS_INVALID",
+        Error(key, codes::kAddressInvalid,
               absl::StrCat("\"", address, "\": port 0 is not allowed here"));
       } else if (port != 0 && !seen.insert(address).second) {
-        Error(key, "CONFIG_CONTRADICTION", absl::StrCat("\"", address, "\" is listed twice"));
+        Error(key, codes::kConfigContradiction, absl::StrCat("\"", address, "\" is listed twice"));
       }
     }
   }
@@ -340,7 +340,7 @@ class Loader {
           std::tuple{"gossip.advertise", gossip.advertise.size(), kAddressesMax},
           std::tuple{"gossip.join", gossip.join.size(), kContactsMax}}) {
       if (count > limit) {
-        Error(key, "CONFIG_OUT_OF_RANGE",
+        Error(key, codes::kConfigOutOfRange,
               absl::StrCat("the list has ", count, " addresses; the maximum is ", limit));
       }
     }
@@ -361,7 +361,7 @@ class Loader {
           });
       if (is_told) continue;
       result_.findings.push_back(
-          {FindingLevel::kError, "CONFIG_MISSING", IsSet(key) ? Where(key) : file,
+          {FindingLevel::kError, codes::kConfigMissing, IsSet(key) ? Where(key) : file,
            absl::StrCat(std::string(key),
                         " is required but not set: ", std::string(FindKey(key)->doc)),
            ""});
@@ -374,17 +374,17 @@ class Loader {
     for (const Tag& tag : config().node.tags) {
       bytes += tag.key.size() + tag.value.size();
       if (!IsValidMemberName(tag.key)) {
-        Error("node.tags", "TAGS_INVALID",
+        Error("node.tags", codes::kTagsInvalid,
               "a tag key must start with a letter or digit and contain only letters, digits, "
               "\".\", \"_\" or \"-\"");
       }
       if (!last.empty() && tag.key == last) {
-        Error("node.tags", "TAGS_INVALID", absl::StrCat("\"", tag.key, "\" appears twice"));
+        Error("node.tags", codes::kTagsInvalid, absl::StrCat("\"", tag.key, "\" appears twice"));
       }
       last = tag.key;
     }
     if (bytes > kTagsBytesMax) {
-      Error("node.tags", "TAGS_INVALID",
+      Error("node.tags", codes::kTagsInvalid,
             absl::StrCat(bytes, " bytes of tags in total; the maximum is ", kTagsBytesMax));
     }
   }
@@ -400,7 +400,7 @@ class Loader {
     for (const KeySpec& spec : ConfigSchema()) {
       if (!IsSet(at) && spec.from_profile && IsSet(spec.key)) at = spec.key;
     }
-    result_.findings.push_back({FindingLevel::kError, "CONFIG_CONTRADICTION", Where(at),
+    result_.findings.push_back({FindingLevel::kError, codes::kConfigContradiction, Where(at),
                                 absl::StrCat(key, ": ", error->message),
                                 "sotto config show --origin"});
   }
@@ -413,7 +413,7 @@ class Loader {
             StoreUrlFix(store.url, StateDirectory(config().node.state_dir).DatabaseUrl()));
     } else if (url->hosts.size() > 1) {
       result_.findings.push_back(
-          {FindingLevel::kNote, "STORE_SERVERS", Where("store.url"),
+          {FindingLevel::kNote, codes::kStoreServers, Where("store.url"),
            absl::StrCat("store.url: lists ", url->hosts.size(), " servers; ",
                         url->session_attrs.empty() ? "sottod uses the first one that accepts writes"
                                                    : url->session_attrs + " selects the server"),
@@ -427,13 +427,13 @@ class Loader {
       }
     }
     if (!store.password.empty() && !store.password_file.empty()) {
-      Error("store.password", "CONFIG_CONTRADICTION",
+      Error("store.password", codes::kConfigContradiction,
             "store.password_file is also set; remove one of the two");
     }
     const bool has_password = !store.password.empty() || !store.password_file.empty();
     if (url.ok() && url->dialect == SqlDialect::kSqlite && has_password) {
       Error(store.password.empty() ? "store.password_file" : "store.password",
-            "CONFIG_CONTRADICTION", "SQLite does not use a password; remove this setting");
+            codes::kConfigContradiction, "SQLite does not use a password; remove this setting");
     }
   }
 
@@ -447,7 +447,7 @@ class Loader {
       if (!known.ok()) {
         Error("admin.app_triggers", ErrorCode(known), std::string(known.message()));
       } else if (!trigger.starts_with("user_event") && !trigger.starts_with("query")) {
-        Error("admin.app_triggers", "CONFIG_OUT_OF_RANGE",
+        Error("admin.app_triggers", codes::kConfigOutOfRange,
               "expected user_event, user_event:PATTERN, query or query:PATTERN, not " + trigger);
       }
     }
@@ -476,7 +476,7 @@ class Loader {
             "bind = \"8500\"");
     }
     if (!IsValidMemberName(consul.datacenter)) {
-      Error("consul.datacenter", "CONFIG_OUT_OF_RANGE",
+      Error("consul.datacenter", codes::kConfigOutOfRange,
             absl::StrCat(QuoteToml(consul.datacenter),
                          " is not a name of letters, digits, \".\", \"_\" and \"-\""),
             "datacenter = \"dc1\"");
@@ -486,13 +486,13 @@ class Loader {
   void CheckCatalog() {
     for (const std::string& name : config().catalog.never_stale) {
       if (name == "*" || ValidateServiceName(name).ok()) continue;
-      Error("catalog.never_stale", "CONFIG_OUT_OF_RANGE",
+      Error("catalog.never_stale", codes::kConfigOutOfRange,
             absl::StrCat(QuoteToml(name), " is neither a service name nor \"*\""),
             "never_stale = [\"db\"]");
     }
     for (const std::string& network : config().catalog.check_networks) {
       if (IpNetwork::Parse(network)) continue;
-      Error("catalog.check_networks", "CONFIG_OUT_OF_RANGE",
+      Error("catalog.check_networks", codes::kConfigOutOfRange,
             absl::StrCat(QuoteToml(network), " is not an IP address with a prefix length"),
             "check_networks = [\"172.17.0.0/16\"]");
     }
@@ -509,7 +509,7 @@ class Loader {
     if (const std::optional<std::string> domain = NormalizeDnsDomain(dns.domain)) {
       dns.domain = *domain;
     } else {
-      Error("dns.domain", "CONFIG_OUT_OF_RANGE",
+      Error("dns.domain", codes::kConfigOutOfRange,
             absl::StrCat(QuoteToml(dns.domain), " is not a domain name of at most ",
                          kDnsDomainBytesMax, " letters, digits, \"-\" and \".\""),
             "domain = \"sotto.internal\"");
@@ -520,7 +520,7 @@ class Loader {
     const std::vector<HandlerConfig>& handlers = config().handlers;
     if (handlers.size() <= kHandlersMax) return;
     result_.findings.push_back(
-        {FindingLevel::kError, "CONFIG_OUT_OF_RANGE", handlers[kHandlersMax].origin,
+        {FindingLevel::kError, codes::kConfigOutOfRange, handlers[kHandlersMax].origin,
          absl::StrCat("handler: ", handlers.size(), " handlers are configured; the maximum is ",
                       kHandlersMax),
          ""});
@@ -601,7 +601,7 @@ absl::Status ConfigResult::status() const {
   for (const ConfigFinding& finding : findings) {
     if (finding.level == FindingLevel::kError) lines.push_back(ToString(finding));
   }
-  return CodedError(absl::StatusCode::kFailedPrecondition, "CONFIG_INVALID",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kConfigInvalid,
                     absl::StrJoin(lines, "\n"));
 }
 
@@ -646,8 +646,9 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));
   ConfigResult result = loader.Finish();
-  const auto missing = std::find_if(result.findings.begin(), result.findings.end(),
-                                    [](const auto& one) { return one.code == "CONFIG_MISSING"; });
+  const auto missing =
+      std::find_if(result.findings.begin(), result.findings.end(),
+                   [](const auto& one) { return one.code == codes::kConfigMissing; });
   if (!has_file && missing != result.findings.end()) {
     missing->fix =
         absl::StrCat(path, " does not exist. Name another file with --config or ",
@@ -668,7 +669,7 @@ ConfigResult LoadConfigText(std::string_view text, std::string_view name,
 absl::Status ParseOverride(std::string_view text, ConfigSources* sources) {
   const size_t equals = text.find('=');
   if (equals == std::string_view::npos || equals == 0) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CONFIG_SYNTAX",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kConfigSyntax,
                       "--set expects section.key=value");
   }
   sources->overrides.emplace_back(text.substr(0, equals), text.substr(equals + 1));
@@ -702,7 +703,7 @@ std::string DefaultSocketPath() {
 
 absl::Status CheckSocketPath(std::string_view path) {
   if (path.size() <= kSocketPathBytesMax) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "SOCKET_PATH_TOO_LONG",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kSocketPathTooLong,
                     absl::StrCat("the socket path has ", path.size(),
                                  " bytes; the maximum for a Unix socket is ", kSocketPathBytesMax));
 }

@@ -11,6 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -31,7 +32,7 @@ DropIns FindDropIns(const std::string& folder) {
   DropIns out;
   if (open_folder == nullptr) {
     if (errno == ENOENT || errno == ENOTDIR) return out;
-    out.findings.push_back({FindingLevel::kError, "FILE_UNREADABLE", folder,
+    out.findings.push_back({FindingLevel::kError, codes::kFileUnreadable, folder,
                             absl::StrCat("cannot read the directory: ", std::strerror(errno)),
                             absl::StrCat("chmod go+rx ", folder)});
     return out;
@@ -43,7 +44,7 @@ DropIns FindDropIns(const std::string& folder) {
     if (lower.ends_with(".toml")) {
       out.files.push_back(absl::StrCat(folder, "/", name));
     } else if (LooksMeant(lower)) {
-      out.findings.push_back({FindingLevel::kWarning, "CONFIG_FILE_IGNORED",
+      out.findings.push_back({FindingLevel::kWarning, codes::kConfigFileIgnored,
                               absl::StrCat(folder, "/", absl::Utf8SafeCHexEscape(name)),
                               "this file is ignored because its name does not end in .toml", ""});
     }

@@ -72,13 +72,13 @@ std::string Mode(mode_t mode) { return absl::StrFormat("%04o", mode & 07777); }
 absl::Status CheckProgramFolder(const std::string& folder, std::optional<uid_t> also_owner) {
   struct stat info {};
   if (stat(folder.c_str(), &info) != 0) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnreadable,
                       absl::StrCat(folder, ": cannot be accessed: ", std::strerror(errno)));
   }
   const bool others_write = (info.st_mode & 022) != 0 && (info.st_mode & S_ISVTX) == 0;
   if (IsTrusted(info.st_uid, also_owner) && !others_write) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
+      absl::StatusCode::kFailedPrecondition, codes::kFolderWritable,
       absl::StrCat(folder,
                    ": other users could replace the handler program in this directory (owner uid ",
                    info.st_uid, ", mode ", Mode(info.st_mode), ")"));
@@ -118,7 +118,7 @@ absl::Status CheckTrigger(std::string_view trigger) {
   } else {
     absl::StrAppend(&message, "; did you mean \"", std::string(best), "\"?");
   }
-  return CodedError(absl::StatusCode::kInvalidArgument, "CONFIG_OUT_OF_RANGE", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kConfigOutOfRange, message);
 }
 
 bool TriggerMatches(std::string_view trigger, std::string_view what) {
@@ -137,28 +137,28 @@ absl::StatusOr<std::string> ResolveProgram(const std::string& path,
   if (real == nullptr || stat(real.get(), &info) != 0) {
     const int error = errno;
     if (error == ENOENT || error == ENOTDIR) {
-      return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+      return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                         absl::StrCat(path, ": the program does not exist"));
     }
-    return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnreadable,
                       absl::StrCat(path, ": cannot be accessed: ", std::strerror(error)));
   }
   if (!S_ISREG(info.st_mode)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
                       absl::StrCat(path, ": the program is not a regular file"));
   }
   if (!IsTrusted(info.st_uid, also_owner)) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRONG_OWNER",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFileWrongOwner,
                       absl::StrCat(path, ": the program is owned by uid ", info.st_uid,
                                    ", but must be owned by uid ", geteuid(), " or root"));
   }
   if ((info.st_mode & 022) != 0) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRITABLE",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFileWritable,
                       absl::StrCat(path, ": the program is writable by other users (",
                                    Mode(info.st_mode), "); run chmod go-w ", path));
   }
   if (access(real.get(), X_OK) != 0) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "HANDLER_NOT_EXECUTABLE",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kHandlerNotExecutable,
                       absl::StrCat(path, ": this user may not execute the program (",
                                    Mode(info.st_mode), "); run chmod +x ", path));
   }

@@ -11,7 +11,7 @@ namespace sotto {
 namespace {
 
 absl::Status InvalidBind(std::string_view text, std::string_view why) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "ADDRESS_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kAddressInvalid,
                     absl::StrCat("\"", std::string(text), "\": ", std::string(why)));
 }
 

@@ -18,13 +18,13 @@ namespace sotto {
 namespace {
 
 absl::Status Unwritable(const std::string& path, std::string_view why) {
-  return CodedError(absl::StatusCode::kPermissionDenied, "LOG_UNWRITABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kLogUnwritable,
                     absl::StrCat(path, ": ", std::string(why)));
 }
 
 absl::Status Failed(const std::string& path, int error) {
   if (error == ENOSPC || error == EDQUOT) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "DISK_FULL",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kDiskFull,
                       absl::StrCat(path, ": ", std::strerror(error)));
   }
   if (error == EISDIR) {

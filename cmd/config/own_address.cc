@@ -19,6 +19,7 @@
 #include "cmd/config/address_flags.h"
 #include "cmd/config/schema.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -221,7 +222,7 @@ void ChooseIn(std::string_view key, bool must_be_local, const HostView& host,
     const std::string& name = own->address.host;
     const Candidates found = chooser.Find(*own);
     if (found.ips.empty()) {
-      loaded->findings.push_back({FindingLevel::kError, "ADDRESS_NOT_LOCAL", where,
+      loaded->findings.push_back({FindingLevel::kError, codes::kAddressNotLocal, where,
                                   absl::StrCat(std::string(key), ": ", name, ": ", found.why_none),
                                   "ip -brief address"});
       continue;
@@ -232,7 +233,7 @@ void ChooseIn(std::string_view key, bool must_be_local, const HostView& host,
     chosen.port = own->address.port;
     text = ToString(chosen);
     loaded->findings.push_back(
-        {FindingLevel::kNote, "ADDRESS_CHOSEN", where,
+        {FindingLevel::kNote, codes::kAddressChosen, where,
          absl::StrCat(std::string(key), ": ", name, " resolves to ", text,
                       others.empty() ? "" : "; other candidates: " + absl::StrJoin(others, ", ")),
          ""});
@@ -244,7 +245,7 @@ void ChooseIn(std::string_view key, bool must_be_local, const HostView& host,
   }
   if (std::set<std::string>(texts->begin(), texts->end()).size() == texts->size()) return;
   loaded->findings.push_back(
-      {FindingLevel::kError, "CONFIG_CONTRADICTION", where,
+      {FindingLevel::kError, codes::kConfigContradiction, where,
        absl::StrCat(std::string(key), ": two entries resolve to the same address"),
        "sotto config show gossip"});
 }

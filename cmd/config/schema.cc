@@ -444,11 +444,11 @@ std::string_view ParentOf(std::string_view key) {
 std::string_view LeafOf(std::string_view key) { return key.substr(key.rfind('.') + 1); }
 
 absl::Status WrongType(std::string_view message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "CONFIG_WRONG_TYPE", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kConfigWrongType, message);
 }
 
 absl::Status OutOfRange(std::string_view message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "CONFIG_OUT_OF_RANGE", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kConfigOutOfRange, message);
 }
 
 std::vector<std::string> SplitList(std::string_view text) {

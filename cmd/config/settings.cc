@@ -37,7 +37,7 @@ ConfigFinding UnknownKey(const std::string& key, const std::string& where, size_
   const std::string nearest = found_before < kSuggestionsMax ? NearestKey(key) : std::string();
   std::string message = absl::StrCat("unknown setting \"", Shown(key), "\"");
   if (!nearest.empty()) absl::StrAppend(&message, "; did you mean \"", nearest, "\"?");
-  return {FindingLevel::kError, "CONFIG_UNKNOWN_KEY", where, message,
+  return {FindingLevel::kError, codes::kConfigUnknownKey, where, message,
           "list all settings with `sotto config reference`"};
 }
 
@@ -108,7 +108,7 @@ class TomlWalk {
         Table(*section, path);
       } else {
         Report(node.source().begin,
-               {FindingLevel::kError, "CONFIG_WRONG_TYPE", Where(node.source().begin),
+               {FindingLevel::kError, codes::kConfigWrongType, Where(node.source().begin),
                 absl::StrCat(path, " is ", std::string(Got(node)), "; expected a section: [", path,
                              "]"),
                 ""});
@@ -146,7 +146,7 @@ class TomlWalk {
     const toml::source_position at = node.source().begin;
     const std::optional<absl::StatusOr<Value>> converted = Convert(spec, node);
     if (!converted.has_value()) {
-      Report(at, {FindingLevel::kError, "CONFIG_WRONG_TYPE", Where(at),
+      Report(at, {FindingLevel::kError, codes::kConfigWrongType, Where(at),
                   absl::StrCat(std::string(spec.key), " is ", std::string(Got(node)), "; expected ",
                                std::string(Wanted(spec.type))),
                   ""});
@@ -214,12 +214,12 @@ class TomlWalk {
   void Handlers(const toml::node& node) {
     const toml::array* list = node.as_array();
     if (list == nullptr)
-      return HandlerError(node, "CONFIG_WRONG_TYPE", "expected a [[handler]] section");
+      return HandlerError(node, codes::kConfigWrongType, "expected a [[handler]] section");
     for (const toml::node& element : *list) {
       if (const toml::table* table = element.as_table()) {
         Handler(*table);
       } else {
-        HandlerError(element, "CONFIG_WRONG_TYPE", "expected a [[handler]] section");
+        HandlerError(element, codes::kConfigWrongType, "expected a [[handler]] section");
       }
     }
   }
@@ -246,21 +246,22 @@ class TomlWalk {
         if (number != nullptr && number->get() >= 1 && number->get() <= 10'000) {
           handler.queue = number->get();
         } else {
-          HandlerError(node, "CONFIG_OUT_OF_RANGE", "queue: expected an integer from 1 to 10000");
+          HandlerError(node, codes::kConfigOutOfRange,
+                       "queue: expected an integer from 1 to 10000");
         }
       } else if (word == "batch") {
         const auto* yes = node.as_boolean();
         if (yes != nullptr) {
           handler.batch = yes->get();
         } else {
-          HandlerError(node, "CONFIG_WRONG_TYPE", "batch: expected true or false");
+          HandlerError(node, codes::kConfigWrongType, "batch: expected true or false");
         }
       } else {
         UnknownHandlerKey(word, key.source().begin);
       }
     }
     if (findings_.size() == before && (handler.on.empty() || handler.run.empty())) {
-      HandlerError(table, "CONFIG_MISSING",
+      HandlerError(table, codes::kConfigMissing,
                    absl::StrCat(handler.on.empty() ? "on" : "run", " is not set: ",
                                 handler.on.empty() ? "list the events that trigger the handler"
                                                    : "give the program and its arguments"));
@@ -275,14 +276,14 @@ class TomlWalk {
       absl::StrAppend(&message, "; did you mean \"", std::string(known), "\"?");
       break;
     }
-    Report(at, {FindingLevel::kError, "CONFIG_UNKNOWN_KEY", Where(at), message,
+    Report(at, {FindingLevel::kError, codes::kConfigUnknownKey, Where(at), message,
                 "use only the handler settings on, run, timeout, queue and batch"});
   }
 
   void Triggers(const toml::node& node, std::vector<std::string>* on) {
     const auto list = ConvertList(node);
     if (!list.has_value()) {
-      return HandlerError(node, "CONFIG_WRONG_TYPE", "on: expected a list of strings");
+      return HandlerError(node, codes::kConfigWrongType, "on: expected a list of strings");
     }
     *on = std::get<std::vector<std::string>>(**list);
     for (const std::string& trigger : *on) {
@@ -298,7 +299,7 @@ class TomlWalk {
     const toml::array* list = node.as_array();
     const auto texts = list == nullptr ? std::nullopt : ConvertList(node);
     if (!texts.has_value()) {
-      return HandlerError(node, "CONFIG_WRONG_TYPE",
+      return HandlerError(node, codes::kConfigWrongType,
                           "run: expected a list such as [\"/path/to/program\", \"argument\"]; the "
                           "command is not run by a shell");
     }
@@ -306,13 +307,13 @@ class TomlWalk {
     if (run->empty()) return;
     for (const std::string& word : *run) {
       if (word.find('\0') != std::string::npos) {
-        return HandlerError(node, "CONFIG_OUT_OF_RANGE", "run: the value contains a NUL byte");
+        return HandlerError(node, codes::kConfigOutOfRange, "run: the value contains a NUL byte");
       }
     }
     std::string& path = run->front();
     if (path.find('/') == std::string::npos) {
       return HandlerError(
-          node, "CONFIG_OUT_OF_RANGE",
+          node, codes::kConfigOutOfRange,
           absl::StrCat("run: \"", Shown(path),
                        "\" must be a path that contains a /; PATH is not searched"));
     }
@@ -325,7 +326,7 @@ class TomlWalk {
     const auto* text = node.as_string();
     if (text == nullptr) {
       return HandlerError(
-          node, "CONFIG_WRONG_TYPE",
+          node, codes::kConfigWrongType,
           absl::StrCat("timeout: expected ", std::string(Wanted(ValueType::kDuration))));
     }
     const absl::StatusOr<Duration> parsed = ParseDuration(text->get());
@@ -333,7 +334,7 @@ class TomlWalk {
       HandlerError(node, ErrorCode(parsed.status()),
                    "timeout: " + std::string(parsed.status().message()));
     } else if (*parsed < Duration::Millis(10) || *parsed > Duration::Hours(1)) {
-      HandlerError(node, "CONFIG_OUT_OF_RANGE", "timeout: expected 10ms to 1h");
+      HandlerError(node, codes::kConfigOutOfRange, "timeout: expected 10ms to 1h");
     } else {
       *timeout = *parsed;
     }
@@ -375,7 +376,7 @@ bool HasJoinToken(const std::string& text) {
 Settings ReadToml(std::string_view bytes, const std::string& name) {
   const auto fail = [&name](const TomlFault& fault) {
     Settings result;
-    result.findings.push_back({FindingLevel::kError, "CONFIG_SYNTAX",
+    result.findings.push_back({FindingLevel::kError, codes::kConfigSyntax,
                                absl::StrCat(name, ":", fault.line, ":", fault.column),
                                fault.message, ""});
     return result;
@@ -417,7 +418,7 @@ Settings ReadEnvironment(const Environment& env) {
     if (const KeySpec* spec = FindKey(key)) {
       if (HasJoinToken(text)) {
         result.findings.push_back(
-            {FindingLevel::kError, "CONFIG_INVALID", name,
+            {FindingLevel::kError, codes::kConfigInvalid, name,
              key + ": the value contains a join token, which is not a setting",
              "Unset the variable, and pass the token to `sotto join`."});
       } else {
@@ -434,7 +435,8 @@ Settings ReadEnvironment(const Environment& env) {
     if (!meant.empty()) absl::StrAppend(&message, "; did you mean \"", meant, "\"?");
     // Without two underscores it may be another program's.
     result.findings.push_back({is_setting ? FindingLevel::kError : FindingLevel::kWarning,
-                               "CONFIG_UNKNOWN_KEY", Shown(name), message, "unset " + Shown(name)});
+                               codes::kConfigUnknownKey, Shown(name), message,
+                               "unset " + Shown(name)});
   }
   return result;
 }

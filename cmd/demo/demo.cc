@@ -52,7 +52,7 @@ class StopSignals {
 absl::StatusOr<std::string> MakeFolder() {
   std::string path = "/tmp/sotto-demo.XXXXXX";  // short: Unix sockets lie below it
   if (mkdtemp(path.data()) == nullptr) {
-    return CodedError(absl::StatusCode::kInternal, "LAB_FILE",
+    return CodedError(absl::StatusCode::kInternal, codes::kLabFile,
                       absl::StrCat("cannot create ", path, ": ", std::strerror(errno)));
   }
   return path;
@@ -105,7 +105,7 @@ absl::Status FindSottod(std::string* path) {
     }
   }
   return CodedError(
-      absl::StatusCode::kNotFound, "DEMO_NO_SOTTOD",
+      absl::StatusCode::kNotFound, codes::kDemoNoSottod,
       absl::StrCat("cannot find sottod next to ", self.string(), "; give its path with --sottod"));
 }
 

@@ -132,7 +132,7 @@ absl::Status WriteNewFile(const std::string& path, std::string_view text, mode_t
   const int failure = errno;
   if (fd >= 0) close(fd);
   if (written) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInternal, "LAB_FILE",
+  return CodedError(absl::StatusCode::kInternal, codes::kLabFile,
                     absl::StrCat("cannot write ", path, ": ", std::strerror(failure)));
 }
 
@@ -170,7 +170,7 @@ absl::Status Lab::ChooseAddresses() {
       return absl::OkStatus();
     }
   }
-  return CodedError(absl::StatusCode::kUnavailable, "LAB_NO_ADDRESS",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kLabNoAddress,
                     absl::StrCat("no loopback address is free on port ", kPort));
 }
 
@@ -199,7 +199,8 @@ absl::Status Lab::ChooseEndpoints(Node& node, int index) {
   if (options_.ipv6) {
     uint16_t port = 0;
     if (!IsFree("::1", true, &port)) {
-      return CodedError(absl::StatusCode::kUnavailable, "LAB_NO_ADDRESS", "no free port on ::1");
+      return CodedError(absl::StatusCode::kUnavailable, codes::kLabNoAddress,
+                        "no free port on ::1");
     }
     node.bind = node.advertised = absl::StrCat("[::1]:", port);
     return absl::OkStatus();
@@ -272,7 +273,7 @@ absl::Status Lab::RunTool(const Node& node, std::vector<std::string> words) cons
   const std::optional<int> exit = tool->Wait(kToolLimit);
   if (exit == 0) return absl::OkStatus();
   tool->Signal(SIGKILL);
-  return CodedError(absl::StatusCode::kInternal, "LAB_TOOL_FAILED",
+  return CodedError(absl::StatusCode::kInternal, codes::kLabToolFailed,
                     absl::StrCat("sotto ", options.argv[1], " for ", node.name, ": ",
                                  TextOfFile(options.output)));
 }

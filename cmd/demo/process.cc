@@ -26,7 +26,7 @@ namespace {
 constexpr std::chrono::milliseconds kReapPoll{5};
 
 absl::Status StartError(std::string_view what, int error) {
-  return CodedError(absl::StatusCode::kInternal, "PROCESS_START_FAILED",
+  return CodedError(absl::StatusCode::kInternal, codes::kProcessStartFailed,
                     absl::StrCat(std::string(what), ": ", std::strerror(error)));
 }
 

@@ -20,7 +20,7 @@ constexpr std::chrono::milliseconds kReorderHold{50};
 constexpr int kFreePortTries = 50;
 
 absl::Status AddressError(std::string_view what) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "RELAY_ADDRESS", what);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kRelayAddress, what);
 }
 
 // "127.1.2.3:7950", "[::1]:7950".

@@ -79,7 +79,7 @@ void Narrator::Plain(std::string_view text) {
 absl::Status Story::Missed(std::string_view what) {
   if (lab_.interrupted && lab_.interrupted()) return absl::CancelledError("stopped");
   say_.Say(absl::StrCat("FAILED. Expected: ", std::string(what)));
-  return CodedError(absl::StatusCode::kDeadlineExceeded, "DEMO_STEP_MISSED",
+  return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kDemoStepMissed,
                     absl::StrCat("expected: ", std::string(what)));
 }
 
@@ -128,7 +128,7 @@ absl::Status Story::Begin() {
           absl::StrCat("the daemon exited with code ", *exit, " (", lab_.name(node), ")");
       say_.Say(absl::StrCat(ended, ". Its log:"));
       say_.Plain(lab_.LogOf(node));
-      return WithLine(CodedError(absl::StatusCode::kInternal, "DEMO_STEP_MISSED", ended), "why",
+      return WithLine(CodedError(absl::StatusCode::kInternal, codes::kDemoStepMissed, ended), "why",
                       "the daemon's log is printed above");
     }
     return Missed("all five nodes see five members");
@@ -340,10 +340,10 @@ absl::Status Story::Foreigners() {
   } kCases[] = {
       {true,
        "mallory tries to join with the correct cluster key but a certificate from another CA.",
-       {"CERT_UNTRUSTED", "unknown_certificate"}},
+       {codes::kCertUntrusted, "unknown_certificate"}},
       {false,
        "trudy tries to join with a valid certificate but the wrong cluster key.",
-       {"KEY_MISMATCH", "KEY_BEHIND", "unknown_key"}},
+       {codes::kKeyMismatch, codes::kKeyBehind, "unknown_key"}},
   };
   for (const auto& it : kCases) {
     say_.Step(it.text);

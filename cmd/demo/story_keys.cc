@@ -79,7 +79,8 @@ absl::Status Story::RotateWithoutOne(int absent) {
       "Packets dropped because of the rotation: ", KeyDrops(lab_, running) - drops, "."));
   const absl::Status refused =
       lab_.CommandClient(0).Call(api::kPostKeyRemove, {.generation = generation - 1}).status();
-  if (ErrorCode(refused) != "KEY_STILL_NEEDED") return Missed("removing the old key is refused");
+  if (ErrorCode(refused) != codes::kKeyStillNeeded)
+    return Missed("removing the old key is refused");
   say_.Say(absl::StrCat("The old key cannot be removed: ", refused.message(), "."));
   SOTTO_RETURN_IF_ERROR(Restart(absent));
   const auto back = Lab::Clock::now();

@@ -55,7 +55,7 @@ absl::StatusOr<std::unique_ptr<DemoWebServer>> DemoWebServer::Start(const std::s
   socklen_t size = sizeof address;
   if (::bind(listener.get(), raw, size) != 0 || listen(listener.get(), SOMAXCONN) != 0 ||
       getsockname(listener.get(), raw, &size) != 0) {
-    return CodedError(absl::StatusCode::kUnavailable, "LAB_NO_ADDRESS",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kLabNoAddress,
                       absl::StrCat("cannot listen on ", ip, ":", port, ": ", std::strerror(errno)));
   }
   const std::string response =
@@ -64,7 +64,7 @@ absl::StatusOr<std::unique_ptr<DemoWebServer>> DemoWebServer::Start(const std::s
   const pid_t pid = fork();
   if (pid == 0) ServePage(listener.get(), response, parent);
   if (pid < 0) {
-    return CodedError(absl::StatusCode::kInternal, "PROCESS_START_FAILED",
+    return CodedError(absl::StatusCode::kInternal, codes::kProcessStartFailed,
                       absl::StrCat("cannot start a web server: ", std::strerror(errno)));
   }
   return std::unique_ptr<DemoWebServer>(new DemoWebServer(pid, ntohs(address.sin_port)));

@@ -28,6 +28,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/http/http_wire_internal.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/thread_name.h"
 #include "gossip/network/uninherited.h"
 
@@ -171,7 +172,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   void OnRead(error_code error);
   // Responds with an error without calling Handle(), then closes the connection.
   void Refuse(int http_status, std::string_view code, std::string_view message);
-  void RefuseAsBusy() { Refuse(503, "API_BUSY", "too many connections are open"); }
+  void RefuseAsBusy() { Refuse(503, codes::kApiBusy, "too many connections are open"); }
   void Close();
   void Cut();
   void WriteStream();
@@ -281,22 +282,22 @@ void Session::OnRead(error_code error) {
   waits_since_.reset();
   unfinished_since_.reset();
   if (error == http::error::header_limit || error == http::error::buffer_overflow) {
-    return Refuse(431, "API_TOO_LARGE", "the request headers are larger than 8 KiB");
+    return Refuse(431, codes::kApiTooLarge, "the request headers are larger than 8 KiB");
   }
   if (error == http::error::body_limit) {
-    return Refuse(413, "API_TOO_LARGE",
+    return Refuse(413, codes::kApiTooLarge,
                   absl::StrCat("the request body is larger than ", body_bytes_max_ / 1024, " KiB"));
   }
   if (error == http::error::end_of_stream || error == http::error::partial_message) return Close();
   if (error.category() == http::make_error_code(http::error::bad_method).category()) {
-    return Refuse(400, "API_BAD_REQUEST", "not an HTTP request: " + error.message());
+    return Refuse(400, codes::kApiBadRequest, "not an HTTP request: " + error.message());
   }
   if (error) return Close();
 
   busy_.emplace(shared_);
   http::request<http::string_body> message = parser_->release();
   if (message.count(http::field::host) > 1) {
-    return Refuse(400, "API_BAD_REQUEST", "the request has more than one Host header");
+    return Refuse(400, codes::kApiBadRequest, "the request has more than one Host header");
   }
   if (!has_room_) return RefuseAsBusy();
   keep_alive_ = message.keep_alive();

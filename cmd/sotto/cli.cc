@@ -18,6 +18,7 @@
 #include "cmd/sotto/render/command.h"
 #include "cmd/sotto/verb.h"
 #include "cmd/sotto/vip/command.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -224,7 +225,7 @@ class Scan {
   }
 
   Complaint Usage(const std::string& text) const {
-    Complaint complaint{kExitUsage, "USAGE", text, {}};
+    Complaint complaint{kExitUsage, codes::kUsage, text, {}};
     complaint.Add("do", PathOf(*verb_) + " --help");
     return complaint;
   }
@@ -255,7 +256,7 @@ Complaint UsageOf(const CLI::ParseError& error, const CLI::App& verb) {
     const size_t end = text.find(" is required");
     if (end != std::string::npos) text = "\"" + PathOf(verb) + "\" needs " + text.substr(0, end);
   }
-  Complaint complaint{kExitUsage, "USAGE", text, {}};
+  Complaint complaint{kExitUsage, codes::kUsage, text, {}};
   complaint.Add("do", PathOf(verb) + " --help");
   return complaint;
 }
@@ -394,7 +395,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   std::vector<std::string> known;
   for (const CLI::App* sub : verb->get_subcommands(Any)) known.push_back(sub->get_name());
   Complaint missing{kExitUsage,
-                    "USAGE",
+                    codes::kUsage,
                     "\"" + PathOf(*verb) + "\" needs a command: " + JoinWords(known, " or "),
                     {}};
   return context.Fail(missing.Add("do", PathOf(*verb) + " --help"));
@@ -425,14 +426,14 @@ int RunCli(const std::vector<std::string>& args, const Streams& streams) {
   try {
     exit = Dispatch(app, context, TurnHelpVerb(args));
   } catch (const std::exception& error) {
-    exit = Fail(app, context, args, Complaint{kExitFailed, "INTERNAL", error.what(), {}});
+    exit = Fail(app, context, args, Complaint{kExitFailed, codes::kInternal, error.what(), {}});
   }
   context.out().flush();
   if (!context.out()) {
     return Fail(
         app, context, args,
         Complaint{kExitFailed,
-                  "OUTPUT_FAILED",
+                  codes::kOutputFailed,
                   "cannot write to standard output: the disk is full or the output was closed",
                   {}});
   }

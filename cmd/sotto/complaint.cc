@@ -32,15 +32,16 @@ Complaint& Complaint::Add(std::string label, std::string text) {
 
 bool IsRefusal(std::string_view code) {
   constexpr std::string_view kRefusals[] = {
-      "KEY_IN_USE",       "KEY_NOT_SPREAD", "KEY_RETURNS",   "KEY_RING_FULL",
-      "KEY_ROLLBACK",     "KEY_STATE",      "KEY_EXISTS",    "KEY_STILL_NEEDED",
-      "STORE_NOT_SHARED", "STORE_MOVED",    "NOT_CONFIRMED", "CA_ROTATION_REFUSED"};
+      codes::kKeyInUse,    codes::kKeyNotSpread,   codes::kKeyReturns,
+      codes::kKeyRingFull, codes::kKeyRollback,    codes::kKeyState,
+      codes::kKeyExists,   codes::kKeyStillNeeded, codes::kStoreNotShared,
+      codes::kStoreMoved,  codes::kNotConfirmed,   codes::kCaRotationRefused};
   return std::find(std::begin(kRefusals), std::end(kRefusals), code) != std::end(kRefusals);
 }
 
 bool MayPass(const absl::Status& status) {
   const std::string code = ErrorCode(status);
-  if (code == "ROW_CHANGED" || code == "DB_CONFLICT") return true;
+  if (code == codes::kRowChanged || code == codes::kDbConflict) return true;
   return !IsRefusal(code) && (status.code() == absl::StatusCode::kUnavailable ||
                               status.code() == absl::StatusCode::kDeadlineExceeded ||
                               status.code() == absl::StatusCode::kAborted);
@@ -49,16 +50,16 @@ bool MayPass(const absl::Status& status) {
 ExitCode ExitCodeOf(const absl::Status& status) {
   const std::string code = ErrorCode(status);
   if (code.rfind("CONFIG_", 0) == 0) return kExitBadConfig;
-  if (code == "DAEMON_UNREACHABLE" || code == "DAEMON_GONE") return kExitUnreachable;
+  if (code == codes::kDaemonUnreachable || code == codes::kDaemonGone) return kExitUnreachable;
   // What the user typed does not make sense, whoever noticed it.
-  for (const char* word : {"USAGE", "TARGET_INVALID", "SOCKET_PATH_TOO_LONG", "ADDRESS_INVALID",
-                           "TAGS_INVALID", "API_BAD_REQUEST"}) {
+  for (const char* word : {codes::kUsage, codes::kTargetInvalid, codes::kSocketPathTooLong,
+                           codes::kAddressInvalid, codes::kTagsInvalid, codes::kApiBadRequest}) {
     if (code == word) return kExitUsage;
   }
   if (code.rfind("CLUSTER_NAME_", 0) == 0 || code.rfind("MEMBER_NAME_", 0) == 0) return kExitUsage;
   if (IsRefusal(code)) return kExitRefused;
   // Somebody else wrote at the same moment.
-  if (code == "ROW_CHANGED" || code == "DB_CONFLICT") return kExitTryAgain;
+  if (code == codes::kRowChanged || code == codes::kDbConflict) return kExitTryAgain;
   switch (status.code()) {
     case absl::StatusCode::kOk:
       return kExitOk;
@@ -84,7 +85,7 @@ Complaint ComplaintOf(const absl::Status& status) {
   complaint.code = ErrorCode(status);
   complaint.message = std::string(status.message());
   const bool coded = !complaint.code.empty();
-  if (!coded) complaint.code = "INTERNAL";  // every error that is meant has a code
+  if (!coded) complaint.code = codes::kInternal;  // every error that is meant has a code
   for (auto& [label, text] : LinesOf(status)) complaint.Add(label, std::move(text));
   const CodeInfo* page = coded ? FindCode(complaint.code) : nullptr;
   if (page != nullptr) {

@@ -60,8 +60,8 @@ bool IsAwaitingJoin(const std::string& path) {
 }
 
 absl::Status NotJoinedYet(const std::string& path) {
-  const absl::Status status =
-      CodedError(absl::StatusCode::kFailedPrecondition, "CONFIG_INVALID", path + ": no such file");
+  const absl::Status status = CodedError(absl::StatusCode::kFailedPrecondition,
+                                         codes::kConfigInvalid, path + ": no such file");
   return WithLine(
       WithLine(status, "why",
                "`sotto run` writes this file after it has joined or created a cluster."),
@@ -73,7 +73,7 @@ absl::Status NotJoinedYet(const std::string& path) {
 bool AffectsSocket(const ConfigFinding& finding, bool is_socket_set) {
   if (finding.level != FindingLevel::kError) return false;
   if (finding.where.starts_with("SOTTO_")) return finding.where == "SOTTO_ADMIN__SOCKET";
-  return finding.code != "CONFIG_MISSING" || !is_socket_set;
+  return finding.code != codes::kConfigMissing || !is_socket_set;
 }
 
 // The socket that the configuration names, or empty. It is read in the same layers as sottod reads
@@ -81,7 +81,7 @@ bool AffectsSocket(const ConfigFinding& finding, bool is_socket_set) {
 // depend on it.
 absl::StatusOr<std::string> SocketOfConfig(const std::string& given) {
   const std::string path = given.empty() ? std::string(kDefaultConfigPath) : given;
-  if (!given.empty() && IsClosed(path)) return MayNotRead(path, "CONFIG_INVALID");
+  if (!given.empty() && IsClosed(path)) return MayNotRead(path, codes::kConfigInvalid);
   if (!given.empty() && IsAwaitingJoin(path)) return NotJoinedYet(path);
   const ConfigResult result = LoadConfig({given, SottoEnvironment(), {}});
   const bool is_set = result.OriginOf("admin.socket") != "default";
@@ -242,7 +242,7 @@ bool Context::Confirm(std::string_view question) {
 Complaint Context::NotConfirmed() const {
   const bool asked = streams_.in_is_terminal && streams_.err_is_terminal;
   Complaint complaint{kExitRefused,
-                      asked ? "NOT_CONFIRMED" : "CONFIRMATION_NEEDED",
+                      asked ? codes::kNotConfirmed : codes::kConfirmationNeeded,
                       asked ? "cancelled; nothing was changed"
                             : "this command needs confirmation; nothing was changed",
                       {}};
@@ -254,7 +254,7 @@ absl::StatusOr<std::string> Context::SocketPath() const {
   std::string path = flags_.target;
   if (path.rfind("unix:", 0) == 0) path.erase(0, 5);
   if (!flags_.target.empty() && path.find('/') == std::string::npos) {
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "TARGET_INVALID",
+    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kTargetInvalid,
                                "\"" + flags_.target + "\" is not the path of a Unix socket"),
                     "do", "sotto --target unix:/run/sotto/admin.sock status");
   }
@@ -268,7 +268,7 @@ absl::StatusOr<std::string> Context::SocketPath() const {
     if (!may_connect(path.c_str()) && may_connect(kServiceAppSocket)) return kServiceAppSocket;
     const std::string config(kDefaultConfigPath);
     if (path == own && !Exists(own) && IsClosed(config)) {
-      return MayNotRead(config, "DAEMON_FORBIDDEN");
+      return MayNotRead(config, codes::kDaemonForbidden);
     }
   }
   SOTTO_RETURN_IF_ERROR(CheckSocketPath(path));

@@ -68,7 +68,7 @@ constexpr int kRestartSignal = SIGUSR1;
 
 LogRecord FailureRecord(std::string event, const absl::Status& status) {
   std::string code = ErrorCode(status);
-  if (code.empty()) code = "INTERNAL";
+  if (code.empty()) code = codes::kInternal;
   return {LogLevel::kError,
           std::move(event),
           {{"code", std::move(code)}, {"message", std::string(status.message())}}};
@@ -107,7 +107,7 @@ absl::StatusOr<std::unique_ptr<dns::Server>> OpenDns(const Config::Dns& config) 
   if (config.bind.empty()) return std::unique_ptr<dns::Server>();
   SOTTO_ASSIGN_OR_RETURN(const Endpoint endpoint, ParseHttpBind(config.bind));
   absl::StatusOr<std::unique_ptr<dns::Server>> server = dns::Server::Open(endpoint);
-  if (ErrorCode(server.status()) == "ADDRESS_NOT_LOCAL") return std::unique_ptr<dns::Server>();
+  if (ErrorCode(server.status()) == codes::kAddressNotLocal) return std::unique_ptr<dns::Server>();
   if (!server.ok()) return WithContext(server.status(), "dns.bind");
   return server;
 }
@@ -117,7 +117,7 @@ absl::StatusOr<int> OpenConsul(const Config::Consul& config) {
   if (config.bind.empty()) return -1;
   SOTTO_ASSIGN_OR_RETURN(const Endpoint endpoint, ParseHttpBind(config.bind));
   absl::StatusOr<int> listener = OpenHttpListener(endpoint);
-  if (ErrorCode(listener.status()) == "ADDRESS_NOT_LOCAL") return -1;
+  if (ErrorCode(listener.status()) == codes::kAddressNotLocal) return -1;
   if (!listener.ok()) return WithContext(listener.status(), "consul.bind");
   return listener;
 }
@@ -207,10 +207,10 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   SOTTO_ASSIGN_OR_RETURN(const int consul_listener, OpenConsul(config.consul));
   const Config::Admin& admin = config.admin;
   serving.view_socket = OpenExtraSocket(admin.view_socket, admin.view_group, "admin.view_socket",
-                                        "VIEW_SOCKET_CLOSED");
+                                        codes::kViewSocketClosed);
   serving.app_socket = OpenExtraSocket(
       admin.app_socket.empty() ? AppSocketOfService(admin.app_group) : admin.app_socket,
-      admin.app_group, "admin.app_socket", "APP_SOCKET_CLOSED");
+      admin.app_group, "admin.app_socket", codes::kAppSocketClosed);
   KeepSocketsReachable(**socket, serving);
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
@@ -394,11 +394,11 @@ void Daemon::LogNotStarted(const std::string& section, const std::string& bind,
 std::vector<HealthNote> Daemon::StartNotes(const std::string& group_note, bool secrets_locked) {
   std::vector<HealthNote> notes = CheckAdvertised(loaded_.config, *agent_->node().View());
   if (!group_note.empty()) {
-    notes.push_back({"ADMIN_GROUP_SHUT_OUT", NoteLevel::kYellow, group_note});
+    notes.push_back({codes::kAdminGroupShutOut, NoteLevel::kYellow, group_note});
   }
   notes.insert(notes.end(), socket_notes_.begin(), socket_notes_.end());
   if (!secrets_locked) {
-    notes.push_back({"NO_SECURE_HEAP", NoteLevel::kNote,
+    notes.push_back({codes::kNoSecureHeap, NoteLevel::kNote,
                      "sottod could not lock the memory that holds keys, so keys may be written to "
                      "swap. Raise the memlock limit (LimitMEMLOCK in the systemd unit)"});
   }

@@ -170,7 +170,8 @@ int Main(int argc, char** argv) {
   if (exit != kExitTryAgain || !(restart.is_prepared() || restart.was_restarted())) return exit;
   if (!restart.is_prepared()) std::this_thread::sleep_for(kRetryPause);
   restart.Exec();
-  Say(ErrorText("START_FAILED", "sottod cannot execute its own program to use the new address"));
+  Say(ErrorText(codes::kStartFailed,
+                "sottod cannot execute its own program to use the new address"));
   return exit;
 }
 

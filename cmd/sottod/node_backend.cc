@@ -32,7 +32,7 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   out->stale = state.stale();
   out->state_access = state.access();
   if (out->up_s < kReadyTimeoutS || state.node->State()->ready()) return;
-  out->lasting_notes.push_back({"STATE_NOT_READY", NoteLevel::kYellow,
+  out->lasting_notes.push_back({codes::kStateNotReady, NoteLevel::kYellow,
                                 "this node has not fetched the other members' state, so it cannot "
                                 "serve state or service queries"});
 }
@@ -74,7 +74,7 @@ DaemonSnapshot NodeBackend::Look() const {
   }
   if (const uint64_t lost = log_->lost(); lost > 0) {
     out.lasting_notes.push_back(
-        {"LOG_LINES_LOST", NoteLevel::kYellow,
+        {codes::kLogLinesLost, NoteLevel::kYellow,
          absl::StrCat(
              lost,
              " log lines were dropped because the log reader was too slow or the disk was full")});
@@ -88,14 +88,14 @@ DaemonSnapshot NodeBackend::Look() const {
   std::lock_guard lock(mutex_);
   if (!reload_refusal_.empty()) {
     out.lasting_notes.push_back(
-        {"RELOAD_FAILED", NoteLevel::kYellow,
+        {codes::kReloadFailed, NoteLevel::kYellow,
          absl::StrCat(
              "the last reload was rejected, so the previous configuration is still in use: ",
              reload_refusal_)});
   }
   if (!pending_restart_.empty()) {
     out.lasting_notes.push_back(
-        {"RESTART_NEEDED", NoteLevel::kYellow,
+        {codes::kRestartNeeded, NoteLevel::kYellow,
          absl::StrCat("restart sottod to apply these changed settings: ", pending_restart_)});
   }
   return out;
@@ -105,7 +105,7 @@ DaemonSnapshot NodeBackend::Snapshot() const {
   DaemonSnapshot out = Look();
   if (!node_.IsResponsive(kNodePatience)) {
     out.lasting_notes.push_back(
-        {"NODE_UNRESPONSIVE", NoteLevel::kRed, "the protocol loop has not responded for 2 s"});
+        {codes::kNodeUnresponsive, NoteLevel::kRed, "the protocol loop has not responded for 2 s"});
     std::lock_guard lock(mutex_);
     out.stats = last_stats_;
     out.topics = last_topics_;
@@ -233,7 +233,7 @@ void NodeBackend::Audit(std::string_view call, int64_t uid, int64_t pid,
                     {"pid", absl::StrCat(pid)},
                     {"result", outcome.ok() ? "ok" : "refused"}}};
   if (!outcome.ok()) {
-    if (ErrorCode(outcome) == "NOT_PERMITTED") record.level = LogLevel::kWarn;
+    if (ErrorCode(outcome) == codes::kNotPermitted) record.level = LogLevel::kWarn;
     record.fields.emplace_back("code", ErrorCode(outcome));
   }
   log_->Write(record);

@@ -108,7 +108,7 @@ absl::Status Reloader::ApplyOrUndo(const Changes& changes, const TlsFiles& files
 absl::StatusOr<ReloadSummary> Reloader::Run() {
   ConfigResult next = ReloadNodeConfig(sources_);
   if (!next.ok()) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "RELOAD_FAILED",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kReloadFailed,
                       std::string(next.status().message()));
   }
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(next.config));

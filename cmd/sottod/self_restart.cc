@@ -18,6 +18,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -100,7 +101,7 @@ bool SelfRestart::IsDue(const LogSink& log) {
   } else if (std::exchange(refused_change_, change) != change) {
     log({LogLevel::kError,
          "address_not_followed",
-         {{"code", "CONFIG_INVALID"},
+         {{"code", codes::kConfigInvalid},
           {"message", absl::StrCat(change, ", but sottod cannot restart until the configuration ",
                                    "is corrected: ", next.status().message())}}});
   }

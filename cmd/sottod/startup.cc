@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/temporary_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_codes.h"
 #include "store/cluster_key.h"
 
 namespace sotto {
@@ -25,12 +26,12 @@ std::vector<HealthNote> CheckAdvertised(const Config& config, const NodeView& vi
                   [](const Endpoint& endpoint) { return !IsLoopback(endpoint); });
   for (const Endpoint& endpoint : view.advertised) {
     if (IsWildcard(endpoint) || IsUnroutable(endpoint)) {
-      notes.push_back({"BAD_ADVERTISE", NoteLevel::kRed,
+      notes.push_back({codes::kBadAdvertise, NoteLevel::kRed,
                        absl::StrCat("the advertised address ", ToString(endpoint),
                                     " does not identify a single host, so other members cannot "
                                     "reach this node. Set gossip.advertise")});
     } else if (IsLoopback(endpoint) && (has_outside_contact || has_outside_listener)) {
-      notes.push_back({"BAD_ADVERTISE", NoteLevel::kYellow,
+      notes.push_back({codes::kBadAdvertise, NoteLevel::kYellow,
                        absl::StrCat("the advertised address ", ToString(endpoint),
                                     " is a loopback address, so other hosts cannot reach this "
                                     "node. Set gossip.advertise")});

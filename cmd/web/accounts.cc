@@ -54,7 +54,7 @@ bool IsTokenHash(std::string_view text) {
 absl::StatusOr<std::string> HashPassword(const std::string& password) {
   if (password.empty() || password.size() > kPasswordBytesMax ||
       password.find('\0') != std::string::npos) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "PASSWORD_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kPasswordInvalid,
                       absl::StrCat("the password must have 1 to ", kPasswordBytesMax, " bytes"));
   }
   std::array<uint8_t, 16> salt;
@@ -67,7 +67,7 @@ absl::StatusOr<std::string> HashPassword(const std::string& password) {
   const char* const hash =
       made == nullptr ? nullptr : crypt_r(password.c_str(), setting, data.get());
   if (hash == nullptr || !IsPasswordHash(hash)) {
-    return CodedError(absl::StatusCode::kInternal, "CRYPTO_FAILED",
+    return CodedError(absl::StatusCode::kInternal, codes::kCryptoFailed,
                       "this system's libcrypt does not support bcrypt");
   }
   return std::string(hash);

@@ -61,7 +61,7 @@ bool Logouts::Contains(std::string_view claim) const {
 
 absl::Status Logouts::Load(const std::string& path, int64_t now_unix_s) {
   const absl::StatusOr<std::string> text = ReadPlainFile(path, kFileBytesMax);
-  if (ErrorCode(text.status()) == "FILE_MISSING") return absl::OkStatus();
+  if (ErrorCode(text.status()) == codes::kFileMissing) return absl::OkStatus();
   if (!text.ok()) return text.status();
   for (const absl::string_view line : absl::StrSplit(*text, '\n')) {
     Insert({line.data(), line.size()});

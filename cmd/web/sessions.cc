@@ -88,7 +88,7 @@ absl::StatusOr<SecretBytes> LoadCookieSecret(const std::string& source) {
   const bool is_path = source.starts_with('/');
   const std::string from = is_path ? "file:" + source : source;
   absl::StatusOr<SecretBytes> text = ReadSecretSource(from, 256);
-  if (is_path && ErrorCode(text.status()) == "FILE_MISSING") {
+  if (is_path && ErrorCode(text.status()) == codes::kFileMissing) {
     SecretBytes bytes(kSecretBytes);
     SOTTO_RETURN_IF_ERROR(FillRandom(bytes.mutable_view()));
     std::string encoded = EncodeBase64(bytes.view());
@@ -103,7 +103,7 @@ absl::StatusOr<SecretBytes> LoadCookieSecret(const std::string& source) {
   absl::StatusOr<SecretBytes> secret =
       DecodeBase64({reinterpret_cast<const char*>(view.data()), view.size()});
   if (secret.ok() && secret->view().size() == kSecretBytes) return secret;
-  return CodedError(absl::StatusCode::kInvalidArgument, "WEB_SECRET_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kWebSecretInvalid,
                     "cookie_secret: " + source + " must contain 32 bytes in base64");
 }
 

@@ -16,21 +16,22 @@ struct Advice {
 };
 
 constexpr Advice kAdvice[] = {
-    {"ADDRESS_IN_USE", "Another program, or a second sotto-web, is listening on that port.",
+    {codes::kAddressInUse, "Another program, or a second sotto-web, is listening on that port.",
      "Find the process with `ss -lntp`. Stop it, or change bind in web.toml."},
-    {"ADDRESS_NOT_LOCAL", "",
+    {codes::kAddressNotLocal, "",
      "List this host's addresses with `ip -brief address`, and correct bind in web.toml."},
-    {"ADDRESS_NOT_PERMITTED", "",
+    {codes::kAddressNotPermitted, "",
      "Set bind in web.toml to a port of 1024 or higher. To serve port 443, use a reverse proxy."},
-    {"FILE_MISSING", "", "Check the path in web.toml."},
-    {"FILE_UNREADABLE", "",
+    {codes::kFileMissing, "", "Check the path in web.toml."},
+    {codes::kFileUnreadable, "",
      "Check the permissions with `namei -l PATH`, and run `chown sotto-web: PATH`."},
-    {"FILE_WRITABLE", "Other users could change the file.", "Run `chmod o-w PATH`."},
-    {"FILE_WRONG_OWNER", "Secret files must be owned by root or by the user that runs sotto-web.",
+    {codes::kFileWritable, "Other users could change the file.", "Run `chmod o-w PATH`."},
+    {codes::kFileWrongOwner,
+     "Secret files must be owned by root or by the user that runs sotto-web.",
      "Run `chown sotto-web: PATH`."},
-    {"FOLDER_UNWRITABLE", "", "Create it as root: `install -d -m 0700 -o sotto-web DIR`."},
-    {"FOLDER_WRITABLE", "", "Run `chmod go-w DIR`. Its owner must be root or sotto-web."},
-    {"SECRET_MISSING", "",
+    {codes::kFolderUnwritable, "", "Create it as root: `install -d -m 0700 -o sotto-web DIR`."},
+    {codes::kFolderWritable, "", "Run `chmod go-w DIR`. Its owner must be root or sotto-web."},
+    {codes::kSecretMissing, "",
      "Check the Environment= and LoadCredential= lines with `systemctl cat sotto-web`, or store "
      "the secret in a file with mode 0600."},
 };

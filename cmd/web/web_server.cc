@@ -49,7 +49,7 @@ absl::StatusOr<SecretBytes> CookieSecretOf(const WebSettings& settings) {
 }
 
 absl::Status NeedsRestart(const std::string& change) {
-  return CodedError(absl::StatusCode::kFailedPrecondition, "WEB_NEEDS_RESTART",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kWebNeedsRestart,
                     "the new configuration " + change + "; the previous one stays in use");
 }
 

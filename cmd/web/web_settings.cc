@@ -28,7 +28,7 @@ constexpr char kDefaultLogouts[] = "/var/lib/sotto-web/logouts";
 constexpr Duration kSessionMax = Duration::Hours(24 * 365);
 
 absl::Status Invalid(const std::string& where, std::string_view what) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "WEB_CONFIG_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kWebConfigInvalid,
                     absl::StrCat(where, ": ", std::string(what)));
 }
 
@@ -183,8 +183,8 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
   SOTTO_RETURN_IF_ERROR(Set(&settings, "bind", kDefaultBind, "bind", "."));
   const absl::Status read = ReadFile(path, &settings);
   // An unreadable file is an error, because ignoring its users would disable authentication.
-  const bool may_lack = path == kDefaultWebConfig && ErrorCode(read) == "FILE_MISSING";
-  if (ErrorCode(read) == "FILE_MISSING" && !may_lack)
+  const bool may_lack = path == kDefaultWebConfig && ErrorCode(read) == codes::kFileMissing;
+  if (ErrorCode(read) == codes::kFileMissing && !may_lack)
     return Invalid(path, "the file does not exist");
   if (!read.ok() && !may_lack) return read;
   for (const char* const key : {"bind", "nodes", "certificate", "key", "cookie_secret",
@@ -212,7 +212,7 @@ absl::Status CheckOpen(const WebSettings& settings) {
     return absl::OkStatus();
   }
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "WEB_OPEN_TO_ALL",
+      absl::StatusCode::kFailedPrecondition, codes::kWebOpenToAll,
       absl::StrCat(
           "refusing to listen ",
           settings.behind_proxy ? "behind a proxy" : absl::StrCat("on ", ToString(settings.bind)),

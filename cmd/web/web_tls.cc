@@ -28,7 +28,7 @@ constexpr char kCiphers[] =
 
 absl::Status InvalidTls(const std::string& source, std::string_view what) {
   ERR_clear_error();
-  return CodedError(absl::StatusCode::kInvalidArgument, "WEB_TLS_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kWebTlsInvalid,
                     absl::StrCat(source, ": ", std::string(what)));
 }
 

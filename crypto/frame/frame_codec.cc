@@ -36,7 +36,7 @@ absl::Status FrameCodec::Impl::Agree(const ProcessIdentity& identity,
     }
   }
   if (pair.agreement == Pair::Agreement::kDone) return absl::OkStatus();
-  return CodedError(StatusCode::kInvalidArgument, "PEER_KEY_BAD",
+  return CodedError(StatusCode::kInvalidArgument, codes::kPeerKeyBad,
                     "the peer's X25519 public key is invalid (a point of small order)");
 }
 

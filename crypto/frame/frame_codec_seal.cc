@@ -22,12 +22,12 @@ absl::Status FrameCodec::Impl::CheckSizes(std::span<const uint8_t> plaintext,
                                           std::span<uint8_t> out) const {
   constexpr size_t kMax = kDatagramBytesMax - kFrameOverheadBytes;
   if (plaintext.empty() || plaintext.size() > kMax) {
-    return CodedError(StatusCode::kInvalidArgument, "FRAME_SIZE",
+    return CodedError(StatusCode::kInvalidArgument, codes::kFrameSize,
                       absl::StrCat("the packet payload is ", plaintext.size(),
                                    " bytes long; expected 1 to ", kMax));
   }
   if (out.size() < plaintext.size() + kFrameOverheadBytes) {
-    return CodedError(StatusCode::kInvalidArgument, "FRAME_SIZE",
+    return CodedError(StatusCode::kInvalidArgument, codes::kFrameSize,
                       absl::StrCat("a buffer of ", out.size(),
                                    " bytes is too small for an encrypted packet of size ",
                                    plaintext.size() + kFrameOverheadBytes));
@@ -37,7 +37,7 @@ absl::Status FrameCodec::Impl::CheckSizes(std::span<const uint8_t> plaintext,
 
 absl::Status FrameCodec::Impl::NextSequence(Instant now) {
   if (sequence_ >= kDatagramSequenceMax) {
-    return CodedError(StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
+    return CodedError(StatusCode::kResourceExhausted, codes::kFrameCounterExhausted,
                       "this process has run out of packet sequence numbers and must be restarted");
   }
   ++sequence_;
@@ -83,7 +83,7 @@ absl::StatusOr<size_t> FrameCodec::Impl::Seal(Instant now, const FramePeer& to,
                                               std::span<uint8_t> out) {
   const ClusterKeyRef key = ring_->sealing();
   if (key == nullptr) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEYRING_EMPTY",
+    return CodedError(StatusCode::kFailedPrecondition, codes::kKeyringEmpty,
                       "there is no active cluster key to encrypt with");
   }
   SOTTO_RETURN_IF_ERROR(CheckSizes(plaintext, out));
@@ -104,7 +104,7 @@ absl::StatusOr<size_t> FrameCodec::Impl::Seal(Instant now, const FramePeer& to,
   if (context == nullptr ||
       !context->Seal(pair.seal.subkey, HeaderFor(*key, pair.seal.sequence, counter), to.boot_id,
                      plaintext, out.first(size))) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+    return internal::OpenSslError(StatusCode::kInternal, codes::kCryptoFailed,
                                   "cannot encrypt a packet");
   }
   ++frames_sealed_[key->id()];
@@ -116,13 +116,13 @@ absl::StatusOr<size_t> FrameCodec::Impl::SealHello(const BootId& to,
                                                    std::span<uint8_t> out) {
   const ClusterKeyRef key = ring_->sealing();
   if (key == nullptr) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEYRING_EMPTY",
+    return CodedError(StatusCode::kFailedPrecondition, codes::kKeyringEmpty,
                       "there is no active cluster key to encrypt with");
   }
   SOTTO_RETURN_IF_ERROR(CheckSizes(plaintext, out));
   if (hello_counter_ >= kCounterTurn) {
     if (hello_sequence_ + 1 >= kStreamSequenceBit) {
-      return CodedError(StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
+      return CodedError(StatusCode::kResourceExhausted, codes::kFrameCounterExhausted,
                         "this process has run out of sequence numbers for handshake packets and "
                         "must be restarted");
     }
@@ -136,7 +136,7 @@ absl::StatusOr<size_t> FrameCodec::Impl::SealHello(const BootId& to,
   const bool sealed =
       scratch_.Rekey(subkey) && scratch_.Seal(subkey, header, to, plaintext, out.first(size));
   if (!sealed) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+    return internal::OpenSslError(StatusCode::kInternal, codes::kCryptoFailed,
                                   "cannot encrypt a handshake packet");
   }
   ++frames_sealed_[key->id()];

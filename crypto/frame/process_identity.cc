@@ -22,12 +22,12 @@ constexpr size_t kX25519Bytes = 32;
 
 absl::Status CheckNames(std::string_view cluster, std::string_view name) {
   if (cluster.empty() || cluster.size() > kClusterNameBytesMax) {
-    return CodedError(StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
+    return CodedError(StatusCode::kInvalidArgument, codes::kClusterNameInvalid,
                       absl::StrCat("the cluster name is ", cluster.size(),
                                    " bytes long; expected 1 to ", kClusterNameBytesMax));
   }
   if (name.empty() || name.size() > kMemberNameBytesMax) {
-    return CodedError(StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+    return CodedError(StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
                       absl::StrCat("the member name is ", name.size(),
                                    " bytes long; expected 1 to ", kMemberNameBytesMax));
   }
@@ -39,7 +39,7 @@ absl::StatusOr<internal::EvpPkeyPtr> PrivateKey(std::span<const uint8_t> bytes) 
   internal::EvpPkeyPtr key(
       EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, nullptr, bytes.data(), bytes.size()));
   if (key != nullptr) return key;
-  return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+  return internal::OpenSslError(StatusCode::kInternal, codes::kCryptoFailed,
                                 "cannot load the X25519 private key");
 }
 
@@ -81,7 +81,7 @@ absl::StatusOr<ProcessIdentityRef> ProcessIdentity::CreateForTest(
   size_t size = made->public_.size();
   if (EVP_PKEY_get_raw_public_key(key.get(), made->public_.data(), &size) != 1 ||
       size != made->public_.size()) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+    return internal::OpenSslError(StatusCode::kInternal, codes::kCryptoFailed,
                                   "cannot derive the X25519 public key");
   }
   made->cluster_ = cluster;
@@ -100,7 +100,7 @@ absl::StatusOr<SecretBytes> ProcessIdentity::Agree(
       EVP_PKEY_CTX_new(static_cast<EVP_PKEY*>(private_.get()), nullptr));
   if (other == nullptr || context == nullptr || EVP_PKEY_derive_init(context.get()) != 1 ||
       EVP_PKEY_derive_set_peer_ex(context.get(), other.get(), 0) != 1) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED", "X25519");
+    return internal::OpenSslError(StatusCode::kInternal, codes::kCryptoFailed, "X25519");
   }
   SecretBytes agreed(kX25519Bytes);
   size_t size = agreed.size();
@@ -110,7 +110,7 @@ absl::StatusOr<SecretBytes> ProcessIdentity::Agree(
   // we should it ever not.
   if (!derived || agreed == SecretBytes(kX25519Bytes)) {
     ERR_clear_error();
-    return CodedError(StatusCode::kInvalidArgument, "PEER_KEY_BAD",
+    return CodedError(StatusCode::kInvalidArgument, codes::kPeerKeyBad,
                       "the peer's X25519 public key is invalid (a point of small order)");
   }
   return agreed;

@@ -57,7 +57,7 @@ absl::StatusOr<std::unique_ptr<StreamSealer>> StreamSealer::CreateForTest(Cluste
                .counter = first_counter};
   SOTTO_RETURN_IF_ERROR(internal::DeriveSubkey(*key, {}, impl.next, to, impl.subkey));
   if (!impl.context.Rekey(impl.subkey)) {
-    return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+    return internal::OpenSslError(StatusCode::kInternal, codes::kCryptoFailed,
                                   "cannot set the encryption key for a connection");
   }
   return made;
@@ -65,13 +65,13 @@ absl::StatusOr<std::unique_ptr<StreamSealer>> StreamSealer::CreateForTest(Cluste
 
 absl::Status StreamSealer::Seal(std::span<const uint8_t> plaintext, std::string& out) {
   if (plaintext.empty() || plaintext.size() > kStreamChunkBytesMax) {
-    return CodedError(StatusCode::kInvalidArgument, "FRAME_SIZE",
+    return CodedError(StatusCode::kInvalidArgument, codes::kFrameSize,
                       absl::StrCat("the block of data to send over TCP is ", plaintext.size(),
                                    " bytes long; expected 1 to ", kStreamChunkBytesMax));
   }
   if (impl_->next.counter > kCounterMax) {
     return CodedError(
-        StatusCode::kResourceExhausted, "FRAME_COUNTER_EXHAUSTED",
+        StatusCode::kResourceExhausted, codes::kFrameCounterExhausted,
         "the connection has sent the maximum amount of data that one key may encrypt");
   }
   const size_t frame_size = plaintext.size() + kFrameOverheadBytes;
@@ -83,7 +83,7 @@ absl::Status StreamSealer::Seal(std::span<const uint8_t> plaintext, std::string&
     return absl::OkStatus();
   }
   out.resize(out.size() - frame_size);
-  return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED",
+  return internal::OpenSslError(StatusCode::kInternal, codes::kCryptoFailed,
                                 "cannot encrypt data for a TCP connection");
 }
 

@@ -52,7 +52,7 @@ std::optional<uint64_t> ParseGeneration(std::string_view text) {
 }
 
 absl::Status CorruptEnvelope(std::string_view what) {
-  return CodedError(StatusCode::kDataLoss, "KEY_CORRUPT",
+  return CodedError(StatusCode::kDataLoss, codes::kKeyCorrupt,
                     absl::StrCat("the encrypted cluster key is damaged: ",
                                  absl::string_view(what.data(), what.size())));
 }
@@ -75,14 +75,14 @@ bool IsWrappedKey(std::string_view text) { return VersionOf(text).has_value(); }
 
 absl::StatusOr<WrappedKey> ParseWrappedKey(std::string_view text) {
   if (text.size() > kKeyTextCharsMax) {
-    return CodedError(StatusCode::kInvalidArgument, "KEY_TOO_LONG",
+    return CodedError(StatusCode::kInvalidArgument, codes::kKeyTooLong,
                       absl::StrCat("the key has ", text.size(), " characters, over the limit of ",
                                    kKeyTextCharsMax));
   }
   const std::optional<std::string_view> version = VersionOf(text);
   if (!version.has_value()) return CorruptEnvelope("its prefix is invalid");
   if (*version != kVersion) {
-    return CodedError(StatusCode::kUnimplemented, "KEY_UNSUPPORTED_VERSION",
+    return CodedError(StatusCode::kUnimplemented, codes::kKeyUnsupportedVersion,
                       "the cluster key was encrypted by a newer version of sotto, in a format that "
                       "this version cannot read");
   }
@@ -100,7 +100,7 @@ absl::StatusOr<WrappedKey> ParseWrappedKey(std::string_view text) {
   if (body.find(':') != std::string_view::npos) return CorruptEnvelope("it has too many fields");
   const absl::StatusOr<SecretBytes> box = DecodeBase64(body);
   if (!box.ok()) {
-    return CodedError(StatusCode::kInvalidArgument, "KEY_BAD_BASE64",
+    return CodedError(StatusCode::kInvalidArgument, codes::kKeyBadBase64,
                       absl::StrCat("the body of the encrypted cluster key (", body.size(),
                                    " characters) is not strict base64: use the standard alphabet, "
                                    "exact padding, no whitespace and no stray bits"));
@@ -115,7 +115,7 @@ absl::StatusOr<WrappedKey> ParseWrappedKey(std::string_view text) {
 absl::StatusOr<std::string> WrapKey(const ClusterKey& key, const Kek& kek) {
   const uint64_t generation = key.generation();
   if (generation == 0 || generation > kGenerationMax) {
-    return CodedError(StatusCode::kInvalidArgument, "KEY_CORRUPT",
+    return CodedError(StatusCode::kInvalidArgument, codes::kKeyCorrupt,
                       absl::StrCat("invalid key generation ", generation));
   }
   SOTTO_ASSIGN_OR_RETURN(
@@ -132,7 +132,7 @@ absl::StatusOr<ClusterKeyRef> UnwrapKey(std::string_view text, std::string_view 
   SOTTO_ASSIGN_OR_RETURN(const WrappedKey wrapped, ParseWrappedKey(text));
   const Kek* const kek = keks == nullptr ? nullptr : keks->Find(wrapped.kek);
   if (kek == nullptr) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEK_MISSING",
+    return CodedError(StatusCode::kFailedPrecondition, codes::kKekMissing,
                       absl::StrCat("the cluster key is encrypted with the key-encryption key ",
                                    ToString(wrapped.kek),
                                    keks == nullptr ? ", but encryption.kek is not set on this node"
@@ -142,7 +142,7 @@ absl::StatusOr<ClusterKeyRef> UnwrapKey(std::string_view text, std::string_view 
       *kek, KekUse::kClusterKey,
       {kLogicalName, cluster, IdBytes(wrapped.kek), GenerationBytes(wrapped.generation)},
       wrapped.box);
-  if (ErrorCode(bytes.status()) == "KEY_CORRUPT") {
+  if (ErrorCode(bytes.status()) == codes::kKeyCorrupt) {
     return CorruptEnvelope(
         "it was modified, or it was encrypted for another cluster or generation");
   }

@@ -37,7 +37,7 @@ absl::Status BadText(std::string_view text) {
     hint = "it uses URL-safe base64; replace - with + and _ with /";
   }
   return CodedError(
-      StatusCode::kInvalidArgument, "KEK_BAD_BASE64",
+      StatusCode::kInvalidArgument, codes::kKekBadBase64,
       absl::StrCat("the key-encryption key (", text.size(), " characters) is not strict base64: ",
                    absl::string_view(hint.data(), hint.size())));
 }
@@ -68,13 +68,13 @@ std::optional<KekId> ParseKekId(std::string_view text) {
 
 absl::StatusOr<KekRef> Kek::Create(SecretBytes key, bool allow_weak) {
   if (key.size() != kKeyBytes) {
-    return CodedError(StatusCode::kInvalidArgument, "KEK_BAD_LENGTH",
+    return CodedError(StatusCode::kInvalidArgument, codes::kKekBadLength,
                       absl::StrCat("the key-encryption key is ", key.size(),
                                    " bytes long; expected ", kKeyBytes));
   }
   if (!allow_weak && LooksWeak(key.view())) {
     return CodedError(
-        StatusCode::kInvalidArgument, "KEK_WEAK",
+        StatusCode::kInvalidArgument, codes::kKekWeak,
         "the key-encryption key is not random: it is text, or has too few distinct bytes");
   }
   std::shared_ptr<Kek> made(new Kek());
@@ -85,7 +85,8 @@ absl::StatusOr<KekRef> Kek::Create(SecretBytes key, bool allow_weak) {
 
 absl::StatusOr<KekRef> ParseKekText(std::string_view text, bool allow_weak) {
   if (text.empty()) {
-    return CodedError(StatusCode::kInvalidArgument, "KEK_EMPTY", "the key-encryption key is empty");
+    return CodedError(StatusCode::kInvalidArgument, codes::kKekEmpty,
+                      "the key-encryption key is empty");
   }
   absl::StatusOr<SecretBytes> bytes = DecodeBase64(text);
   if (!bytes.ok()) return BadText(text);
@@ -93,9 +94,9 @@ absl::StatusOr<KekRef> ParseKekText(std::string_view text, bool allow_weak) {
   const bool hex = std::all_of(text.begin(), text.end(), [](char c) {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
   });
-  if (ErrorCode(kek.status()) != "KEK_BAD_LENGTH" || !hex) return kek;
+  if (ErrorCode(kek.status()) != codes::kKekBadLength || !hex) return kek;
   return CodedError(
-      StatusCode::kInvalidArgument, "KEK_BAD_LENGTH",
+      StatusCode::kInvalidArgument, codes::kKekBadLength,
       absl::StrCat(kek.status().message(), "; it looks like hex, but must be base64"));
 }
 
@@ -109,13 +110,13 @@ absl::StatusOr<KekRingRef> KekRing::Create(KekRef active, std::vector<KekRef> ot
     if (held == nullptr) {
       ring->keks_.push_back(std::move(kek));
     } else if (!(held->secret() == kek->secret())) {
-      return CodedError(StatusCode::kInvalidArgument, "KEK_ID_COLLISION",
+      return CodedError(StatusCode::kInvalidArgument, codes::kKekIdCollision,
                         absl::StrCat("two different key-encryption keys have the same fingerprint ",
                                      ToString(kek->id())));
     }
   }
   if (ring->keks_.size() > kKeksMax) {
-    return CodedError(StatusCode::kResourceExhausted, "KEK_TOO_MANY",
+    return CodedError(StatusCode::kResourceExhausted, codes::kKekTooMany,
                       absl::StrCat(ring->keks_.size(),
                                    " key-encryption keys are configured; the limit is ", kKeksMax));
   }

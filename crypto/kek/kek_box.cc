@@ -72,11 +72,11 @@ absl::StatusOr<SecretBytes> Derive(const Kek& kek, std::span<const uint8_t> nonc
 }
 
 absl::Status CipherFailed() {
-  return internal::OpenSslError(StatusCode::kInternal, "CRYPTO_FAILED", "AES-256-GCM");
+  return internal::OpenSslError(StatusCode::kInternal, codes::kCryptoFailed, "AES-256-GCM");
 }
 
 absl::Status Corrupt(std::string_view what) {
-  return CodedError(StatusCode::kDataLoss, "KEY_CORRUPT", what);
+  return CodedError(StatusCode::kDataLoss, codes::kKeyCorrupt, what);
 }
 
 }  // namespace
@@ -127,7 +127,7 @@ absl::StatusOr<SecretBytes> OpenUnderKek(const Kek& kek, KekUse use, BoundFields
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes commitment, Derive(kek, nonce, labels.commit));
   if (CRYPTO_memcmp(commitment.view().data(), box.data(), kCommitmentBytes) != 0) {
     return CodedError(
-        StatusCode::kUnauthenticated, "KEK_MISMATCH",
+        StatusCode::kUnauthenticated, codes::kKekMismatch,
         absl::StrCat("cannot decrypt the stored key: it is labelled with the key-encryption key ",
                      ToString(kek.id()), ", but was encrypted with a different key"));
   }

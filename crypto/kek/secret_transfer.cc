@@ -9,6 +9,7 @@
 #include "crypto/openssl_internal.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/bytes.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -20,7 +21,7 @@ using internal::EvpPkeyCtxPtr;
 using internal::EvpPkeyPtr;
 
 absl::Status Failed() {
-  return internal::OpenSslError(absl::StatusCode::kInternal, "CRYPTO_FAILED",
+  return internal::OpenSslError(absl::StatusCode::kInternal, codes::kCryptoFailed,
                                 "the X25519 key exchange failed");
 }
 
@@ -76,7 +77,8 @@ absl::StatusOr<std::string> EncryptForTransfer(std::string_view public_key,
 absl::StatusOr<SecretBytes> DecryptTransfer(const TransferKey& key, std::string_view context,
                                             std::string_view encrypted) {
   if (encrypted.size() <= TransferKey::kBytes) {
-    return CodedError(absl::StatusCode::kDataLoss, "KEY_CORRUPT", "the encrypted key is too short");
+    return CodedError(absl::StatusCode::kDataLoss, codes::kKeyCorrupt,
+                      "the encrypted key is too short");
   }
   const std::string sender(encrypted.substr(0, TransferKey::kBytes));
   SOTTO_ASSIGN_OR_RETURN(const KekRef kek, Agree(key, sender, key.public_key + sender));

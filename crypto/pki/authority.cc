@@ -229,18 +229,18 @@ absl::StatusOr<Issuer> ReadIssuer(const PemPair& authority, bool unchecked) {
   Issuer issuer;
   const absl::StatusOr<CertificateRef> found = Certificate::FromPem(authority.certificate_pem);
   if (!found.ok()) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCaUnreadable,
                       internal::MessageOf(found.status()));
   }
   issuer.certificate = *found;
   SOTTO_ASSIGN_OR_RETURN(issuer.key, internal::PrivateKeyFromPem(authority.key_pem));
   if (X509_check_private_key(issuer.x509(), issuer.key.get()) != 1) {
     ERR_clear_error();
-    return CodedError(absl::StatusCode::kInvalidArgument, "CERT_KEY_MISMATCH",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCertKeyMismatch,
                       "the private key does not match the CA certificate");
   }
   if (!unchecked && !issuer.certificate->IsAuthority()) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCaUnreadable,
                       "the issuing certificate is not a CA");
   }
   return issuer;
@@ -249,7 +249,7 @@ absl::StatusOr<Issuer> ReadIssuer(const PemPair& authority, bool unchecked) {
 absl::Status CheckRequest(const IssueRequest& request, const Certificate& issuer) {
   if (!IsValidClusterName(request.identity.cluster) || !IsValidMemberName(request.identity.name)) {
     return CodedError(
-        absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+        absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
         absl::StrCat("a node name must have 1 to ", kMemberNameBytesMax, " (a cluster name: 1 to ",
                      kClusterNameBytesMax,
                      ") characters from A-Z a-z 0-9 . _ - and begin with a letter or a digit"));
@@ -257,7 +257,7 @@ absl::Status CheckRequest(const IssueRequest& request, const Certificate& issuer
   if (request.not_after_unix_s <= request.not_before_unix_s ||
       request.not_after_unix_s > issuer.not_after_unix_s()) {
     return CodedError(
-        absl::StatusCode::kInvalidArgument, "CERT_VALIDITY_INVALID",
+        absl::StatusCode::kInvalidArgument, codes::kCertValidityInvalid,
         "the certificate would expire before it becomes valid, or after its CA expires");
   }
   return absl::OkStatus();
@@ -337,7 +337,7 @@ absl::Status AddSerial(X509_CRL* crl, const std::string& hex, const ASN1_TIME* w
                      BN_hex2bn(&parsed, hex.c_str()) == static_cast<int>(hex.size());
   const BnPtr number(parsed);
   if (!whole || BN_is_negative(number.get())) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "SERIAL_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kSerialInvalid,
                       "a serial number must have 1 to 40 hexadecimal digits");
   }
   const IntegerPtr serial(BN_to_ASN1_INTEGER(number.get(), nullptr));
@@ -399,7 +399,7 @@ absl::StatusOr<PemPair> CreateAuthority(std::string_view cluster, SigningKeyKind
   ERR_clear_error();
   if (!IsValidClusterName(cluster)) {
     return CodedError(
-        absl::StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
+        absl::StatusCode::kInvalidArgument, codes::kClusterNameInvalid,
         absl::StrCat("a cluster name must have 1 to ", kClusterNameBytesMax,
                      " characters from A-Z a-z 0-9 . _ - and begin with a letter or a digit"));
   }

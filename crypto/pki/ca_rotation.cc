@@ -85,7 +85,7 @@ bool IsLockedOut(const TrustStore& trust, std::string_view member) {
 absl::StatusOr<PemPair> CreateSuccessor(const TrustStore& trust, int64_t now_unix_s) {
   if (trust.record().Entries(kRetired).size() + trust.authorities().size() >=
       ClusterRecord::kEntriesPerKindMax) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
                       "the cluster's list of current and former CAs is full. Use sotto ca rotate "
                       "--compromised, which starts a new list");
   }

@@ -41,7 +41,7 @@ absl::StatusOr<KekRef> DeriveKey(std::string_view ca_key_pem) {
   SecretBytes raw(kPrivateKeyBytes), derived(Kek::kKeyBytes);
   if (!ReadRawKey(key.get(), raw.mutable_view())) {
     ERR_clear_error();
-    return CodedError(absl::StatusCode::kFailedPrecondition, "ISSUER_UNSUPPORTED",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kIssuerUnsupported,
                       "this needs a CA with a P-256 or Ed25519 key");
   }
   SOTTO_RETURN_IF_ERROR(HkdfSha256(raw.view(), {}, BytesOf(kLabel), derived.mutable_view()));

@@ -77,7 +77,7 @@ std::string KeyTextOf(EVP_PKEY* key) {
 absl::StatusOr<EvpPkeyPtr> PrivateKeyFromPem(std::string_view pem) {
   const auto unreadable = [](std::string_view text) {
     ERR_clear_error();
-    return CodedError(absl::StatusCode::kInvalidArgument, "KEY_FILE_UNREADABLE", text);
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kKeyFileUnreadable, text);
   };
   const PemText text(pem);
   if (!text.status().ok()) return unreadable(MessageOf(text.status()));
@@ -111,7 +111,7 @@ CertificateRef CertificateOf(X509* x509) {
 absl::StatusOr<int64_t> UnixTime(const ASN1_TIME* time) {
   std::tm tm = {};
   if (time == nullptr || ASN1_TIME_to_tm(time, &tm) != 1) {
-    return OpenSslError(absl::StatusCode::kInvalidArgument, "CERT_UNREADABLE",
+    return OpenSslError(absl::StatusCode::kInvalidArgument, codes::kCertUnreadable,
                         "the certificate's dates cannot be read");
   }
   return static_cast<int64_t>(timegm(&tm));
@@ -151,7 +151,7 @@ absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509) {
     uri.assign(text.substr(0, kUriBytesMax + 1));
   }
   if (count != 1) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CERT_NO_IDENTITY",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCertNoIdentity,
                       absl::StrCat("the certificate has ", count,
                                    " URIs of the form sotto://CLUSTER/node/NAME; it needs exactly "
                                    "1 (the common name is not used)"));
@@ -166,12 +166,12 @@ namespace {
 constexpr std::string_view kScheme = "sotto://";
 
 absl::Status Unreadable(std::string_view what) {
-  return internal::OpenSslError(absl::StatusCode::kInvalidArgument, "CERT_UNREADABLE", what);
+  return internal::OpenSslError(absl::StatusCode::kInvalidArgument, codes::kCertUnreadable, what);
 }
 
 absl::Status CheckSize(size_t der_bytes) {
   if (der_bytes > 0 && der_bytes <= Certificate::kDerBytesMax) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, "CERT_UNREADABLE",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kCertUnreadable,
                     absl::StrCat("the certificate is ", der_bytes, " bytes long; expected 1 to ",
                                  Certificate::kDerBytesMax));
 }
@@ -240,7 +240,7 @@ std::string ToUri(const CertificateIdentity& identity) {
 
 absl::StatusOr<CertificateIdentity> ParseIdentityUri(std::string_view uri) {
   const auto malformed = [] {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CERT_NO_IDENTITY",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCertNoIdentity,
                       "the certificate's URI is not sotto://CLUSTER/node/NAME or "
                       "sotto://CLUSTER/admin/NAME");
   };
@@ -337,7 +337,7 @@ internal::X509Ptr internal::X509Of(const Certificate& certificate) {
 
 absl::StatusOr<std::vector<CertificateRef>> Certificate::AllFromPem(std::string_view pem) {
   const auto unreadable = [](std::string_view text) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CERT_UNREADABLE", text);
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCertUnreadable, text);
   };
   const internal::PemText text(pem);
   if (!text.status().ok()) return unreadable(internal::MessageOf(text.status()));

@@ -6,6 +6,7 @@
 
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/certificate_request_internal.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -14,7 +15,7 @@ namespace {
 
 absl::Status Invalid(std::string_view what) {
   ERR_clear_error();
-  return CodedError(absl::StatusCode::kInvalidArgument, "REQUEST_INVALID", what);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kRequestInvalid, what);
 }
 
 // Returns the challenge password. Empty if it is missing or not a UTF-8 string.
@@ -31,7 +32,7 @@ std::string ChallengeOf(const X509_REQ* request) {
 }  // namespace
 
 absl::Status MakeFailed(std::string_view what) {
-  return OpenSslError(absl::StatusCode::kInternal, "CERT_MAKE_FAILED", what);
+  return OpenSslError(absl::StatusCode::kInternal, codes::kCertMakeFailed, what);
 }
 
 absl::StatusOr<EvpPkeyPtr> MakeKey(SigningKeyKind kind) {

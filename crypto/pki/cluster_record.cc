@@ -116,7 +116,7 @@ std::string BetterEvictions(const Evictions& held, std::string_view text, std::s
 absl::StatusOr<std::string> SignRecordEntry(const Credentials& authority, std::string_view cluster,
                                             const RecordEntry& entry) {
   if (!IsValid(entry)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "RECORD_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kRecordInvalid,
                       "a new entry for the cluster record (the signed list of CAs, CA key holders "
                       "and evicted hosts) is malformed or too large");
   }

@@ -14,7 +14,7 @@ namespace sotto {
 namespace {
 
 absl::Status SignFailed() {
-  return internal::OpenSslError(absl::StatusCode::kInternal, "SIGN_FAILED",
+  return internal::OpenSslError(absl::StatusCode::kInternal, codes::kSignFailed,
                                 "cannot sign with the certificate's private key");
 }
 
@@ -57,7 +57,7 @@ absl::StatusOr<CredentialsRef> Credentials::FromPem(std::string_view cert_pem,
   }
   ERR_clear_error();
   if (!leaf) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CERT_KEY_MISMATCH",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCertKeyMismatch,
                       found.size() == 1 ? "the private key does not match the certificate"
                                         : "the private key does not match any of the certificates");
   }
@@ -68,7 +68,7 @@ absl::StatusOr<CredentialsRef> Credentials::FromPem(std::string_view cert_pem,
   }
   if (credentials->chain_.size() >= internal::kChainMax) {
     return CodedError(
-        absl::StatusCode::kInvalidArgument, "CERT_UNREADABLE",
+        absl::StatusCode::kInvalidArgument, codes::kCertUnreadable,
         absl::StrCat("the chain may have at most ", internal::kChainMax,
                      " certificates (the node certificate and its intermediate CAs); found ",
                      credentials->chain_.size() + 1));
@@ -81,7 +81,7 @@ absl::StatusOr<std::string> Credentials::Sign(std::string_view message) const {
   EVP_PKEY* key = native_->key.get();
   const bool is_ec = internal::IsP256(key);
   if (!is_ec && !internal::IsEd25519(key)) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_KEY_KIND",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertKeyKind,
                       absl::StrCat("the key type ", internal::KeyTextOf(key),
                                    " is not supported; use EC P-256 or ED25519"));
   }

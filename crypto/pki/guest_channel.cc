@@ -31,7 +31,7 @@ constexpr std::string_view kSessionLabel = "EXPERIMENTAL sotto/1 join";
 
 absl::Status Cut(std::string_view why) {
   ERR_clear_error();
-  return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", why);
+  return CodedError(absl::StatusCode::kUnavailable, codes::kGuestCut, why);
 }
 
 absl::StatusOr<std::array<uint8_t, 16>> KeyFingerprint(X509* x509) {
@@ -73,7 +73,7 @@ absl::Status GuestChannel::Drive(const Call& call) {
     const int error = SSL_get_error(tls_->ssl.get(), result);
     if (ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_TLSV1_ALERT_INTERNAL_ERROR) {
       ERR_clear_error();
-      return CodedError(absl::StatusCode::kUnavailable, "JOIN_BUSY",
+      return CodedError(absl::StatusCode::kUnavailable, codes::kJoinBusy,
                         "too many hosts are joining at the same time");
     }
     if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE) {
@@ -85,7 +85,7 @@ absl::Status GuestChannel::Drive(const Call& call) {
     const int polled = left <= 0 ? 0 : poll(&ready, 1, static_cast<int>(left));
     if (polled < 0 && errno == EINTR) continue;
     if (polled <= 0) {
-      return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
+      return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kGuestTimeout,
                         "the peer did not respond in time");
     }
   }
@@ -149,7 +149,7 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Connect(
   SOTTO_ASSIGN_OR_RETURN(const auto shown,
                          KeyFingerprint(SSL_get0_peer_certificate(channel->tls_->ssl.get())));
   if (shown != host_key) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "GUEST_WRONG_HOST",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kGuestWrongHost,
                       "the host at this address is not the one that issued the join token");
   }
   return channel;

@@ -19,7 +19,7 @@ constexpr std::string_view kDashes = "-----";
 constexpr size_t kLabelCharsMax = 64;
 
 absl::Status Damaged(size_t line, std::string_view what) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "PEM_DAMAGED",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kPemDamaged,
                     absl::StrCat("line ", line, ": ", std::string(what)));
 }
 

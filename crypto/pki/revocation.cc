@@ -17,7 +17,7 @@ namespace {
 
 absl::Status UnreadableCrl(std::string_view text) {
   ERR_clear_error();
-  return CodedError(absl::StatusCode::kInvalidArgument, "CRL_UNREADABLE", text);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kCrlUnreadable, text);
 }
 
 bool HasNameOf(const X509_CRL* crl, const X509* issuer) {

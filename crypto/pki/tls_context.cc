@@ -56,7 +56,7 @@ internal::Refusal Judge(const Connection& connection, X509* leaf, STACK_OF(X509)
   peer.certificate = leaf != nullptr ? internal::CertificateOf(leaf) : nullptr;
   if (!peer.certificate) {
     refusal.status =
-        CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNREADABLE",
+        CodedError(absl::StatusCode::kUnauthenticated, codes::kCertUnreadable,
                    absl::StrCat("the peer's certificate cannot be parsed, or is larger than ",
                                 Certificate::kDerBytesMax, " bytes"));
     refusal.x509_error = X509_V_ERR_UNSPECIFIED;
@@ -68,7 +68,7 @@ internal::Refusal Judge(const Connection& connection, X509* leaf, STACK_OF(X509)
   if (!identity.ok()) return refusal;
   peer.identity = *std::move(identity);
   if (!connection.expected_name.empty() && peer.identity.name != connection.expected_name) {
-    refusal.status = CodedError(absl::StatusCode::kPermissionDenied, "CERT_WRONG_NAME",
+    refusal.status = CodedError(absl::StatusCode::kPermissionDenied, codes::kCertWrongName,
                                 absl::StrCat("the certificate was issued to ", peer.identity.name,
                                              ", expected ", connection.expected_name));
     refusal.x509_error = X509_V_ERR_HOSTNAME_MISMATCH;
@@ -108,7 +108,7 @@ int SelectAlpn(SSL* ssl, const uint8_t** out, uint8_t* out_size, const uint8_t* 
 }
 
 absl::Status SelfTestFailed(std::string_view what) {
-  return internal::OpenSslError(absl::StatusCode::kInternal, "TLS_SELF_TEST", what);
+  return internal::OpenSslError(absl::StatusCode::kInternal, codes::kTlsSelfTest, what);
 }
 
 // The new CAs of a rotation, certified by the old one (ca_rotation.h). A peer that has missed the
@@ -142,7 +142,7 @@ absl::Status UseCredentials(SSL* ssl, const Credentials& credentials,
   if (SSL_use_PrivateKey(ssl, credentials.native().key.get()) != 1 ||
       SSL_check_private_key(ssl) != 1) {
     ERR_clear_error();
-    return CodedError(absl::StatusCode::kInvalidArgument, "CERT_KEY_MISMATCH",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCertKeyMismatch,
                       "the private key does not match the certificate");
   }
   return absl::OkStatus();
@@ -303,24 +303,24 @@ void TlsContext::Prepare(SSL* ssl, bool is_server, std::string expected_name, Tl
 absl::Status TlsContext::CheckHandshake(SSL* ssl, const TlsPeer& peer) const {
   if (SSL_version(ssl) != TLS1_3_VERSION) {
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "TLS_VERSION",
+        absl::StatusCode::kFailedPrecondition, codes::kTlsVersion,
         absl::StrCat("the connection uses ", SSL_get_version(ssl), ", but TLSv1.3 is required"));
   }
   const uint8_t* alpn = nullptr;
   unsigned int size = 0;
   SSL_get0_alpn_selected(ssl, &alpn, &size);
   if (std::string_view(reinterpret_cast<const char*>(alpn), size) != impl_->alpn) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "TLS_ALPN",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kTlsAlpn,
                       absl::StrCat("the peer did not accept the ALPN protocol ", impl_->alpn));
   }
   const internal::X509Ptr shown(SSL_get1_peer_certificate(ssl));
   if (!shown || !peer.certificate) {
-    return CodedError(absl::StatusCode::kUnauthenticated, "CERT_MISSING",
+    return CodedError(absl::StatusCode::kUnauthenticated, codes::kCertMissing,
                       "the peer presented no certificate");
   }
   SOTTO_RETURN_IF_ERROR(peer.verdict);
   if (SSL_get_verify_result(ssl) != X509_V_OK) {
-    return CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
+    return CodedError(absl::StatusCode::kUnauthenticated, codes::kCertUntrusted,
                       X509_verify_cert_error_string(SSL_get_verify_result(ssl)));
   }
   return absl::OkStatus();

@@ -27,14 +27,14 @@ struct CodeOfError {
 
 // What is not listed is CERT_UNTRUSTED.
 constexpr CodeOfError kCodes[] = {
-    {X509_V_ERR_CERT_HAS_EXPIRED, absl::StatusCode::kUnauthenticated, "CERT_EXPIRED"},
-    {X509_V_ERR_CERT_NOT_YET_VALID, absl::StatusCode::kUnauthenticated, "CERT_NOT_YET_VALID"},
-    {X509_V_ERR_EE_KEY_TOO_SMALL, absl::StatusCode::kUnauthenticated, "CERT_WEAK_KEY"},
-    {X509_V_ERR_CA_KEY_TOO_SMALL, absl::StatusCode::kUnauthenticated, "CERT_WEAK_KEY"},
-    {X509_V_ERR_CA_MD_TOO_WEAK, absl::StatusCode::kUnauthenticated, "CERT_WEAK_KEY"},
-    {X509_V_ERR_INVALID_PURPOSE, absl::StatusCode::kPermissionDenied, "CERT_WRONG_USAGE"},
-    {X509_V_ERR_PERMITTED_VIOLATION, absl::StatusCode::kPermissionDenied, "CERT_OTHER_CLUSTER"},
-    {X509_V_ERR_EXCLUDED_VIOLATION, absl::StatusCode::kPermissionDenied, "CERT_OTHER_CLUSTER"},
+    {X509_V_ERR_CERT_HAS_EXPIRED, absl::StatusCode::kUnauthenticated, codes::kCertExpired},
+    {X509_V_ERR_CERT_NOT_YET_VALID, absl::StatusCode::kUnauthenticated, codes::kCertNotYetValid},
+    {X509_V_ERR_EE_KEY_TOO_SMALL, absl::StatusCode::kUnauthenticated, codes::kCertWeakKey},
+    {X509_V_ERR_CA_KEY_TOO_SMALL, absl::StatusCode::kUnauthenticated, codes::kCertWeakKey},
+    {X509_V_ERR_CA_MD_TOO_WEAK, absl::StatusCode::kUnauthenticated, codes::kCertWeakKey},
+    {X509_V_ERR_INVALID_PURPOSE, absl::StatusCode::kPermissionDenied, codes::kCertWrongUsage},
+    {X509_V_ERR_PERMITTED_VIOLATION, absl::StatusCode::kPermissionDenied, codes::kCertOtherCluster},
+    {X509_V_ERR_EXCLUDED_VIOLATION, absl::StatusCode::kPermissionDenied, codes::kCertOtherCluster},
 };
 
 bool IsIssuerMissing(int error) {
@@ -54,7 +54,7 @@ Refusal ChainRefusal(X509_STORE_CTX* context) {
   for (const CodeOfError& entry : kCodes) {
     if (entry.x509_error == error) return {CodedError(entry.kind, entry.code, text), error};
   }
-  return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED", text), error};
+  return {CodedError(absl::StatusCode::kUnauthenticated, codes::kCertUntrusted, text), error};
 }
 
 Refusal OwnRefusal(std::string_view code, std::string_view text,
@@ -92,28 +92,29 @@ int AllowGrace(int preverified, X509_STORE_CTX* context) {
 Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
   const uint32_t flags = X509_get_extension_flags(leaf);
   if ((flags & EXFLAG_INVALID) != 0) {
-    return OwnRefusal("CERT_UNTRUSTED", "the certificate's extensions cannot be read");
+    return OwnRefusal(codes::kCertUntrusted, "the certificate's extensions cannot be read");
   }
   if (X509_check_ca(leaf) != 0) {
-    return OwnRefusal("CERT_WRONG_USAGE", "a CA certificate cannot be used as a node certificate",
+    return OwnRefusal(codes::kCertWrongUsage,
+                      "a CA certificate cannot be used as a node certificate",
                       X509_V_ERR_INVALID_PURPOSE);
   }
   // Without the extension OpenSSL takes every purpose as granted.
   if ((flags & EXFLAG_XKUSAGE) == 0) {
     return OwnRefusal(
-        "CERT_NO_USAGE",
+        codes::kCertNoUsage,
         "the certificate has no extended key usage; it needs serverAuth and clientAuth",
         X509_V_ERR_INVALID_PURPOSE);
   }
   const uint32_t usage = X509_get_extended_key_usage(leaf);
   if ((usage & XKU_SSL_SERVER) == 0 || (usage & XKU_SSL_CLIENT) == 0) {
     return OwnRefusal(
-        "CERT_WRONG_USAGE",
+        codes::kCertWrongUsage,
         "the certificate's extended key usage must include both serverAuth and clientAuth",
         X509_V_ERR_INVALID_PURPOSE);
   }
   if ((X509_get_key_usage(leaf) & KU_DIGITAL_SIGNATURE) == 0) {
-    return OwnRefusal("CERT_WRONG_USAGE", "the certificate's key usage lacks digitalSignature",
+    return OwnRefusal(codes::kCertWrongUsage, "the certificate's key usage lacks digitalSignature",
                       X509_V_ERR_INVALID_PURPOSE);
   }
   for (int i = 1; i < sk_X509_num(chain); ++i) {
@@ -121,15 +122,16 @@ Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
     if (X509_check_purpose(authority, X509_PURPOSE_SSL_SERVER, 1) <= 0 ||
         X509_check_purpose(authority, X509_PURPOSE_SSL_CLIENT, 1) <= 0) {
       return OwnRefusal(
-          "CERT_WRONG_USAGE",
+          codes::kCertWrongUsage,
           "a CA in the chain is not allowed to issue both server and client certificates",
           X509_V_ERR_INVALID_PURPOSE);
     }
   }
   EVP_PKEY* key = X509_get0_pubkey(leaf);
   if (!IsP256(key) && !IsEd25519(key)) {
-    return OwnRefusal("CERT_KEY_KIND", absl::StrCat("the key type ", KeyTextOf(key),
-                                                    " is not supported; use EC P-256 or ED25519"));
+    return OwnRefusal(codes::kCertKeyKind,
+                      absl::StrCat("the key type ", KeyTextOf(key),
+                                   " is not supported; use EC P-256 or ED25519"));
   }
   return {};
 }
@@ -137,19 +139,20 @@ Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
 Refusal CheckIdentity(const TrustStore& trust, CertificateRole role,
                       const absl::StatusOr<CertificateIdentity>& identity) {
   if (!identity.ok()) {
-    return {CodedError(absl::StatusCode::kPermissionDenied, "CERT_NO_IDENTITY",
+    return {CodedError(absl::StatusCode::kPermissionDenied, codes::kCertNoIdentity,
                        std::string(identity.status().message())),
             X509_V_ERR_APPLICATION_VERIFICATION};
   }
   if (identity->cluster != trust.cluster()) {
-    return OwnRefusal("CERT_OTHER_CLUSTER",
+    return OwnRefusal(codes::kCertOtherCluster,
                       absl::StrCat("the certificate is for cluster ", identity->cluster,
                                    ", but this node is in cluster ", trust.cluster()));
   }
   if (identity->role != role) {
-    return OwnRefusal("CERT_WRONG_ROLE", absl::StrCat("the certificate has the role ",
-                                                      std::string(ToString(identity->role)),
-                                                      ", expected ", std::string(ToString(role))));
+    return OwnRefusal(
+        codes::kCertWrongRole,
+        absl::StrCat("the certificate has the role ", std::string(ToString(identity->role)),
+                     ", expected ", std::string(ToString(role))));
   }
   return {};
 }
@@ -163,7 +166,7 @@ Refusal CheckEviction(const TrustStore& trust, const X509* leaf,
   // cmd/agent/enroll/name_reuse.h describes this entry.
   const RecordEntry* superseded = trust.record().Find("superseded", identity.name);
   if (!is_evicted && (superseded == nullptr || admitted_ms > superseded->version)) return {};
-  return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",
+  return {CodedError(absl::StatusCode::kUnauthenticated, codes::kCertRevoked,
                      absl::StrCat(identity.name, is_evicted ? " was evicted from the cluster"
                                                             : " is now the name of another host")),
           X509_V_ERR_CERT_REVOKED};
@@ -201,7 +204,7 @@ Refusal CheckRevocation(const TrustStore& trust, STACK_OF(X509) * chain) {
     // The root answers for itself.
     X509* issuer = sk_X509_value(chain, std::min(i + 1, sk_X509_num(chain) - 1));
     if (!trust.native().revoked.Names(certificate, issuer)) continue;
-    return {CodedError(absl::StatusCode::kUnauthenticated, "CERT_REVOKED",
+    return {CodedError(absl::StatusCode::kUnauthenticated, codes::kCertRevoked,
                        i == 0 ? "the certificate was revoked"
                               : absl::StrCat("the certificate of the issuing CA, ",
                                              NameText(X509_get_subject_name(certificate)),
@@ -238,7 +241,7 @@ X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * show
   }
   if (!context) {
     refusal->x509_error = X509_V_ERR_UNSPECIFIED;
-    refusal->status = OpenSslError(absl::StatusCode::kInternal, "CERT_UNTRUSTED",
+    refusal->status = OpenSslError(absl::StatusCode::kInternal, codes::kCertUntrusted,
                                    "cannot start certificate verification");
     return nullptr;
   }
@@ -261,7 +264,7 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
                                                Refusal* refusal) {
   if (leaf == nullptr || (untrusted != nullptr && sk_X509_num(untrusted) > kChainMax)) {
     *refusal = {
-        CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
+        CodedError(absl::StatusCode::kUnauthenticated, codes::kCertUntrusted,
                    absl::StrCat("the certificate chain is empty or longer than ", kChainMax)),
         X509_V_ERR_CERT_CHAIN_TOO_LONG};
     return refusal->status;
@@ -413,7 +416,7 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
                                                  std::shared_ptr<IssuerPool> issuers,
                                                  std::string_view evicted) {
   const auto unreadable = [](std::string_view text) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE", text);
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kCaUnreadable, text);
   };
   if (ca_pem.size() > (1 << 20) || crl_pem.size() > (16 << 20)) {
     return unreadable("the CA bundle or the revocation list is too large");
@@ -465,7 +468,7 @@ std::vector<RevocationListInfo> TrustStore::RevocationLists() const {
 absl::Status TrustStore::LearnIssuer(const CertificateRef& authority, int64_t now_unix_s) const {
   X509* x509 = authority->native().x509.get();
   if (!authority->IsAuthority()) {
-    return CodedError(absl::StatusCode::kUnauthenticated, "CERT_UNTRUSTED",
+    return CodedError(absl::StatusCode::kUnauthenticated, codes::kCertUntrusted,
                       "the certificate is not a CA certificate");
   }
   internal::Refusal refusal;
@@ -493,7 +496,7 @@ absl::StatusOr<CertificateIdentity> TrustStore::Verify(const Certificate& certif
   for (const CertificateRef& intermediate : chain) {
     intermediates.push_back(internal::X509Of(*intermediate));
     if (!untrusted || sk_X509_push(untrusted.get(), intermediates.back().get()) <= 0) {
-      return CodedError(absl::StatusCode::kInternal, "CERT_UNTRUSTED", "out of memory");
+      return CodedError(absl::StatusCode::kInternal, codes::kCertUntrusted, "out of memory");
     }
   }
   internal::Refusal refusal;

@@ -10,6 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/time/civil_time.h"
 #include "crypto/pki/certificate_internal.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -101,26 +102,26 @@ class ValidityChecker {
                 : "";
     const int64_t left = item.not_after_unix_s - now_;
     if (item.not_before_unix_s > now_) {
-      Add(item, is_needed ? ValidityLevel::kWarning : ValidityLevel::kNote, "CERT_NOT_YET_VALID",
+      Add(item, is_needed ? ValidityLevel::kWarning : ValidityLevel::kNote, codes::kCertNotYetValid,
           absl::StrCat(who, " is not valid before ", Day(item.not_before_unix_s),
                        ", and this host's clock says ", Day(now_),
                        ". If that date is correct, the certificate must be replaced. Otherwise set "
                        "the clock"),
           "timedatectl");
     } else if (left <= 0) {
-      Add(item, is_needed ? ValidityLevel::kBroken : ValidityLevel::kNote, "CERT_EXPIRED",
+      Add(item, is_needed ? ValidityLevel::kBroken : ValidityLevel::kNote, codes::kCertExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
                        is_needed ? ", so the other members reject this node"
                                  : ", but this node does not depend on it",
                        rejoin, is_needed ? then : ""),
           is_needed ? renew : "remove it from sync.tls.ca");
     } else if (is_needed && EndsSoon(item.not_before_unix_s, item.not_after_unix_s, now_)) {
-      Add(item, ValidityLevel::kWarning, "CERT_EXPIRES_SOON",
+      Add(item, ValidityLevel::kWarning, codes::kCertExpiresSoon,
           absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s), then),
           renew);
     } else if (is_needed && !is_node && is_root &&
                left < std::min(kRootAlarmS, (item.not_after_unix_s - item.not_before_unix_s) / 5)) {
-      Add(item, ValidityLevel::kWarning, "CA_EXPIRES_SOON",
+      Add(item, ValidityLevel::kWarning, codes::kCaExpiresSoon,
           absl::StrCat("the CA ", item.subject, " expires in ", Left(left), ", on ",
                        Day(item.not_after_unix_s), ". Replace it on a host that has the CA key"),
           "sotto ca rotate");
@@ -134,7 +135,7 @@ class ValidityChecker {
           std::none_of(items_.begin(), items_.end(), [](const ValidityItem& other) {
             return other.kind == ValidityKind::kList && other.counts;
           });
-      Add(item, is_alone ? ValidityLevel::kWarning : ValidityLevel::kNote, "CRL_WITHOUT_CA",
+      Add(item, is_alone ? ValidityLevel::kWarning : ValidityLevel::kNote, codes::kCrlWithoutCa,
           who + " is not signed by a CA in sync.tls.ca, so it has no effect",
           "remove it from sync.tls.crl, or add its CA to sync.tls.ca");
       return;
@@ -143,12 +144,12 @@ class ValidityChecker {
     const int64_t left = item.not_after_unix_s - now_;
     const int64_t life = item.not_after_unix_s - item.not_before_unix_s;
     if (left <= 0) {
-      Add(item, ValidityLevel::kWarning, "CRL_EXPIRED",
+      Add(item, ValidityLevel::kWarning, codes::kCrlExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
                        ". It still revokes the certificates on it. Renew it"),
           "sotto certs revoke --dir DIR");
     } else if (left < std::min(kListAlarmS, life / 2)) {
-      Add(item, ValidityLevel::kWarning, "CRL_EXPIRES_SOON",
+      Add(item, ValidityLevel::kWarning, codes::kCrlExpiresSoon,
           absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s)),
           "sotto certs revoke --dir DIR");
     }

@@ -33,7 +33,7 @@ absl::Status Error(std::string_view code, const std::string& why, std::string_vi
 }
 
 absl::Status WrongType(const std::string& more, std::string_view text) {
-  return Error("CONFIG_WRONG_TYPE",
+  return Error(codes::kConfigWrongType,
                R"(expected a duration such as "500ms", "10s", "1h30m" or "7d")" + more, text);
 }
 
@@ -99,7 +99,7 @@ absl::StatusOr<Duration> ParseDuration(std::string_view text, BareNumber bare) {
     }
     const std::optional<int64_t> nanos = NanosOf(term, unit->nanos);
     if (!nanos.has_value() || __builtin_add_overflow(sum, *nanos, &sum)) {
-      return Error("CONFIG_OUT_OF_RANGE", "expected a duration of less than 292 years", text);
+      return Error(codes::kConfigOutOfRange, "expected a duration of less than 292 years", text);
     }
     if (rest.size() > 1 && rest.front() == ' ') rest.remove_prefix(1);
   } while (!rest.empty());

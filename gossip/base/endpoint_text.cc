@@ -16,7 +16,7 @@ namespace {
 constexpr uint8_t kMappedPrefix[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
 absl::Status Invalid(std::string_view text, std::string_view why) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "ADDRESS_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kAddressInvalid,
                     absl::StrCat("\"", std::string(text), "\" ", std::string(why)));
 }
 

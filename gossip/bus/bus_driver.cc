@@ -27,7 +27,7 @@ absl::Status NodeStopped() { return absl::CancelledError("the node has stopped")
 
 absl::Status CheckPublishLimit(const char* subject, size_t count, const char* unit, size_t limit) {
   if (count <= limit) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, "MESSAGE_TOO_LARGE",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kMessageTooLarge,
                     absl::StrCat(subject, " has ", count, " ", unit, "; the limit is ", limit));
 }
 
@@ -53,7 +53,7 @@ bus::Member BusMemberOf(const MemberInfo& member) {
 absl::Status ValidateTopic(std::string_view topic) {
   if (IsValidTopic(topic)) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kInvalidArgument, "TOPIC_INVALID",
+      absl::StatusCode::kInvalidArgument, codes::kTopicInvalid,
       absl::StrCat("the topic ", internal::QuotedExcerpt(topic), " must have 1 to ",
                    kTopicNameBytesMax,
                    " characters from [A-Za-z0-9._:/-] and start with a letter or a digit"));
@@ -64,7 +64,7 @@ absl::Status CheckSend(std::string_view member, const std::optional<MemberInfo>&
   if (to->is_self) return MemberIsSelfError("send a message to");
   if (bytes > kMessageBytesMax) {
     return CodedError(
-        absl::StatusCode::kInvalidArgument, "MESSAGE_TOO_LARGE",
+        absl::StatusCode::kInvalidArgument, codes::kMessageTooLarge,
         absl::StrCat("the message is ", bytes, " bytes long; the limit is ", kMessageBytesMax));
   }
   if (IsLiving(to->state)) return absl::OkStatus();
@@ -78,26 +78,26 @@ absl::Status SendStatus(bus::Outcome outcome, const std::string& member, const s
       break;
     case bus::Outcome::kRefused:
       return CodedError(
-          StatusCode::kFailedPrecondition, "MESSAGE_REFUSED",
+          StatusCode::kFailedPrecondition, codes::kMessageRefused,
           member + " does not accept messages: it was started without an on_message callback");
     case bus::Outcome::kBusy:
-      return CodedError(StatusCode::kUnavailable, "MEMBER_BUSY",
+      return CodedError(StatusCode::kUnavailable, codes::kMemberBusy,
                         member + " has a full message queue; the message was not delivered");
     case bus::Outcome::kFailed:
-      return CodedError(StatusCode::kAborted, "MESSAGE_FAILED",
+      return CodedError(StatusCode::kAborted, codes::kMessageFailed,
                         "the application on " + member + " failed to process the message");
     case bus::Outcome::kUnreachable:
-      return CodedError(StatusCode::kUnavailable, "MEMBER_UNREACHABLE",
+      return CodedError(StatusCode::kUnavailable, codes::kMemberUnreachable,
                         "the message was not delivered: " + why);
     case bus::Outcome::kUnconfirmed:
-      return CodedError(StatusCode::kUnavailable, "MESSAGE_UNCONFIRMED",
+      return CodedError(StatusCode::kUnavailable, codes::kMessageUnconfirmed,
                         "it is not known whether the message was delivered: " + why);
     case bus::Outcome::kExpiredInQueue:
-      return CodedError(StatusCode::kDeadlineExceeded, "MESSAGE_TIMEOUT",
+      return CodedError(StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
                         "the message timed out in the send queue and was not sent");
     case bus::Outcome::kExpiredInFlight:
       return CodedError(
-          StatusCode::kDeadlineExceeded, "MESSAGE_TIMEOUT",
+          StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
           "no acknowledgement arrived in time; the message may still have been delivered");
   }
   return absl::OkStatus();
@@ -147,12 +147,12 @@ absl::Status BusDriver::PublishBatch(std::string_view topic,
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
   if (has_left_) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
                       "the message was not published: this node has left the cluster");
   }
   if (payloads.empty()) return absl::OkStatus();
   if (const std::string* member = Machine().FindBlocker(topic)) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "MESSAGES_EXHAUSTED",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kMessagesExhausted,
                       absl::StrCat("the message was not published: the queue for ", *member,
                                    " is full; retry when it has room"));
   }
@@ -215,7 +215,7 @@ absl::Status BusDriver::Flush(milliseconds timeout) {
   lock.lock();
   if (is_stopped_) return NodeStopped();
   if (is_flushed()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kDeadlineExceeded, "MESSAGE_TIMEOUT",
+  return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
                     "a subscribing member has not acknowledged the published messages in time");
 }
 
@@ -259,7 +259,7 @@ absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::str
   if (is_stopped_) return NodeStopped();
   const bool is_new = !topics_.contains(name);
   if (is_new && topics_.size() >= kTopicsMax) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "TOPICS_EXHAUSTED",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kTopicsExhausted,
                       absl::StrCat("this node already subscribes to ", kTopicsMax,
                                    " topics, which is the limit; end a subscription first"));
   }
@@ -382,7 +382,7 @@ absl::Status BusDriver::Send(const MemberInfo& to, std::string payload, millisec
   const uint64_t id =
       machine_.Send(BusMemberOf(to), std::move(payload), now_ + std::min(timeout, kSendTimeoutMax));
   if (id == 0) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "MESSAGES_EXHAUSTED",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kMessagesExhausted,
                       absl::StrCat("the send queue is full: too many messages are waiting for ",
                                    to.name, " or other members; retry after some have completed"));
   }

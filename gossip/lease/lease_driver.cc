@@ -19,7 +19,7 @@ namespace {
 constexpr size_t kQueuedDatagramsMax = 4'096;
 
 absl::Status InvalidLock(std::string_view message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "LOCK_INVALID", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kLockInvalid, message);
 }
 
 absl::Status CheckLeaseRequest(std::string_view name, Duration ttl) {
@@ -83,7 +83,7 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
   }
   // Without the member list, this node could take an existing cluster for a new one.
   if (!HasReachedCluster(view)) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
                       "the voters were not changed: this node has not reached its cluster yet");
   }
   for (const std::string& name : change.voters) {

@@ -73,53 +73,53 @@ absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name)
   using Kind = absl::StatusCode;
   const std::string problems = DescribeVoterProblems(result.voters);
   if (result.is_evicted && result.outcome == Outcome::kNoMajority) {
-    return CodedError(Kind::kUnavailable, "LOCK_NO_MAJORITY",
+    return CodedError(Kind::kUnavailable, codes::kLockNoMajority,
                       "no majority of the lock voters is available, because this node was evicted");
   }
   if (result.is_cut_off &&
       (result.outcome == Outcome::kNoVoters || result.outcome == Outcome::kNeedsReset)) {
     return CodedError(
-        Kind::kUnavailable, "LOCK_NO_MAJORITY",
+        Kind::kUnavailable, codes::kLockNoMajority,
         "no lock voter is available, because this node has not reached its cluster yet");
   }
   switch (result.outcome) {
     case Outcome::kOk:
       break;
     case Outcome::kHeld:
-      return CodedError(Kind::kAborted, "LOCK_HELD",
+      return CodedError(Kind::kAborted, codes::kLockHeld,
                         absl::StrCat("lock ", name, " is held by ",
                                      result.held_by.empty() ? "another process" : result.held_by));
     case Outcome::kWaiting:
-      return CodedError(Kind::kAborted, "LOCK_HELD",
+      return CodedError(Kind::kAborted, codes::kLockHeld,
                         absl::StrCat("lock ", name,
                                      " may still be held under the former voters, "
                                      "so the new voters wait another ",
                                      result.wait.seconds() + 1, " s"));
     case Outcome::kFull:
-      return CodedError(Kind::kResourceExhausted, "LOCK_LIMIT",
+      return CodedError(Kind::kResourceExhausted, codes::kLockLimit,
                         "the cluster holds 256 locks, or this node has 1024 open lock requests");
     case Outcome::kNoVoters:
-      return CodedError(Kind::kFailedPrecondition, "LOCK_NO_VOTERS",
+      return CodedError(Kind::kFailedPrecondition, codes::kLockNoVoters,
                         "no reachable member knows of any lock voters");
     case Outcome::kNoMajority:
-      return CodedError(Kind::kUnavailable, "LOCK_NO_MAJORITY",
+      return CodedError(Kind::kUnavailable, codes::kLockNoMajority,
                         absl::StrCat("no majority of the lock voters is available",
                                      problems.empty() ? "" : ": ", problems));
     case Outcome::kLost:
-      return CodedError(Kind::kFailedPrecondition, "LOCK_LOST",
+      return CodedError(Kind::kFailedPrecondition, codes::kLockLost,
                         "the lease of lock " + name + " has expired or was released");
     case Outcome::kNoAnswer:
-      return CodedError(Kind::kUnavailable, "LOCK_MEMBER_UNREACHABLE",
+      return CodedError(Kind::kUnavailable, codes::kLockMemberUnreachable,
                         "the voters were not named: " + problems);
     case Outcome::kNeedsReset:
       return CodedError(
-          Kind::kFailedPrecondition, "LOCK_RESET_NEEDED",
+          Kind::kFailedPrecondition, codes::kLockResetNeeded,
           "no reachable member has the voter list, two lists conflict, or a reset was interrupted");
     case Outcome::kBusy:
-      return CodedError(Kind::kAborted, "LOCK_CHANGE_BUSY",
+      return CodedError(Kind::kAborted, codes::kLockChangeBusy,
                         "another change of the lock voters is in progress");
     case Outcome::kUnfinished:
-      return CodedError(Kind::kUnavailable, "LOCK_CHANGE_UNFINISHED",
+      return CodedError(Kind::kUnavailable, codes::kLockChangeUnfinished,
                         "the new voter list is in force, but not every voter has it: " + problems);
   }
   return absl::OkStatus();

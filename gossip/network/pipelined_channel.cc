@@ -67,7 +67,7 @@ BIO* NewRecordsBio(PipelinedChannel::Records* records) {
 
 absl::Status TlsStreamFailure(const char* what) {
   ERR_clear_error();
-  return CodedError(absl::StatusCode::kUnavailable, "STREAM_FAILED",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kStreamFailed,
                     absl::StrCat(what, ": the TLS connection failed or was closed"));
 }
 

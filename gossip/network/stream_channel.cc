@@ -44,7 +44,7 @@ void PutU32(uint32_t value, std::string& out) {
 }
 
 absl::Status NotSealed() {
-  return CodedError(absl::StatusCode::kFailedPrecondition, "STREAM_FAILED",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kStreamFailed,
                     "the connection cannot be used because this process connected to itself");
 }
 
@@ -105,7 +105,7 @@ void StreamChannel::AllowSteps(std::chrono::steady_clock::duration step) {
 absl::Status StreamChannel::Explain(std::string_view what, const error_code& ec) {
   const std::string action(what);
   if (timed_out_) {
-    return CodedError(absl::StatusCode::kDeadlineExceeded, "STREAM_TIMEOUT",
+    return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kStreamTimeout,
                       absl::StrCat(action, ": the peer did not respond in time"));
   }
   if (!peer_.verdict.ok() || ec.category() == asio::error::get_ssl_category()) {
@@ -116,10 +116,10 @@ absl::Status StreamChannel::Explain(std::string_view what, const error_code& ec)
   }
   if (ec == asio::error::eof || ec == asio::ssl::error::stream_truncated ||
       ec == asio::error::connection_reset || ec == asio::error::broken_pipe) {
-    return CodedError(absl::StatusCode::kUnavailable, "STREAM_CLOSED",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kStreamClosed,
                       absl::StrCat(action, ": the peer closed the connection"));
   }
-  return CodedError(absl::StatusCode::kUnavailable, "STREAM_FAILED",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kStreamFailed,
                     absl::StrCat(action, ": ", ec.message()));
 }
 
@@ -163,7 +163,7 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::ReadPreamble() {
   const uint32_t size = GetU32(header.data());
   if (size == 0 || size > kPreambleBytesMax) {
     co_return CodedError(
-        absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+        absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
         absl::StrCat("the peer sent a handshake message with an invalid length of ", size,
                      " bytes"));
   }
@@ -225,14 +225,14 @@ absl::Status StreamChannel::CheckFrameSize(size_t size) {
   if (size > kFrameOverheadBytes && size <= kSealedFrameBytesMax) return absl::OkStatus();
   last_drop_ = size <= kFrameOverheadBytes ? DropReason::kTooShort : DropReason::kTooLong;
   return CodedError(
-      absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+      absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
       absl::StrCat("the peer sent a frame with an invalid length of ", size, " bytes"));
 }
 
 absl::Status StreamChannel::OpenFrame(std::span<const uint8_t> frame, std::string& out) {
   last_drop_ = opener_->Open(frame, out);
   if (last_drop_ == DropReason::kNone) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kUnauthenticated, "STREAM_FRAME_REFUSED",
+  return CodedError(absl::StatusCode::kUnauthenticated, codes::kStreamFrameRefused,
                     absl::StrCat("an encrypted frame from the peer was rejected: ",
                                  std::string(ToString(last_drop_))));
 }
@@ -244,7 +244,7 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
     if (received_.size() >= 4) {
       const uint32_t size = GetU32(reinterpret_cast<const uint8_t*>(received_.data()));
       if (size > message_bytes_max_) {
-        co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+        co_return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
                              absl::StrCat("the peer sent a message of ", size,
                                           " bytes, over the limit of ", message_bytes_max_));
       }

@@ -45,12 +45,12 @@ absl::Status BindError(const Endpoint& endpoint, std::string_view protocol, cons
   const std::string what = absl::StrCat("cannot bind ", std::string(protocol), " ",
                                         ToString(endpoint), ": ", ec.message());
   if (ec == asio::error::address_in_use) {
-    return CodedError(absl::StatusCode::kUnavailable, "ADDRESS_IN_USE", what);
+    return CodedError(absl::StatusCode::kUnavailable, codes::kAddressInUse, what);
   }
   if (ec == asio::error::access_denied) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "ADDRESS_NOT_PERMITTED", what);
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kAddressNotPermitted, what);
   }
-  return CodedError(absl::StatusCode::kInvalidArgument, "ADDRESS_NOT_LOCAL", what);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kAddressNotLocal, what);
 }
 
 }  // namespace

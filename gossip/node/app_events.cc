@@ -22,41 +22,41 @@ absl::Status StatusOfVerdict(const SayResult& result, std::string_view kind,
     case SayVerdict::kInvalid:
       return kind == "query"
                  ? CodedError(
-                       absl::StatusCode::kInvalidArgument, "QUERY_INVALID",
+                       absl::StatusCode::kInvalidArgument, codes::kQueryInvalid,
                        absl::StrCat(what,
                                     " has an invalid name, filter, timeout or number of relays"))
                  : CodedError(
-                       absl::StatusCode::kInvalidArgument, "EVENT_INVALID",
+                       absl::StatusCode::kInvalidArgument, codes::kEventInvalid,
                        absl::StrCat(
                            what, ": the name must have 1 to ", kSaidNameBytesMax,
                            " characters from [A-Za-z0-9._:/-] and begin with a letter or a digit"));
     case SayVerdict::kReserved:
-      return CodedError(absl::StatusCode::kInvalidArgument, "SAID_NAME_RESERVED",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kSaidNameReserved,
                         absl::StrCat(what, ": names that begin with ", std::string(kInternalPrefix),
                                      " are reserved for sotto"));
     case SayVerdict::kTooLarge:
       return CodedError(absl::StatusCode::kInvalidArgument,
-                        kind == "answer" ? "ANSWER_TOO_LARGE" : "EVENT_TOO_LARGE",
+                        kind == "answer" ? codes::kAnswerTooLarge : codes::kEventTooLarge,
                         absl::StrCat(what, " is too large: the payload limit on this node is ",
                                      result.payload_max, " bytes"));
     case SayVerdict::kRateLimited:
-      return CodedError(absl::StatusCode::kResourceExhausted, "EVENT_RATE_LIMITED",
+      return CodedError(absl::StatusCode::kResourceExhausted, codes::kEventRateLimited,
                         absl::StrCat(what, " exceeds the rate limit; try again in ",
                                      result.wait.millis() + 1, " ms"));
     case SayVerdict::kNotReady:
-      return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
+      return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
                         absl::StrCat(what,
                                      " cannot be sent: this node has not announced itself to the "
                                      "cluster yet, or is leaving"));
     case SayVerdict::kTooMany:
       return CodedError(
-          absl::StatusCode::kResourceExhausted, "QUERY_LIMIT",
+          absl::StatusCode::kResourceExhausted, codes::kQueryLimit,
           absl::StrCat(kOpenQueriesMax,
                        " queries from this node are already in progress, which is the limit"));
     case SayVerdict::kUnknown:
       break;
   }
-  return CodedError(absl::StatusCode::kNotFound, "QUERY_UNKNOWN",
+  return CodedError(absl::StatusCode::kNotFound, codes::kQueryUnknown,
                     "the query was already answered, has timed out, or never reached this node");
 }
 

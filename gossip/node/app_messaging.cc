@@ -26,19 +26,19 @@ absl::Status DatagramStatus(const SayResult& result, size_t bytes) {
       return absl::OkStatus();
     case SayVerdict::kTooLarge:
       return CodedError(
-          absl::StatusCode::kInvalidArgument, "DATAGRAM_TOO_LARGE",
+          absl::StatusCode::kInvalidArgument, codes::kDatagramTooLarge,
           absl::StrCat("the datagram is ", bytes, " bytes long; the limit on this node is ",
                        result.payload_max));
     case SayVerdict::kRateLimited:
-      return CodedError(absl::StatusCode::kResourceExhausted, "DATAGRAM_RATE_LIMITED",
+      return CodedError(absl::StatusCode::kResourceExhausted, codes::kDatagramRateLimited,
                         absl::StrCat("too many datagrams to this member; try again in ",
                                      result.wait.millis() + 1, " ms"));
     case SayVerdict::kNotReady:
-      return CodedError(absl::StatusCode::kFailedPrecondition, "NODE_NOT_READY",
+      return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
                         "the datagram was not sent: this node has not announced itself to the "
                         "cluster yet, or has left");
     default:
-      return CodedError(absl::StatusCode::kUnavailable, "MEMBER_UNREACHABLE",
+      return CodedError(absl::StatusCode::kUnavailable, codes::kMemberUnreachable,
                         "the message was not delivered: the member is not alive");
   }
 }
@@ -130,7 +130,7 @@ void AppMessaging::Ping(std::string_view member, std::chrono::milliseconds timeo
   if (!info) return done(MemberUnknownError(member));
   if (pings_.size() >= kPendingPingsMax) {
     return done(CodedError(
-        absl::StatusCode::kResourceExhausted, "PINGS_EXHAUSTED",
+        absl::StatusCode::kResourceExhausted, codes::kPingsExhausted,
         absl::StrCat(pings_.size(), " pings are already in progress, which is the limit")));
   }
   const auto ping = pings_.emplace_back(std::make_shared<PendingPing>(

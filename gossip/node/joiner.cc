@@ -44,7 +44,7 @@ bool Joiner::IsJoined(uint32_t contact) const {
 void Joiner::Join(const std::vector<std::string>& addresses, std::chrono::milliseconds timeout,
                   JoinCallback done) {
   if (addresses.empty()) {
-    return done(CodedError(absl::StatusCode::kInvalidArgument, "ADDRESS_INVALID",
+    return done(CodedError(absl::StatusCode::kInvalidArgument, codes::kAddressInvalid,
                            "no seed address was given"));
   }
   for (const std::string& address : addresses) {
@@ -59,7 +59,7 @@ void Joiner::Join(const std::vector<std::string>& addresses, std::chrono::millis
     const auto index = static_cast<uint32_t>(known - contacts_.begin());
     if (known == contacts_.end()) {
       if (contacts_.size() >= kContactsMax) {
-        return done(CodedError(absl::StatusCode::kResourceExhausted, "CONTACTS_EXHAUSTED",
+        return done(CodedError(absl::StatusCode::kResourceExhausted, codes::kContactsExhausted,
                                absl::StrCat("this node already has the maximum of ", kContactsMax,
                                             " seed addresses")));
       }
@@ -114,7 +114,7 @@ void Joiner::OnSyncFinished(ContactId id, SyncResult result) {
     return;
   }
   if (result.outcome == SyncOutcome::kSelf) {
-    result.status = CodedError(absl::StatusCode::kFailedPrecondition, "CONTACT_IS_SELF",
+    result.status = CodedError(absl::StatusCode::kFailedPrecondition, codes::kContactIsSelf,
                                "the seed address is this node's own address");
   }
   if (result.answered) contact_members_[id.index] = result.peer.name;
@@ -144,7 +144,7 @@ void Joiner::FinishJoin(std::shared_ptr<PendingJoin> join, std::string_view fail
   join->timer.cancel();
   const JoinCallback done = std::exchange(join->done, nullptr);
   if (join->answered > 0) return done(join->answered);
-  done(CodedError(absl::StatusCode::kUnavailable, "JOIN_FAILED",
+  done(CodedError(absl::StatusCode::kUnavailable, codes::kJoinFailed,
                   std::string(failure) + join->failures));
 }
 

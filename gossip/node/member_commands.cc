@@ -24,7 +24,7 @@ void MemberCommands::Leave(std::chrono::milliseconds timeout,
   leaves_.push_back(finish);
   timer->async_wait([finish](const boost::system::error_code& ec) {
     if (ec) return;
-    finish(CodedError(absl::StatusCode::kDeadlineExceeded, "LEAVE_TIMEOUT",
+    finish(CodedError(absl::StatusCode::kDeadlineExceeded, codes::kLeaveTimeout,
                       "the node announced that it is leaving, but timed out while repeating the "
                       "announcement, so some members may have missed it"));
   });
@@ -34,7 +34,7 @@ void MemberCommands::Leave(std::chrono::milliseconds timeout,
 
 absl::Status MemberCommands::Forget(std::string_view name) {
   if (name == context_.name()) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "FORGET_SELF",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kForgetSelf,
                       "a node cannot forget itself (remove itself from its own member list); make "
                       "it leave the cluster instead");
   }
@@ -49,7 +49,7 @@ absl::Status MemberCommands::SetTags(std::vector<Tag> tags) {
   std::sort(tags.begin(), tags.end());
   if (!AreValidTags(tags)) {
     return CodedError(
-        absl::StatusCode::kInvalidArgument, "TAGS_INVALID",
+        absl::StatusCode::kInvalidArgument, codes::kTagsInvalid,
         "tags must have distinct keys made of [A-Za-z0-9._-], printable values, and at "
         "most 512 bytes in total");
   }

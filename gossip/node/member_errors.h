@@ -12,13 +12,13 @@
 namespace sotto {
 
 inline absl::Status MemberUnknownError(std::string_view member) {
-  return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+  return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                     absl::StrCat("there is no member named \"", std::string(member), "\""));
 }
 
 // `verb` completes "a node cannot … itself".
 inline absl::Status MemberIsSelfError(std::string_view verb) {
-  return CodedError(absl::StatusCode::kFailedPrecondition, "MEMBER_IS_SELF",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kMemberIsSelf,
                     absl::StrCat("a node cannot ", std::string(verb), " itself"));
 }
 

@@ -30,13 +30,13 @@ absl::StatusOr<std::vector<Endpoint>> AdvertisedEndpoints(std::vector<Endpoint> 
                                                           const std::vector<Endpoint>& bound) {
   if (advertise.empty()) advertise = bound;
   if (advertise.size() > kAddressesMax) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "ADDRESS_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kAddressInvalid,
                       absl::StrCat("a node can advertise at most ", kAddressesMax, " addresses"));
   }
   for (Endpoint& endpoint : advertise) {
     if (endpoint.port == 0) endpoint.port = bound.front().port;
     if (IsUnroutable(endpoint)) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "ADDRESS_UNROUTABLE",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kAddressUnroutable,
                         absl::StrCat("other members cannot reach ", ToString(endpoint),
                                      "; set an address to advertise"));
     }

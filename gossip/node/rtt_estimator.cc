@@ -50,7 +50,7 @@ absl::StatusOr<Duration> RttEstimator::Rtt(std::string_view a, std::string_view 
     const std::optional<MemberInfo> other = context_.protocol().Find(a == context_.name() ? b : a);
     if (other && other->rtt) return *other->rtt;
   }
-  return CodedError(absl::StatusCode::kUnavailable, "RTT_UNKNOWN",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kRttUnknown,
                     absl::StrCat(std::string(of_a == nullptr ? a : b),
                                  " has not sent its network coordinate yet; nodes exchange "
                                  "coordinates every ten seconds, one member at a time"));

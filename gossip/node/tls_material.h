@@ -16,11 +16,11 @@ inline absl::Status InTlsMaterial(const absl::Status& status, const TlsMaterial&
   const std::string code = ErrorCode(status);
   const char* field = "tls.cert_pem";
   const std::string* file = &tls.cert_file;
-  if (code == "CA_UNREADABLE") {
+  if (code == codes::kCaUnreadable) {
     field = "tls.ca_pem", file = &tls.ca_file;
-  } else if (code == "CRL_UNREADABLE") {
+  } else if (code == codes::kCrlUnreadable) {
     field = "tls.crl_pem", file = &tls.crl_file;
-  } else if (code == "KEY_FILE_UNREADABLE" || code == "CERT_KEY_MISMATCH") {
+  } else if (code == codes::kKeyFileUnreadable || code == codes::kCertKeyMismatch) {
     field = "tls.key_pem", file = &tls.key_file;
   } else if (!code.starts_with("CERT_")) {
     return status;

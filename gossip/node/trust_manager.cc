@@ -32,7 +32,7 @@ absl::StatusOr<LoadedTls> MakeLoadedTls(CredentialsRef credentials, TrustStoreRe
                          TlsContext::Create(credentials, trust, kAlpnSync, unix_s));
   SOTTO_ASSIGN_OR_RETURN(const CertificateIdentity who, credentials->certificate()->Identity());
   if (who.name != name) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_WRONG_NAME",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertWrongName,
                       absl::StrCat("the certificate was issued to node \"", who.name,
                                    "\", but this node is \"", name, "\""));
   }

@@ -80,7 +80,7 @@ std::vector<ServiceInstance> InstancesIn(const StateDocument& document) {
 
 absl::Status ClusterState::CheckReady() const {
   if (ready_) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kUnavailable, "STATE_NOT_READY",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kStateNotReady,
                     "this node has not yet received the other members' state and services; retry "
                     "in a few seconds");
 }
@@ -137,7 +137,7 @@ absl::StatusOr<Placement> ClusterState::Owners(std::string_view service, std::st
   });
   const size_t needed = std::max<size_t>(min_instances, 1);
   if (candidates.size() < needed) {
-    return CodedError(absl::StatusCode::kUnavailable, "TOO_FEW_INSTANCES",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kTooFewInstances,
                       absl::StrCat("the number of healthy instances of ", std::string(service),
                                    tag.empty() ? "" : " with that tag", " is ", candidates.size(),
                                    ", but the minimum is ", needed));

@@ -40,7 +40,8 @@ std::optional<Enum> FindWord(std::span<const std::string_view> words, std::strin
 
 template <typename... Parts>
 absl::Status InvalidService(const Parts&... parts) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "SERVICE_INVALID", absl::StrCat(parts...));
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kServiceInvalid,
+                    absl::StrCat(parts...));
 }
 
 bool IsAlphanumericOr(std::string_view text, std::string_view others) {

@@ -14,12 +14,12 @@ namespace {
 
 absl::Status CheckWritableKey(std::string_view key) {
   if (!IsValidStateKey(key)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "STATE_KEY_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kStateKeyInvalid,
                       absl::StrCat("the key ", internal::QuotedExcerpt(key), " must have 1 to ",
                                    kStateKeyBytesMax, " characters from [A-Za-z0-9._:/-]"));
   }
   if (!key.starts_with(kReservedStatePrefix)) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, "STATE_KEY_RESERVED",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStateKeyReserved,
                     absl::StrCat("the key ", internal::QuotedExcerpt(key),
                                  " starts with _sotto/, which is reserved; choose another key"));
 }
@@ -28,7 +28,7 @@ absl::Status CheckStateLimit(const std::string& subject, size_t count, const cha
                              size_t limit) {
   if (count <= limit) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kInvalidArgument, "STATE_TOO_LARGE",
+      absl::StatusCode::kInvalidArgument, codes::kStateTooLarge,
       absl::StrCat(subject, " would have ", count, " ", unit, ", but the limit is ", limit));
 }
 
@@ -66,7 +66,7 @@ absl::StatusOr<StateEntries> ApplyStateUpdate(const StateEntries& entries,
     SOTTO_RETURN_IF_ERROR(ValidateService(service));
     const std::string& id = service.id.empty() ? service.name : service.id;
     if (!offered.insert(id).second) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "SERVICE_INVALID",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kServiceInvalid,
                         absl::StrCat("two instances have the id ", id, "; give each its own id"));
     }
     result[ServiceKey(id)] = EncodeServiceRecord(service);
@@ -77,7 +77,7 @@ absl::StatusOr<StateEntries> ApplyStateUpdate(const StateEntries& entries,
 
 absl::Status CheckStateVersion(const StateUpdate& update, uint64_t version) {
   if (update.if_version.value_or(version) == version) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "STATE_VERSION_CONFLICT",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kStateVersionConflict,
                     absl::StrCat("this member's state has version ", version, ", not ",
                                  *update.if_version, "; read it again and retry"));
 }

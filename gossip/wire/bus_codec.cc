@@ -21,7 +21,7 @@ constexpr size_t kSizesBytes = 8;
 constexpr uint64_t kNumberMax = uint64_t{1} << 62;
 
 absl::Status BadFrame(const std::string& what) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
                     "the peer sent " + what);
 }
 

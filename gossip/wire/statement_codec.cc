@@ -375,7 +375,7 @@ absl::StatusOr<StatementRef> SignDraft(const StatementDraft& draft,
     claims.not_after_unix_s = context.credentials->certificate()->not_after_unix_s();
   }
   if (!IsSound(made)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "STATEMENT_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kStatementInvalid,
                       absl::StrCat("cannot sign an invalid gossip message of type ",
                                    std::string(ToString(draft.kind)), " about ", draft.subject));
   }

@@ -90,11 +90,11 @@ bool HasFieldsAtMost(CodedInputStream* in, size_t max, int levels, size_t* count
 }
 
 absl::Status Malformed(std::string_view what) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED", what);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed, what);
 }
 
 absl::Status TooLong(std::string_view what) {
-  return CodedError(absl::StatusCode::kResourceExhausted, "MESSAGE_TOO_LONG", what);
+  return CodedError(absl::StatusCode::kResourceExhausted, codes::kMessageTooLong, what);
 }
 
 // ---- datagrams ----------------------------------------------------------------------------------
@@ -297,7 +297,7 @@ std::string EncodePreamble(const Preamble& preamble) {
 
 absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   const auto invalid = [](std::string_view what) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "PREAMBLE_INVALID", what);
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kPreambleInvalid, what);
   };
   wire::Preamble in;
   if (bytes.size() > kPreambleBytesMax || !Parse(bytes.data(), bytes.size(), &in) ||
@@ -360,19 +360,19 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
 absl::StatusOr<BootId> CheckPreamble(const Preamble& preamble, std::string_view cluster,
                                      std::string_view certificate_name) {
   if (preamble.cluster != cluster) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "CLUSTER_MISMATCH",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kClusterMismatch,
                       absl::StrCat("the peer is in cluster ", preamble.cluster,
                                    ", but this node is in cluster ", std::string(cluster)));
   }
   if (preamble.name != certificate_name) {
     return CodedError(
-        absl::StatusCode::kPermissionDenied, "CERT_WRONG_NAME",
+        absl::StatusCode::kPermissionDenied, codes::kCertWrongName,
         absl::StrCat("the peer claims to be ", preamble.name,
                      ", but its certificate was issued to ", std::string(certificate_name)));
   }
   if (preamble.version_min > kFrameVersion || preamble.version_max < kFrameVersion) {
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "VERSION_MISMATCH",
+        absl::StatusCode::kFailedPrecondition, codes::kVersionMismatch,
         absl::StrCat("the peer supports protocol versions ", preamble.version_min, " to ",
                      preamble.version_max, ", but this node uses version ", kFrameVersion));
   }
@@ -667,7 +667,7 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
     case wire::StreamMessage::KIND_NOT_SET:
       break;
   }
-  return CodedError(absl::StatusCode::kUnimplemented, "MESSAGE_UNKNOWN",
+  return CodedError(absl::StatusCode::kUnimplemented, codes::kMessageUnknown,
                     "the peer sent a message type that this version does not support");
 }
 

@@ -37,7 +37,7 @@ absl::StatusOr<std::string> CheckedBody(std::string_view header, std::string_vie
   if (content.has_value() && content->starts_with(first_line)) {
     return std::string(content->substr(first_line.size()));
   }
-  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+  return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
                     "the file is truncated or its checksum is wrong");
 }
 

@@ -81,14 +81,14 @@ std::string ModeText(mode_t mode) { return absl::StrFormat("%04o", mode & 07777)
 
 absl::Status OpenError(const std::string& path, int error) {
   if (error == ENOENT || error == ENOTDIR) {
-    return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+    return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                       absl::StrCat(path, ": no such file"));
   }
   if (error == ENXIO) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
                       absl::StrCat(path, ": is a socket or a device, not a regular file"));
   }
-  return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnreadable,
                     absl::StrCat(path, ": cannot open the file: ", ErrorText(error)));
 }
 
@@ -99,13 +99,13 @@ bool IsTrustedOwner(uid_t owner, const FileRules& rules) {
 absl::Status JudgeFolder(const std::string& folder, const struct stat& info,
                          const FileRules& rules) {
   if (!IsTrustedOwner(info.st_uid, rules)) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFolderWritable,
                       absl::StrCat(folder, ": the directory is owned by uid ", info.st_uid,
                                    ", who could replace the secret in it"));
   }
   if ((info.st_mode & 022) != 0 && (info.st_mode & S_ISVTX) == 0) {
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "FOLDER_WRITABLE",
+        absl::StatusCode::kFailedPrecondition, codes::kFolderWritable,
         absl::StrCat(folder, ": other users can write to this directory (", ModeText(info.st_mode),
                      ") and replace the secret in it. Run: chmod go-w ", folder));
   }
@@ -115,7 +115,7 @@ absl::Status JudgeFolder(const std::string& folder, const struct stat& info,
 absl::Status JudgeSecret(const std::string& path, const struct stat& info, int fd,
                          const FileRules& rules) {
   if (!IsTrustedOwner(info.st_uid, rules)) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRONG_OWNER",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFileWrongOwner,
                       absl::StrCat(path, ": the file is owned by uid ", info.st_uid,
                                    "; it must be owned by uid ", geteuid(), " or root"));
   }
@@ -126,7 +126,7 @@ absl::Status JudgeSecret(const std::string& path, const struct stat& info, int f
     return absl::OkStatus();
   }
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "SECRET_READABLE",
+      absl::StatusCode::kFailedPrecondition, codes::kSecretReadable,
       absl::StrCat(path, ": the file contains a secret but is accessible to group or others (",
                    ModeText(info.st_mode), "). Run: chmod 0600 ", path));
 }

@@ -36,12 +36,12 @@ absl::StatusOr<Descriptor> OpenPlain(const std::string& path, struct stat* info)
   if (!fd.ok() || fstat(fd.get(), info) != 0) return OpenError(path, errno);
   if (!S_ISREG(info->st_mode)) {
     return CodedError(
-        absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+        absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
         absl::StrCat(path, ": is ",
                      S_ISDIR(info->st_mode) ? "a directory, not a file" : "not a regular file"));
   }
   if ((info->st_mode & 002) != 0) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRITABLE",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFileWritable,
                       absl::StrCat(path, ": the file is world-writable (", ModeText(info->st_mode),
                                    "). Run: chmod o-w ", path));
   }
@@ -49,7 +49,7 @@ absl::StatusOr<Descriptor> OpenPlain(const std::string& path, struct stat* info)
 }
 
 absl::Status TooLong(const std::string& path, size_t bytes_max) {
-  return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+  return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
                     absl::StrCat(path, ": the file is larger than ", bytes_max, " bytes"));
 }
 
@@ -60,7 +60,7 @@ absl::StatusOr<size_t> ReadAll(int fd, const std::string& path, std::span<uint8_
     const ssize_t got = read(fd, space.data() + have, space.size() - have);
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) {
-      return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
+      return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnreadable,
                         absl::StrCat(path, ": cannot read the file: ", ErrorText(errno)));
     }
     if (got == 0) break;
@@ -92,14 +92,14 @@ absl::StatusOr<std::optional<SecretBytes>> ReadAtRest(const std::string& path,
 
 absl::Status WriteError(const std::string& path, int error) {
   if (error == ENOSPC || error == EDQUOT) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "DISK_FULL",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kDiskFull,
                       absl::StrCat(path, ": no space is left on the disk"));
   }
   if (error == ENOENT || error == ENOTDIR) {
-    return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+    return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                       absl::StrCat(path, ": the parent directory does not exist"));
   }
-  return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnwritable,
                     absl::StrCat(path, ": cannot write the file: ", ErrorText(error)));
 }
 
@@ -143,7 +143,7 @@ absl::Status WriteWhole(const std::string& path, std::string_view bytes, mode_t 
   }
   if (error != 0 || !replace) unlinkat(folder.get(), temp.c_str(), 0);
   if (error == EEXIST) {
-    return CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+    return CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                       absl::StrCat(path, ": the file already exists"));
   }
   if (error != 0) return WriteError(path, error);
@@ -155,10 +155,10 @@ absl::Status WriteWhole(const std::string& path, std::string_view bytes, mode_t 
 absl::Status FolderError(const std::string& path, int error) {
   if (error == ENOTDIR || error == EEXIST) {
     return CodedError(
-        absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+        absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
         absl::StrCat(path, ": cannot create the directory, because a file exists in its path"));
   }
-  return CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFolderUnwritable,
                     absl::StrCat(path, ": cannot create the directory: ", ErrorText(error)));
 }
 
@@ -169,7 +169,7 @@ absl::StatusOr<SecretBytes> ReadSecretFile(const std::string& path, const FileRu
     SOTTO_ASSIGN_OR_RETURN(std::optional<SecretBytes> bytes, ReadAtRest(path, rules));
     if (bytes.has_value()) return *std::move(bytes);
   }
-  return CodedError(absl::StatusCode::kUnavailable, "FILE_UNREADABLE",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kFileUnreadable,
                     absl::StrCat(path, ": the file kept changing while it was being read"));
 }
 

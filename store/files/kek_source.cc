@@ -40,7 +40,7 @@ constexpr std::array<Form, 4> kForms = {Form{Kind::kFile, "file:"}, Form{Kind::k
 
 absl::Status Invalid(std::string_view why) {
   return CodedError(
-      absl::StatusCode::kInvalidArgument, "KEK_SOURCE_INVALID",
+      absl::StatusCode::kInvalidArgument, codes::kKekSourceInvalid,
       absl::StrCat("encryption.kek ", absl::string_view(why.data(), why.size()),
                    "; expected file:/path, folder:/path, credential:NAME or env:NAME"));
 }
@@ -118,7 +118,7 @@ absl::Status FolderTrouble(const std::string& folder, int error) {
   }
   const bool missing = error == ENOENT;
   return CodedError(missing ? absl::StatusCode::kNotFound : absl::StatusCode::kPermissionDenied,
-                    missing ? "FILE_MISSING" : "FILE_UNREADABLE",
+                    missing ? codes::kFileMissing : codes::kFileUnreadable,
                     absl::StrCat(folder, missing ? ": no such directory"
                                                  : ": this user cannot list the directory"));
 }
@@ -153,12 +153,12 @@ absl::StatusOr<std::string> FollowLink(const std::string& folder, const std::str
   const std::string top = RealPath(folder);
   const std::string target = RealPath(path);
   if (target.empty() || top.empty()) {
-    return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+    return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                       absl::StrCat(path, ": the target of the symbolic link does not exist"));
   }
   const std::string parent = FolderOf(target);
   if (parent == top || FolderOf(parent) == top) return path;
-  return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
                     absl::StrCat(path, ": the symbolic link points outside its directory"));
 }
 
@@ -169,14 +169,14 @@ absl::StatusOr<size_t> ChooseActive(const std::string& folder,
   const std::string listed = absl::StrJoin(names, ", ");
   if (active.empty() && names.size() > 1) {
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "KEK_AMBIGUOUS",
+        absl::StatusCode::kFailedPrecondition, codes::kKekAmbiguous,
         absl::StrCat(folder, " contains several key-encryption keys: ", listed,
                      ". Choose the one to encrypt with: encryption.kek_active = \"<file name>\""));
   }
   if (active.empty()) return 0;
   const auto found = std::find(names.begin(), names.end(), active);
   if (found != names.end()) return static_cast<size_t>(found - names.begin());
-  return CodedError(absl::StatusCode::kNotFound, "KEK_ACTIVE_MISSING",
+  return CodedError(absl::StatusCode::kNotFound, codes::kKekActiveMissing,
                     absl::StrCat("encryption.kek_active is \"", active, "\", but ", folder,
                                  " contains only ", listed));
 }
@@ -185,12 +185,12 @@ absl::StatusOr<KekRingRef> ReadFolder(const std::string& folder, const KekSettin
   SOTTO_ASSIGN_OR_RETURN(const std::vector<std::string> names, ListFolder(folder));
   SOTTO_RETURN_IF_ERROR(CheckSecretFolder(folder, {.also_owner = settings.also_owner}));
   if (names.empty()) {
-    return CodedError(absl::StatusCode::kNotFound, "KEK_FOLDER_EMPTY",
+    return CodedError(absl::StatusCode::kNotFound, codes::kKekFolderEmpty,
                       absl::StrCat(folder, ": the directory contains no key-encryption key file"));
   }
   if (names.size() > KekRing::kKeksMax) {
     return CodedError(
-        absl::StatusCode::kResourceExhausted, "KEK_TOO_MANY",
+        absl::StatusCode::kResourceExhausted, codes::kKekTooMany,
         absl::StrCat(folder, ": ", names.size(), " key files; the limit is ", KekRing::kKeksMax));
   }
   SOTTO_ASSIGN_OR_RETURN(const size_t active, ChooseActive(folder, names, settings.active));
@@ -210,7 +210,7 @@ absl::StatusOr<KekRingRef> ReadFolder(const std::string& folder, const KekSettin
 absl::StatusOr<KekRef> ReadCredential(const std::string& name, const KekSettings& settings) {
   const char* const folder = std::getenv("CREDENTIALS_DIRECTORY");
   if (folder == nullptr || folder[0] != '/') {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "KEK_NO_CREDENTIALS",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKekNoCredentials,
                       absl::StrCat("encryption.kek = \"credential:", name,
                                    "\", but systemd passed no credentials to this process"));
   }
@@ -220,7 +220,7 @@ absl::StatusOr<KekRef> ReadCredential(const std::string& name, const KekSettings
 absl::StatusOr<KekRef> ReadVariable(const std::string& name, const KekSettings& settings) {
   const char* const value = std::getenv(name.c_str());
   if (value == nullptr) {
-    return CodedError(absl::StatusCode::kNotFound, "KEK_VARIABLE_MISSING",
+    return CodedError(absl::StatusCode::kNotFound, codes::kKekVariableMissing,
                       absl::StrCat("the environment variable ", name, " is not set"));
   }
   return ParseIn({reinterpret_cast<const uint8_t*>(value), strlen(value)},
@@ -236,7 +236,7 @@ void TakeOut(const std::string& name) {
 absl::StatusOr<KekRingRef> RingOfOne(absl::StatusOr<KekRef> kek, const KekSettings& settings) {
   if (!kek.ok()) return kek.status();
   if (!settings.active.empty()) {
-    return CodedError(absl::StatusCode::kNotFound, "KEK_ACTIVE_MISSING",
+    return CodedError(absl::StatusCode::kNotFound, codes::kKekActiveMissing,
                       absl::StrCat("encryption.kek_active = \"", settings.active,
                                    "\" selects a file in a directory, but encryption.kek is not of "
                                    "the form folder:/path"));
@@ -250,7 +250,7 @@ absl::StatusOr<KekSource> ParseKekSource(std::string_view text) {
   for (const Form& form : kForms) {
     if (!text.starts_with(form.prefix)) continue;
     if (NamesTwo(text)) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "KEK_TWO_SOURCES",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kKekTwoSources,
                         "encryption.kek names two sources; to use several keys, put them in one "
                         "directory and set folder:/path");
     }

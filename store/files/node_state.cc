@@ -29,7 +29,7 @@ namespace {
 constexpr size_t kStateBytesMax = 16'384;
 
 absl::Status Unwritable(const absl::Status& cause) {
-  return CodedError(cause.code(), "STATE_UNWRITABLE",
+  return CodedError(cause.code(), codes::kStateUnwritable,
                     absl::StrCat("cannot save the node state: ", cause.message()));
 }
 
@@ -38,16 +38,16 @@ absl::StatusOr<Descriptor> TakeLock(const std::string& folder) {
   const std::string path = StateDirectory(folder).PathOf(StateFile::kLock);
   Descriptor fd(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!fd.ok()) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kStateUnwritable,
                       absl::StrCat(path, ": cannot open the lock file (errno ", errno, ")"));
   }
   if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
     const int error = errno;
     if (error == EWOULDBLOCK) {
-      return CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+      return CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                         absl::StrCat(folder, ": another sottod is using this state directory"));
     }
-    return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNWRITABLE",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kStateUnwritable,
                       absl::StrCat(path, ": cannot lock the file (errno ", error, ")"));
   }
   return fd;
@@ -128,7 +128,7 @@ absl::StatusOr<std::unique_ptr<NodeState>> NodeState::Open(const std::string& fo
   const StateDirectory directory(folder);
   state->recovered_ = directory.CheckNotLost(StateFile::kNodeState);
   absl::StatusOr<Memory> memory = Read(folder, cluster, name);
-  if (ErrorCode(memory.status()) != "STATE_CORRUPT") {
+  if (ErrorCode(memory.status()) != codes::kStateCorrupt) {
     SOTTO_ASSIGN_OR_RETURN(state->memory_, std::move(memory));
     return state;
   }
@@ -136,7 +136,7 @@ absl::StatusOr<std::unique_ptr<NodeState>> NodeState::Open(const std::string& fo
   const std::string aside = directory.CorruptPathOf(StateFile::kNodeState);
   SOTTO_RETURN_IF_ERROR(directory.SetAside(StateFile::kNodeState));
   state->recovered_ =
-      CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+      CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
                  absl::StrCat(path, ": the state file is damaged and was moved to ", aside,
                               ". The node recovers its restart counter from the cluster. Its "
                               "record of used and removed keys is lost"));
@@ -147,21 +147,21 @@ absl::StatusOr<NodeState::Memory> NodeState::Read(const std::string& folder,
                                                   std::string_view cluster, std::string_view name) {
   const std::string path = StateDirectory(folder).PathOf(StateFile::kNodeState);
   const absl::StatusOr<std::string> text = ReadPlainFile(path, kStateBytesMax);
-  if (ErrorCode(text.status()) == "FILE_MISSING") return Memory();
-  const bool is_damaged_size = ErrorCode(text.status()) == "FILE_TOO_LONG";
+  if (ErrorCode(text.status()) == codes::kFileMissing) return Memory();
+  const bool is_damaged_size = ErrorCode(text.status()) == codes::kFileTooLong;
   if (!text.ok() && !is_damaged_size) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "STATE_UNREADABLE",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kStateUnreadable,
                       absl::StrCat(text.status().message()));
   }
   std::string of_cluster, of_name;
   Memory memory;
   if (is_damaged_size || !Parse(*text, &of_cluster, &of_name, &memory)) {
-    return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+    return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
                       absl::StrCat(path, ": the state file is damaged"));
   }
   if (of_cluster != cluster || of_name != name) {
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "STATE_OTHER_NODE",
+        absl::StatusCode::kFailedPrecondition, codes::kStateOtherNode,
         absl::StrCat(path, ": the state file belongs to node \"", of_name, "\" in cluster \"",
                      of_cluster, "\", but this is node \"", std::string(name), "\" in cluster \"",
                      std::string(cluster), "\""));
@@ -208,7 +208,7 @@ absl::StatusOr<uint32_t> NodeState::BumpWithKeys(uint64_t key_generation,
   Memory next = memory_;
   if (next.boot_number == std::numeric_limits<uint32_t>::max()) {
     return CodedError(
-        absl::StatusCode::kResourceExhausted, "STATE_EXHAUSTED",
+        absl::StatusCode::kResourceExhausted, codes::kStateExhausted,
         absl::StrCat(folder_,
                      ": the node's restart counter (boot number) has reached its maximum"));
   }

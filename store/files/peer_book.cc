@@ -32,15 +32,15 @@ PeerBook::PeerBook(const std::string& folder, std::string_view cluster, std::str
       name_(name) {
   const absl::StatusOr<std::string> text = ReadPlainFile(path_, kFileBytesMax);
   const std::string code = ErrorCode(text.status());
-  if (code == "FILE_MISSING") return;
+  if (code == codes::kFileMissing) return;
   if (text.ok()) {
     recovered_ = Parse(*text);
-  } else if (code == "FILE_TOO_LONG") {
-    recovered_ = MoveAside(CodedError(absl::StatusCode::kDataLoss, "PEERS_DAMAGED",
+  } else if (code == codes::kFileTooLong) {
+    recovered_ = MoveAside(CodedError(absl::StatusCode::kDataLoss, codes::kPeersDamaged,
                                       absl::StrCat(path_, ": the peers file is too large")));
   } else {
     may_write_ = false;
-    recovered_ = CodedError(absl::StatusCode::kPermissionDenied, "PEERS_UNREADABLE",
+    recovered_ = CodedError(absl::StatusCode::kPermissionDenied, codes::kPeersUnreadable,
                             std::string(text.status().message()));
   }
 }
@@ -79,7 +79,7 @@ absl::Status PeerBook::Save() {
   if (text == on_disk_) return absl::OkStatus();
   const absl::Status written = directory_.WriteBytes(StateFile::kPeers, text);
   if (!written.ok()) {
-    return CodedError(written.code(), "PEERS_UNWRITABLE",
+    return CodedError(written.code(), codes::kPeersUnwritable,
                       absl::StrCat("cannot save the peers file: ", written.message()));
   }
   on_disk_ = std::move(text);
@@ -126,7 +126,7 @@ absl::Status PeerBook::Parse(const std::string& text) {
                        lines[1] == absl::StrCat("cluster ", cluster_) &&
                        lines[2] == absl::StrCat("node ", name_);
   if (!is_ours) {
-    return MoveAside(CodedError(absl::StatusCode::kFailedPrecondition, "PEERS_FOREIGN",
+    return MoveAside(CodedError(absl::StatusCode::kFailedPrecondition, codes::kPeersForeign,
                                 absl::StrCat(path_, ": the peers file does not belong to node \"",
                                              name_, "\" in cluster \"", cluster_, "\"")));
   }
@@ -140,7 +140,7 @@ absl::Status PeerBook::Parse(const std::string& text) {
     on_disk_ = text;
     return absl::OkStatus();
   }
-  return MoveAside(CodedError(absl::StatusCode::kDataLoss, "PEERS_DAMAGED",
+  return MoveAside(CodedError(absl::StatusCode::kDataLoss, codes::kPeersDamaged,
                               absl::StrCat(path_, ": the peers file is damaged; ", peers_.size(),
                                            " entries could be read, ", bad, " lines could not")));
 }

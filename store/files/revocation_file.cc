@@ -9,7 +9,7 @@ namespace sotto {
 absl::StatusOr<std::string> ReadRevocationFile(const std::string& path) {
   absl::StatusOr<std::string> pem = ReadPemFile(path, kRevocationBytesMax);
   if (!pem.ok() || pem->size() <= kRevocationBytesMax) return pem;
-  return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+  return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
                     absl::StrCat(path, ": the revocation list is larger than ", kRevocationBytesMax,
                                  " bytes when converted to PEM"));
 }

@@ -29,7 +29,7 @@ struct Source {
 
 absl::Status InvalidSource(std::string_view why) {
   return CodedError(
-      absl::StatusCode::kInvalidArgument, "SECRET_SOURCE_INVALID",
+      absl::StatusCode::kInvalidArgument, codes::kSecretSourceInvalid,
       absl::StrCat(std::string(why), "; expected file:/path, credential:NAME or env:NAME"));
 }
 
@@ -55,7 +55,7 @@ absl::StatusOr<Source> ParseSource(std::string_view text) {
 }
 
 absl::Status Missing(const std::string& message) {
-  return CodedError(absl::StatusCode::kNotFound, "SECRET_MISSING", message);
+  return CodedError(absl::StatusCode::kNotFound, codes::kSecretMissing, message);
 }
 
 absl::StatusOr<SecretBytes> TakeVariable(const std::string& name) {
@@ -106,11 +106,11 @@ absl::StatusOr<SecretBytes> ReadSecretSource(std::string_view source, size_t byt
   absl::StatusOr<SecretBytes> bytes = MeantSecret(typed->view(), SecretForm::kPassword);
   if (!bytes.ok()) return WithContext(bytes.status(), name);
   if (bytes->empty()) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "SECRET_EMPTY",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kSecretEmpty,
                       absl::StrCat(name, " is empty"));
   }
   if (bytes->size() > bytes_max) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
                       absl::StrCat(name, ": the secret is longer than ", bytes_max, " bytes"));
   }
   return bytes;

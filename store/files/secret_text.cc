@@ -41,7 +41,7 @@ std::optional<Utf16Text> Utf16Of(Bytes typed) {
 
 absl::Status BadEncoding(std::string_view why) {
   return CodedError(
-      absl::StatusCode::kInvalidArgument, "SECRET_ENCODING",
+      absl::StatusCode::kInvalidArgument, codes::kSecretEncoding,
       absl::StrCat("the secret is encoded as UTF-16 and ", std::string(why), "; save it as UTF-8"));
 }
 

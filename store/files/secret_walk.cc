@@ -25,7 +25,7 @@ constexpr int kLinksMax = 40;  // as the kernel has it
 constexpr int kTriesMax = 10;
 
 absl::Status NotRegular(const std::string& path, std::string_view why) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
                     absl::StrCat(path, ": ", std::string(why)));
 }
 
@@ -121,9 +121,9 @@ class Walk {
     }
     const absl::Status status =
         JudgeSecret(path_, *info, purpose_ == OpenFor::kJudging ? -1 : file.get(), rules_);
-    if (ErrorCode(status) == "SECRET_READABLE" && is_mounted_secret_) {
+    if (ErrorCode(status) == codes::kSecretReadable && is_mounted_secret_) {
       return CodedError(
-          status.code(), "SECRET_READABLE",
+          status.code(), codes::kSecretReadable,
           absl::StrCat(status.message(), "; for a Kubernetes volume, set defaultMode: 0400"));
     }
     SOTTO_RETURN_IF_ERROR(status);
@@ -143,7 +143,7 @@ class Walk {
     }
     // Above a file that is named itself, the folder that the links lead to is what counts.
     if (is_strict_ && !IsTrustedOwner(info.st_uid, rules_)) {
-      return CodedError(absl::StatusCode::kFailedPrecondition, "FILE_WRONG_OWNER",
+      return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFileWrongOwner,
                         absl::StrCat(path_, ": the symbolic link ", place, " is owned by uid ",
                                      info.st_uid, ", who could point it at another file"));
     }
@@ -173,7 +173,7 @@ absl::StatusOr<Descriptor> OpenSecret(const std::string& path, const FileRules& 
   for (int tries = 1;; ++tries) {
     Walk walk(path, rules, purpose);
     absl::StatusOr<Descriptor> file = walk.Open(info);
-    const bool may_be_late = ErrorCode(file.status()) == "FILE_MISSING" && walk.has_followed();
+    const bool may_be_late = ErrorCode(file.status()) == codes::kFileMissing && walk.has_followed();
     if (!may_be_late || tries == kTriesMax) return file;
   }
 }

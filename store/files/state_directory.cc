@@ -28,7 +28,7 @@ constexpr char kCorruptSuffix[] = ".corrupt";
 
 absl::Status AsUnwritable(const absl::Status& status) {
   if (status.ok()) return status;
-  return CodedError(status.code(), "STATE_UNWRITABLE", std::string(status.message()));
+  return CodedError(status.code(), codes::kStateUnwritable, std::string(status.message()));
 }
 
 absl::Status FailedTo(const char* verb, const std::string& path) {
@@ -103,7 +103,7 @@ absl::StatusOr<std::string> StateDirectory::Read(StateFile file) const {
   const absl::StatusOr<std::string> text = ReadPlainFile(PathOf(file), kCheckedFileBytesMax);
   if (absl::IsNotFound(text.status())) return text.status();
   if (!text.ok()) {
-    return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+    return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
                       std::string(text.status().message()));
   }
   const absl::StatusOr<std::string> body = CheckedBody(InfoOf(file).header, *text);
@@ -151,7 +151,8 @@ absl::Status StateDirectory::CheckNotLost(StateFile file) const {
   if (Has(file) || !ReadInventory(*this).value_or(Inventory()).names.contains(FileNameOf(file))) {
     return absl::OkStatus();
   }
-  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", PathOf(file) + " is missing");
+  return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
+                    PathOf(file) + " is missing");
 }
 
 absl::Status StateDirectory::TakeInventory(uint32_t boot_number) const {

@@ -33,7 +33,7 @@ void* ClientLibrary::Address(const char* name) {
 
 void ClientLibrary::Fail(std::string_view why) {
   if (!status_.ok()) return;
-  status_ = CodedError(absl::StatusCode::kNotFound, "DB_CLIENT_MISSING",
+  status_ = CodedError(absl::StatusCode::kNotFound, codes::kDbClientMissing,
                        absl::StrCat("the database client library ", file_, " cannot be loaded: ",
                                     std::string(why), "; on Debian: apt install ", package_));
 }

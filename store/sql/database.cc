@@ -32,9 +32,9 @@ milliseconds Jittered(milliseconds base) {
 // is returned.
 int RankOf(const absl::Status& status) {
   const std::string code = ErrorCode(status);
-  if (code == "DB_LOCKED" || code == "DB_CONFLICT") return 3;
-  if (code == "DB_TIMEOUT") return 1;
-  if (code == "DB_CONNECTION_LOST") return 2;
+  if (code == codes::kDbLocked || code == codes::kDbConflict) return 3;
+  if (code == codes::kDbTimeout) return 1;
+  if (code == codes::kDbConnectionLost) return 2;
   return 3;
 }
 
@@ -156,7 +156,7 @@ absl::Status Database::CheckNotSuspended() {
 
 bool IsServerDown(const absl::Status& status) {
   const std::string code = ErrorCode(status);
-  return code == "DB_REFUSED" || code == "DB_HOST_UNREACHABLE";
+  return code == codes::kDbRefused || code == codes::kDbHostUnreachable;
 }
 
 // The call that holds the connection may be waiting for a server that is down.
@@ -215,12 +215,12 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
       status = connection_->Commit(deadline);
       if (status.ok()) return {status, may_have_committed};
       const std::string code = ErrorCode(status);
-      may_have_committed |= code == "DB_CONNECTION_LOST" || code == "DB_TIMEOUT";
+      may_have_committed |= code == codes::kDbConnectionLost || code == codes::kDbTimeout;
     }
   }
   // A server that was the primary when we came. Another one takes writes by now, behind the same
   // name or in the same list.
-  const bool is_demoted = !is_new && ErrorCode(status) == "DB_READ_ONLY";
+  const bool is_demoted = !is_new && ErrorCode(status) == codes::kDbReadOnly;
   if (is_demoted) ++*epoch_;
   // A server may end a session and answer the body with something else first.
   if (is_demoted || !connection_->Rollback(std::max(deadline, Clock::now() + kRollbackTime)).ok()) {
@@ -232,7 +232,7 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
 bool Database::IsWorthRetrying(const absl::Status& status) const {
   const std::string code = ErrorCode(status);
   for (const char* passing :
-       {"DB_LOCKED", "DB_CONFLICT", "DB_CONNECTION_LOST", "DB_TOO_MANY_CLIENTS"}) {
+       {codes::kDbLocked, codes::kDbConflict, codes::kDbConnectionLost, codes::kDbTooManyClients}) {
     if (code == passing) return true;
   }
   // A server that restarts. Before the first connection it is more likely a wrong address.
@@ -254,7 +254,7 @@ absl::Status Database::Transact(SqlMode mode, const Body& body, SqlTime deadline
     const SqlTime now = Clock::now();
     if (now >= deadline) return telling;
     if (!attempt.is_demoted && !IsWorthRetrying(attempt.status)) {
-      return ErrorCode(attempt.status) == "DB_TIMEOUT" ? telling : attempt.status;
+      return ErrorCode(attempt.status) == codes::kDbTimeout ? telling : attempt.status;
     }
     const auto left = std::chrono::ceil<milliseconds>(deadline - now);
     std::this_thread::sleep_for(std::min(Jittered(pause), left));

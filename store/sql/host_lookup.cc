@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/error_codes.h"
 #include "store/sql/sql_internal.h"
 
 namespace sotto {
@@ -79,7 +80,7 @@ absl::StatusOr<std::vector<std::string>> LookUpHost(const std::string& host,
   }
   Answer answer = *std::move(question->answer);
   if (answer.error != 0 || answer.addresses.empty()) {
-    return internal::DbError(absl::StatusCode::kUnavailable, "DB_HOST_UNKNOWN", where,
+    return internal::DbError(absl::StatusCode::kUnavailable, codes::kDbHostUnknown, where,
                              absl::StrCat("cannot resolve the host ", host, ": ",
                                           answer.error != 0 ? gai_strerror(answer.error)
                                                             : "no address of a supported family"));

@@ -55,83 +55,83 @@ struct ErrorRow {
   std::string_view code;
 };
 constexpr ErrorRow kErrors[] = {
-    {1020, absl::StatusCode::kAborted, "DB_CONFLICT"},
-    {1021, absl::StatusCode::kResourceExhausted, "DB_FULL"},
-    {1028, absl::StatusCode::kResourceExhausted, "DB_FULL"},
-    {1036, absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {1040, absl::StatusCode::kUnavailable, "DB_TOO_MANY_CLIENTS"},
-    {1044, absl::StatusCode::kPermissionDenied, "DB_PERMISSION"},
-    {1045, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {1047, absl::StatusCode::kUnavailable, "DB_REFUSED"},
-    {1049, absl::StatusCode::kNotFound, "DB_DATABASE_MISSING"},
-    {1050, absl::StatusCode::kAlreadyExists, "DB_DUPLICATE"},
-    {1053, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {1062, absl::StatusCode::kAlreadyExists, "DB_DUPLICATE"},
-    {1114, absl::StatusCode::kResourceExhausted, "DB_FULL"},
-    {1129, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {1130, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {1142, absl::StatusCode::kPermissionDenied, "DB_PERMISSION"},
-    {1143, absl::StatusCode::kPermissionDenied, "DB_PERMISSION"},
-    {1146, absl::StatusCode::kNotFound, "DB_TABLE_MISSING"},
-    {1158, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {1159, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {1160, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {1161, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {1184, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {1194, absl::StatusCode::kDataLoss, "DB_CORRUPT"},
-    {1195, absl::StatusCode::kDataLoss, "DB_CORRUPT"},
-    {1197, absl::StatusCode::kResourceExhausted, "DB_FULL"},
-    {1203, absl::StatusCode::kUnavailable, "DB_TOO_MANY_CLIENTS"},
-    {1205, absl::StatusCode::kUnavailable, "DB_LOCKED"},
-    {1206, absl::StatusCode::kResourceExhausted, "DB_FULL"},
-    {1213, absl::StatusCode::kAborted, "DB_CONFLICT"},
-    {1223, absl::StatusCode::kUnavailable, "DB_LOCKED"},
-    {1226, absl::StatusCode::kUnavailable, "DB_TOO_MANY_CLIENTS"},
-    {1227, absl::StatusCode::kPermissionDenied, "DB_PERMISSION"},
-    {1251, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {1290, absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {1317, absl::StatusCode::kAborted, "DB_CONFLICT"},
-    {1370, absl::StatusCode::kPermissionDenied, "DB_PERMISSION"},
-    {1406, absl::StatusCode::kInvalidArgument, "KEY_TOO_LONG"},
-    {1598, absl::StatusCode::kFailedPrecondition, "DB_BINLOG_FORMAT"},
-    {1637, absl::StatusCode::kUnavailable, "DB_TOO_MANY_CLIENTS"},
-    {1661, absl::StatusCode::kFailedPrecondition, "DB_BINLOG_FORMAT"},
-    {1662, absl::StatusCode::kFailedPrecondition, "DB_BINLOG_FORMAT"},
-    {1663, absl::StatusCode::kFailedPrecondition, "DB_BINLOG_FORMAT"},
-    {1664, absl::StatusCode::kFailedPrecondition, "DB_BINLOG_FORMAT"},
-    {1665, absl::StatusCode::kFailedPrecondition, "DB_BINLOG_FORMAT"},
-    {1666, absl::StatusCode::kFailedPrecondition, "DB_BINLOG_FORMAT"},
-    {1698, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {1705, absl::StatusCode::kResourceExhausted, "DB_FULL"},
-    {1712, absl::StatusCode::kDataLoss, "DB_CORRUPT"},
-    {1792, absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {1820, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {1836, absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {1862, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {1874, absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {1877, absl::StatusCode::kDataLoss, "DB_CORRUPT"},
-    {1927, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {1932, absl::StatusCode::kDataLoss, "DB_CORRUPT"},
-    {1969, absl::StatusCode::kDeadlineExceeded, "DB_TIMEOUT"},
-    {2005, absl::StatusCode::kUnavailable, "DB_HOST_UNKNOWN"},
-    {2006, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {2012, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {2013, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {2055, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {2059, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {2061, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {3000, absl::StatusCode::kDataLoss, "DB_CORRUPT"},
-    {3019, absl::StatusCode::kResourceExhausted, "DB_FULL"},
-    {3024, absl::StatusCode::kDeadlineExceeded, "DB_TIMEOUT"},
-    {3032, absl::StatusCode::kUnavailable, "DB_REFUSED"},
-    {3100, absl::StatusCode::kAborted, "DB_CONFLICT"},
-    {3101, absl::StatusCode::kAborted, "DB_CONFLICT"},
-    {3118, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {3159, absl::StatusCode::kUnauthenticated, "DB_TLS_FAILED"},
-    {3572, absl::StatusCode::kUnavailable, "DB_LOCKED"},
-    {4031, absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {4150, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {4151, absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
+    {1020, absl::StatusCode::kAborted, codes::kDbConflict},
+    {1021, absl::StatusCode::kResourceExhausted, codes::kDbFull},
+    {1028, absl::StatusCode::kResourceExhausted, codes::kDbFull},
+    {1036, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {1040, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
+    {1044, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
+    {1045, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {1047, absl::StatusCode::kUnavailable, codes::kDbRefused},
+    {1049, absl::StatusCode::kNotFound, codes::kDbDatabaseMissing},
+    {1050, absl::StatusCode::kAlreadyExists, codes::kDbDuplicate},
+    {1053, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {1062, absl::StatusCode::kAlreadyExists, codes::kDbDuplicate},
+    {1114, absl::StatusCode::kResourceExhausted, codes::kDbFull},
+    {1129, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {1130, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {1142, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
+    {1143, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
+    {1146, absl::StatusCode::kNotFound, codes::kDbTableMissing},
+    {1158, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {1159, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {1160, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {1161, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {1184, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {1194, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
+    {1195, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
+    {1197, absl::StatusCode::kResourceExhausted, codes::kDbFull},
+    {1203, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
+    {1205, absl::StatusCode::kUnavailable, codes::kDbLocked},
+    {1206, absl::StatusCode::kResourceExhausted, codes::kDbFull},
+    {1213, absl::StatusCode::kAborted, codes::kDbConflict},
+    {1223, absl::StatusCode::kUnavailable, codes::kDbLocked},
+    {1226, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
+    {1227, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
+    {1251, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {1290, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {1317, absl::StatusCode::kAborted, codes::kDbConflict},
+    {1370, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
+    {1406, absl::StatusCode::kInvalidArgument, codes::kKeyTooLong},
+    {1598, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
+    {1637, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
+    {1661, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
+    {1662, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
+    {1663, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
+    {1664, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
+    {1665, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
+    {1666, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
+    {1698, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {1705, absl::StatusCode::kResourceExhausted, codes::kDbFull},
+    {1712, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
+    {1792, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {1820, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {1836, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {1862, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {1874, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {1877, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
+    {1927, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {1932, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
+    {1969, absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout},
+    {2005, absl::StatusCode::kUnavailable, codes::kDbHostUnknown},
+    {2006, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {2012, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {2013, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {2055, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {2059, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {2061, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {3000, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
+    {3019, absl::StatusCode::kResourceExhausted, codes::kDbFull},
+    {3024, absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout},
+    {3032, absl::StatusCode::kUnavailable, codes::kDbRefused},
+    {3100, absl::StatusCode::kAborted, codes::kDbConflict},
+    {3101, absl::StatusCode::kAborted, codes::kDbConflict},
+    {3118, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {3159, absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed},
+    {3572, absl::StatusCode::kUnavailable, codes::kDbLocked},
+    {4031, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {4150, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {4151, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
 };
 
 // The errno in "Can't connect to server on 'db' (111)"; 0 if there is none.
@@ -158,12 +158,12 @@ bool HasNumber(std::string_view text, int number) {
 absl::Status FromNoConnection(const std::string& where, const std::string& text) {
   switch (ErrnoIn(text)) {
     case EACCES:
-      return DbError(absl::StatusCode::kPermissionDenied, "DB_UNREADABLE", where, text);
+      return DbError(absl::StatusCode::kPermissionDenied, codes::kDbUnreadable, where, text);
     case ECONNREFUSED:
     case ENOENT:
-      return DbError(absl::StatusCode::kUnavailable, "DB_REFUSED", where, text);
+      return DbError(absl::StatusCode::kUnavailable, codes::kDbRefused, where, text);
     default:
-      return DbError(absl::StatusCode::kUnavailable, "DB_HOST_UNREACHABLE", where, text);
+      return DbError(absl::StatusCode::kUnavailable, codes::kDbHostUnreachable, where, text);
   }
 }
 
@@ -171,15 +171,15 @@ absl::Status FromTls(const std::string& where, const std::string& text) {
   struct Row {
     std::string_view words, code;
   };
-  for (const Row& row : {Row{"server does not support it", "DB_TLS_NOT_OFFERED"},
-                         Row{"Validation of SSL server certificate failed", "DB_TLS_WRONG_NAME"},
-                         Row{"Hostname verification failed", "DB_TLS_WRONG_NAME"},
-                         Row{"certificate", "DB_TLS_UNTRUSTED"}}) {
+  for (const Row& row : {Row{"server does not support it", codes::kDbTlsNotOffered},
+                         Row{"Validation of SSL server certificate failed", codes::kDbTlsWrongName},
+                         Row{"Hostname verification failed", codes::kDbTlsWrongName},
+                         Row{"certificate", codes::kDbTlsUntrusted}}) {
     if (text.find(row.words) != std::string::npos) {
       return DbError(absl::StatusCode::kUnauthenticated, row.code, where, text);
     }
   }
-  return DbError(absl::StatusCode::kUnauthenticated, "DB_TLS_FAILED", where, text);
+  return DbError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed, where, text);
 }
 
 // `text` is libmariadb's or the server's. Statements hold values, and so may a message about one
@@ -192,20 +192,20 @@ absl::Status FromNumber(unsigned number, const std::string& where, const std::st
   for (const unsigned of_disk : {1u, 3u, 14u, 1004u, 1005u, 1026u, 1030u, 1180u}) {
     if (number != of_disk) continue;
     if (HasNumber(text, ENOSPC) || HasNumber(text, EDQUOT)) {
-      return DbError(absl::StatusCode::kResourceExhausted, "DB_FULL", where, text);
+      return DbError(absl::StatusCode::kResourceExhausted, codes::kDbFull, where, text);
     }
     if (HasNumber(text, EROFS)) {
-      return DbError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", where, text);
+      return DbError(absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, where, text);
     }
   }
   for (const ErrorRow& row : kErrors) {
     if (row.number != number) continue;
-    const bool is_about_value = row.code == "DB_DUPLICATE" || row.code == "KEY_TOO_LONG";
+    const bool is_about_value = row.code == codes::kDbDuplicate || row.code == codes::kKeyTooLong;
     return DbError(
         row.kind, row.code, where,
         is_about_value ? absl::StrCat("the server rejected a value (", number, ")") : text);
   }
-  return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", where,
+  return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, where,
                  has_values ? absl::StrCat("the server rejected the statement (MySQL ", number, ")")
                             : absl::StrCat(text, " (MySQL ", number, ")"));
 }
@@ -459,12 +459,12 @@ class MysqlConnection : public SqlConnection {
     // A binary log of statements takes no READ COMMITTED: the next try goes without.
     if (lib_.mysql_errno(handle_.get()) == kLogsStatements && !logs_statements_) {
       logs_statements_ = true;
-      return DbError(absl::StatusCode::kAborted, "DB_CONFLICT", where_,
+      return DbError(absl::StatusCode::kAborted, codes::kDbConflict, where_,
                      FirstLine(lib_.mysql_error(handle_.get())));
     }
     absl::Status status = FromNumber(lib_.mysql_errno(handle_.get()), where_,
                                      FirstLine(lib_.mysql_error(handle_.get())), has_values);
-    if (ErrorCode(status) == "DB_CONNECTION_LOST") {
+    if (ErrorCode(status) == codes::kDbConnectionLost) {
       is_lost_ = true;
       handle_.Close();
     }
@@ -605,8 +605,9 @@ class MysqlDriver : public SqlDriver {
     }
     const absl::Status status =
         FromNumber(number, url_.display, FirstLine(lib_.mysql_error(mysql)), false);
-    return ErrorCode(status) == "DB_AUTH_FAILED" ? internal::WithPasswordDoubt(status, password_)
-                                                 : status;
+    return ErrorCode(status) == codes::kDbAuthFailed
+               ? internal::WithPasswordDoubt(status, password_)
+               : status;
   }
 
   const Libmariadb& lib_;

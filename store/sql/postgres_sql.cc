@@ -56,27 +56,31 @@ struct StateRow {
   std::string_view code;
 };
 constexpr StateRow kStates[] = {
-    {"28", absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {"3D000", absl::StatusCode::kNotFound, "DB_DATABASE_MISSING"},
-    {"42P01", absl::StatusCode::kNotFound, "DB_TABLE_MISSING"},
-    {"42501", absl::StatusCode::kPermissionDenied, "DB_PERMISSION"},
-    {"3F000", absl::StatusCode::kPermissionDenied, "DB_PERMISSION"},  // no schema to make tables in
-    {"42P07", absl::StatusCode::kAlreadyExists, "DB_DUPLICATE"},
-    {"42710", absl::StatusCode::kAlreadyExists, "DB_DUPLICATE"},  // a table's type, made at once
-    {"23505", absl::StatusCode::kAlreadyExists, "DB_DUPLICATE"},
-    {"25006", absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {"0A000", absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},  // serializable on a standby
-    {"40", absl::StatusCode::kAborted, "DB_CONFLICT"},
-    {"55P03", absl::StatusCode::kUnavailable, "DB_LOCKED"},
-    {"57014", absl::StatusCode::kDeadlineExceeded, "DB_TIMEOUT"},
-    {"53100", absl::StatusCode::kResourceExhausted, "DB_FULL"},
-    {"53200", absl::StatusCode::kResourceExhausted, "DB_FULL"},  // no memory, or no room for locks
-    {"53300", absl::StatusCode::kUnavailable, "DB_TOO_MANY_CLIENTS"},
-    {"57P03", absl::StatusCode::kUnavailable, "DB_REFUSED"},
-    {"57P", absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {"08", absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {"25P03", absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {"22001", absl::StatusCode::kInvalidArgument, "KEY_TOO_LONG"},
+    {"28", absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {"3D000", absl::StatusCode::kNotFound, codes::kDbDatabaseMissing},
+    {"42P01", absl::StatusCode::kNotFound, codes::kDbTableMissing},
+    {"42501", absl::StatusCode::kPermissionDenied, codes::kDbPermission},
+    {"3F000", absl::StatusCode::kPermissionDenied,
+     codes::kDbPermission},  // no schema to make tables in
+    {"42P07", absl::StatusCode::kAlreadyExists, codes::kDbDuplicate},
+    {"42710", absl::StatusCode::kAlreadyExists,
+     codes::kDbDuplicate},  // a table's type, made at once
+    {"23505", absl::StatusCode::kAlreadyExists, codes::kDbDuplicate},
+    {"25006", absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {"0A000", absl::StatusCode::kPermissionDenied,
+     codes::kDbReadOnly},  // serializable on a standby
+    {"40", absl::StatusCode::kAborted, codes::kDbConflict},
+    {"55P03", absl::StatusCode::kUnavailable, codes::kDbLocked},
+    {"57014", absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout},
+    {"53100", absl::StatusCode::kResourceExhausted, codes::kDbFull},
+    {"53200", absl::StatusCode::kResourceExhausted,
+     codes::kDbFull},  // no memory, or no room for locks
+    {"53300", absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
+    {"57P03", absl::StatusCode::kUnavailable, codes::kDbRefused},
+    {"57P", absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {"08", absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {"25P03", absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {"22001", absl::StatusCode::kInvalidArgument, codes::kKeyTooLong},
 };
 
 // A pooler before the server says everything by one state: 08P01.
@@ -87,16 +91,16 @@ struct WordsRow {
 };
 constexpr std::string_view kStatementPooling = "in statement pooling mode";
 constexpr WordsRow kPoolerWords[] = {
-    {kStatementPooling, absl::StatusCode::kFailedPrecondition, "DB_POOL_MODE"},
-    {"unsupported startup parameter", absl::StatusCode::kFailedPrecondition, "DB_POOL_MODE"},
-    {"no such database", absl::StatusCode::kNotFound, "DB_DATABASE_MISSING"},
-    {"no such user", absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {"authentication failed", absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {"auth failed", absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {"no more connections", absl::StatusCode::kUnavailable, "DB_TOO_MANY_CLIENTS"},
-    {"query_wait_timeout", absl::StatusCode::kUnavailable, "DB_TOO_MANY_CLIENTS"},
-    {"connect to server", absl::StatusCode::kUnavailable, "DB_REFUSED"},
-    {"server login", absl::StatusCode::kUnavailable, "DB_REFUSED"},
+    {kStatementPooling, absl::StatusCode::kFailedPrecondition, codes::kDbPoolMode},
+    {"unsupported startup parameter", absl::StatusCode::kFailedPrecondition, codes::kDbPoolMode},
+    {"no such database", absl::StatusCode::kNotFound, codes::kDbDatabaseMissing},
+    {"no such user", absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {"authentication failed", absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {"auth failed", absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {"no more connections", absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
+    {"query_wait_timeout", absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
+    {"connect to server", absl::StatusCode::kUnavailable, codes::kDbRefused},
+    {"server login", absl::StatusCode::kUnavailable, codes::kDbRefused},
 };
 
 absl::Status FromState(std::string_view state, const std::string& where, std::string_view text) {
@@ -108,32 +112,32 @@ absl::Status FromState(std::string_view state, const std::string& where, std::st
   for (const StateRow& row : kStates) {
     if (state.starts_with(row.state)) return DbError(row.kind, row.code, where, text);
   }
-  return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", where,
+  return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, where,
                  absl::StrCat(std::string(text), " (SQLSTATE ", std::string(state), ")"));
 }
 
 // A connection error that no server told, by libpq's words.
 constexpr WordsRow kWords[] = {
-    {"session is read-only", absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {"session is not read-only", absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {"in hot standby mode", absl::StatusCode::kPermissionDenied, "DB_READ_ONLY"},
-    {"does not support SSL", absl::StatusCode::kUnauthenticated, "DB_TLS_NOT_OFFERED"},
-    {"certificate verify failed", absl::StatusCode::kUnauthenticated, "DB_TLS_UNTRUSTED"},
-    {"does not match host name", absl::StatusCode::kUnauthenticated, "DB_TLS_WRONG_NAME"},
-    {"server's host name", absl::StatusCode::kUnauthenticated, "DB_TLS_WRONG_NAME"},
-    {"root certificate file", absl::StatusCode::kUnauthenticated, "DB_TLS_UNTRUSTED"},
-    {"SSL", absl::StatusCode::kUnauthenticated, "DB_TLS_FAILED"},
-    {"no password supplied", absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {"authentication", absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED"},
-    {"Connection refused", absl::StatusCode::kUnavailable, "DB_REFUSED"},
-    {"No such file or directory", absl::StatusCode::kUnavailable, "DB_REFUSED"},
-    {"Permission denied", absl::StatusCode::kPermissionDenied, "DB_UNREADABLE"},
-    {"No route to host", absl::StatusCode::kUnavailable, "DB_HOST_UNREACHABLE"},
-    {"unreachable", absl::StatusCode::kUnavailable, "DB_HOST_UNREACHABLE"},
-    {"Host is down", absl::StatusCode::kUnavailable, "DB_HOST_UNREACHABLE"},
-    {"Connection timed out", absl::StatusCode::kUnavailable, "DB_HOST_UNREACHABLE"},
-    {"server closed the connection", absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
-    {"Connection reset", absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST"},
+    {"session is read-only", absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {"session is not read-only", absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {"in hot standby mode", absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
+    {"does not support SSL", absl::StatusCode::kUnauthenticated, codes::kDbTlsNotOffered},
+    {"certificate verify failed", absl::StatusCode::kUnauthenticated, codes::kDbTlsUntrusted},
+    {"does not match host name", absl::StatusCode::kUnauthenticated, codes::kDbTlsWrongName},
+    {"server's host name", absl::StatusCode::kUnauthenticated, codes::kDbTlsWrongName},
+    {"root certificate file", absl::StatusCode::kUnauthenticated, codes::kDbTlsUntrusted},
+    {"SSL", absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed},
+    {"no password supplied", absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {"authentication", absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {"Connection refused", absl::StatusCode::kUnavailable, codes::kDbRefused},
+    {"No such file or directory", absl::StatusCode::kUnavailable, codes::kDbRefused},
+    {"Permission denied", absl::StatusCode::kPermissionDenied, codes::kDbUnreadable},
+    {"No route to host", absl::StatusCode::kUnavailable, codes::kDbHostUnreachable},
+    {"unreachable", absl::StatusCode::kUnavailable, codes::kDbHostUnreachable},
+    {"Host is down", absl::StatusCode::kUnavailable, codes::kDbHostUnreachable},
+    {"Connection timed out", absl::StatusCode::kUnavailable, codes::kDbHostUnreachable},
+    {"server closed the connection", absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
+    {"Connection reset", absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
 };
 
 // "FATAL:  28P01: password authentication failed …" stands somewhere in a verbose message.
@@ -159,7 +163,7 @@ absl::Status ConnectError(std::string_view message, const std::string& where) {
       return DbError(row.kind, row.code, where, line);
     }
   }
-  return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", where, line);
+  return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, where, line);
 }
 
 std::string TypeName(Oid type) {
@@ -276,7 +280,7 @@ class PostgresConnection : public SqlConnection {
     absl::StatusOr<SqlResult> result = Answer(deadline);
     // A transaction in which something failed ends so, without an error.
     if (result.ok() && last_tag_ == "ROLLBACK") {
-      return DbError(absl::StatusCode::kAborted, "DB_CONFLICT", where_,
+      return DbError(absl::StatusCode::kAborted, codes::kDbConflict, where_,
                      "the server rolled the transaction back");
     }
     return result.status();
@@ -333,14 +337,14 @@ class PostgresConnection : public SqlConnection {
     conn_.reset();
     // A pooler that gives each statement a session of its own hangs up at the first BEGIN.
     if (text.find(kStatementPooling) != text.npos) {
-      return DbError(absl::StatusCode::kFailedPrecondition, "DB_POOL_MODE", where_, text);
+      return DbError(absl::StatusCode::kFailedPrecondition, codes::kDbPoolMode, where_, text);
     }
     return internal::DbLost(where_, text);
   }
 
   absl::Status SendError() {
     if (lib_.PQstatus(conn_.get()) != CONNECTION_OK) return Lost(lib_.PQerrorMessage(conn_.get()));
-    return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", where_,
+    return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, where_,
                    FirstLine(lib_.PQerrorMessage(conn_.get())));
   }
 
@@ -382,7 +386,7 @@ class PostgresConnection : public SqlConnection {
     }
     // PQgetResult gives a last error before a connection ends; the state tells that it has.
     if (lib_.PQstatus(conn_.get()) != CONNECTION_OK) {
-      const bool is_told = ErrorCode(status) == "DB_CONNECTION_LOST";
+      const bool is_told = ErrorCode(status) == codes::kDbConnectionLost;
       return Lost(is_told ? std::string(status.message()) : lib_.PQerrorMessage(conn_.get()));
     }
     if (!status.ok()) return status;
@@ -512,7 +516,7 @@ class PostgresDriver : public SqlDriver {
     const EnglishMessages english;
     Conn conn = Start(place, attrs);
     if (conn == nullptr) {
-      return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", url_.display,
+      return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, url_.display,
                      "out of memory");
     }
     lib_.PQsetErrorVerbosity(conn.get(), PQERRORS_VERBOSE);  // with the SQLSTATE
@@ -537,7 +541,7 @@ class PostgresDriver : public SqlDriver {
 
   absl::Status Refused(PGconn* conn) const {
     const absl::Status status = ConnectError(lib_.PQerrorMessage(conn), url_.display);
-    if (ErrorCode(status) != "DB_AUTH_FAILED") return status;
+    if (ErrorCode(status) != codes::kDbAuthFailed) return status;
     if (password_.empty() && lib_.PQconnectionUsedPassword(conn) != 0) {
       return internal::DbPasswordMissing(url_.display, url_.user);
     }

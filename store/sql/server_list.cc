@@ -71,8 +71,8 @@ Connection ConnectToServers(const StoreUrl& url, bool each_address, SqlTime dead
       if (connection.ok()) return connection;
       if (first.ok()) first = connection.status();
       // The same password would be refused elsewhere, and be counted.
-      if (ErrorCode(connection.status()) == "DB_AUTH_FAILED") return connection;
-      if (ErrorCode(connection.status()) == "DB_READ_ONLY") refused.push_back(places[i]);
+      if (ErrorCode(connection.status()) == codes::kDbAuthFailed) return connection;
+      if (ErrorCode(connection.status()) == codes::kDbReadOnly) refused.push_back(places[i]);
     }
     if (refused.empty()) break;
     places = std::move(refused);

@@ -32,7 +32,7 @@ std::string InsertText(std::string_view table, std::span<const std::string_view>
 }
 
 absl::Status NoNotify() {
-  return CodedError(absl::StatusCode::kUnimplemented, "DB_NO_NOTIFY",
+  return CodedError(absl::StatusCode::kUnimplemented, codes::kDbNoNotify,
                     "this database does not support notifications");
 }
 

@@ -22,22 +22,22 @@ inline absl::Status DbError(absl::StatusCode kind, std::string_view code, std::s
 }
 
 inline absl::Status DbTimeout(std::string_view where, std::string_view doing) {
-  return DbError(absl::StatusCode::kDeadlineExceeded, "DB_TIMEOUT", where,
+  return DbError(absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout, where,
                  absl::StrCat("timed out while ", std::string(doing)));
 }
 
 inline absl::Status DbLost(std::string_view where, std::string_view why) {
-  return DbError(absl::StatusCode::kUnavailable, "DB_CONNECTION_LOST", where,
+  return DbError(absl::StatusCode::kUnavailable, codes::kDbConnectionLost, where,
                  absl::StrCat("the connection was lost: ", std::string(why)));
 }
 
 inline absl::Status DbReadOnly(std::string_view where) {
-  return DbError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", where,
+  return DbError(absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, where,
                  "the server is read-only");
 }
 
 inline absl::Status DbPasswordMissing(std::string_view where, const std::string& user) {
-  return DbError(absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED", where,
+  return DbError(absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed, where,
                  absl::StrCat("the server requires a password for \"", user,
                               "\", but store.password_file is not set"));
 }

@@ -32,16 +32,17 @@ SnapshotHandle Open(const std::string& path, int flags) {
 }
 
 absl::Status Corrupt(const std::string& why) {
-  return CodedError(absl::StatusCode::kDataLoss, "DB_CORRUPT", "the database is damaged: " + why);
+  return CodedError(absl::StatusCode::kDataLoss, codes::kDbCorrupt,
+                    "the database is damaged: " + why);
 }
 
 absl::Status CopyError(const std::string& path, int rc) {
   const std::string why = absl::StrCat(path, ": ", sqlite3_errstr(rc));
   if (rc == SQLITE_CORRUPT || rc == SQLITE_NOTADB) return Corrupt(why);
   if (rc == SQLITE_BUSY || rc == SQLITE_LOCKED) {
-    return CodedError(absl::StatusCode::kUnavailable, "DB_LOCKED", why);
+    return CodedError(absl::StatusCode::kUnavailable, codes::kDbLocked, why);
   }
-  return CodedError(absl::StatusCode::kPermissionDenied, "DB_UNREADABLE", why);
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kDbUnreadable, why);
 }
 
 // The first column of the first row, or SQLite's error message.
@@ -60,11 +61,11 @@ std::string Ask(sqlite3* db, const char* sql) {
 absl::StatusOr<std::string> SnapshotSqlite(const std::string& path, size_t bytes_max) {
   struct stat info {};
   if (stat(path.c_str(), &info) != 0 && errno == ENOENT) {
-    return CodedError(absl::StatusCode::kNotFound, "DB_MISSING",
+    return CodedError(absl::StatusCode::kNotFound, codes::kDbMissing,
                       path + ": the database file does not exist");
   }
   if (static_cast<uint64_t>(info.st_size) > bytes_max) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
                       absl::StrCat(path, ": the file is larger than ", bytes_max, " bytes"));
   }
   // A read-only connection would leave journal files behind when no other connection is open.

@@ -42,7 +42,7 @@ struct FileId {
 };
 
 absl::Status MissingFile(const std::string& path) {
-  return DbError(absl::StatusCode::kNotFound, "DB_MISSING", path,
+  return DbError(absl::StatusCode::kNotFound, codes::kDbMissing, path,
                  "the database file does not exist");
 }
 
@@ -50,37 +50,37 @@ absl::Status MissingFile(const std::string& path) {
 absl::Status FromSqlite(int rc, const std::string& path, const char* detail) {
   const std::string text = absl::StrCat(detail == nullptr ? sqlite3_errstr(rc) : detail);
   if (rc == SQLITE_CONSTRAINT_PRIMARYKEY || rc == SQLITE_CONSTRAINT_UNIQUE) {
-    return DbError(absl::StatusCode::kAlreadyExists, "DB_DUPLICATE", path, text);
+    return DbError(absl::StatusCode::kAlreadyExists, codes::kDbDuplicate, path, text);
   }
   // SQLite reports an I/O error when the disk has no room for the WAL index.
   switch (rc == SQLITE_IOERR_SHMSIZE ? SQLITE_FULL : rc & 0xff) {
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
     case SQLITE_PROTOCOL:
-      return DbError(absl::StatusCode::kUnavailable, "DB_LOCKED", path,
+      return DbError(absl::StatusCode::kUnavailable, codes::kDbLocked, path,
                      "the database is locked by another process");
     case SQLITE_NOTADB:
-      return DbError(absl::StatusCode::kDataLoss, "DB_NOT_A_DATABASE", path,
+      return DbError(absl::StatusCode::kDataLoss, codes::kDbNotADatabase, path,
                      "the file is not an SQLite database");
     case SQLITE_CORRUPT:
-      return DbError(absl::StatusCode::kDataLoss, "DB_CORRUPT", path,
+      return DbError(absl::StatusCode::kDataLoss, codes::kDbCorrupt, path,
                      absl::StrCat("the database is damaged: ", text));
     case SQLITE_READONLY:
-      return DbError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", path,
+      return DbError(absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, path,
                      absl::StrCat("this user cannot write to the database: ", text));
     case SQLITE_FULL:
-      return DbError(absl::StatusCode::kResourceExhausted, "DB_FULL", path,
+      return DbError(absl::StatusCode::kResourceExhausted, codes::kDbFull, path,
                      "no space is left for the database");
     case SQLITE_TOOBIG:
-      return DbError(absl::StatusCode::kInvalidArgument, "KEY_TOO_LONG", path,
+      return DbError(absl::StatusCode::kInvalidArgument, codes::kKeyTooLong, path,
                      "the row's value is longer than 1024 bytes");
     case SQLITE_INTERRUPT:
       return internal::DbTimeout(path, "running a statement");
     case SQLITE_PERM:
     case SQLITE_AUTH:
-      return DbError(absl::StatusCode::kPermissionDenied, "DB_UNREADABLE", path, text);
+      return DbError(absl::StatusCode::kPermissionDenied, codes::kDbUnreadable, path, text);
     default:
-      return DbError(absl::StatusCode::kUnavailable, "DB_UNAVAILABLE", path,
+      return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, path,
                      absl::StrCat(text, " (SQLite ", rc, ")"));
   }
 }
@@ -192,7 +192,7 @@ class SqliteConnection : public SqlConnection {
     constexpr std::string_view kNoTable = "no such table: ";
     if (const std::string_view message = text; message.starts_with(kNoTable)) {
       return DbError(
-          absl::StatusCode::kNotFound, "DB_TABLE_MISSING", path_,
+          absl::StatusCode::kNotFound, codes::kDbTableMissing, path_,
           absl::StrCat("the database has no table ", std::string(message.substr(kNoTable.size()))));
     }
     return FromSqlite(extended != SQLITE_OK ? extended : rc, path_, text);
@@ -239,7 +239,7 @@ class SqliteDriver : public SqlDriver {
   absl::Status CheckFile(bool may_create) {
     if (access(path_.c_str(), F_OK) != 0) {
       if (errno == EACCES) {
-        return DbError(absl::StatusCode::kPermissionDenied, "DB_UNREADABLE", path_,
+        return DbError(absl::StatusCode::kPermissionDenied, codes::kDbUnreadable, path_,
                        "this user cannot access the directory of the database");
       }
       if (!may_create) return MissingFile(path_);
@@ -247,9 +247,9 @@ class SqliteDriver : public SqlDriver {
     }
     CloseStateFolder(FolderOf(path_));
     const absl::Status rules = CheckSecretFile(path_, {.also_owner = also_owner_});
-    if (ErrorCode(rules) == "FILE_MISSING") return MissingFile(path_);
-    if (ErrorCode(rules) == "FILE_UNREADABLE") {
-      return DbError(absl::StatusCode::kPermissionDenied, "DB_UNREADABLE", path_,
+    if (ErrorCode(rules) == codes::kFileMissing) return MissingFile(path_);
+    if (ErrorCode(rules) == codes::kFileUnreadable) {
+      return DbError(absl::StatusCode::kPermissionDenied, codes::kDbUnreadable, path_,
                      "this user cannot read the database");
     }
     return rules;
@@ -260,16 +260,16 @@ class SqliteDriver : public SqlDriver {
   absl::Status CreateFile() {
     const absl::Status made = AtomicCreate(path_, "", 0600);
     if (made.ok()) made_here_ = true;
-    if (made.ok() || ErrorCode(made) == "FILE_EXISTS") return absl::OkStatus();
-    if (ErrorCode(made) == "DISK_FULL") {
-      return DbError(absl::StatusCode::kResourceExhausted, "DB_FULL", path_,
+    if (made.ok() || ErrorCode(made) == codes::kFileExists) return absl::OkStatus();
+    if (ErrorCode(made) == codes::kDiskFull) {
+      return DbError(absl::StatusCode::kResourceExhausted, codes::kDbFull, path_,
                      std::string(made.message()));
     }
-    if (ErrorCode(made) == "FILE_MISSING") {
-      return DbError(absl::StatusCode::kNotFound, "DB_MISSING", path_,
+    if (ErrorCode(made) == codes::kFileMissing) {
+      return DbError(absl::StatusCode::kNotFound, codes::kDbMissing, path_,
                      "the directory of the database does not exist");
     }
-    return DbError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", path_,
+    return DbError(absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, path_,
                    "this user cannot create the database file");
   }
 

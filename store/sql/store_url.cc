@@ -31,7 +31,7 @@ constexpr std::string_view kPasswordPlace =
     "password in a file with mode 0600 and set store.password_file";
 
 absl::Status InvalidUrl(std::string_view url, std::string_view why) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "STORE_URL_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStoreUrlInvalid,
                     absl::StrCat("store.url \"", RedactStoreUrl(url), "\": ", std::string(why)));
 }
 

@@ -15,7 +15,7 @@ namespace {
 constexpr char kHead[] = "sotto-kek-backup/1";
 
 absl::Status Invalid(std::string_view why) {
-  return CodedError(absl::StatusCode::kDataLoss, "KEK_BACKUP_INVALID",
+  return CodedError(absl::StatusCode::kDataLoss, codes::kKekBackupInvalid,
                     absl::StrCat("the key backup cannot be restored: ", std::string(why)));
 }
 

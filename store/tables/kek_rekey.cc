@@ -208,7 +208,7 @@ absl::Status Change::Backup() {
   for (const Slot& slot : slots_) {
     if (slot.wanted.empty()) continue;
     if (!IsWrappedKey(TextOf(slot))) {
-      return CodedError(StatusCode::kFailedPrecondition, "KEK_BACKUP_PLAIN",
+      return CodedError(StatusCode::kFailedPrecondition, codes::kKekBackupPlain,
                         absl::StrCat(slot.row ? WhereOf(*slot.row) : WhereOf(rows_),
                                      " holds an unencrypted key, which cannot be written to a "
                                      "backup; nothing was changed"));
@@ -221,7 +221,7 @@ absl::Status Change::Backup() {
   const std::string text = internal::KekBackupText(params_.cluster, entries);
   if (wrote_backup_) return AtomicWrite(params_.backup, text, 0600);
   absl::Status status = AtomicCreate(params_.backup, text, 0600);
-  if (ErrorCode(status) == "FILE_EXISTS") {
+  if (ErrorCode(status) == codes::kFileExists) {
     FileRules rules;
     rules.bytes_max = kPlainFileBytesMax;
     rules.also_owner = params_.also_owner;
@@ -377,7 +377,7 @@ std::vector<KekId> Change::FutureKeks() const {
 
 absl::StatusOr<RekeyReport> Change::Run(Planner plan, std::string_view action) {
   if (params_.policy.keks == nullptr) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEK_NONE",
+    return CodedError(StatusCode::kFailedPrecondition, codes::kKekNone,
                       "no key-encryption key is configured (encryption.kek)");
   }
   if (params_.allow) SOTTO_RETURN_IF_ERROR(params_.allow(FutureKeks()));
@@ -426,7 +426,7 @@ absl::StatusOr<KekSurvey> SurveyStore(Database& database, std::string_view clust
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
     SOTTO_ASSIGN_OR_RETURN(const KeyRows rows,
                            ReadKeyRows(transaction, cluster, /*lock=*/false, version > 0));
-    if (!rows.malformed.empty() || ErrorCode(rows.row_status) == "KEY_MISSING")
+    if (!rows.malformed.empty() || ErrorCode(rows.row_status) == codes::kKeyMissing)
       return CheckRows(rows);
     survey = SurveyKeks(rows, cluster, policy);
     return absl::OkStatus();

@@ -180,14 +180,14 @@ absl::Status ReadRowInUse(SqlTransaction& transaction, std::string_view cluster,
       return absl::OkStatus();
     }
     const std::string code = ErrorCode(value.status());
-    if (code == "ROW_MISSING") continue;
+    if (code == codes::kRowMissing) continue;
     // What the row is, not what became of the database.
     if (!code.starts_with("KEY_")) return value.status();
     out->row_status = value.status();
     return absl::OkStatus();
   }
   out->row_status =
-      CodedError(absl::StatusCode::kNotFound, "KEY_MISSING",
+      CodedError(absl::StatusCode::kNotFound, codes::kKeyMissing,
                  absl::StrCat(transaction.where(),
                               ": no cluster key found: the Systems table has no row named ",
                               ClusterKeyRowOf(cluster), " or ", std::string(kClusterKeyRow)));
@@ -341,14 +341,14 @@ std::vector<std::string> NeededBy(const KeyRows& rows, uint64_t generation) {
 
 absl::Status CheckNotMoved(const KeyRows& rows) {
   if (rows.moved_to.empty()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "STORE_MOVED",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreMoved,
                     absl::StrCat("the cluster keys were moved to ", rows.moved_to,
                                  "; set store.url to that database to change them"));
 }
 
 absl::Status CheckWellFormed(const KeyRows& rows) {
   if (rows.malformed.empty()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kDataLoss, "KEY_TABLE_MALFORMED",
+  return CodedError(absl::StatusCode::kDataLoss, codes::kKeyTableMalformed,
                     absl::StrCat(rows.malformed, ": the database row is malformed"));
 }
 
@@ -369,7 +369,7 @@ absl::Status CheckRoom(const KeyRows& rows, size_t keys_max) {
                                        ", whose last reported active key is no newer than ", why);
   }
   return CodedError(
-      absl::StatusCode::kResourceExhausted, "KEY_RING_FULL",
+      absl::StatusCode::kResourceExhausted, codes::kKeyRingFull,
       absl::StrCat(keys_max, " cluster keys are installed, which is the limit; ", why));
 }
 
@@ -382,7 +382,7 @@ bool IsBehind(const KeyRows& rows, uint64_t generation_seen) {
 
 absl::Status Rollback(const KeyRows& rows, uint64_t generation_seen) {
   const KeyRow* active = rows.active();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
                     absl::StrCat("the active key in the database is generation ",
                                  active == nullptr ? 0 : active->generation,
                                  ", but this node has already used generation ", generation_seen,
@@ -517,7 +517,7 @@ absl::StatusOr<ClusterKeyRef> KeyOfRow(const KeyRow& row, std::string_view clust
   const bool fits =
       key->id() == row.id && (!IsWrappedKey(row.value) || key->generation() == row.generation);
   if (!fits) {
-    return CodedError(absl::StatusCode::kDataLoss, "KEY_CORRUPT",
+    return CodedError(absl::StatusCode::kDataLoss, codes::kKeyCorrupt,
                       absl::StrCat("table ClusterKeys lists generation ", row.generation,
                                    " as key ", ToString(row.id), ", but the row contains key ",
                                    ToString(key->id()), " of generation ", key->generation(),
@@ -540,13 +540,13 @@ absl::StatusOr<SystemsKey> KeyInSystems(const KeyRows& rows, std::string_view cl
       absl::StrCat("generation ", known->generation, " (", ToString(known->id), ")");
   if (known->state == KeyState::kRetired || known->state == KeyState::kRemoved) {
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",
+        absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
         absl::StrCat("the database row ", rows.row, " contains ", name, ", which is ",
                      ToString(known->state).data(), "; an old key cannot become active again"));
   }
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef held, KeyOfRow(*known, cluster, open));
   if (held->secret() == key->secret()) return SystemsKey{nullptr, known};
-  return CodedError(absl::StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+  return CodedError(absl::StatusCode::kAlreadyExists, codes::kKeyIdCollision,
                     absl::StrCat("the database row ", rows.row,
                                  " contains a different key with the same fingerprint as ", name));
 }

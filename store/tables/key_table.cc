@@ -39,11 +39,11 @@ absl::Status CheckUsable(const KeyRows& rows) {
   SOTTO_RETURN_IF_ERROR(CheckWellFormed(rows));
   if (!rows.row_status.ok()) return rows.row_status;
   if (rows.keys.empty()) {
-    return CodedError(StatusCode::kNotFound, "KEY_TABLE_EMPTY",
+    return CodedError(StatusCode::kNotFound, codes::kKeyTableEmpty,
                       "table ClusterKeys has no keys for this cluster yet");
   }
   if (rows.active() != nullptr) return absl::OkStatus();
-  return Forbidden("KEY_STATE",
+  return Forbidden(codes::kKeyState,
                    "table ClusterKeys must have exactly one ACTIVE key for this cluster, but has "
                    "none or several");
 }
@@ -64,7 +64,7 @@ KeyRow* FindRow(KeyRows& rows, uint64_t generation) {
 }
 
 absl::Status UnknownKey(uint64_t generation) {
-  return CodedError(StatusCode::kNotFound, "KEY_UNKNOWN",
+  return CodedError(StatusCode::kNotFound, codes::kKeyUnknown,
                     absl::StrCat("the database has no cluster key of generation ", generation));
 }
 
@@ -72,7 +72,7 @@ absl::Status UnknownKey(uint64_t generation) {
 absl::StatusOr<ClusterKeyRef> DrawBeside(const KeyRows& rows, std::string_view cluster) {
   while (true) {
     absl::StatusOr<ClusterKeyRef> key = DrawClusterKey(cluster, rows.newest() + 1);
-    if (!key.ok() && ErrorCode(key.status()) != "KEY_WEAK") return key.status();
+    if (!key.ok() && ErrorCode(key.status()) != codes::kKeyWeak) return key.status();
     // Chance, about never; drawing again costs nothing.
     if (key.ok() && rows.Find((*key)->id()) == nullptr) return key;
   }
@@ -85,7 +85,7 @@ absl::Status CheckUnused(const KeyRows& rows, const KeyRow& key) {
     if (member.sealing == key.generation) users.push_back(member.name);
   }
   if (users.empty()) return absl::OkStatus();
-  return Forbidden("KEY_IN_USE",
+  return Forbidden(codes::kKeyInUse,
                    absl::StrCat(absl::StrJoin(users, ", "),
                                 users.size() == 1 ? " already encrypts" : " already encrypt",
                                 " with ", Name(key), "; activate that key instead of removing it"));
@@ -93,7 +93,7 @@ absl::Status CheckUnused(const KeyRows& rows, const KeyRow& key) {
 
 absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
   return CodedError(
-      StatusCode::kAborted, "ROW_CHANGED",
+      StatusCode::kAborted, codes::kRowChanged,
       absl::StrCat("the database row ", rows.row, " contains the manually written key ",
                    ToString(key.id()), ", which must be activated first"));
 }
@@ -102,7 +102,7 @@ absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
 void RequireOwnRow(std::string_view cluster, KeyRows* rows) {
   if (rows->row != kClusterKeyRow) return;
   rows->row = ClusterKeyRowOf(cluster);
-  rows->row_status = CodedError(StatusCode::kNotFound, "KEY_MISSING", "the row is missing");
+  rows->row_status = CodedError(StatusCode::kNotFound, codes::kKeyMissing, "the row is missing");
 }
 
 // Puts the ACTIVE key back into a Systems row that holds no usable key.
@@ -133,7 +133,7 @@ absl::Status CheckSpread(const KeyRows& rows, const KeyTable::ActivateParams& pa
   }
   if (lacking.empty()) return absl::OkStatus();
   std::sort(lacking.begin(), lacking.end());
-  return Forbidden("KEY_NOT_SPREAD",
+  return Forbidden(codes::kKeyNotSpread,
                    absl::StrCat("the cluster key of generation ", params.generation,
                                 " is not installed yet on ", absl::StrJoin(lacking, ", ")));
 }
@@ -257,11 +257,11 @@ absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& pa
     if (const KeyRow* same = rows.Find(params.key->id())) {
       if (same->state != KeyState::kRemoved) return absl::OkStatus();
       return Forbidden(
-          "KEY_RETURNS",
+          codes::kKeyReturns,
           absl::StrCat(Name(*same), " was removed, and a removed key cannot be used again"));
     }
     if (rows.newest() != newest) {
-      return CodedError(StatusCode::kAborted, "ROW_CHANGED",
+      return CodedError(StatusCode::kAborted, codes::kRowChanged,
                         "a newer key was added to the database in the meantime");
     }
     return AddPrepared(transaction, rows, policy, params, params.key).status();
@@ -285,13 +285,13 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
       const KeyRow* same = rows.Find(params.key->id());
       if (same != nullptr && same != next) {
         return Forbidden(
-            "KEY_STATE",
+            codes::kKeyState,
             absl::StrCat("the cluster has already used this key: ", Name(*same), " is ",
                          ToString(same->state).data(), ". Rotate to a new key"));
       }
       if (next != nullptr && same == nullptr) {
         return Forbidden(
-            "KEY_STATE",
+            codes::kKeyState,
             absl::StrCat(
                 Name(*next),
                 " is already PREPARED as the next cluster key; activate or remove it first"));
@@ -321,10 +321,11 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
     if (key->state == KeyState::kActive) return absl::OkStatus();
     const uint64_t old_generation = rows.active()->generation;
     if (key->state != KeyState::kPrepared || key->generation < old_generation) {
-      return Forbidden("KEY_STATE", absl::StrCat(Name(*key), " is ", ToString(key->state).data(),
-                                                 key->state == KeyState::kPrepared
-                                                     ? " and older than the ACTIVE key"
-                                                     : "; only a PREPARED key can be activated"));
+      return Forbidden(codes::kKeyState,
+                       absl::StrCat(Name(*key), " is ", ToString(key->state).data(),
+                                    key->state == KeyState::kPrepared
+                                        ? " and older than the ACTIVE key"
+                                        : "; only a PREPARED key can be activated"));
     }
     // Somebody's raw UPDATE is not overwritten unseen; what is no key is.
     const absl::StatusOr<SystemsKey> found = KeyInSystems(rows, cluster_, policy);
@@ -361,7 +362,7 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
     rows.DropMembers(params.apart);
     if (key->state == KeyState::kActive) {
       return Forbidden(
-          "KEY_IN_USE",
+          codes::kKeyInUse,
           absl::StrCat(Name(*key),
                        " is the ACTIVE key; run `sotto keys rotate` before you remove it"));
     }
@@ -375,7 +376,7 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
     });
     if (!needed.empty()) {
       return Forbidden(
-          "KEY_STILL_NEEDED",
+          codes::kKeyStillNeeded,
           absl::StrCat(absl::StrJoin(needed, ", "),
                        needed.size() == 1 ? " still encrypts" : " still encrypt",
                        " with generation ", key->generation, " or an older key, according to ",
@@ -415,7 +416,7 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
                                      : CheckRoom(rows));
     if (IsWrappedKey(rows.value) && found.key->generation() <= rows.newest()) {
       return Forbidden(
-          "KEY_ROLLBACK",
+          codes::kKeyRollback,
           absl::StrCat("the database row ", rows.row, " contains the unknown key ",
                        ToString(found.key->id()), " as generation ", found.key->generation(),
                        ", but the newest generation in table ClusterKeys is ", rows.newest()));
@@ -442,7 +443,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
     SOTTO_RETURN_IF_ERROR(CheckWellFormed(rows));
     if (params.replaces && rows.Find(*params.replaces) != rows.active()) {
-      return CodedError(StatusCode::kAborted, "ROW_CHANGED", "another key was activated meanwhile");
+      return CodedError(StatusCode::kAborted, codes::kRowChanged,
+                        "another key was activated meanwhile");
     }
     if (params.has_own_row) RequireOwnRow(cluster_, &rows);
     const KeyRow* same = rows.Find(params.key->id());
@@ -451,7 +453,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
       const auto held = KeyOfRow(*same, cluster_, policy);
       if (held.ok() && (*held)->secret() != params.key->secret()) {
         return CodedError(
-            StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+            StatusCode::kAlreadyExists, codes::kKeyIdCollision,
             absl::StrCat(Name(*same),
                          " in the database is a different key with the same fingerprint"));
       }
@@ -614,11 +616,11 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
     const auto in_use = std::find_if(held.begin(), held.end(), [](const HeldKey& key) {
       return key.state == KeyState::kActive;
     });
-    if (in_use == held.end()) return Forbidden("KEY_STATE", "this node has no ACTIVE key");
+    if (in_use == held.end()) return Forbidden(codes::kKeyState, "this node has no ACTIVE key");
     const KeyRow* same = rows.Find(in_use->key->id());
     if (same != nullptr && same->state == KeyState::kRemoved) {
       return Forbidden(
-          "KEY_RETURNS",
+          codes::kKeyReturns,
           absl::StrCat(Name(*same),
                        " was removed from this database, but this node still encrypts with it"));
     }
@@ -628,14 +630,15 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
     const std::vector<KeyRow*> damaged = DamagedRows(rows, held, policy);
     if (!behind && !row_wrong && damaged.empty()) {
       if (transaction.may_have_committed()) return absl::OkStatus();
-      return Forbidden("KEY_STATE", absl::StrCat("there is nothing to restore, because the "
-                                                 "database is not older than this node's keys: ",
-                                                 Name(*active), " is ACTIVE"));
+      return Forbidden(codes::kKeyState,
+                       absl::StrCat("there is nothing to restore, because the "
+                                    "database is not older than this node's keys: ",
+                                    Name(*active), " is ACTIVE"));
     }
     const KeyId id = behind ? in_use->key->id() : active->id;
     const HeldKey* key = FindHeld(held, id);
     if (key == nullptr) {
-      return Forbidden("KEY_STATE",
+      return Forbidden(codes::kKeyState,
                        absl::StrCat("this node does not have the ACTIVE key, ", Name(*active),
                                     "; run the command on a node that has it"));
     }

@@ -83,7 +83,7 @@ absl::Status CheckNotEvicted(const Evictions& evictions, const std::string& name
   if (until_ms == 0) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(certificate_pem));
   if (until_ms < AdmittedMs(*own)) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kEvicted,
                     absl::StrCat(name, " has been evicted, so it no longer uses the database"));
 }
 

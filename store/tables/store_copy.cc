@@ -140,7 +140,7 @@ absl::Status Copy::CheckSource(const KeyRows& rows) const {
 }
 
 absl::Status Copy::Refused(std::string_view what) const {
-  return CodedError(StatusCode::kAlreadyExists, "STORE_NOT_EMPTY",
+  return CodedError(StatusCode::kAlreadyExists, codes::kStoreNotEmpty,
                     absl::StrCat(target_.display_url(), " already contains ", std::string(what),
                                  " for cluster ", params_.cluster, "; nothing was written"));
 }
@@ -190,9 +190,9 @@ absl::Status Copy::Point(SqlTransaction& transaction, const std::string& to, boo
       anew ? "INSERT INTO ClusterMoves (ClusterName, MovedTo, MovedAt, Actor) VALUES (?, ?, ?, ?)"
            : SqlUpsert(transaction.dialect(), "ClusterMoves", kMoveColumns, 1);
   const absl::Status status = transaction.Run(sql, values).status();
-  if (ErrorCode(status) != "DB_DUPLICATE") return status;
+  if (ErrorCode(status) != codes::kDbDuplicate) return status;
   return CodedError(
-      StatusCode::kAborted, "DB_CONFLICT",
+      StatusCode::kAborted, codes::kDbConflict,
       absl::StrCat(transaction.where(), ": another `sotto store copy` started at the same time"));
 }
 
@@ -240,7 +240,7 @@ absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
   SOTTO_RETURN_IF_ERROR(WriteRows(target, from));
   if (!held.row_status.ok()) {
     // A row of the wrong shape is not ours to overwrite.
-    if (ErrorCode(held.row_status) != "KEY_MISSING") return held.row_status;
+    if (ErrorCode(held.row_status) != codes::kKeyMissing) return held.row_status;
     SOTTO_ASSIGN_OR_RETURN(report_.row,
                            ChooseKeyRow(target, params_.cluster, report_.row, from.rows.value));
     return AddSystemsRow(target, report_.row, from.rows.value);
@@ -267,7 +267,7 @@ absl::Status Copy::Compare(const Holding& from) {
   const std::string table = DifferenceOf(from, back);
   if (table.empty()) return absl::OkStatus();
   return CodedError(
-      StatusCode::kDataLoss, "STORE_COPY_DIFFERS",
+      StatusCode::kDataLoss, codes::kStoreCopyDiffers,
       absl::StrCat(target_.display_url(), ": the data read back from table ", table,
                    " differs from what was written; the source database is unchanged"));
 }
@@ -324,12 +324,12 @@ absl::Status Copy::Finish() {
 absl::StatusOr<StoreCopyReport> Copy::Run() {
   for (const Database* database : {&source_, &target_}) {
     if (database->display_url().size() <= kMovedToBytesMax) continue;
-    return CodedError(StatusCode::kInvalidArgument, "STORE_URL_INVALID",
+    return CodedError(StatusCode::kInvalidArgument, codes::kStoreUrlInvalid,
                       absl::StrCat("the database URL is ", database->display_url().size(),
                                    " bytes long; the limit is ", kMovedToBytesMax));
   }
   if (source_.display_url() == target_.display_url()) {
-    return CodedError(StatusCode::kInvalidArgument, "STORE_SAME",
+    return CodedError(StatusCode::kInvalidArgument, codes::kStoreSame,
                       absl::StrCat(source_.display_url(), " is both the source and the target"));
   }
   event_ = {params_.now_ms, params_.actor, std::string(kAction), "", 0, {}};

@@ -198,7 +198,7 @@ absl::Status CaKeeper::CheckNotExpired() const {
   if (!issuer.ok() || issuer->credentials()->certificate()->not_after_unix_s() > env_.UnixS()) {
     return absl::OkStatus();
   }
-  return CodedError(absl::StatusCode::kFailedPrecondition, "CA_EXPIRED",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaExpired,
                     "the CA has expired, so no host could join with a token");
 }
 
@@ -272,7 +272,7 @@ absl::Status CaKeeper::Rotate(const CaRotateOrder& order) {
   const CaHosts hosts = Hosts();
   for (const std::string& name : order.lock_out) {
     if (hosts.contains(name)) continue;
-    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+    return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                       "no known host is named " + name + ", so nothing was changed");
   }
   if (!order.fingerprint.empty() && FindCa(*env_.Trust(), order.fingerprint) == nullptr) {
@@ -291,7 +291,7 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
       prepared_ && prepared_->fingerprint == fingerprint &&
       (prepared_->is_compromised || prepared_->after == CaFingerprint(*NewestCa(*env_.Trust())));
   if (!is_current) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
                       "the CA rotation was interrupted: sottod has restarted, or another rotation "
                       "has started. Run the command again");
   }

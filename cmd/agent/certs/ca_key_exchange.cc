@@ -28,7 +28,7 @@ constexpr int kConfirmationRetriesMax = 3;
 constexpr size_t kErrorBytesMax = 400;
 
 absl::Status Pending(std::string_view why) {
-  return CodedError(absl::StatusCode::kUnavailable, "ISSUER_PENDING", why);
+  return CodedError(absl::StatusCode::kUnavailable, codes::kIssuerPending, why);
 }
 
 std::string AnswerOf(const absl::StatusOr<std::string>& result) {
@@ -69,14 +69,14 @@ absl::Status CaKeyExchange::Store(const std::string& line, Instant deadline) {
   } while (spread.stored.empty() && spread.unwritable.empty() && PauseForRetry(deadline));
   if (!spread.stored.empty()) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+      absl::StatusCode::kUnavailable, codes::kStateUnwritable,
       "no member confirmed that it saved the change to the list of hosts that hold the CA key");
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::string_view topic,
                                                std::string_view body, Instant deadline) {
   auto answers = env_.AskAgents(topic, body, {name}, kTimeout);
-  while (ErrorCode(answers.status()) == "EVENT_RATE_LIMITED" && PauseForRetry(deadline)) {
+  while (ErrorCode(answers.status()) == codes::kEventRateLimited && PauseForRetry(deadline)) {
     answers = env_.AskAgents(topic, body, {name}, kTimeout);
   }
   SOTTO_RETURN_IF_ERROR(answers.status());

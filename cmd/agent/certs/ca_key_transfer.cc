@@ -18,7 +18,7 @@ std::string SignedText(std::string_view public_key) {
 }
 
 absl::Status Rejected(std::string_view why) {
-  return CodedError(absl::StatusCode::kPermissionDenied, "CA_KEY_REJECTED", why);
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kCaKeyRejected, why);
 }
 
 // A key file can also hold comments and certificates, which would not fit into a query.

@@ -81,18 +81,18 @@ std::vector<std::string> HostsAt(const CaStatus& status, CaStep step) {
 std::vector<HealthNote> CaNotes(const CaStatus& status) {
   std::vector<HealthNote> notes;
   if (!status.problem.ok()) {
-    notes.push_back({"CA_ROTATION_FAILED",
+    notes.push_back({codes::kCaRotationFailed,
                      status.phase == CaPhase::kResetting ? NoteLevel::kRed : NoteLevel::kYellow,
                      absl::StrCat("this host cannot continue to replace the CA, and keeps trying: ",
                                   Describe(status.problem))});
   }
   if (status.phase == CaPhase::kRotating) {
     const std::string advice = AdviceFor(status);
-    notes.push_back({"CA_ROTATION_PENDING", NoteLevel::kYellow,
+    notes.push_back({codes::kCaRotationPending, NoteLevel::kYellow,
                      "the CA is being replaced, and the old CA is still trusted" +
                          (advice.empty() ? ". Run sotto ca status on an issuer" : advice)});
   } else if (status.phase == CaPhase::kRetiring) {
-    notes.push_back({"CA_ROTATION_PENDING", NoteLevel::kYellow,
+    notes.push_back({codes::kCaRotationPending, NoteLevel::kYellow,
                      "the old CA is retired on this host. Not yet stored by: " +
                          absl::StrJoin(HostsAt(status, CaStep::kStoring), ", ") +
                          ". If this lasts, run sotto doctor there"});
@@ -100,7 +100,7 @@ std::vector<HealthNote> CaNotes(const CaStatus& status) {
     CaStatus rejoining = status;
     std::erase_if(rejoining.hosts,
                   [](const CaStatus::Host& host) { return host.step != CaStep::kMustRejoin; });
-    notes.push_back({"CA_REJOIN_PENDING", NoteLevel::kYellow,
+    notes.push_back({codes::kCaRejoinPending, NoteLevel::kYellow,
                      "some hosts still trust the compromised CA" + AdviceFor(rejoining)});
   }
   return notes;

@@ -23,8 +23,8 @@ namespace {
 constexpr std::chrono::seconds kAskWithin{2};
 constexpr Duration kRoundPause = Duration::Seconds(2);
 
-absl::Status Refused(const std::string& why) {
-  return CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED", why);
+absl::Status RotationRefused(const std::string& why) {
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused, why);
 }
 
 bool IsNewest(const Credentials& ca, const TrustStore& trust) {
@@ -55,12 +55,12 @@ absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, OwnCa());
   const Certificate& own = *ca->certificate();
   if (!own.IsSelfIssued()) {
-    return Refused(
+    return RotationRefused(
         "this host signs certificates with an intermediate CA. Replace it at the CA that issued "
         "it");
   }
   if (own.not_after_unix_s() <= env_.UnixS()) {
-    return Refused(
+    return RotationRefused(
         "the CA has expired, so members can no longer connect. If this host's clock is right, run "
         "sotto ca rotate --compromised and rejoin each host");
   }
@@ -69,7 +69,7 @@ absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
     if (host.is_earlier_release) earlier.push_back(name);
   }
   if (earlier.empty()) return absl::OkStatus();
-  return Refused(absl::StrCat(
+  return RotationRefused(absl::StrCat(
       "members of an earlier release cannot follow a CA rotation: ", absl::StrJoin(earlier, ", "),
       ". Upgrade them, or remove them with sotto forget"));
 }
@@ -152,7 +152,7 @@ absl::Status CaRotator::ContinueStaged() {
   if (FindCa(*env_.Trust(), fingerprint) == nullptr) {
     // The daemon stopped before it stored the record, or another rotation has finished since.
     const bool is_superseded = !IsYoungest(*staged->certificate(), env_.Trust()->authorities()) ||
-                               ErrorCode(OwnCa().status()) == "ISSUER_NOT_TRUSTED";
+                               ErrorCode(OwnCa().status()) == codes::kIssuerNotTrusted;
     if (is_superseded) {
       staged_.Discard();
       return absl::OkStatus();

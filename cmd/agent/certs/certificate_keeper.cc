@@ -28,7 +28,7 @@ std::string SignerNameOf(const Certificate& certificate, const TrustStore& trust
 }
 
 absl::Status Refused(std::string_view why) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "RENEWAL_REFUSED", why);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kRenewalRefused, why);
 }
 
 absl::Status WithAdvice(const absl::Status& status, std::string_view before,

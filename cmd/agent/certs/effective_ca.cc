@@ -31,7 +31,7 @@ std::string LineFor(const Certificate& replaced) {
 
 absl::Status Damaged(const std::string& path) {
   return CodedError(
-      absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+      absl::StatusCode::kDataLoss, codes::kStateCorrupt,
       path +
           " is damaged. It holds the CA that replaced a compromised one, so this host cannot run "
           "without it. Restore the file, or rejoin with a token from `sotto invite`");

@@ -58,9 +58,9 @@ std::string ReadEvicted(const std::string& state_dir, absl::Status* problem) {
   const std::string path = StateDirectory(state_dir).PathOf(StateFile::kEvicted);
   const absl::StatusOr<std::string> text = ReadPlainFile(path, kBytesMax);
   if (!text.ok()) {
-    *problem = ErrorCode(text.status()) == "FILE_MISSING"
+    *problem = ErrorCode(text.status()) == codes::kFileMissing
                    ? text.status()
-                   : CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+                   : CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
                                 std::string(text.status().message()));
     return ReadCaCopy(state_dir);
   }

@@ -44,7 +44,7 @@ absl::Status SetFormerAside(const std::string& folder, const std::string& name) 
 
 absl::Status CheckIssuedName(std::string_view name) {
   if (name != "ca") return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
                     "the name \"ca\" is reserved for the CA; choose another node name");
 }
 
@@ -59,7 +59,7 @@ absl::Status CheckTrustedAuthority(std::string_view authority_pem, std::string_v
       if (is_below || one->der() == root->der()) return absl::OkStatus();
     }
   }
-  return CodedError(absl::StatusCode::kFailedPrecondition, "ISSUER_NOT_TRUSTED",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kIssuerNotTrusted,
                     "the cluster does not trust this CA, so members would reject what it signs");
 }
 
@@ -96,9 +96,9 @@ absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::st
 
 absl::StatusOr<Issuer> Issuer::Require(const std::string& state_dir, std::string_view ca_pem) {
   absl::StatusOr<Issuer> issuer = OpenTrusted(state_dir, ca_pem);
-  if (issuer.ok() || ErrorCode(issuer.status()) == "ISSUER_NOT_TRUSTED") return issuer;
+  if (issuer.ok() || ErrorCode(issuer.status()) == codes::kIssuerNotTrusted) return issuer;
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "NO_ISSUER",
+      absl::StatusCode::kFailedPrecondition, codes::kNoIssuer,
       absl::StrCat("this node does not have the CA key: ", std::string(issuer.status().message())));
 }
 
@@ -148,7 +148,7 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef above,
                          Certificate::FromPem(authority_.certificate_pem));
   if (above->not_after_unix_s() <= now) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "CERT_EXPIRED",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertExpired,
                       "the CA certificate has expired, so the CA cannot sign certificates");
   }
   SOTTO_ASSIGN_OR_RETURN(const std::string key, PublicKeyOf(request, challenge));
@@ -156,7 +156,7 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
   const CertificateRef last = LastIssued(member.name);
   if (last != nullptr && last->PublicKeyDer() == key) {
     const absl::Status verdict = Judge(*last, member.cluster);
-    if (ErrorCode(verdict) == "CERT_REVOKED") return verdict;
+    if (ErrorCode(verdict) == codes::kCertRevoked) return verdict;
     // A repeated request: the first response was lost or is still in transit.
     if (verdict.ok() && !NeedsRenewal(*last, now)) return last;
   }
@@ -194,7 +194,7 @@ absl::Status Issuer::Judge(const Certificate& certificate, const std::string& cl
 }
 
 bool Issuer::IsRevoked(const Certificate& certificate, const std::string& cluster) const {
-  return ErrorCode(Judge(certificate, cluster)) == "CERT_REVOKED";
+  return ErrorCode(Judge(certificate, cluster)) == codes::kCertRevoked;
 }
 
 }  // namespace sotto

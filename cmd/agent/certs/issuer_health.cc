@@ -7,6 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -58,7 +59,7 @@ void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthN
   const std::string names = IssuerNames(facts);
   if (presence == Presence::kGone ||
       (presence == Presence::kUnknown && (knows_members || facts.contact.is_lost))) {
-    out->push_back({"NO_ISSUER", NoteLevel::kYellow,
+    out->push_back({codes::kNoIssuer, NoteLevel::kYellow,
                     absl::StrCat("no member has the CA key, so nobody can renew certificates, "
                                  "invite hosts or evict members. ",
                                  names.empty() ? "To restore an issuer, "
@@ -69,7 +70,7 @@ void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthN
   const int64_t absent_s = facts.now_unix_s - facts.contact.last_seen_unix_s;
   if (!knows_members || absent_s < kIssuerPatienceS) return;
   out->push_back(
-      {"ISSUER_ABSENT", NoteLevel::kYellow,
+      {codes::kIssuerAbsent, NoteLevel::kYellow,
        absl::StrCat("no issuer (a host with the CA key) has been reachable for more than ",
                     kIssuerPatienceS / kDayS,
                     " days, so certificates are not being renewed. Start the issuer (", names,
@@ -102,7 +103,7 @@ void AddOverdue(const IssuerFacts& facts, Presence presence, std::vector<HealthN
     absl::StrAppend(&text, "Check the clock and `sotto status` there and on an issuer",
                     has_earlier_release ? ". Upgrade members that run an earlier release" : "");
   }
-  out->push_back({"RENEWAL_OVERDUE", NoteLevel::kYellow, text});
+  out->push_back({codes::kRenewalOverdue, NoteLevel::kYellow, text});
 }
 
 }  // namespace
@@ -160,7 +161,7 @@ std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
   std::vector<HealthNote> out;
   if (const std::vector<std::string> names = EvictedIssuers(record); !names.empty()) {
     out.push_back(
-        {"EVICTED_ISSUER", NoteLevel::kYellow,
+        {codes::kEvictedIssuer, NoteLevel::kYellow,
          absl::StrCat("an evicted host still has the CA key (", ListOf(names),
                       "). Its copy can still sign certificates that this "
                       "cluster accepts. Replace the CA: `sotto ca rotate --compromised`")});
@@ -170,7 +171,7 @@ std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
   AddOverdue(facts, presence, &out);
   for (const IssuerEntry& issuer : PendingIssuers(record)) {
     if (FindMember(facts, issuer) == nullptr) continue;
-    out.push_back({"ISSUER_PENDING", NoteLevel::kYellow,
+    out.push_back({codes::kIssuerPending, NoteLevel::kYellow,
                    absl::StrCat(issuer.name, " has not received the CA key yet. ",
                                 ExplainPending(facts, issuer))});
   }

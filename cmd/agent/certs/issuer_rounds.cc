@@ -39,7 +39,7 @@ QueryParams RoundQuery(std::string_view name, std::string payload) {
 }
 
 bool IsThrottled(const absl::Status& status) {
-  return ErrorCode(status) == "EVENT_RATE_LIMITED" || ErrorCode(status) == "QUERY_LIMIT";
+  return ErrorCode(status) == codes::kEventRateLimited || ErrorCode(status) == codes::kQueryLimit;
 }
 
 }  // namespace
@@ -71,7 +71,7 @@ bool IssuerRounds::Step() {
 bool IssuerRounds::RunRound() {
   const absl::StatusOr<Issuer> issuer = context_.OpenIssuer();
   const std::string code = ErrorCode(issuer.status());
-  if (code != std::exchange(open_code_, code) && !issuer.ok() && code != "FILE_MISSING") {
+  if (code != std::exchange(open_code_, code) && !issuer.ok() && code != codes::kFileMissing) {
     env_.Log({LogLevel::kWarn,
               "issuer_unusable",
               {{"code", code}, {"message", std::string(issuer.status().message())}}});
@@ -177,7 +177,7 @@ void IssuerRounds::SignEvictionsAgain(const Issuer& issuer) {
 absl::Status IssuerRounds::Renew(const Issuer& issuer, const Renewal& renewal) {
   const std::string& member = renewal.member;
   if (issuer.IsRevoked(*renewal.present, context_.cluster)) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "CERT_REVOKED",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kCertRevoked,
                       "the certificate of " + member + " was revoked, and is not renewed");
   }
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,

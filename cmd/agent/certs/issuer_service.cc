@@ -219,18 +219,18 @@ absl::StatusOr<IssuerEntry> IssuerService::AdmissionOf(const Issuer& issuer,
   CertificateRef certificate = env_.MemberCertificates()[name];
   if (certificate == nullptr && IsValidMemberName(name)) certificate = issuer.LastIssued(name);
   if (certificate == nullptr) {
-    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+    return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                       absl::StrCat("this node knows no certificate of a member named \"", name,
                                    "\". Check the name, or start that member first"));
   }
   const TrustStoreRef trust = env_.Trust();
   const absl::Status verdict =
       trust->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status();
-  if (ErrorCode(verdict) == "CERT_REVOKED") return verdict;
+  if (ErrorCode(verdict) == codes::kCertRevoked) return verdict;
   const CredentialsRef& authority = issuer.credentials();
   const std::string ca = CaKeyId(*authority->certificate());
   if (FindTrustedCa(*trust, ca) == nullptr || !authority->Sign(name).ok()) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "ISSUER_UNSUPPORTED",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kIssuerUnsupported,
                       "this CA cannot sign the cluster's list of hosts that hold the CA key, so "
                       "its key cannot be sent to another host");
   }
@@ -286,11 +286,11 @@ void IssuerService::AddNotes(std::vector<HealthNote>* notes) const {
   };
   for (HealthNote& note : FindIssuerWarnings(Facts())) notes->push_back(std::move(note));
   if (const absl::Status problem = keeper_.Problem(); !problem.ok()) {
-    warn("RENEWAL_FAILED", MessageOf(problem));
+    warn(codes::kRenewalFailed, MessageOf(problem));
   }
   const MutexLock lock(mutex_);
   if (!round_.blocked_by.empty()) {
-    warn("RENEWAL_BLOCKED",
+    warn(codes::kRenewalBlocked,
          absl::StrCat("no certificate is renewed under the new CA until every live member trusts "
                       "it. Waiting for ",
                       round_.blocked_by,
@@ -299,17 +299,18 @@ void IssuerService::AddNotes(std::vector<HealthNote>* notes) const {
   }
   if (const absl::Status& failure = renewal_problem_.ok() ? round_.failure : renewal_problem_;
       !failure.ok()) {
-    warn("RENEWAL_FAILED", absl::StrCat("this node could not sign a certificate, and will retry: ",
-                                        MessageOf(failure)));
+    warn(codes::kRenewalFailed,
+         absl::StrCat("this node could not sign a certificate, and will retry: ",
+                      MessageOf(failure)));
   }
   if (!key_problem_.ok()) {
-    warn("ISSUER_UNUSABLE",
+    warn(codes::kIssuerUnusable,
          absl::StrCat("this node cannot use its CA key: ", MessageOf(key_problem_),
                       ". Run `sotto issuer add ", context_.name,
                       "` on another host that has the CA key, or `sotto issuer add --replace "
                       "--recovery FILE` here"));
   }
-  if (!write_problem_.ok()) warn("STATE_UNWRITABLE", MessageOf(write_problem_));
+  if (!write_problem_.ok()) warn(codes::kStateUnwritable, MessageOf(write_problem_));
 }
 
 }  // namespace sotto

@@ -43,7 +43,7 @@ absl::Status CheckRenewal(const Certificate& present, const Certificate& offered
                           int64_t now_unix_s) {
   const ValidityPeriod next{offered.not_before_unix_s(), offered.not_after_unix_s()};
   if (is_of_new_ca || IsBetter(next, present, now_unix_s)) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kOutOfRange, "RENEWAL_REFUSED",
+  return CodedError(absl::StatusCode::kOutOfRange, codes::kRenewalRefused,
                     "the new certificate expires no later than the current one");
 }
 

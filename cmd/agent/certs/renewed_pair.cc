@@ -47,7 +47,7 @@ absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std:
                                         std::optional<uid_t> also_owner) {
   const std::string path = RenewedPairPath(state_dir);
   const auto damaged = [&path] {
-    return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", path + " is damaged");
+    return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt, path + " is damaged");
   };
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes read, ReadSecretFile(path, {.also_owner = also_owner}));
   const std::string_view file(reinterpret_cast<const char*>(read.view().data()), read.size());
@@ -58,7 +58,7 @@ absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std:
   if (!text.ends_with('\n') || key == text.npos) return damaged();
   if (text.substr(0, begin) != absl::StrCat(kFor, configured, "\n")) {
     return CodedError(
-        absl::StatusCode::kNotFound, "FILE_MISSING",
+        absl::StatusCode::kNotFound, codes::kFileMissing,
         path + " holds a renewed certificate, but not for the certificate in sync.tls.cert");
   }
   PemPair renewed{std::string(text.substr(begin, key - begin)), std::string(text.substr(key))};

@@ -38,7 +38,7 @@ absl::Status RenewUnderNewCa(const AgentConfig& config) {
   if (chain.empty()) return absl::OkStatus();
   const absl::Status verdict =
       trust->Verify(*chain.front(), chain, CertificateRole::kNode, kAnyTime).status();
-  if (ErrorCode(verdict) != "CERT_UNTRUSTED") return absl::OkStatus();
+  if (ErrorCode(verdict) != codes::kCertUntrusted) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::OpenTrusted(state_dir, cas));
   SOTTO_ASSIGN_OR_RETURN(const std::string request, CreateCertificateRequest(files.key_pem));
   SOTTO_ASSIGN_OR_RETURN(
@@ -102,7 +102,7 @@ TlsMaterial ToMaterial(const TlsFiles& files) {
 absl::Status PrepareIdentity(const AgentConfig& config) {
   const std::string& state_dir = config.node.state_dir;
   if (StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished)) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "REJOIN_UNFINISHED",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kRejoinUnfinished,
                       "the last `sotto join` on this host did not finish");
   }
   // If this fails, the configuration check reports the untrusted certificate.

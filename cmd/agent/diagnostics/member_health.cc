@@ -37,45 +37,45 @@ void Add(Notes& notes, NoteLevel level, std::string_view code, std::string text)
 void AddStanding(const HealthFacts& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.left) {
-    Add(notes, NoteLevel::kYellow, "LEFT",
+    Add(notes, NoteLevel::kYellow, codes::kLeft,
         "this node has left the cluster and no longer sends or receives gossip");
     return;
   }
   if (standing.name_conflict) {
-    Add(notes, NoteLevel::kRed, "NAME_CONFLICT",
+    Add(notes, NoteLevel::kRed, codes::kNameConflict,
         absl::StrCat(
             "another process is using the node name ", s.node,
             ", so this node has stopped gossiping. Stop one of the two, or change node.name"));
   }
   if (standing.isolated) {
-    Add(notes, NoteLevel::kRed, "ISOLATED",
+    Add(notes, NoteLevel::kRed, codes::kIsolated,
         "this node is isolated: no member has replied to it for two probe rounds. Check the "
         "network and the firewall");
   } else if (standing.minority) {
-    Add(notes, NoteLevel::kRed, "MINORITY",
+    Add(notes, NoteLevel::kRed, codes::kMinority,
         "this node sees fewer than half of the known members as alive. It may be on the smaller "
         "side of a network partition");
   }
   if (!standing.announced && !standing.name_conflict && s.up_s > kAnnounceS) {
-    Add(notes, NoteLevel::kYellow, "NOT_ANNOUNCED",
+    Add(notes, NoteLevel::kYellow, codes::kNotAnnounced,
         absl::StrFormat(
             "this node started %.0f s ago and has not announced itself to the cluster yet",
             s.up_s));
   }
   if (standing.health_score >= kHealthScoreNote) {
-    Add(notes, NoteLevel::kYellow, "SLOW_NODE",
+    Add(notes, NoteLevel::kYellow, codes::kSlowNode,
         absl::StrCat(
             "this node is running slowly or losing packets (local health score ",
             standing.health_score,
             " of 8, where 0 is best), so it waits longer before it declares members dead"));
   }
   if (standing.sends_refused > 0) {
-    Add(notes, NoteLevel::kYellow, "SENDS_REFUSED",
+    Add(notes, NoteLevel::kYellow, codes::kSendsRefused,
         absl::StrCat("this host's kernel refuses to send UDP packets to ", standing.sends_refused,
                      " member(s). Check the local firewall and the routes"));
   }
   if (s.key_trouble_s_ago && *s.key_trouble_s_ago < kKeyTroubleS) {
-    Add(notes, NoteLevel::kRed, "KEY_TROUBLE",
+    Add(notes, NoteLevel::kRed, codes::kKeyTrouble,
         absl::StrFormat("this node could not decrypt packets from known members %.0f s ago: they "
                         "use a different cluster key. Compare the keys with `sotto keys status`",
                         *s.key_trouble_s_ago));
@@ -100,22 +100,22 @@ void AddInbound(const HealthFacts& s, Notes& notes) {
   if (standing.isolated || standing.left || standing.name_conflict) return;
   // Why they don't reach it is known already.
   if (std::any_of(notes.begin(), notes.end(),
-                  [](const HealthNote& note) { return note.code == "ADVERTISE_UNREACHED"; })) {
+                  [](const HealthNote& note) { return note.code == codes::kAdvertiseUnreached; })) {
     return;
   }
   const std::string address = AdvertisedOf(*s.view);
   if (standing.inbound == Inbound::kNothing) {
-    Add(notes, NoteLevel::kRed, "ADVERTISE_UNREACHED",
+    Add(notes, NoteLevel::kRed, codes::kAdvertiseUnreached,
         absl::StrCat(
             "no member can reach this node at its advertised address ", address,
             ", over UDP or TCP. Outbound traffic works, but the other members consider this node "
             "dead. Open the port in the firewall, or set gossip.advertise to a reachable address"));
   } else if (standing.inbound == Inbound::kStreamsOnly) {
-    Add(notes, NoteLevel::kYellow, "ADVERTISE_UNREACHED",
+    Add(notes, NoteLevel::kYellow, codes::kAdvertiseUnreached,
         absl::StrCat("no UDP packets from other members arrive at this node's advertised address ",
                      address, ", although TCP connections do. Allow inbound UDP on that port"));
   } else if (!standing.doubted_by.empty()) {
-    Add(notes, NoteLevel::kYellow, "ADVERTISE_UNREACHED",
+    Add(notes, NoteLevel::kYellow, codes::kAdvertiseUnreached,
         absl::StrCat(absl::StrJoin(standing.doubted_by, ", "),
                      " often cannot reach this node at its advertised address ", address,
                      ", over UDP or TCP. Outbound traffic works. Check for a firewall or NAT that "
@@ -126,7 +126,7 @@ void AddInbound(const HealthFacts& s, Notes& notes) {
 void AddBrokenLinks(const HealthFacts& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.relayed.empty() || standing.isolated || standing.left) return;
-  Add(notes, NoteLevel::kYellow, "MEMBER_UNREACHABLE",
+  Add(notes, NoteLevel::kYellow, codes::kMemberUnreachable,
       absl::StrCat("this node cannot reach ", absl::StrJoin(standing.relayed, ", "),
                    " over UDP or TCP, although other members can. Services there stay listed, but "
                    "may be unreachable from this host. Check the routes and firewalls in between"));
@@ -134,10 +134,11 @@ void AddBrokenLinks(const HealthFacts& s, Notes& notes) {
 
 std::string WhyOf(const ContactInfo& contact) {
   const std::string code = ErrorCode(contact.failure);
-  if (contact.failure.ok() || code == "DIAL_TIMEOUT") return "no answer";
-  if (code == "CONTACT_NOT_RESOLVED") return "name not found";
+  if (contact.failure.ok() || code == codes::kDialTimeout) return "no answer";
+  if (code == codes::kContactNotResolved) return "name not found";
   const std::string message(contact.failure.message());
-  if (code != "DIAL_FAILED" && code != "DIAL_UNSENT") return absl::StrCat(code, ": ", message);
+  if (code != codes::kDialFailed && code != codes::kDialUnsent)
+    return absl::StrCat(code, ": ", message);
   // "cannot connect to 10.0.0.2:7950: Connection refused"
   const size_t colon = message.rfind(": ");
   return absl::AsciiStrToLower(colon == std::string::npos ? message : message.substr(colon + 2));
@@ -168,7 +169,7 @@ void AddContacts(const HealthFacts& s, Notes& notes) {
   }
   if (silent.empty()) return;
   const std::string list = absl::StrJoin(silent, ", ");
-  Add(notes, NoteLevel::kYellow, "CONTACTS_UNREACHED",
+  Add(notes, NoteLevel::kYellow, codes::kContactsUnreached,
       is_alone ? absl::StrCat(
                      "this node is alone: it has not reached any of its seed addresses yet: ", list,
                      ". It keeps retrying. If those nodes are running, check the addresses and "
@@ -182,11 +183,11 @@ void AddContacts(const HealthFacts& s, Notes& notes) {
 void AddAwaited(const HealthFacts& s, Notes& notes) {
   const NodeView& view = *s.view;
   const bool is_told = std::any_of(notes.begin(), notes.end(), [](const HealthNote& note) {
-    return note.code == "CONTACTS_UNREACHED";
+    return note.code == codes::kContactsUnreached;
   });
   if (is_told || view.standing.left || view.standing.name_conflict) return;
   if (HasMetOthers(view) || !HasContacts(view)) return;
-  Add(notes, NoteLevel::kNote, "CONTACTS_UNREACHED",
+  Add(notes, NoteLevel::kNote, codes::kContactsUnreached,
       "this node has not reached another member since it started; it keeps retrying its seed "
       "addresses");
 }
@@ -198,7 +199,7 @@ void AddFlapping(const HealthFacts& s, Notes& notes) {
       if (member.name != name || member.claims->addresses.empty()) continue;
       address = ToString(member.claims->addresses.front());
     }
-    Add(notes, NoteLevel::kNote, "MEMBER_FLAPS",
+    Add(notes, NoteLevel::kNote, codes::kMemberFlaps,
         absl::StrCat(name, " is flapping between dead and alive. It advertises ", address,
                      ". Run `sotto status` on ", name,
                      " to see whether other members can reach that address"));
@@ -215,7 +216,7 @@ void AddTopicDelivery(const NodeView& view, Notes& notes) {
     }
   }
   if (names.empty()) return;
-  Add(notes, NoteLevel::kYellow, "MEMBER_UNREACHABLE",
+  Add(notes, NoteLevel::kYellow, codes::kMemberUnreachable,
       absl::StrCat("this node gets no answer over TCP from ", absl::StrJoin(names, ", "),
                    ", so topic messages are delayed or dropped. Allow TCP on the gossip port, and "
                    "test it with `sotto ping ",
@@ -224,7 +225,7 @@ void AddTopicDelivery(const NodeView& view, Notes& notes) {
 
 void AddStore(const HealthFacts& s, Notes& notes) {
   if (s.is_store_ok) return;
-  if (s.store_code == "EVICTED") {
+  if (s.store_code == codes::kEvicted) {
     const bool is_reported = std::ranges::count(notes, s.store_code, &HealthNote::code) > 0;
     if (!is_reported) Add(notes, NoteLevel::kRed, s.store_code, std::string(s.store_message));
     return;
@@ -264,8 +265,8 @@ void AddCertificates(const HealthFacts& s, Notes& notes) {
 // A peer that gave up, or a line that broke, has not been refused. A frame in a stream that does
 // not open has: its key is another one.
 bool IsRefusalOfPeer(const std::string& code) {
-  if (code == "STREAM_FRAME_REFUSED") return true;
-  return code != "TLS_PEER_CLOSED" && !code.starts_with("STREAM_");
+  if (code == codes::kStreamFrameRefused) return true;
+  return code != codes::kTlsPeerClosed && !code.starts_with("STREAM_");
 }
 
 void AddRefusals(const HealthFacts& s, Notes& notes) {
@@ -277,7 +278,7 @@ void AddRefusals(const HealthFacts& s, Notes& notes) {
     if (!IsRefusalOfPeer(refusal.code)) continue;
     ++by_code[refusal.code];
     last = &refusal;
-    if (refusal.code == "TLS_REFUSED_REVOKED") revoked = &refusal;
+    if (refusal.code == codes::kTlsRefusedRevoked) revoked = &refusal;
   }
   if (last == nullptr) return;
   std::string counts;
@@ -287,22 +288,22 @@ void AddRefusals(const HealthFacts& s, Notes& notes) {
   // A stranger may connect to any node. A node that no member accepts has the wrong key or CA.
   const bool is_alone = IsAlone(*s.view);
   const bool is_rejected =
-      by_code.contains("KEY_MISMATCH") || by_code.contains("TLS_REFUSED_UNKNOWN_CA");
+      by_code.contains(codes::kKeyMismatch) || by_code.contains(codes::kTlsRefusedUnknownCa);
   const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
   if (is_cut_off && revoked != nullptr) {
-    Add(notes, NoteLevel::kRed, "EVICTED",
+    Add(notes, NoteLevel::kRed, codes::kEvicted,
         absl::StrCat(
             "this node was evicted from the cluster: its certificate is revoked, according to ",
             revoked->peer));
   }
-  Add(notes, is_alone && is_rejected ? NoteLevel::kYellow : NoteLevel::kNote, "PEERS_REFUSED",
+  Add(notes, is_alone && is_rejected ? NoteLevel::kYellow : NoteLevel::kNote, codes::kPeersRefused,
       absl::StrCat("peer connections rejected in the last 10 minutes: ", counts,
                    "; most recent peer: ", last->peer));
 }
 
 // Names the way back in the notes of a node that the cluster may have locked out.
 void AddRejoinAdvice(const HealthFacts& s, Notes& notes) {
-  const auto is_evicted = [](const HealthNote& note) { return note.code == "EVICTED"; };
+  const auto is_evicted = [](const HealthNote& note) { return note.code == codes::kEvicted; };
   // The eviction guard's note comes first and says more than the one from the refusals.
   const auto first = std::find_if(notes.begin(), notes.end(), is_evicted);
   if (first != notes.end()) {
@@ -310,17 +311,19 @@ void AddRejoinAdvice(const HealthFacts& s, Notes& notes) {
   }
   // After `sotto ca rotate --compromised`, it is the other hosts that must rejoin.
   const bool awaits_others = std::any_of(notes.begin(), notes.end(), [](const HealthNote& note) {
-    return note.code == "CA_REJOIN_PENDING";
+    return note.code == codes::kCaRejoinPending;
   });
   const bool is_locked_out =
       !awaits_others && (IsAlone(*s.view) || s.view->standing.isolated) &&
       std::any_of(s.refusals.begin(), s.refusals.end(), [](const Refusal& refusal) {
-        return refusal.code == "KEY_MISMATCH" || refusal.code == "CERT_UNTRUSTED" ||
-               refusal.code == "TLS_REFUSED_UNKNOWN_CA" || refusal.code == "TLS_REFUSED_EXPIRED";
+        return refusal.code == codes::kKeyMismatch || refusal.code == codes::kCertUntrusted ||
+               refusal.code == codes::kTlsRefusedUnknownCa ||
+               refusal.code == codes::kTlsRefusedExpired;
       });
   for (HealthNote& note : notes) {
-    const bool helps = note.code == "EVICTED" || (note.code == "PEERS_REFUSED" && is_locked_out) ||
-                       (note.code == "CERT_EXPIRED" && note.level == NoteLevel::kRed);
+    const bool helps = note.code == codes::kEvicted ||
+                       (note.code == codes::kPeersRefused && is_locked_out) ||
+                       (note.code == codes::kCertExpired && note.level == NoteLevel::kRed);
     if (!helps || note.text.find("sotto join") != std::string::npos) continue;
     absl::StrAppend(&note.text, note.text.ends_with('.') ? "" : ".",
                     " If this host is locked out, run `sotto invite ", s.node,
@@ -331,12 +334,12 @@ void AddRejoinAdvice(const HealthFacts& s, Notes& notes) {
 void AddViews(const HealthFacts& s, Notes& notes) {
   const NodeView& view = *s.view;
   if (view.views_agree < view.views_known) {
-    Add(notes, NoteLevel::kNote, "VIEWS_DIFFER",
+    Add(notes, NoteLevel::kNote, codes::kViewsDiffer,
         absl::StrCat(view.views_agree, " of ", view.views_known,
                      " recently active members have the same member list as this node"));
   }
   if (view.algorithm == AeadAlgorithm::kAes128Gcm) {
-    Add(notes, NoteLevel::kNote, "KEY_128_BIT",
+    Add(notes, NoteLevel::kNote, codes::kKey128Bit,
         "the cluster key is 128 bits long; `sotto keys rotate` replaces it with a 256-bit key");
   }
 }

@@ -96,7 +96,7 @@ absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member
   SOTTO_ASSIGN_OR_RETURN(const std::string answer, AwaitAnswer(node, name, timeout));
   const std::vector<std::string> times = absl::StrSplit(answer, ' ');
   if (times.size() != 2) {
-    return CodedError(absl::StatusCode::kDeadlineExceeded, "PING_UNANSWERED",
+    return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kPingUnanswered,
                       absl::StrCat(name,
                                    " did not ping this node. It is not another live member, "
                                    "is busy, or runs a release before 0.2.0"));

@@ -63,8 +63,8 @@ bool IsIssuerName(const ClusterRecord& record, const std::string& name) {
 // compared only after TLS has authenticated the peer. An unauthenticated alert has an address as
 // its peer, not a name.
 bool IsLockoutEvidence(const Refusal& refusal) {
-  return refusal.code == "KEY_MISMATCH" ||
-         (refusal.code == "TLS_REFUSED_REVOKED" && IsValidMemberName(refusal.peer));
+  return refusal.code == codes::kKeyMismatch ||
+         (refusal.code == codes::kTlsRefusedRevoked && IsValidMemberName(refusal.peer));
 }
 
 // The node is isolated or has met no member, and an authenticated peer has recently rejected it.
@@ -102,7 +102,7 @@ absl::Status CheckTokenIsNew(const Invitations::Grant& grant, const std::string&
   if (grant.knows_evicted_host || grant.created_unix_ms > EvictedUntilMs(record, name))
     return absl::OkStatus();
   return Refused(
-      "NAME_TAKEN",
+      codes::kNameTaken,
       absl::StrCat("a host named ", name,
                    " was evicted and may have this token. Create a new token with `sotto invite ",
                    name, "`"));
@@ -154,7 +154,7 @@ absl::Status Admissions::CheckSynced(const Applicant& applicant) const {
   if (down == issuers.end()) return absl::OkStatus();
   if (applicant.preshared) {
     if (MayBeLockedOut(env_)) {
-      return Refused("ISSUER_NOT_SYNCED",
+      return Refused(codes::kIssuerNotSynced,
                      "the issuer may be locked out: it reaches no member, and a peer has another "
                      "cluster key or rejects its certificate. Run `sotto status` on the issuer");
     }
@@ -166,7 +166,7 @@ absl::Status Admissions::CheckSynced(const Applicant& applicant) const {
       env_.View()->members.size() > 1) {
     return absl::OkStatus();
   }
-  return Refused("ISSUER_NOT_SYNCED",
+  return Refused(codes::kIssuerNotSynced,
                  absl::StrCat("the issuer has reached no member since it started, and ", down->name,
                               " may have revoked this token in the meantime"));
 }
@@ -180,19 +180,19 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
                                    [&](const MemberInfo& one) { return one.name == name; });
   const bool is_known = member != view->members.end() && member->state != MemberState::kForgotten;
   if (is_known && member->is_self) {
-    return Refused("NAME_TAKEN", absl::StrCat(name, " is the name of the inviting host"));
+    return Refused(codes::kNameTaken, absl::StrCat(name, " is the name of the inviting host"));
   }
   const bool is_same_host =
       applicant.grant.is_for_name && HasKey(applicant.in_use, applicant.previous_key);
   if (is_known && IsLiving(member->state) && !is_same_host) {
-    return Refused("NAME_TAKEN", absl::StrCat("a member named ", name,
-                                              " is alive. If its host is gone, try again when "
-                                              "`sotto members` shows it as dead"));
+    return Refused(codes::kNameTaken, absl::StrCat("a member named ", name,
+                                                   " is alive. If its host is gone, try again when "
+                                                   "`sotto members` shows it as dead"));
   }
   const CertificateRef& last = applicant.last_issued;
   const bool is_revoked = last != nullptr && issuer.IsRevoked(*last, options_.cluster);
   if (is_revoked && HasKey(last, applicant.key)) {
-    return Refused("CERT_REVOKED", "the certificate for this host's private key was revoked");
+    return Refused(codes::kCertRevoked, "the certificate for this host's private key was revoked");
   }
   if (applicant.grant.is_for_name) return NameReuse();
   const TrustStoreRef trust = env_.Trust();
@@ -224,10 +224,10 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
   if ((!is_known || is_evicted) && !has_other_certificate && !is_foreign && !is_issuer) {
     return NameReuse();
   }
-  return Refused("NAME_TAKEN", absl::StrCat("the name ", name,
-                                            " belongs to an existing member. "
-                                            "Only a token from `sotto invite ",
-                                            name, "` can reuse it"));
+  return Refused(codes::kNameTaken, absl::StrCat("the name ", name,
+                                                 " belongs to an existing member. "
+                                                 "Only a token from `sotto invite ",
+                                                 name, "` can reuse it"));
 }
 
 // The host gets no certificate unless this event is sent, so a stolen token is not used unseen.
@@ -236,9 +236,9 @@ absl::Status Admissions::Announce(const std::string& name, const Certificate& ce
   const auto end = env_.Now() + kAnnounceWithin;
   while (true) {
     const absl::Status sent = env_.SendEvent(kAdmittedEvent, text);
-    if (ErrorCode(sent) != "EVENT_RATE_LIMITED") return sent;
+    if (ErrorCode(sent) != codes::kEventRateLimited) return sent;
     if (env_.Now() > end || !env_.Sleep(kAnnouncePause)) {
-      return Refused("JOIN_BUSY", "too many hosts are joining at the same time");
+      return Refused(codes::kJoinBusy, "too many hosts are joining at the same time");
     }
   }
 }
@@ -247,10 +247,11 @@ absl::Status Admissions::Announce(const std::string& name, const Certificate& ce
 absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::JoinRequest& request,
                                                                const std::string& session) {
   if (request.version() != kEnrollVersion) {
-    return Refused("JOIN_VERSION", "the two hosts use different versions of the join protocol");
+    return Refused(codes::kJoinVersion,
+                   "the two hosts use different versions of the join protocol");
   }
   if (!IsValidMemberName(request.name())) {
-    return Refused("MEMBER_NAME_INVALID",
+    return Refused(codes::kMemberNameInvalid,
                    "a node name has 1 to 128 characters from A-Z a-z 0-9 . _ - and starts with a "
                    "letter or a digit");
   }
@@ -260,7 +261,7 @@ absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::Joi
   // Only a host with a known token causes work, or learns anything about this node.
   const absl::Status known =
       invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status();
-  if (ErrorCode(known) == "TOKEN_UNKNOWN") return known;
+  if (ErrorCode(known) == codes::kTokenUnknown) return known;
   SOTTO_RETURN_IF_ERROR(desk_.CheckMayAdmit());
   applicant.record_digest = env_.Trust()->record().Digest();
   SOTTO_RETURN_IF_ERROR(desk_.Reconcile());
@@ -287,14 +288,15 @@ absl::Status Admissions::Supersede(const Issuer& issuer, const Applicant& applic
   const CertificateIdentity member{options_.cluster, CertificateRole::kNode, applicant.guest.name};
   const int64_t until_ms = applicant.reuse.revoke_until_ms;
   if (SupersededUntilMs(env_.Trust()->record(), member.name) != applicant.superseded_ms) {
-    return Refused("NAME_TAKEN", absl::StrCat("another host has just joined as ", member.name));
+    return Refused(codes::kNameTaken,
+                   absl::StrCat("another host has just joined as ", member.name));
   }
   // Release de741cc ignores the entry, and would mistake the new host for the former one.
   if (HasEarlierRelease(*env_.View())) {
     const TrustStoreRef trust = env_.Trust();
     if (trust->evictions().size() >= Evictions::kMax / 2 &&
         trust->evictions().UntilMs(member.name) == 0) {
-      return Refused("EVICTIONS_FULL",
+      return Refused(codes::kEvictionsFull,
                      absl::StrCat("reusing the name ", member.name,
                                   " needs an eviction while a member runs an earlier release, and "
                                   "the list of evicted hosts is half full. Upgrade or forget those "

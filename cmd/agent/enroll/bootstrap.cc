@@ -132,7 +132,7 @@ class WaitingListener final : public WaitingIssuer {
       return absl::OkStatus();
     }
     invite::JoinAnswer answer;
-    answer.set_code("CLUSTER_NOT_CREATED");
+    answer.set_code(codes::kClusterNotCreated);
     answer.set_message("no issuer with a cluster has answered, and " + options_.name +
                        " has no state");
     answer.set_cluster(options_.cluster);
@@ -223,7 +223,7 @@ IssuerSurvey SurveyIssuers(const PresharedToken& token, const std::vector<std::s
 }
 
 absl::Status Unconfirmed(const std::string& issuers) {
-  return CodedError(absl::StatusCode::kUnavailable, "BOOTSTRAP_UNCONFIRMED",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kBootstrapUnconfirmed,
                     "not every issuer has confirmed that it has no state: " + issuers);
 }
 
@@ -255,7 +255,7 @@ absl::Status CheckOtherIssuersEmpty(const PresharedToken& issuer_token,
   const NoSigpipe no_sigpipe;
   const IssuerSurvey survey = SurveyIssuers(issuer_token, issuers, cluster);
   if (survey.has_cluster) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "BOOTSTRAP_OBSOLETE",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kBootstrapObsolete,
                       "this node was interrupted while it created a cluster, and another issuer "
                       "has a cluster now");
   }

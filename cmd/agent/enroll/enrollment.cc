@@ -31,7 +31,7 @@ namespace sotto {
 namespace {
 
 absl::Status BadOption(const char* field, const char* problem) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "OPTIONS_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kOptionsInvalid,
                     absl::StrCat(field, ": ", problem));
 }
 
@@ -143,8 +143,8 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer,
   AgentConfig trusting = config;
   trusting.tls.ca = trusted_ca;
   const absl::Status same = CheckSameCluster(trusting, offer, accept_new_ca);
-  if (ErrorCode(same) == "JOIN_OTHER_CA") {
-    return CodedError(same.code(), "JOIN_OTHER_CA",
+  if (ErrorCode(same) == codes::kJoinOtherCa) {
+    return CodedError(same.code(), codes::kJoinOtherCa,
                       absl::StrCat("the token is for a cluster named ", offer.cluster,
                                    " whose CA this node does not know. If this node ran with the "
                                    "tls options, keep tls.ca set. If your cluster's CA was "
@@ -153,7 +153,7 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer,
   SOTTO_RETURN_IF_ERROR(same);
   if (!offer.gift.store_url.empty() && StoreOptionsOf(config).password.empty()) {
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "STORE_PASSWORD_MISSING",
+        absl::StatusCode::kFailedPrecondition, codes::kStorePasswordMissing,
         absl::StrCat("this cluster uses the database ", RedactStoreUrl(offer.gift.store_url),
                      ", and a token has no password. Set store.password_file and "
                      "start again with the same token"));
@@ -164,9 +164,9 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer,
 // Whether a node has run in the state directory. It may have been sottod. A damaged file counts,
 // so that damage does not switch off the check of the CA.
 bool HasJoined(const AgentConfig& config, const absl::Status& enrollment_file) {
-  if (ErrorCode(enrollment_file) != "FILE_MISSING") return true;
+  if (ErrorCode(enrollment_file) != codes::kFileMissing) return true;
   const auto memory = NodeState::Read(config.node.state_dir, config.node.cluster, config.node.name);
-  return memory.ok() ? memory->boot_number > 0 : ErrorCode(memory.status()) == "STATE_CORRUPT";
+  return memory.ok() ? memory->boot_number > 0 : ErrorCode(memory.status()) == codes::kStateCorrupt;
 }
 
 // `former` is the result of ReadEnrollment.
@@ -176,7 +176,8 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
   const std::string& name = before.node.name;
   if (name.empty()) return BadOption("node.name", "must be set to join with a token");
   // After the first enrollment, the state directory has the current CA, and tls.ca may be outdated.
-  const bool has_given_ca = !options.tls.ca.empty() && ErrorCode(former.status()) == "FILE_MISSING";
+  const bool has_given_ca =
+      !options.tls.ca.empty() && ErrorCode(former.status()) == codes::kFileMissing;
   if (has_given_ca) {
     const absl::Status readable = ReadPemFile(options.tls.ca).status();
     if (!readable.ok()) return WithContext(readable, "tls.ca");
@@ -223,7 +224,7 @@ absl::Status WithNewTokenAdvice(const absl::Status& error, const std::string& re
 // of ReadEnrollment.
 absl::Status WithLostEnrollment(const AgentConfig& config, const absl::Status& read,
                                 const absl::Status& error) {
-  const bool is_missing = ErrorCode(read) == "FILE_MISSING";
+  const bool is_missing = ErrorCode(read) == codes::kFileMissing;
   // After other errors, the token may still be valid.
   if (!absl::StartsWith(ErrorCode(error), "TOKEN_")) return error;
   if (read.ok() || (is_missing && !FileExists(PkiFile(config, "node.crt")))) return error;
@@ -235,7 +236,7 @@ absl::Status WithLostEnrollment(const AgentConfig& config, const absl::Status& r
 }
 
 absl::Status NotEnrolled(const std::string& state_dir, const absl::Status& read) {
-  const bool is_missing = ErrorCode(read) == "FILE_MISSING";
+  const bool is_missing = ErrorCode(read) == codes::kFileMissing;
   const bool is_unfinished =
       read.ok() || (is_missing && FileExists(StateDirectory(state_dir).PathOf(StateFile::kPki) +
                                              "/node.key.join"));
@@ -244,7 +245,7 @@ absl::Status NotEnrolled(const std::string& state_dir, const absl::Status& read)
       : is_missing  ? " holds no enrollment. Start with a token from `sotto invite`"
                     : " has a damaged or unreadable enrollment file. Restore the file, or start "
                       "with a new token from `sotto invite NAME`";
-  return CodedError(absl::StatusCode::kFailedPrecondition, "NOT_ENROLLED",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotEnrolled,
                     absl::StrCat("no token was given, and ", state_dir, advice));
 }
 
@@ -268,7 +269,7 @@ absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
   }
   const AuthorityLock one_enrollment_at_a_time(state_dir);
   if (NodeState::IsInUse(state_dir)) {
-    return CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+    return CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                       "another agent or sottod uses " + state_dir +
                           ". Stop it, or give each node its own node.state_dir");
   }
@@ -324,8 +325,8 @@ absl::Status WithRepairAdvice(const AgentConfig& config, const absl::Status& err
   const bool is_certificate = absl::StartsWith(code, "CERT_") ||
                               absl::StartsWith(error.message(), "sync.tls.") ||
                               absl::StartsWith(error.message(), "tls.");
-  const bool is_database = (code == "DB_CORRUPT" || code == "DB_NOT_A_DATABASE" ||
-                            code == "DB_MISSING" || code == "DB_TABLE_MISSING") &&
+  const bool is_database = (code == codes::kDbCorrupt || code == codes::kDbNotADatabase ||
+                            code == codes::kDbMissing || code == codes::kDbTableMissing) &&
                            config.store.url == OwnStoreUrl(config);
   if (!is_certificate && !is_database) return error;
   return WithNewTokenAdvice(error, "To replace the agent's certificates and keys,");

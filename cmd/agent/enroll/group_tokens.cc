@@ -81,7 +81,7 @@ absl::Status CheckParams(const InviteParams& params) {
       params.ephemeral_s <= kEphemeralMaxS) {
     return absl::OkStatus();
   }
-  return CodedError(absl::StatusCode::kInvalidArgument, "INVITATION_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kInvitationInvalid,
                     "a group token needs a group name of 1 to 40 characters from A-Z a-z 0-9 . _ - "
                     "and no node name. It is valid for at most 36500d, and ephemeral hosts are "
                     "forgotten after at most 1d");
@@ -97,7 +97,7 @@ absl::Status CheckRoom(const ClusterRecord& record, int64_t ends_unix_s, int64_t
   const bool is_over = first_ends_s <= now_unix_s || first.version % kRevisions == kRevokedRevision;
   if (is_over && first_ends_s < ends_unix_s) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kResourceExhausted, "INVITATIONS_FULL",
+      absl::StatusCode::kResourceExhausted, codes::kInvitationsFull,
       absl::StrCat("the cluster has ", entries.size(), " unexpired group tokens. Revoke ",
                    first.subject, ", which expires first, and create a token that outlasts it"));
 }

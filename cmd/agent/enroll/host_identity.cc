@@ -42,7 +42,7 @@ namespace sotto {
 namespace {
 
 absl::Status FileError(const std::string& action, const std::string& path) {
-  return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnwritable,
                     absl::StrCat("cannot ", action, " ", path, ": ", std::strerror(errno)));
 }
 
@@ -161,13 +161,13 @@ bool HasCommonCa(const AgentConfig& config, const Joined& offer) {
   if (!chain.ok() || chain->empty()) return false;
   const absl::Status verdict =
       (*theirs)->Verify(*chain->front(), *chain, CertificateRole::kNode, kAnyTime).status();
-  return verdict.ok() || ErrorCode(verdict) == "CERT_REVOKED";
+  return verdict.ok() || ErrorCode(verdict) == codes::kCertRevoked;
 }
 
 absl::Status CheckWritable(const std::string& directory) {
   SOTTO_RETURN_IF_ERROR(MakeFolders(directory, 0700));
   if (access(directory.c_str(), W_OK) == 0) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFolderUnwritable,
                     absl::StrCat("cannot write to ", directory, ": ", std::strerror(errno)));
 }
 
@@ -199,7 +199,7 @@ void PendingKey::Remove() { unlink(path_.c_str()); }
 absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
                                   PendingKey* key, const JoinOptions& options) {
   absl::StatusOr<Joined> joined = AskToJoin(token, name, key->pem(), kIssuerTimeout, options);
-  if (ErrorCode(joined.status()) != "CERT_REVOKED" || key->is_new()) return joined;
+  if (ErrorCode(joined.status()) != codes::kCertRevoked || key->is_new()) return joined;
   SOTTO_RETURN_IF_ERROR(key->Replace());
   return AskToJoin(token, name, key->pem(), kIssuerTimeout, options);
 }
@@ -247,14 +247,14 @@ absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bo
                     "Nothing was changed on this host.");
   };
   if (offer.cluster != config.node.cluster) {
-    return refuse("JOIN_OTHER_CLUSTER",
+    return refuse(codes::kJoinOtherCluster,
                   absl::StrCat("this host belongs to cluster ", config.node.cluster,
                                ", but the token is for cluster ", offer.cluster));
   }
   if (accept_new_ca || offer.knows_previous_key || HasCommonCa(config, offer)) {
     return absl::OkStatus();
   }
-  return refuse("JOIN_OTHER_CA",
+  return refuse(codes::kJoinOtherCa,
                 absl::StrCat("the token is for a cluster named ", offer.cluster,
                              " whose CA this host does not know. If your cluster's CA was "
                              "replaced, add --new-ca"));
@@ -263,7 +263,7 @@ absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bo
 absl::Status CheckInstallable(const AgentConfig& config, const Joined& offer) {
   const absl::Status state =
       NodeState::Read(config.node.state_dir, config.node.cluster, config.node.name).status();
-  if (ErrorCode(state) != "STATE_CORRUPT") SOTTO_RETURN_IF_ERROR(state);
+  if (ErrorCode(state) != codes::kStateCorrupt) SOTTO_RETURN_IF_ERROR(state);
   SOTTO_RETURN_IF_ERROR(CheckStoreFits(config, offer));
   SOTTO_RETURN_IF_ERROR(CheckWritable(config.node.state_dir));
   for (const std::string& path : {config.tls.key, config.tls.cert, config.tls.ca}) {

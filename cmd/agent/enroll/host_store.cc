@@ -24,7 +24,7 @@ namespace {
 
 absl::Status SettingsDiffer(const std::string& message, const std::string& fix) {
   return WithLine(
-      CodedError(absl::StatusCode::kFailedPrecondition, "JOIN_SETTINGS_DIFFER", message), "do",
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kJoinSettingsDiffer, message), "do",
       fix + ", then run the same command again.");
 }
 
@@ -60,7 +60,7 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
   KeyTable table(database, config.node.cluster);
   const absl::StatusOr<KeyRows> rows = table.Read();
-  if (ErrorCode(rows.status()) != "DB_TABLE_MISSING") {
+  if (ErrorCode(rows.status()) != codes::kDbTableMissing) {
     SOTTO_RETURN_IF_ERROR(rows.status());
     // Several nodes on one machine can share a file or a local server.
     const bool has_other_members =
@@ -114,7 +114,7 @@ absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined&
                          ParseClusterKeyText(joined.gift.key, joined.cluster, policy));
   const absl::StatusOr<bool> replaced = Replace(config, key, policy);
   const std::string code = ErrorCode(replaced.status());
-  const bool is_damaged = code == "DB_CORRUPT" || code == "DB_NOT_A_DATABASE";
+  const bool is_damaged = code == codes::kDbCorrupt || code == codes::kDbNotADatabase;
   return is_damaged && DeleteDefaultStore(config) ? Replace(config, key, policy) : replaced;
 }
 

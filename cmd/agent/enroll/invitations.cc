@@ -40,13 +40,13 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory)
   const std::string path = directory.PathOf(StateFile::kInvitations);
   invite::InvitationBook book;
   const absl::StatusOr<SecretBytes> read = ReadSecretFile(path, {.bytes_max = kBookBytesMax});
-  if (ErrorCode(read.status()) == "FILE_MISSING") return book;
+  if (ErrorCode(read.status()) == codes::kFileMissing) return book;
   SOTTO_RETURN_IF_ERROR(read.status());
   const std::string_view file(reinterpret_cast<const char*>(read->view().data()), read->size());
   const std::string_view bytes = file.substr(0, file.size() - std::min(file.size(), kHashBytes));
   if (file.substr(bytes.size()) != HashOf(bytes) ||
       !book.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "INVITATIONS_CORRUPT",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kInvitationsCorrupt,
                       path +
                           " is corrupt, so this node accepts no join token. Delete the file "
                           "and create new tokens with `sotto invite`");
@@ -170,24 +170,25 @@ absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::stri
   const auto found = std::find_if(all->begin(), all->end(),
                                   [&](const auto& one) { return one.secret_hash() == hash; });
   if (found == all->end()) {
-    return TokenRefused("TOKEN_UNKNOWN", "the inviting host does not recognize this token");
+    return TokenRefused(codes::kTokenUnknown, "the inviting host does not recognize this token");
   }
   if (found->revoked_ends_unix_s() != 0)
-    return TokenRefused("TOKEN_ENDED", "the token was revoked");
+    return TokenRefused(codes::kTokenEnded, "the token was revoked");
   if (now_unix_s >= found->ends_unix_s()) {
-    return TokenRefused("TOKEN_ENDED",
+    return TokenRefused(codes::kTokenEnded,
                         absl::StrCat("the token expired ", (now_unix_s - found->ends_unix_s()) / 60,
                                      " minutes ago"));
   }
   if (!found->name().empty() && found->name() != guest.name) {
-    return TokenRefused("TOKEN_OTHER_NAME", absl::StrCat("the token was issued for ", found->name(),
-                                                         ", not for ", guest.name));
+    return TokenRefused(
+        codes::kTokenOtherName,
+        absl::StrCat("the token was issued for ", found->name(), ", not for ", guest.name));
   }
   if (IsIn(*found, guest)) return &*found;
   if (IsUsedUp(*found)) {
-    return TokenRefused("TOKEN_USED_UP", absl::StrCat("the token is valid for ", found->uses(),
-                                                      found->uses() == 1 ? " host" : " hosts",
-                                                      " and has been used up"));
+    return TokenRefused(codes::kTokenUsedUp, absl::StrCat("the token is valid for ", found->uses(),
+                                                          found->uses() == 1 ? " host" : " hosts",
+                                                          " and has been used up"));
   }
   const bool is_taken = std::any_of(all->begin(), all->end(), [&](const auto& one) {
     return std::any_of(one.guests().begin(), one.guests().end(), [&](const auto& other) {
@@ -195,7 +196,7 @@ absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::stri
     });
   });
   if (is_taken && found->name().empty() && !guest.reuses_name) {
-    return TokenRefused("NAME_TAKEN",
+    return TokenRefused(codes::kNameTaken,
                         absl::StrCat("another host has already joined as ", guest.name));
   }
   return &*found;
@@ -315,7 +316,7 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
   if (params.uses < 1 || params.uses > kUsesMax || params.valid_s < 1 ||
       (addresses.empty() && params.addresses.empty()) ||
       (!params.name.empty() && !IsValidMemberName(params.name))) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "INVITATION_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kInvitationInvalid,
                       absl::StrCat("cannot create the join token: it needs 1 to ", kUsesMax,
                                    " hosts, a positive lifetime, a valid node name or none, and an "
                                    "advertised address on this node"));
@@ -328,7 +329,7 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
       book.invitations().begin(), book.invitations().end(),
       [&](const auto& one) { return one.group().empty() && IsOpen(one, now_unix_s); });
   if (static_cast<size_t>(open) >= kOpenMax) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "INVITATIONS_FULL",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kInvitationsFull,
                       absl::StrCat("this node already has ", open, " unexpired tokens"));
   }
   SOTTO_RETURN_IF_ERROR(AddHostKey(&book, now_unix_s));

@@ -69,7 +69,7 @@ absl::Status CheckClock(const invite::JoinAnswer& answer) {
   }
   if (begin <= now && now < end) return absl::OkStatus();
   const int64_t off = now - answer.unix_s();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "CLOCK_WRONG",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kClockWrong,
                     absl::StrCat("this host's clock is ", std::abs(off) / 86'400, " days ",
                                  off > 0 ? "ahead of" : "behind", " the cluster's"));
 }
@@ -79,11 +79,12 @@ bool IsFinal(const InviteToken& token, const absl::Status& status) {
   if (status.code() != absl::StatusCode::kPermissionDenied) return false;
   const std::string code = ErrorCode(status);
   if (token.is_for_group) {
-    return code == "TOKEN_ENDED" || code == "NAME_TAKEN" || code == "CERT_REVOKED" ||
-           code == "MEMBER_NAME_INVALID";
+    return code == codes::kTokenEnded || code == codes::kNameTaken || code == codes::kCertRevoked ||
+           code == codes::kMemberNameInvalid;
   }
   // One of the token's addresses, such as a private one, may reach a different host from here.
-  return code != "GUEST_WRONG_HOST" && code != "JOIN_BUSY" && code != "ISSUER_NOT_SYNCED";
+  return code != codes::kGuestWrongHost && code != codes::kJoinBusy &&
+         code != codes::kIssuerNotSynced;
 }
 
 // The result of trying each address once.
@@ -119,14 +120,14 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
         round.outcome = std::move(joined);
       } else if (answer.ok() || IsFinal(token, status)) {
         round.outcome = status;
-      } else if (ErrorCode(status) == "JOIN_BUSY") {
+      } else if (ErrorCode(status) == codes::kJoinBusy) {
         round.busy_at = addresses[i];
       } else {
         if (is_refusal) round.refusal = status;
-        round.is_unanswered |= !is_refusal || ErrorCode(status) == "ISSUER_NOT_SYNCED";
+        round.is_unanswered |= !is_refusal || ErrorCode(status) == codes::kIssuerNotSynced;
       }
       why = std::string(status.message());
-      if (ErrorCode(status) == "GUEST_CUT") {
+      if (ErrorCode(status) == codes::kGuestCut) {
         why += " (that host is not an issuer, does not know the token, or is busy)";
       }
     }
@@ -171,12 +172,12 @@ absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& na
     std::this_thread::sleep_for(drawn);
   }
   if (round.busy_at) {
-    return CodedError(absl::StatusCode::kUnavailable, "JOIN_BUSY",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kJoinBusy,
                       absl::StrCat("too many hosts are joining at ", ToString(*round.busy_at)));
   }
   if (!round.refusal.ok()) return round.refusal;
   const bool has_both = !unresolved.empty() && !round.failures.empty();
-  return CodedError(absl::StatusCode::kUnavailable, "JOIN_UNREACHABLE",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kJoinUnreachable,
                     absl::StrCat("cannot reach the inviting host at ", unresolved,
                                  has_both ? "; " : "", round.failures));
 }

@@ -99,7 +99,8 @@ absl::StatusOr<invite::JoinAnswer> Exchange(int fd, const InviteToken& token,
   const bool is_whole = answer.ParseFromString(bytes);
   WipeText(&bytes);
   if (!is_whole) {
-    return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the response is malformed");
+    return CodedError(absl::StatusCode::kUnavailable, codes::kGuestCut,
+                      "the response is malformed");
   }
   return answer;
 }
@@ -115,7 +116,7 @@ absl::StatusOr<std::string> ReadSelector(int fd) {
   if (size == std::ssize(first) && recv(fd, first.data(), first.size(), MSG_DONTWAIT) == size) {
     return first.substr(1);
   }
-  return CodedError(absl::StatusCode::kDeadlineExceeded, "GUEST_TIMEOUT",
+  return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kGuestTimeout,
                     "the joining host sent nothing");
 }
 

@@ -104,7 +104,7 @@ absl::StatusOr<PemPair> JoinServer::HostKeyFor(int fd) {
   SOTTO_ASSIGN_OR_RETURN(const std::string id, internal::ReadSelector(fd));
   SOTTO_ASSIGN_OR_RETURN(PemPair key, handler_.HostKey(id));
   if (!key.key_pem.empty()) return key;
-  return CodedError(absl::StatusCode::kPermissionDenied, "TOKEN_UNKNOWN",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kTokenUnknown,
                     "this node has no such token");
 }
 
@@ -132,7 +132,7 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> JoinServer::ReadRequest(
       GuestChannel::Accept(fd, *host_key, GuestChannel::Clock::now() + kRequestWithin));
   SOTTO_ASSIGN_OR_RETURN(const std::string bytes, channel->Read());
   if (!request->ParseFromString(bytes)) {
-    return CodedError(absl::StatusCode::kUnavailable, "GUEST_CUT", "the request is malformed");
+    return CodedError(absl::StatusCode::kUnavailable, codes::kGuestCut, "the request is malformed");
   }
   return channel;
 }
@@ -151,7 +151,7 @@ void JoinServer::Serve(int fd) {
     invite::JoinAnswer refusal;
     refusal.set_code(ErrorCode(answer.status()));
     // The host would take an answer without a code for an admission.
-    if (refusal.code().empty()) refusal.set_code("INTERNAL");
+    if (refusal.code().empty()) refusal.set_code(codes::kInternal);
     refusal.set_message(std::string(answer.status().message()));
     record.fields.emplace_back("code", refusal.code());
     record.fields.emplace_back("message", refusal.message());

@@ -40,7 +40,7 @@ LastHost LastHostOf(const NameFacts& facts) {
 }
 
 absl::Status Taken(const std::string& message) {
-  return CodedError(absl::StatusCode::kPermissionDenied, "NAME_TAKEN", message);
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kNameTaken, message);
 }
 
 absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
@@ -58,7 +58,7 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
   }
   if (facts.is_cut_off) {
     return CodedError(
-        absl::StatusCode::kPermissionDenied, "ISSUER_NOT_SYNCED",
+        absl::StatusCode::kPermissionDenied, codes::kIssuerNotSynced,
         absl::StrCat("the issuer is isolated or in the minority, so it cannot tell whether a host "
                      "named ",
                      name, " is still running"));

@@ -59,7 +59,7 @@ absl::StatusOr<PresharedToken> PresharedToken::Derive(std::string_view secret, J
   const absl::string_view text = absl::StripAsciiWhitespace({secret.data(), secret.size()});
   if (text.size() < kJoinSecretBytesMin ||
       std::set<char>(text.begin(), text.end()).size() < kDistinctCharactersMin) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "JOIN_SECRET_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kJoinSecretInvalid,
                       "the secret is too short or is not random");
   }
   const std::span<const uint8_t> bytes = BytesOf(std::string_view(text.data(), text.size()));

@@ -46,7 +46,7 @@ absl::Status RevokeReplaced(AgentEnv& env, const Issuer& issuer, const Certifica
   if (trust->evictions().size() >= Evictions::kMax &&
       trust->evictions().UntilMs(member.name) == 0) {
     return CodedError(
-        absl::StatusCode::kResourceExhausted, "EVICTIONS_FULL",
+        absl::StatusCode::kResourceExhausted, codes::kEvictionsFull,
         absl::StrCat("the former certificate of ", member.name,
                      " cannot be revoked because the cluster's list of evicted hosts is full"));
   }
@@ -86,7 +86,7 @@ absl::Status AwaitStoredEviction(AgentEnv& env, const std::string& state_dir,
     }
     if (env.Now() >= end || !env.Sleep(kStorePoll)) break;
   }
-  return CodedError(absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
                     absl::StrCat("the inviting host cannot store the revocation of the former ",
                                  "certificate of ", member.name, " in ", state_dir));
 }

@@ -56,7 +56,7 @@ std::string Checksum(std::string_view bytes) {
 }
 
 absl::Status Incomplete() {
-  return CodedError(absl::StatusCode::kInvalidArgument, "TOKEN_INCOMPLETE",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kTokenIncomplete,
                     "the token is truncated or mistyped");
 }
 
@@ -129,7 +129,7 @@ absl::StatusOr<InviteToken> ParseToken(std::string_view text) {
   const std::string word = absl::AsciiStrToLower(
       std::string(absl::StripAsciiWhitespace(absl::string_view(text.data(), text.size()))));
   if (!word.starts_with(kTokenPrefix)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "TOKEN_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kTokenInvalid,
                       absl::StrCat("a join token starts with ", std::string(kTokenPrefix)));
   }
   const std::string bytes = Decode(std::string_view(word).substr(kTokenPrefix.size()));

@@ -28,7 +28,7 @@ namespace {
 constexpr std::chrono::milliseconds kIssuersConfirmWithin{1'500};
 
 absl::Status InvalidToken(const std::string& message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "INVITATION_INVALID", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kInvitationInvalid, message);
 }
 
 // This node's first address, those of the other live issuers, then its other addresses.
@@ -147,7 +147,7 @@ absl::StatusOr<UnconfirmedIssuers> TokenDesk::Revoke(const std::string& id) {
   SOTTO_RETURN_IF_ERROR(Reconcile());
   SOTTO_ASSIGN_OR_RETURN(const bool is_known, invitations_.End(id, env_.UnixS()));
   if (!is_known) {
-    return CodedError(absl::StatusCode::kNotFound, "TOKEN_UNKNOWN",
+    return CodedError(absl::StatusCode::kNotFound, codes::kTokenUnknown,
                       "this issuer has no token with that id; `sotto invite --list` shows the ids");
   }
   SOTTO_RETURN_IF_ERROR(Reconcile());

@@ -61,7 +61,7 @@ absl::StatusOr<InviteToken> FindToken(std::string_view text) {
     const std::optional<InviteToken> token = TokenAt(letters, at + kTokenMark.size());
     if (!token.has_value()) continue;
     if (found.has_value() && found != token) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "TOKEN_INVALID",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kTokenInvalid,
                         "the text contains several different join tokens");
     }
     found = token;

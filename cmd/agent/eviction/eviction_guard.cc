@@ -71,7 +71,7 @@ EvictionGuard::EvictionGuard(AgentEnv* env, TokenDesk* tokens, std::string name,
 
 absl::Status EvictionGuard::DatabaseRefusal() const {
   if (!self_.is_evicted() || self_.RejectedBy().empty()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kEvicted,
                     absl::StrCat(name_, " has been evicted, so it no longer uses the database"));
 }
 
@@ -112,7 +112,8 @@ void EvictionGuard::Update() {
     env_.Log({LogLevel::kInfo, "node_accepted_again", {}});
     return;
   }
-  env_.Log({LogLevel::kError, "node_evicted", {{"code", "EVICTED"}, {"message", EvictedText()}}});
+  env_.Log(
+      {LogLevel::kError, "node_evicted", {{"code", codes::kEvicted}, {"message", EvictedText()}}});
   wake_();
 }
 
@@ -168,7 +169,7 @@ absl::Status EvictionGuard::CheckMayAdmit() {
   const MutexLock lock(mutex_);
   if (!self_.is_evicted() && (is_answered || self_.RejectedBy().empty())) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "ISSUER_EVICTED",
+      absl::StatusCode::kFailedPrecondition, codes::kIssuerEvicted,
       absl::StrCat(name_, " has been evicted, so it issues no tokens and admits no hosts"));
 }
 
@@ -198,18 +199,18 @@ std::string EvictionGuard::EvictedText() const {
 std::vector<HealthNote> EvictionGuard::Notes() const {
   const MutexLock lock(mutex_);
   std::vector<HealthNote> notes;
-  if (self_.is_evicted()) notes.push_back({"EVICTED", NoteLevel::kRed, EvictedText()});
+  if (self_.is_evicted()) notes.push_back({codes::kEvicted, NoteLevel::kRed, EvictedText()});
   if (!store_status_.ok()) {
-    notes.push_back({"STATE_UNWRITABLE", NoteLevel::kYellow,
+    notes.push_back({codes::kStateUnwritable, NoteLevel::kYellow,
                      absl::StrCat(name_, " cannot store whether it is evicted, and keeps trying: ",
                                   store_status_.message())});
   }
-  if (ErrorCode(token_status_) == "INVITATIONS_CORRUPT") {
+  if (ErrorCode(token_status_) == codes::kInvitationsCorrupt) {
     notes.push_back(
-        {"INVITATIONS_CORRUPT", NoteLevel::kYellow, std::string(token_status_.message())});
+        {codes::kInvitationsCorrupt, NoteLevel::kYellow, std::string(token_status_.message())});
   } else if (!token_status_.ok()) {
     notes.push_back(
-        {"TOKENS_NOT_REVOKED", NoteLevel::kYellow,
+        {codes::kTokensNotRevoked, NoteLevel::kYellow,
          absl::StrCat(name_, " cannot update its join tokens (", token_status_.message(),
                       "). It keeps trying and admits no hosts until then. Check `df ", state_dir_,
                       "` and the directory's permissions")});

@@ -22,14 +22,14 @@ namespace {
 constexpr std::chrono::milliseconds kConfirmWithin{1'500};
 
 absl::Status Invalid(const std::string& message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "EVICTION_INVALID", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kEvictionInvalid, message);
 }
 
 absl::Status CheckLines(const std::string& lines, const std::string& name, const TrustStore& trust,
                         int64_t admitted_ms) {
   const Evictions& known = trust.evictions();
   if (known.size() >= Evictions::kMax && known.UntilMs(name) == 0) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "EVICTIONS_FULL",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kEvictionsFull,
                       absl::StrCat(known.size(), " hosts are evicted already, which is the limit"));
   }
   Evictions told;
@@ -94,13 +94,13 @@ absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyContext& keys, const std:
   const std::string eviction = trust->evictions().LineOf(order.name);
   const bool is_new = !order.check && !order.access_removed;
   if (!is_new && eviction.empty()) {
-    return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+    return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                       absl::StrCat("no host named ", order.name, " was evicted"));
   }
   if (order.check)
     return eviction + trust->record().LineOf(ClusterRecord::kRemovalKind, order.name);
   if (is_new && order.name == keys.options.node) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "MEMBER_IS_SELF",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kMemberIsSelf,
                       "a node cannot evict itself. Run the command on another member");
   }
   SOTTO_RETURN_IF_ERROR(CheckClock(env));
@@ -148,7 +148,7 @@ absl::Status Evictor::Forget(const std::string& name) {
   const bool was_counted = parts_.keys.context().roster.Get().Knows(name);
   const absl::Status status = env_.Forget(name);
   // A host that the member table lacks may still have a row that keeps a key in use.
-  if (!status.ok() && ErrorCode(status) != "MEMBER_UNKNOWN") return status;
+  if (!status.ok() && ErrorCode(status) != codes::kMemberUnknown) return status;
   const absl::StatusOr<bool> had_row = parts_.keys.Forget(name);
   const bool was_awaited = parts_.stop_awaiting(name);
   if (!status.ok() && !was_counted) {
@@ -171,7 +171,7 @@ absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
   absl::Status status = Forget(name);
   KnownHosts::Announced announced;
   if (!is_alive && IsValidMemberName(name)) announced = parts_.hosts.AnnounceForgotten(name);
-  if (status.ok() || (announced.was_known && ErrorCode(status) == "MEMBER_UNKNOWN")) {
+  if (status.ok() || (announced.was_known && ErrorCode(status) == codes::kMemberUnknown)) {
     return announced.is_understood;
   }
   return status;
@@ -194,7 +194,7 @@ absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
   if (order.check) return outcome;
   // The eviction stands even if a step below fails, so a failure is only logged.
   const absl::Status forgotten = Forget(order.name);
-  if (!forgotten.ok() && ErrorCode(forgotten) != "MEMBER_UNKNOWN") {
+  if (!forgotten.ok() && ErrorCode(forgotten) != codes::kMemberUnknown) {
     env_.Log({LogLevel::kWarn,
               "evicted_not_forgotten",
               {{"member", order.name},

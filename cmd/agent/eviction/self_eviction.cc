@@ -23,7 +23,7 @@ constexpr char kDamaged[] = "damaged";
 SelfEviction::SelfEviction(const std::string& state_dir, std::string admission)
     : admission_(std::move(admission)) {
   const absl::StatusOr<std::string> body = StateDirectory(state_dir).Read(StateFile::kRevoked);
-  if (ErrorCode(body.status()) == "FILE_MISSING") return;
+  if (ErrorCode(body.status()) == codes::kFileMissing) return;
   stored_text_ = body.value_or(kDamaged);
   is_evicted_ = is_file_damaged_ = !body.ok();
   const std::vector<std::string> lines = absl::StrSplit(stored_text_, '\n');
@@ -52,7 +52,7 @@ void SelfEviction::Update(const NodeView& view, const std::vector<Refusal>& refu
   for (const Refusal& refusal : refusals) {
     // The peer is an address unless TLS has authenticated it.
     const bool is_member = IsValidMemberName(refusal.peer);
-    if (refusal.code == "TLS_REFUSED_REVOKED" && is_member && is_recent(refusal.unix_ms)) {
+    if (refusal.code == codes::kTlsRefusedRevoked && is_member && is_recent(refusal.unix_ms)) {
       if (std::max(evictions.UntilMs(refusal.peer), admitted_unix_ms_) >= refusal.unix_ms) continue;
       const auto [known, is_new] = rejections_.try_emplace(refusal.peer);
       if (is_new) known->second.first_unix_ms = refusal.unix_ms;

@@ -183,7 +183,7 @@ milliseconds DiscoveryKeeper::Turn() {
 
 absl::Status DiscoveryKeeper::WithTable(const std::function<absl::Status()>& work) {
   const absl::Status status = work();
-  if (ErrorCode(status) != "DB_TABLE_MISSING") return status;
+  if (ErrorCode(status) != codes::kDbTableMissing) return status;
   SOTTO_RETURN_IF_ERROR(EnsureSchema(*database_, In(kCallDeadline)));
   return work();
 }
@@ -233,7 +233,7 @@ void DiscoveryKeeper::Look(const NodeView& view, int dials) {
 }
 
 void DiscoveryKeeper::Note(std::string_view doing, const absl::Status& status, absl::Status* held) {
-  if (ErrorCode(status) == "EVICTED") return;  // health reports the eviction itself
+  if (ErrorCode(status) == codes::kEvicted) return;  // health reports the eviction itself
   std::string before;
   {
     const std::lock_guard lock(mutex_);

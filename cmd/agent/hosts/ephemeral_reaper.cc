@@ -82,7 +82,7 @@ void EphemeralReaper::ForgetOneAbsent() {
   if (std::ranges::find(view->members, name, &MemberInfo::name) != view->members.end()) return;
   const absl::Status status = forget_(name);
   // It is unknown if it was forgotten before this start.
-  if (ErrorCode(status) != "MEMBER_UNKNOWN") Log(name, status);
+  if (ErrorCode(status) != codes::kMemberUnknown) Log(name, status);
 }
 
 void EphemeralReaper::Log(const std::string& name, const absl::Status& status) const {

@@ -282,7 +282,7 @@ void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) co
   }
   if (live.size() >= dead.size()) return;
   notes->push_back(
-      {"MINORITY", NoteLevel::kRed,
+      {codes::kMinority, NoteLevel::kRed,
        absl::StrCat(
            "this node sees ", dead.size(), " of the ", live.size() + dead.size(),
            " known members as dead. It may be on the smaller side of a network partition")});

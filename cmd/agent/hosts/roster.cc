@@ -34,7 +34,7 @@ Roster::Roster(Options options) : options_(std::move(options)) {
       is_new_ = hosts_.empty();
       return;
     }
-    if (ErrorCode(body.status()) != "FILE_MISSING") damage_ = body.status();
+    if (ErrorCode(body.status()) != codes::kFileMissing) damage_ = body.status();
   }
   for (const auto& [name, absent_ms] : options_.peers) hosts_[name].absent_ms = absent_ms;
 }

@@ -27,7 +27,7 @@ absl::StatusOr<KeyRows> ReadRowsForAdmission(Database& database, const std::stri
     return absl::OkStatus();
   };
   absl::Status status = database.Transact(SqlMode::kRead, read, deadline);
-  if (ErrorCode(status) == "DB_TABLE_MISSING" || IsNotAllowed(status)) {
+  if (ErrorCode(status) == codes::kDbTableMissing || IsNotAllowed(status)) {
     has_tables = false;
     status = database.Transact(SqlMode::kRead, read, deadline);
   }
@@ -51,7 +51,7 @@ bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const KeyAgent& ag
 absl::Status CheckDatabaseForNewHost(Database& database, const KeyAgent& agent,
                                      const KekRingRef& keks) {
   const auto refuse = [](const std::string& why) {
-    return CodedError(absl::StatusCode::kUnavailable, "ISSUER_NOT_SYNCED",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
                       why + ". The token is still valid");
   };
   const NodeKeys ring = agent.ring();  // first, so that a concurrent rotation is no rollback
@@ -86,7 +86,7 @@ absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& ag
   const NodeKeys ring = agent.ring();
   const NodeKey* sealing = ring.Find(ring.sealing);
   if (sealing == nullptr) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_MISSING",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMissing,
                       "the inviting host has no cluster key");
   }
   gift.key = EncodeBase64(sealing->key->secret().view());

@@ -104,7 +104,7 @@ KeyState NodeKeys::StateOf(const NodeKey& key) const {
 absl::Status SelfTestKey(const ClusterKey& key) {
   const auto failed = [&key](std::string_view why) {
     return CodedError(
-        StatusCode::kInternal, "KEY_SELF_TEST",
+        StatusCode::kInternal, codes::kKeySelfTest,
         absl::StrCat("the key ", ToString(key.id()), " cannot be used: ", std::string(why)));
   };
   SOTTO_ASSIGN_OR_RETURN(const ProcessIdentityRef from,
@@ -339,7 +339,7 @@ absl::StatusOr<NodeKey> KeyAgent::OpenRow(const KeyRow& row) const {
   ClusterKeyRef key = *std::move(opened);
   if (held != nullptr && !(held->key->secret() == key->secret())) {
     return CodedError(
-        StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+        StatusCode::kAlreadyExists, codes::kKeyIdCollision,
         absl::StrCat("the cluster key of generation ", row.generation, " has the fingerprint ",
                      ToString(row.id), " of a different key that this node holds"));
   }
@@ -355,18 +355,18 @@ absl::StatusOr<NodeKey> KeyAgent::OpenRow(const KeyRow& row) const {
 // a PREPARED one, where the node has sealed with that before.
 absl::StatusOr<const KeyRow*> KeyAgent::BaseOf(const KeyRows& rows) const {
   if (rows.keys.empty()) {
-    return CodedError(StatusCode::kNotFound, "KEY_TABLE_EMPTY",
+    return CodedError(StatusCode::kNotFound, codes::kKeyTableEmpty,
                       "the table ClusterKeys has no key for this cluster");
   }
   const auto live = std::count_if(rows.keys.begin(), rows.keys.end(), IsLive);
   if (static_cast<size_t>(live) > kLiveRowsMax) {
-    return CodedError(StatusCode::kDataLoss, "KEY_TABLE_MALFORMED",
+    return CodedError(StatusCode::kDataLoss, codes::kKeyTableMalformed,
                       absl::StrCat("the database table ClusterKeys has ", live,
                                    " keys in use, but sotto keeps at most ", kStoredKeysMax));
   }
   const KeyRow* active = rows.active();
   if (active == nullptr) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEY_STATE",
+    return CodedError(StatusCode::kFailedPrecondition, codes::kKeyState,
                       "the table ClusterKeys must have exactly one ACTIVE key for this cluster");
   }
   if (IsBehind(rows, generation_seen_)) return Rollback(rows, generation_seen_);
@@ -394,7 +394,7 @@ absl::StatusOr<NodeKey> KeyAgent::OpenBase(const KeyRow& base, const KeyRows& ro
 }
 
 absl::Status KeyAgent::Returns(uint64_t generation, KeyId id) {
-  return CodedError(StatusCode::kFailedPrecondition, "KEY_RETURNS",
+  return CodedError(StatusCode::kFailedPrecondition, codes::kKeyReturns,
                     absl::StrCat("the cluster key of generation ", generation, " (", ToString(id),
                                  ") was removed and cannot be used again"));
 }
@@ -411,7 +411,7 @@ absl::Status KeyAgent::Fit(NodeKeys* ring) {
         });
     if (oldest == ring->keys.rend()) {
       return CodedError(
-          StatusCode::kResourceExhausted, "KEY_RING_FULL",
+          StatusCode::kResourceExhausted, codes::kKeyRingFull,
           absl::StrCat("this node already holds ", Keyring::kKeysMax, " keys, which is the limit"));
     }
     ring->keys.erase(std::next(oldest).base());
@@ -506,7 +506,7 @@ absl::Status KeyAgent::JudgeRows(const KeyRows& rows, NodeKeys* next, std::strin
   for (const KeyRow& row : rows.keys) {
     if (!IsLive(row) || &row == base) continue;
     if (destroyed_.contains(row.id)) {
-      if (row.state == KeyState::kPrepared) *trouble = "KEY_RETURNS";
+      if (row.state == KeyState::kPrepared) *trouble = codes::kKeyReturns;
       continue;
     }
     absl::StatusOr<NodeKey> key = OpenRow(row);
@@ -516,7 +516,8 @@ absl::Status KeyAgent::JudgeRows(const KeyRows& rows, NodeKeys* next, std::strin
     }
     if (trouble->empty()) *trouble = ErrorCode(key.status());
     const NodeKey* held = ring_.Find(row.id);
-    if (held != nullptr && ErrorCode(key.status()) != "KEY_RETURNS") next->keys.push_back(*held);
+    if (held != nullptr && ErrorCode(key.status()) != codes::kKeyReturns)
+      next->keys.push_back(*held);
   }
   KeepProvisional(rows, next);
   const NodeKey* sealing = next->Find(ring_.sealing);

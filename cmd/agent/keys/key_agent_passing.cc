@@ -41,13 +41,13 @@ absl::Status KeyAgent::CheckTaken(const ClusterKey& key, bool* held) const {
   if (const NodeKey* own = ring_.Find(key.id())) {
     *held = own->key->secret() == key.secret();
     if (*held) return absl::OkStatus();
-    return CodedError(StatusCode::kAlreadyExists, "KEY_ID_COLLISION",
+    return CodedError(StatusCode::kAlreadyExists, codes::kKeyIdCollision,
                       absl::StrCat("a member offered a cluster key that differs from this node's "
                                    "key with the same fingerprint ",
                                    ToString(key.id())));
   }
   if (!refused_.contains(key.id())) return absl::OkStatus();
-  return CodedError(StatusCode::kFailedPrecondition, "KEY_NOT_IN_STORE",
+  return CodedError(StatusCode::kFailedPrecondition, codes::kKeyNotInStore,
                     absl::StrCat("a member offered the key ", ToString(key.id()),
                                  ", which is not in this node's database"));
 }
@@ -56,24 +56,24 @@ absl::Status KeyAgent::Take(std::string_view wrapped, const Admit& admit) {
   const std::lock_guard lock(mutex_);
   if (IsPassedKey(wrapped)) return TakePassed(wrapped, admit);
   if (!IsWrappedKey(wrapped)) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEY_PLAIN_REFUSED",
+    return CodedError(StatusCode::kFailedPrecondition, codes::kKeyPlainRefused,
                       "a member offered an unencrypted key");
   }
   SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, UnwrapKey(wrapped, cluster_, policy_.keks.get(),
                                                       {.allow_weak = policy_.allow_weak}));
   bool held = false;
   const absl::Status usable = CheckTaken(*key, &held);
-  if (held || (!usable.ok() && ErrorCode(usable) != "KEY_NOT_IN_STORE")) return usable;
+  if (held || (!usable.ok() && ErrorCode(usable) != codes::kKeyNotInStore)) return usable;
   if (key->generation() <= ring_.sealing_generation()) {
     return CodedError(
-        StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+        StatusCode::kFailedPrecondition, codes::kKeyRollback,
         absl::StrCat("a member offered a cluster key of generation ", key->generation(),
                      ", but this node already encrypts with a key at least as new, generation ",
                      ring_.sealing_generation()));
   }
   if (key->generation() > table_newest_ + kTakenAheadMax) {
     return CodedError(
-        StatusCode::kFailedPrecondition, "KEY_AHEAD",
+        StatusCode::kFailedPrecondition, codes::kKeyAhead,
         absl::StrCat("a member offered a cluster key of generation ", key->generation(),
                      ", too far ahead of the newest key in this node's database, generation ",
                      table_newest_));
@@ -282,7 +282,7 @@ absl::Status KeyAgent::TakePassed(std::string_view text, const Admit& admit) {
   const KeyLineage::Rank rank{key->generation(), key->id()};
   if (rank.number > std::max(own.number, lineage_.highest()) + kNumberAheadMax) {
     return CodedError(
-        StatusCode::kFailedPrecondition, "KEY_AHEAD",
+        StatusCode::kFailedPrecondition, codes::kKeyAhead,
         absl::StrCat("a member offered a cluster key with sequence number ", rank.number,
                      ", too far ahead of this node's key number ", own.number));
   }

@@ -101,7 +101,7 @@ bool IsRing(const std::vector<CachedKey>& keys) {
 }
 
 absl::Status Corrupt(const std::string& path, std::string_view why) {
-  return CodedError(StatusCode::kDataLoss, "KEY_CACHE_CORRUPT",
+  return CodedError(StatusCode::kDataLoss, codes::kKeyCacheCorrupt,
                     absl::StrCat(path, ": the key cache is damaged: ",
                                  absl::string_view(why.data(), why.size())));
 }
@@ -109,11 +109,11 @@ absl::Status Corrupt(const std::string& path, std::string_view why) {
 absl::StatusOr<std::string> ReadCacheText(const std::string& path) {
   const absl::StatusOr<SecretBytes> bytes = ReadSecretFile(path, {.bytes_max = kCacheBytesMax});
   const std::string code = ErrorCode(bytes.status());
-  if (code == "FILE_MISSING") {
-    return CodedError(StatusCode::kNotFound, "KEY_CACHE_MISSING",
+  if (code == codes::kFileMissing) {
+    return CodedError(StatusCode::kNotFound, codes::kKeyCacheMissing,
                       absl::StrCat(path, ": the key cache does not exist yet"));
   }
-  if (code == "FILE_TOO_LONG") return Corrupt(path, "the file is too large");
+  if (code == codes::kFileTooLong) return Corrupt(path, "the file is too large");
   if (!bytes.ok()) return bytes.status();
   return std::string(bytes->view().begin(), bytes->view().end());
 }
@@ -126,13 +126,14 @@ absl::StatusOr<SecretBytes> OpenBox(const std::string& path, const Head& head,
   const Kek* const kek = keks.Find(*id);
   if (kek == nullptr) {
     return CodedError(
-        StatusCode::kFailedPrecondition, "KEK_MISSING",
+        StatusCode::kFailedPrecondition, codes::kKekMissing,
         absl::StrCat(path, ": the key cache is encrypted with the key-encryption key ", head.kek,
                      ", which this node does not have"));
   }
   absl::StatusOr<SecretBytes> text =
       OpenUnderKek(*kek, KekUse::kKeyCache, {head.cluster, head.node, head.kek}, box->view());
-  if (ErrorCode(text.status()) == "KEY_CORRUPT") return Corrupt(path, "it cannot be decrypted");
+  if (ErrorCode(text.status()) == codes::kKeyCorrupt)
+    return Corrupt(path, "it cannot be decrypted");
   if (!text.ok()) return WithContext(text.status(), path);
   return text;
 }
@@ -140,13 +141,13 @@ absl::StatusOr<SecretBytes> OpenBox(const std::string& path, const Head& head,
 absl::Status CheckAge(const std::string& path, int64_t written, int64_t now) {
   if (written > now + kFutureSecondsMax) {
     return CodedError(
-        StatusCode::kFailedPrecondition, "KEY_CACHE_TOO_OLD",
+        StatusCode::kFailedPrecondition, codes::kKeyCacheTooOld,
         absl::StrCat(path, ": the key cache has a timestamp ", (written - now) / 3600,
                      " hours in the future, so its age is unknown; check this host's clock"));
   }
   if (now - written > kKeyCacheAgeMaxSeconds) {
     return CodedError(
-        StatusCode::kFailedPrecondition, "KEY_CACHE_TOO_OLD",
+        StatusCode::kFailedPrecondition, codes::kKeyCacheTooOld,
         absl::StrCat(path, ": the key cache is ", (now - written) / 86'400,
                      " days old; the limit in days is ", kKeyCacheAgeMaxSeconds / 86'400));
   }
@@ -186,7 +187,7 @@ absl::Status WriteKeyCache(const KeyCachePlace& place, const KekRing& keks, cons
   const absl::Status written =
       StateDirectory(place.folder).WriteBytes(StateFile::kKeyCache, Format(head));
   if (written.ok()) return written;
-  return CodedError(written.code(), "KEY_CACHE_UNWRITABLE",
+  return CodedError(written.code(), codes::kKeyCacheUnwritable,
                     absl::StrCat("cannot write the key cache: ", written.message()));
 }
 
@@ -197,7 +198,7 @@ absl::StatusOr<KeyCache> ReadKeyCache(const KeyCachePlace& place, const KekRing&
   const std::optional<Head> head = ParseHead(text);
   if (!head.has_value()) return Corrupt(path, "its format or checksum is wrong");
   if (head->cluster != place.cluster || head->node != place.node) {
-    return CodedError(StatusCode::kFailedPrecondition, "KEY_CACHE_OTHER_NODE",
+    return CodedError(StatusCode::kFailedPrecondition, codes::kKeyCacheOtherNode,
                       absl::StrCat(path, ": the key cache belongs to node \"", head->node,
                                    "\" in cluster \"", head->cluster, "\", but this is node \"",
                                    place.node, "\" in cluster \"", place.cluster, "\""));

@@ -21,7 +21,7 @@ Roster::Options WithClock(Roster::Options options, KeyHost* host) {
 void StatusLog::Report(KeyHost& host, std::string_view event, const absl::Status& status,
                        LogLevel level) {
   std::string code = ErrorCode(status);
-  if (!status.ok() && code.empty()) code = "INTERNAL";
+  if (!status.ok() && code.empty()) code = codes::kInternal;
   if (code == std::exchange(code_, code) || status.ok()) return;
   host.Log({level,
             std::string(event),
@@ -117,7 +117,7 @@ void KeyContext::WarnIfRowShared(const KeyRows& rows) const {
   if (CheckOwnTable(rows).ok() || agent->policy().keks != nullptr) return;
   host.Log({LogLevel::kWarn,
             "shared_row_changed",
-            {{"code", "SYSTEMS_SHARED"},
+            {{"code", codes::kSystemsShared},
              {"row", rows.row},
              {"message", "the row has a new key. Restart any other program that reads it"}}});
 }

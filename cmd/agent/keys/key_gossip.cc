@@ -75,7 +75,7 @@ void KeyGossip::OnLabels(std::string_view labels) {
 absl::Status KeyGossip::TakeLabelled(std::string_view wrapped, std::string_view labels) {
   const absl::Status status = context_.ledger.Take(wrapped, labels, context_.host.UnixMs());
   // A rejected key can still bring an order.
-  if (ErrorCode(status) == "KEY_RETURNS") context_.host.Wake(KeyWake::kHint);
+  if (ErrorCode(status) == codes::kKeyReturns) context_.host.Wake(KeyWake::kHint);
   SOTTO_RETURN_IF_ERROR(status);
   context_.host.Wake(context_.own_store ? KeyWake::kNow : KeyWake::kHint);
   const std::lock_guard lock(mutex_);

@@ -143,7 +143,7 @@ absl::Status KeyKeeper::DestroyOlderKeys() {
     is_done = Await(kDestroyWithinMs, [&] { return node_->View()->keys.size() == 1; });
   }
   if (is_done) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kDeadlineExceeded, "KEY_NOT_DESTROYED",
+  return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kKeyNotDestroyed,
                     "this node has not destroyed its older keys yet. `sotto status` shows why");
 }
 
@@ -188,7 +188,7 @@ absl::Status KeyKeeper::MergeRecord(std::string_view lines) {
   evictions.Add(lines, trust->cluster(), trust->authorities());
   const absl::Status own = CheckNotEvicted(evictions, name, node_->Tls().cert_pem);
   // EvictionGuard resumes the database after a new admission.
-  if (ErrorCode(own) == "EVICTED") database_->Suspend(own);
+  if (ErrorCode(own) == codes::kEvicted) database_->Suspend(own);
   SOTTO_RETURN_IF_ERROR(own);
   return node_->MergeRecord(lines);
 }

@@ -37,7 +37,7 @@ Words Split(std::string_view text, char separator) {
   return absl::StrSplit(absl::string_view(text.data(), text.size()), separator, absl::SkipEmpty());
 }
 
-bool IsMissing(const absl::Status& status) { return ErrorCode(status) == "FILE_MISSING"; }
+bool IsMissing(const absl::Status& status) { return ErrorCode(status) == codes::kFileMissing; }
 
 // Whether the node encrypts with this key, or may do so soon.
 bool IsCurrent(const NodeKeys& ring, KeyId id) {
@@ -338,7 +338,7 @@ absl::Status KeyLedger::Take(std::string_view wrapped, std::string_view labels, 
       unlabelled_.insert(key.id());
       return absl::OkStatus();
     }
-    return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
                       absl::StrCat("a member offered the key ", ToString(key.id()),
                                    ", which may be older than the last `sotto keys rotate --now`"));
   });
@@ -572,7 +572,7 @@ absl::Status KeyLedger::Save() {
 absl::Status KeyLedger::damage() const {
   const std::lock_guard lock(mutex_);
   if (damage_.empty()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT", damage_);
+  return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt, damage_);
 }
 
 void KeyLedger::NoteDamage(const absl::Status& problem) {

@@ -20,7 +20,7 @@ namespace sotto {
 namespace {
 
 absl::Status Damaged() {
-  return CodedError(absl::StatusCode::kDataLoss, "STATE_CORRUPT",
+  return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
                     "the file " + FileNameOf(StateFile::kKnownKeys) + " is damaged");
 }
 
@@ -147,7 +147,7 @@ KeyLineage KeyLineage::Load(const std::string& folder, absl::Status* problem) {
 absl::Status KeyLineage::Save(const std::string& folder, const std::string& text) {
   const absl::Status written = StateDirectory(folder).WriteBytes(StateFile::kKnownKeys, text);
   if (written.ok()) return written;
-  return CodedError(written.code(), "STATE_UNWRITABLE", std::string(written.message()));
+  return CodedError(written.code(), codes::kStateUnwritable, std::string(written.message()));
 }
 
 }  // namespace sotto

@@ -56,7 +56,7 @@ absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
   SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster, policy));
   if (found.known != nullptr && found.known->state == KeyState::kActive) return absl::OkStatus();
   const KeyId id = found.known != nullptr ? found.known->id : found.key->id();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "ROW_CHANGED",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kRowChanged,
                     absl::StrCat("the database table Systems holds the cluster key ", ToString(id),
                                  ", which was written manually and is not ACTIVE yet"));
 }
@@ -115,7 +115,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
     if (rows.ok()) rows = ReadShared(**table);
   }
   if (rows.ok() && rows->keys.empty()) {
-    out.store = CodedError(absl::StatusCode::kNotFound, "KEY_TABLE_EMPTY",
+    out.store = CodedError(absl::StatusCode::kNotFound, codes::kKeyTableEmpty,
                            "the table ClusterKeys has no key for this cluster");
     AddHeldKeys(&out);
     AddMembers(*rows, &out);
@@ -286,7 +286,7 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
 
 absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
   const absl::Status status = keeper_->Report().status;
-  if (ErrorCode(status) == "EVICTED") return status;
+  if (ErrorCode(status) == codes::kEvicted) return status;
   const bool was_away = keys_.context().store_away && IsTemporary(status);
   if (was_away) keeper_->Wake(KeyWake::kNow);
   if (was_away || keeper_->database()->dialect() != SqlDialect::kSqlite) {
@@ -346,7 +346,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
 
 absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
   const Clock::time_point deadline = Clock::now() + kAnswersWithin;
-  if (const absl::Status status = keeper_->Report().status; ErrorCode(status) == "EVICTED") {
+  if (const absl::Status status = keeper_->Report().status; ErrorCode(status) == codes::kEvicted) {
     return status;
   }
   if (order.leaked) {
@@ -377,7 +377,7 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
   }
   if (lacking.empty()) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "KEY_NOT_SPREAD",
+      absl::StatusCode::kFailedPrecondition, codes::kKeyNotSpread,
       absl::StrCat("generation ", order.generation, " of the cluster key has not reached ",
                    absl::StrJoin(lacking, ", ")));
 }
@@ -431,7 +431,7 @@ absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveO
   }
   if (needed.empty()) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
+      absl::StatusCode::kFailedPrecondition, codes::kKeyStillNeeded,
       absl::StrCat(absl::StrJoin(needed, ", "),
                    " may still encrypt with the cluster key of generation ", order.generation));
 }
@@ -461,7 +461,7 @@ absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
   // A live member's row may be older than what it does.
   Ask(table.get(), /*is_news=*/false, deadline);
   absl::Status status = TryRemove(*table, order);
-  if (ErrorCode(status) == "KEY_STILL_NEEDED") {
+  if (ErrorCode(status) == codes::kKeyStillNeeded) {
     Ask(table.get(), /*is_news=*/true, deadline);
     status = TryRemove(*table, order);
   }
@@ -487,10 +487,10 @@ absl::Status KeyOperations::CheckNotSplit() const {
   if (has_company) return absl::OkStatus();
   const std::vector<Refusal> refusals = node_->Refusals();
   const auto last = std::find_if(refusals.rbegin(), refusals.rend(), [](const Refusal& refusal) {
-    return refusal.code == "KEY_MISMATCH" && UnixMillis() - refusal.unix_ms < kMismatchMs;
+    return refusal.code == codes::kKeyMismatch && UnixMillis() - refusal.unix_ms < kMismatchMs;
   });
   if (last == refusals.rend()) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_MISMATCH", last->message);
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMismatch, last->message);
 }
 
 absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
@@ -502,7 +502,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   if (repair && not_split.ok()) {
     const absl::Status status = keys_.repair().Restore(*table, actor);
     repaired = status.ok();
-    if (!status.ok() && ErrorCode(status) != "KEY_STATE") return status;
+    if (!status.ok() && ErrorCode(status) != codes::kKeyState) return status;
     if (repaired) {
       Ask(table.get(), /*is_news=*/true, deadline);
       AwaitMemberRows(*table, keys_.survey());
@@ -519,7 +519,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   const KeyRow* active = rows.active();
   add("the table has exactly one ACTIVE key",
       active != nullptr ? absl::OkStatus()
-                        : CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
+                        : CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyState,
                                      "the table ClusterKeys must have exactly one ACTIVE key"));
   add("the table is as new as this node's keys",
       IsBehind(rows, keeper_->agent().generation_seen())
@@ -546,7 +546,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
         active == nullptr ? std::vector<std::string>() : Lacking(rows, living, active->generation);
     if (names.empty()) return absl::OkStatus();
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "KEY_NOT_SPREAD",
+        absl::StatusCode::kFailedPrecondition, codes::kKeyNotSpread,
         absl::StrCat(absl::StrJoin(names, ", "), names.size() == 1 ? " lacks" : " lack",
                      " generation ", active->generation));
   }());

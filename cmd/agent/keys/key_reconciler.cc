@@ -28,7 +28,7 @@ std::string KekOf(const NodeKeys& ring) {
 absl::Status RemarkOn(const KeyRows& rows) {
   if (rows.same_key.empty()) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "KEY_OF_TWO_CLUSTERS",
+      absl::StatusCode::kFailedPrecondition, codes::kKeyOfTwoClusters,
       absl::StrCat("the cluster ", absl::StrJoin(rows.same_key, ", "),
                    " in this database uses the same key. Members of either cluster can decrypt the "
                    "other's traffic, and a key change affects both"));
@@ -36,7 +36,7 @@ absl::Status RemarkOn(const KeyRows& rows) {
 
 // Another writer came first. The next step sees its change.
 absl::Status UnlessRaced(const absl::Status& status) {
-  return ErrorCode(status) == "ROW_CHANGED" ? absl::OkStatus() : status;
+  return ErrorCode(status) == codes::kRowChanged ? absl::OkStatus() : status;
 }
 
 }  // namespace
@@ -123,7 +123,7 @@ KeyLook KeyReconciler::Look(KeyTable& table) {
 KeyLook KeyReconciler::ReadTable(KeyTable& table) {
   KeyLook look = Look(table);
   const auto read_again = [&] { look = Look(table); };
-  if (ErrorCode(look.status) == "KEY_TABLE_EMPTY") {
+  if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
     look.read = false;
     look.status = table.Adopt(context_.agent->policy(), context_.options.node);
     if (look.status.ok()) read_again();
@@ -178,7 +178,7 @@ bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
     status.Update(context_.orders.Attach(table, TableOrders::IfForeign::kSkip)
                       .TakeOver(context_.agent->policy(), params, newest++));
   }
-  if (ErrorCode(status) == "KEY_RETURNS") return false;  // the agent drops such a key
+  if (ErrorCode(status) == codes::kKeyReturns) return false;  // the agent drops such a key
   if (!status.ok()) {
     context_.agent->KeepTaken();
     context_.host.Wake(KeyWake::kHint);
@@ -219,7 +219,7 @@ absl::Status KeyReconciler::ReadRowAlone() {
   const NodeKey* key = ring.Find(ring.sealing);
   if (key != nullptr && key->key->secret() == stored.key->secret()) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "KEY_CHANGED",
+      absl::StatusCode::kFailedPrecondition, codes::kKeyChanged,
       absl::StrCat("the database row ", stored.row, " holds the key ", ToString(stored.key->id()),
                    ", but this node encrypts with ", ToString(ring.sealing),
                    ". The key cannot be changed while the database lacks sotto's own tables"));
@@ -319,9 +319,10 @@ void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
   }
   store_log_.Report(context_.host, "store_trouble", status, LogLevel::kError);
   damage_log_.Report(context_.host, "state_recovered", context_.ledger.damage(), LogLevel::kWarn);
-  gossip_.SetWriteStatus(write_status_.ok() ? write_status_
-                                            : CodedError(write_status_.code(), "STATE_UNWRITABLE",
-                                                         std::string(write_status_.message())));
+  gossip_.SetWriteStatus(write_status_.ok()
+                             ? write_status_
+                             : CodedError(write_status_.code(), codes::kStateUnwritable,
+                                          std::string(write_status_.message())));
   const KeyRows none;
   std::vector<Unmet> unmet = FindUnmet(rows != nullptr ? *rows : none);
   const std::lock_guard lock(mutex_);

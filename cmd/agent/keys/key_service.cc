@@ -15,9 +15,9 @@ namespace {
 
 // Running members repair a shared database that is behind or lost, so a later start can succeed.
 absl::Status RetryableIfRepairable(const KeyStartup& start, const absl::Status& status) {
-  constexpr std::string_view kRepairable[] = {"DB_DATABASE_MISSING", "DB_TABLE_MISSING",
-                                              "KEY_MISSING",         "KEY_RETURNS",
-                                              "KEY_ROLLBACK",        "KEY_TABLE_EMPTY"};
+  constexpr std::string_view kRepairable[] = {codes::kDbDatabaseMissing, codes::kDbTableMissing,
+                                              codes::kKeyMissing,        codes::kKeyReturns,
+                                              codes::kKeyRollback,       codes::kKeyTableEmpty};
   const std::string code = ErrorCode(status);
   if (!IsServerStore(start.config) || start.state->key_generation() == 0 || start.accept_rollback ||
       std::ranges::count(kRepairable, code) == 0) {
@@ -58,17 +58,17 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
                                  const NodeView& view, std::vector<Unmet>* unmet) {
   std::vector<HealthNote> notes;
   if (report.from_cache) {
-    notes.push_back({"KEY_FROM_CACHE", NoteLevel::kYellow,
+    notes.push_back({codes::kKeyFromCache, NoteLevel::kYellow,
                      "this node started with its cached keys and has not been able to "
                      "read the database since"});
   } else if (report.kek.empty() && context.agent->policy().keks != nullptr) {
-    notes.push_back({"KEY_PLAIN", NoteLevel::kYellow,
+    notes.push_back({codes::kKeyPlain, NoteLevel::kYellow,
                      "the cluster key is stored unencrypted in the database, although "
                      "this node has a key-encryption key"});
   }
   *unmet = report.unmet;
   const bool has_said = std::any_of(unmet->begin(), unmet->end(), [](const Unmet& one) {
-    return one.code == "STATE_UNWRITABLE";
+    return one.code == codes::kStateUnwritable;
   });
   if (!view.record_status.ok() && !has_said) {
     unmet->push_back(StateNotWritten(context.options.node, view.record_status));

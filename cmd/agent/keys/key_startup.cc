@@ -49,7 +49,7 @@ absl::StatusOr<NodeKeys> ReadCache(const AgentConfig& config, const KekRing& kek
                          ReadKeyCache(KeyCachePlaceOf(config), keks, UnixSeconds()));
   if (cache.active()->generation() < generation_seen) {
     return CodedError(
-        absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+        absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
         absl::StrCat(KeyCachePlaceOf(config).path(),
                      ": the cached cluster key is out of date: it is generation ",
                      cache.active()->generation(), ", but this node has already used generation ",
@@ -154,7 +154,7 @@ absl::Status PeekAtTable(const KeyStartup& start, FirstKeys* keys) {
                                        : absl::OkStatus();
   }
   const std::string code = ErrorCode(look.status);
-  if (code != "KEY_TABLE_EMPTY" && code != "DB_TABLE_MISSING") return look.status;
+  if (code != codes::kKeyTableEmpty && code != codes::kDbTableMissing) return look.status;
   SOTTO_ASSIGN_OR_RETURN(StoredKey stored, KeyOfSystems(start, *keys));
   KeyRows first;
   first.keys.emplace_back();
@@ -175,13 +175,13 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
                          OpenKeyTable(keys->database, config.node.cluster));
   keys->agent = MakeAgent(start, keys->policy, NodeKeys());
   KeyLook look = keys->agent->Look(*table);
-  if (ErrorCode(look.status) == "KEY_TABLE_EMPTY") {
+  if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
     SOTTO_RETURN_IF_ERROR(KeyOfSystems(start, *keys).status());
     SOTTO_RETURN_IF_ERROR(table->Adopt(keys->policy, config.node.name));
     look = keys->agent->Look(*table);
   }
   const std::string code = ErrorCode(look.status);
-  if ((code == "KEY_ROLLBACK" || code == "KEY_RETURNS") && start.accept_rollback) {
+  if ((code == codes::kKeyRollback || code == codes::kKeyReturns) && start.accept_rollback) {
     keys->agent->AcceptRollback();
     look = keys->agent->Look(*table);
     // Keep the stored generation if the table has no usable key.

@@ -33,7 +33,7 @@ absl::StatusOr<PassedKey> DecodePassedKey(std::string_view text) {
       if (FlagsOf(key) == flags) return key;
     }
   }
-  return CodedError(absl::StatusCode::kInvalidArgument, "KEY_CORRUPT",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kKeyCorrupt,
                     "a member sent a key in an unknown format");
 }
 

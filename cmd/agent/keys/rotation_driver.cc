@@ -22,7 +22,7 @@ constexpr int64_t kUnnumberedWaitMs = 5'000;
 
 bool IsAboutReach(const absl::Status& blocked) {
   const std::string code = ErrorCode(blocked);
-  return code == "STORE_NOT_SHARED" || code == "PEERS_NOT_REACHED";
+  return code == codes::kStoreNotShared || code == codes::kPeersNotReached;
 }
 
 bool HasExpiredStaleKey(const KeyRows& rows, const KeyLedger& ledger, int64_t now_ms) {
@@ -283,7 +283,7 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
   };
   const KeyPolicy policy = context_.agent->policy();
   absl::StatusOr<KeyTable::Prepared> prepared = table.Prepare(policy, params);
-  if (ErrorCode(prepared.status()) == "ROW_CHANGED") {
+  if (ErrorCode(prepared.status()) == codes::kRowChanged) {
     // Somebody wrote a key into the Systems row. That key comes first.
     SOTTO_RETURN_IF_ERROR(table.TakeExternal(policy, params.is_urgent));
     prepared = table.Prepare(policy, params);

@@ -99,7 +99,7 @@ absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSha
     if (!IsListed(living, name)) down.push_back(name);
   }
   if (down.empty()) return absl::OkStatus();
-  return Blocked("STORE_NOT_SHARED",
+  return Blocked(codes::kStoreNotShared,
                  absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
                               "hosts that are down and run an earlier release: ",
                               absl::StrJoin(down, ", "),
@@ -119,7 +119,7 @@ RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>
   if (!plan.waits_for.empty()) {
     if (now_ms - next.created_ms > kSpreadPatienceMs) {
       plan.blocked =
-          Blocked("KEY_SPREAD_STALLED",
+          Blocked(codes::kKeySpreadStalled,
                   absl::StrCat("the new key (generation ", next.generation, ") has not reached ",
                                NameList(plan.waits_for), ". Run `sotto keys status` to see why"));
     }
@@ -172,7 +172,7 @@ absl::Status CheckShared(const KeyRows& rows, const std::vector<LivingMember>& l
     }
   }
   if (const std::string text = ApartText(here, programs); !text.empty()) {
-    return Blocked("STORE_NOT_SHARED", text);
+    return Blocked(codes::kStoreNotShared, text);
   }
   std::vector<std::string> unsure;
   for (const std::string& name : sharing.unsure) {
@@ -181,7 +181,7 @@ absl::Status CheckShared(const KeyRows& rows, const std::vector<LivingMember>& l
   if (unsure.empty()) return absl::OkStatus();
   const bool is_one = unsure.size() == 1;
   return Blocked(
-      "PEERS_NOT_REACHED",
+      codes::kPeersNotReached,
       absl::StrCat(absl::StrJoin(unsure, ", "), is_one ? " has" : " have",
                    " not written to this store since this node started. The store may be "
                    "a copy, so a new key might not reach ",
@@ -191,12 +191,12 @@ absl::Status CheckShared(const KeyRows& rows, const std::vector<LivingMember>& l
 absl::Status CheckCompany(const StoreSharing& sharing) {
   if (!sharing.one_machine && sharing.apart.empty()) return absl::OkStatus();
   if (sharing.has_contacts && !sharing.reached) {
-    return Blocked("PEERS_NOT_REACHED",
+    return Blocked(codes::kPeersNotReached,
                    "scheduled key rotation is paused until this node reaches another member");
   }
   if (sharing.living * 2 > sharing.known) return absl::OkStatus();
   return Blocked(
-      "PEERS_NOT_REACHED",
+      codes::kPeersNotReached,
       absl::StrCat("scheduled key rotation is delayed, because only ", sharing.living, " of ",
                    sharing.known,
                    " known members are live and this node may be partitioned. Run `sotto "
@@ -208,7 +208,7 @@ absl::Status CheckOwnTable(const KeyRows& rows) {
   if (rows.foreign_row.empty() || rows.row.starts_with(ClusterKeyRowOf("")))
     return absl::OkStatus();
   return Blocked(
-      "SYSTEMS_SHARED",
+      codes::kSystemsShared,
       absl::StrCat("scheduled key rotation is off, because another program also uses the "
                    "table Systems (it has the row ",
                    rows.foreign_row, ") and may read the key in ", rows.row,
@@ -300,7 +300,7 @@ RotationPlan PlanRemoval(const KeyRows& rows, const std::vector<LivingMember>& l
     plan.generation = overdue->generation;
     plan.why = "its retention time has passed";
   } else if (overdue->retire_at_ms + kRemovalPatienceMs <= now_ms) {
-    plan.blocked = Blocked("KEY_STILL_NEEDED",
+    plan.blocked = Blocked(codes::kKeyStillNeeded,
                            absl::StrCat("the old cluster key of generation ", overdue->generation,
                                         " is kept past its retention time, because ",
                                         NameList(names), " may still encrypt with it"));
@@ -322,7 +322,7 @@ RotationPlan PlanRotation(const KeyRows& rows, const std::vector<LivingMember>& 
   if (next != nullptr) {
     // Somebody has prepared one by hand, and activates it by hand; or has forgotten it.
     plan.blocked =
-        Blocked("KEY_NOT_ACTIVATED",
+        Blocked(codes::kKeyNotActivated,
                 absl::StrCat("a key rotation is due, but the new key of generation ",
                              next->generation, ", added by ", next->actor,
                              ", was never activated. Run `sotto keys rotate` to finish"));

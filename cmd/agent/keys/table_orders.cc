@@ -102,7 +102,7 @@ absl::Status CheckKeyAtStart(const KeyAgent& agent, const std::string& state_dir
   SOTTO_RETURN_IF_ERROR(merging.Read().status());
   if (!is_destroyed) return absl::OkStatus();
   merging.RunHook().IgnoreError();  // the next start tries again
-  return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
                     absl::StrCat("the active key in the database, ", ToString(active),
                                  ", may be older than the last `sotto keys rotate --now`. The "
                                  "database was probably restored from an old backup"));
@@ -181,7 +181,7 @@ absl::StatusOr<TableOrders::Comparison> TableOrders::LearnEvictions(SqlTransacti
   }
   if (!unknown.empty()) {
     const absl::Status merged = host_.MergeRecord(unknown);
-    if (ErrorCode(merged) == "EVICTED") return merged;
+    if (ErrorCode(merged) == codes::kEvicted) return merged;
     if (!merged.ok()) result.foreign = ShortDigest(unknown);
     result.own = ledger_.evictions();
   }
@@ -195,7 +195,7 @@ absl::StatusOr<bool> TableOrders::MayWrite(uint64_t foreign, IfForeign if_foreig
   if (if_foreign == IfForeign::kSkip) return false;
   if (if_foreign == IfForeign::kDiscardOnce) return std::exchange(discarded_, foreign) != foreign;
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "RECORD_INVALID",
+      absl::StatusCode::kFailedPrecondition, codes::kRecordInvalid,
       "the database lists evictions that no trusted CA signed, so this node changes no key by "
       "itself. Stop or rejoin the hosts that still use another CA. Then run `sotto keys rotate`");
 }

@@ -35,7 +35,7 @@ bool IsActiveKeyStored(const NodeKeys& ring) { return !ring.Find(ring.sealing)->
 absl::Status WriteOrCreate(KeyTable& table, bool may_create,
                            const std::function<absl::Status()>& write) {
   const absl::Status status = write();
-  if (!may_create || ErrorCode(status) != "DB_TABLE_MISSING") return status;
+  if (!may_create || ErrorCode(status) != codes::kDbTableMissing) return status;
   SOTTO_RETURN_IF_ERROR(CreateMissingTables(
       table.database(), std::chrono::steady_clock::now() + std::chrono::seconds(5)));
   return write();
@@ -45,7 +45,7 @@ absl::Status WriteOrCreate(KeyTable& table, bool may_create,
 
 void RecordRefusedStart(const KeyAgent& agent, KeyTable& table) {
   KeyMember row = agent.Ack(table.Now());
-  if (row.trouble != "KEY_ROLLBACK") return;
+  if (row.trouble != codes::kKeyRollback) return;
   row.sealing = agent.generation_seen();
   table.Acknowledge(row).IgnoreError();  // the next start tries again
 }
@@ -54,7 +54,7 @@ uint64_t LostGeneration(const KeyRows& rows) {
   uint64_t lost = 0;
   for (const KeyMember& row : rows.members) {
     const uint64_t used = row.sealing.value_or(0);
-    if (row.trouble == "KEY_ROLLBACK" && IsBehind(rows, used) &&
+    if (row.trouble == codes::kKeyRollback && IsBehind(rows, used) &&
         used <= rows.newest() + kLostGenerationsMax)
       lost = std::max(lost, used);
   }
@@ -73,7 +73,7 @@ absl::Status TableRepair::Check(const KeyRows& rows) {
         ledger.Verdict(active->id) != KeyMark::kDestroyed) {
       return absl::OkStatus();
     }
-    return CodedError(absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
                       absl::StrCat("the active key in the database, ", ToString(active->id),
                                    ", may be older than the last `sotto keys rotate --now`"));
   }
@@ -84,7 +84,7 @@ absl::Status TableRepair::Check(const KeyRows& rows) {
   const bool has_lost_row = rows.keys.empty() && has_own_row_ && rows.row == kClusterKeyRow;
   if (!rows.moved_to.empty() || (!is_unsafe && !has_lost_row)) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "KEY_ROLLBACK",
+      absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
       absl::StrCat(
           "the database has lost the key ", ToString(ring.sealing),
           ", which this node uses. The database was probably restored from an old backup"));
@@ -92,7 +92,7 @@ absl::Status TableRepair::Check(const KeyRows& rows) {
 
 TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
   const std::string code = ErrorCode(look.status);
-  if (code == "DB_TABLE_MISSING")
+  if (code == codes::kDbTableMissing)
     return context_.options.may_create_tables ? Fault::kLost : Fault::kNone;
   const KeyRows& rows = look.rows;
   if (rows.row.empty() || !rows.moved_to.empty() || !rows.malformed.empty()) return Fault::kNone;
@@ -103,12 +103,12 @@ TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
   if (IsActiveKeyStored(ring) && active->generation < ring.sealing_generation()) {
     return FitsInto(rows, HeldKeys()) ? Fault::kBehind : Fault::kDiverged;
   }
-  const bool is_refused = code == "KEY_ROLLBACK" || code == "KEY_RETURNS";
+  const bool is_refused = code == codes::kKeyRollback || code == codes::kKeyReturns;
   if (is_refused && active->id != ring.sealing) return Fault::kDiverged;
   if (!context_.is_apart && LostGeneration(rows) != 0) return Fault::kDiverged;
   // Only Systems was restored, and its key is older than an eviction or a leak.
-  return code == "KEY_RETURNS" && context_.ledger.labels().has_orders() ? Fault::kLost
-                                                                        : Fault::kNone;
+  return code == codes::kKeyReturns && context_.ledger.labels().has_orders() ? Fault::kLost
+                                                                             : Fault::kNone;
 }
 
 // A minority repairs too, only later. The other hosts may be unable to start until it does.
@@ -138,7 +138,8 @@ bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
           ? WriteNewKey(attached, actor, look.rows)
           : WriteBack(attached, actor, context_.options.may_create_tables);
   // Another member was faster.
-  if (ErrorCode(status) == "KEY_STATE" || ErrorCode(status) == "ROW_CHANGED") return false;
+  if (ErrorCode(status) == codes::kKeyState || ErrorCode(status) == codes::kRowChanged)
+    return false;
   log_.Report(host, "store_not_repaired", status, LogLevel::kError);
   if (!status.ok()) return false;
   timer_.Reset();

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 
@@ -27,7 +28,7 @@ Unmet KeyStillInUse(const std::string& key, bool has_leaked, std::vector<std::st
   } else {
     text += "The members replace it automatically. Run `sotto keys status` to see the progress.";
   }
-  return {"KEY_EXPOSED", std::move(text), std::move(waits_for)};
+  return {codes::kKeyExposed, std::move(text), std::move(waits_for)};
 }
 
 Unmet KeysStillNeeded(const std::vector<std::string>& down,
@@ -49,14 +50,14 @@ Unmet KeysStillNeeded(const std::vector<std::string>& down,
   }
   std::vector<std::string> members = down;
   members.insert(members.end(), behind.begin(), behind.end());
-  return {"KEY_NOT_DESTROYED", std::move(text), std::move(members)};
+  return {codes::kKeyNotDestroyed, std::move(text), std::move(members)};
 }
 
 Unmet KeysNotConfirmed(std::vector<std::string> members) {
   std::string text = absl::StrCat("Destroyed keys may still be accepted by ", NameList(members),
                                   ". Start the host if it is down, upgrade it if it runs an "
                                   "earlier release, or run `sotto status` on it.");
-  return {"KEY_NOT_DESTROYED", std::move(text), std::move(members)};
+  return {codes::kKeyNotDestroyed, std::move(text), std::move(members)};
 }
 
 std::string RemoveAccessAdvice(const std::string& host) {
@@ -76,7 +77,7 @@ Unmet StoreStillReadable(std::vector<std::string> hosts) {
       absl::StrCat(hosts.size() == 1 ? "The evicted host " : "The evicted hosts ", NameList(hosts),
                    " may still read the cluster key from the shared database. ",
                    RemoveAccessAdvice(hosts.front()));
-  return {"STORE_EXPOSED", std::move(text), std::move(hosts)};
+  return {codes::kStoreExposed, std::move(text), std::move(hosts)};
 }
 
 Unmet StoreUsedByEvicted(std::vector<std::string> hosts) {
@@ -85,11 +86,11 @@ Unmet StoreUsedByEvicted(std::vector<std::string> hosts) {
                    " wrote to the shared database after the access was recorded as removed, and "
                    "may have the current key. ",
                    RemoveAccessAdvice(hosts.front()));
-  return {"STORE_EXPOSED", std::move(text), std::move(hosts)};
+  return {codes::kStoreExposed, std::move(text), std::move(hosts)};
 }
 
 Unmet StateNotWritten(const std::string& node, const absl::Status& why) {
-  return {"STATE_UNWRITABLE",
+  return {codes::kStateUnwritable,
           absl::StrCat(node, " cannot store security state: ", why.message(),
                        ". Free disk space, fix the permissions, or make the database writable. "
                        "sottod retries every second."),
@@ -105,7 +106,7 @@ Unmet StateDamaged(const absl::Status& why, std::vector<std::string> down) {
     absl::StrAppend(&text, " Start ", NameList(down),
                     ", or run `sotto forget NAME` for a host that will not return.");
   }
-  return {"STATE_CORRUPT", std::move(text), std::move(down)};
+  return {codes::kStateCorrupt, std::move(text), std::move(down)};
 }
 
 }  // namespace sotto

@@ -81,7 +81,7 @@ lease::StoredState LeaseService::Load() {
       text.ok() ? path_ + " is damaged, so this host does not vote. See `sotto lock voters`"
                 : std::string(text.status().message()) + ". Repair the file and restart";
   options_.log(
-      {LogLevel::kWarn, "lock_state_lost", {{"code", "STATE_CORRUPT"}, {"message", message}}});
+      {LogLevel::kWarn, "lock_state_lost", {{"code", codes::kStateCorrupt}, {"message", message}}});
   return {.had_voters = true};
 }
 
@@ -200,22 +200,22 @@ std::vector<HealthNote> LeaseService::Notes() const {
     case VotersState::kNeedsReset:
       if (health.is_list_lost) {
         return {
-            {"LOCK_RESET_NEEDED", NoteLevel::kYellow,
+            {codes::kLockResetNeeded, NoteLevel::kYellow,
              "this node cannot acquire a lock, because no reachable member has the voter list"}};
       }
-      return {{"LOCK_RESET_NEEDED", NoteLevel::kYellow,
+      return {{codes::kLockResetNeeded, NoteLevel::kYellow,
                "no lock can be held until the voters are reset: " +
                    (problems.empty() ? "two voter lists conflict" : problems)}};
     case VotersState::kNoMajority:
       if (problems.empty()) return {};  // this node does not poll the voters
-      return {{"LOCK_NO_MAJORITY", NoteLevel::kYellow,
+      return {{codes::kLockNoMajority, NoteLevel::kYellow,
                "this node cannot acquire a lock, because no majority of the voters is available: " +
                    problems}};
     case VotersState::kOk:
       break;
   }
   if (problems.empty()) return {};
-  return {{"LOCK_VOTER_DOWN", NoteLevel::kYellow, "locks still work, but " + problems}};
+  return {{codes::kLockVoterDown, NoteLevel::kYellow, "locks still work, but " + problems}};
 }
 
 }  // namespace sotto

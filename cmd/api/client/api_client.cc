@@ -52,7 +52,7 @@ absl::Status Unreachable(const std::string& path, int error) {
   const bool exists = lstat(path.c_str(), &info) == 0;
   if (error == EACCES || error == EPERM) {
     return WithLine(
-        WithLine(CodedError(absl::StatusCode::kPermissionDenied, "DAEMON_FORBIDDEN",
+        WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kDaemonForbidden,
                             "permission denied for the admin socket " + path),
                  "why", "Only sottod's user and the group in admin.group may use this socket."),
         "do",
@@ -62,7 +62,7 @@ absl::Status Unreachable(const std::string& path, int error) {
   const std::string state = !exists                  ? "no"
                             : S_ISSOCK(info.st_mode) ? "yes"
                                                      : "no, the path is not a socket";
-  absl::Status status = CodedError(absl::StatusCode::kUnavailable, "DAEMON_UNREACHABLE",
+  absl::Status status = CodedError(absl::StatusCode::kUnavailable, codes::kDaemonUnreachable,
                                    "cannot connect to sottod at " + path);
   status = WithLine(status, "tried", "socket exists: " + state);
   if (exists && S_ISSOCK(info.st_mode)) {
@@ -84,7 +84,7 @@ class Connection {
   absl::Status Open(Clock::time_point deadline) {
     sockaddr_un address{};
     if (path_.size() >= sizeof address.sun_path) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "SOCKET_PATH_TOO_LONG",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kSocketPathTooLong,
                         path_ + " is too long for a Unix socket path (at most 107 bytes)");
     }
     address.sun_family = AF_UNIX;
@@ -165,7 +165,7 @@ class Connection {
     std::string who = "sottod";
     if (pid_ > 0) who += " (pid " + std::to_string(pid_) + ")";
     absl::Status status =
-        CodedError(absl::StatusCode::kDeadlineExceeded, "DAEMON_TIMEOUT",
+        CodedError(absl::StatusCode::kDeadlineExceeded, codes::kDaemonTimeout,
                    who + " on " + path_ + " did not answer" +
                        (seconds > 0 ? " within " + HumanDuration(seconds) : " in time"));
     status = WithLine(status, "tried", tried);
@@ -185,14 +185,14 @@ class Connection {
     if (error == asio::error::timed_out) return Timeout(tried, seconds);
     if (!answered && (turned_away_ || IsClosed(error))) {
       return CodedError(
-          absl::StatusCode::kUnavailable, "API_BUSY",
+          absl::StatusCode::kUnavailable, codes::kApiBusy,
           "sottod on " + path_ + " closed the connection without accepting the request");
     }
     if (error.category() == http::make_error_code(http::error::bad_method).category() &&
         error != http::error::end_of_stream && error != http::error::partial_message) {
       return NotTheApi(error.message());
     }
-    return WithLine(WithLine(CodedError(absl::StatusCode::kUnavailable, "DAEMON_GONE",
+    return WithLine(WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kDaemonGone,
                                         "sottod on " + path_ + " closed the connection"),
                              "tried", tried),
                     "why",
@@ -200,7 +200,7 @@ class Connection {
   }
 
   absl::Status NotTheApi(const std::string& reason) const {
-    return WithLine(CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
+    return WithLine(CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
                                "the program that listens on " + path_ +
                                    " is not sottod: its response is invalid"),
                     "why", reason);
@@ -262,7 +262,7 @@ absl::Status ProblemOf(unsigned http_status, const std::string& body) {
   const auto problem = FromJson<Problem>(ParseJson(body).value_or(nullptr));
   if (problem.code.empty()) {
     return CodedError(
-        KindOf(http_status), "API_BAD_ANSWER",
+        KindOf(http_status), codes::kApiBadAnswer,
         "sottod returned HTTP status " + std::to_string(http_status) + " without an error code");
   }
   const absl::Status status = CodedError(KindOf(http_status), problem.code,
@@ -299,7 +299,7 @@ template <typename Once>
 auto UntilTaken(Clock::time_point deadline, const Once& once) -> decltype(once()) {
   for (std::chrono::milliseconds pause(20);; pause = std::min(2 * pause, kBusyPauseMax)) {
     auto result = once();
-    if (ErrorCode(StatusOf(result)) != "API_BUSY" || Clock::now() + pause >= deadline) {
+    if (ErrorCode(StatusOf(result)) != codes::kApiBusy || Clock::now() + pause >= deadline) {
       return result;
     }
     std::this_thread::sleep_for(pause);

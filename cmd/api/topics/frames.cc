@@ -31,7 +31,7 @@ std::string_view TakeUntil(char separator, std::string_view* text) {
 }
 
 absl::Status BadFrame() {
-  return CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
+  return CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
                     "the subscription contains a malformed frame");
 }
 
@@ -39,7 +39,7 @@ absl::Status BadFrame() {
 
 absl::Status CheckMessageSize(uint64_t bytes) {
   if (bytes <= kTopicMessageBytesMax) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, "MESSAGE_TOO_LARGE",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kMessageTooLarge,
                     "a message is larger than 1 MiB");
 }
 

@@ -20,7 +20,7 @@ constexpr Duration kCheckTimeMin = Duration::Millis(100);
 constexpr Duration kCheckTimeMax = Duration::Hours(24);
 
 absl::Status InvalidService(const std::string& message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "SERVICE_INVALID", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kServiceInvalid, message);
 }
 
 absl::Status CheckNumber(const char* field, std::optional<int64_t> number, int64_t max) {

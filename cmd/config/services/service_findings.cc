@@ -29,7 +29,7 @@ std::vector<ConfigFinding> CheckServiceList(const std::vector<ServiceConfig>& se
   StateEntries document;
   for (const ServiceConfig& service : services) {
     if (const auto [first, is_new] = origins.emplace(service.id, service.origin); !is_new) {
-      findings.push_back({FindingLevel::kError, "CONFIG_CONTRADICTION", service.origin,
+      findings.push_back({FindingLevel::kError, codes::kConfigContradiction, service.origin,
                           absl::StrCat("service: the id \"", service.id, "\" is already used at ",
                                        first->second, "; give each instance its own id"),
                           absl::StrCat("id = \"", service.name, "-", service.port, "\"")});
@@ -50,7 +50,7 @@ std::vector<ConfigFinding> CheckServicesOnHost(const std::vector<ServiceConfig>&
   std::vector<ConfigFinding> findings;
   for (const ServiceConfig& service : services) {
     if (const std::optional<Endpoint> own = ParseIp(service.address); own && IsLoopback(*own)) {
-      findings.push_back({FindingLevel::kWarning, "ADDRESS_LOOPBACK", service.origin,
+      findings.push_back({FindingLevel::kWarning, codes::kAddressLoopback, service.origin,
                           absl::StrCat("service ", service.id, ": other hosts cannot use the ",
                                        "loopback address ", service.address),
                           "Remove `address`, and let the backend listen on the node's address."});
@@ -75,7 +75,7 @@ absl::Status CheckIsThisHost(const Endpoint& ip) {
   const HostView host = LookAtThisHost();
   if (FindLocal(host, ip) != nullptr) return absl::OkStatus();
   const std::string text = ToString(ip);
-  return CodedError(absl::StatusCode::kInvalidArgument, "CHECK_NOT_LOCAL",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kCheckNotLocal,
                     absl::StrCat(text.substr(0, text.rfind(':')),
                                  " is not an address of this host, so sottod does not check it"));
 }

@@ -41,7 +41,7 @@ class SectionReader {
                 {"check", Into(&service.check)}});
     for (const char* key : {"name", "port"}) {
       if (has_error_ || table->contains(key)) continue;
-      Error(table->source(), "CONFIG_MISSING", absl::StrCat("service.", key, " is not set"));
+      Error(table->source(), codes::kConfigMissing, absl::StrCat("service.", key, " is not set"));
     }
     if (has_error_) return std::nullopt;
     if (service.id.empty()) service.id = service.name;
@@ -52,7 +52,7 @@ class SectionReader {
   }
 
   void WrongType(const std::string& key, const toml::node& node, const char* expected) {
-    Error(node.source(), "CONFIG_WRONG_TYPE", absl::StrCat(key, ": expected ", expected));
+    Error(node.source(), codes::kConfigWrongType, absl::StrCat(key, ": expected ", expected));
   }
 
  private:
@@ -93,7 +93,7 @@ class SectionReader {
       if (reader != nullptr) {
         (*reader)(prefix + name, node);
       } else {
-        Error(key.source(), "CONFIG_UNKNOWN_KEY",
+        Error(key.source(), codes::kConfigUnknownKey,
               absl::StrCat("unknown setting \"", prefix, name, "\"", hint),
               "use only the settings " + absl::StrJoin(known, ", "));
       }

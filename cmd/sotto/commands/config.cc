@@ -113,7 +113,7 @@ int ShowSettings(Context& context, const ConfigFlags& flags) {
     };
     if (std::any_of(known.begin(), known.end(), fits)) continue;
     const std::string near = Nearest(key, known);
-    Complaint complaint{kExitUsage, "USAGE", "unknown setting \"" + key + "\"", {}};
+    Complaint complaint{kExitUsage, codes::kUsage, "unknown setting \"" + key + "\"", {}};
     if (!near.empty()) complaint.message += "; did you mean \"" + near + "\"?";
     return context.Fail(complaint.Add("do", "sotto config show"));
   }
@@ -183,7 +183,7 @@ std::string CheckLine(const std::string& path) {
 int InitFile(Context& context, ConfigFlags flags) {
   if (flags.cluster.empty() || flags.bind.empty()) {
     Complaint complaint{kExitUsage,
-                        "USAGE",
+                        codes::kUsage,
                         std::string("\"sotto config init\" needs ") +
                             (flags.cluster.empty() ? "--cluster NAME" : "--bind ADDR"),
                         {}};
@@ -195,7 +195,7 @@ int InitFile(Context& context, ConfigFlags flags) {
   const std::string path = context.ConfigPath();
   if (FileExists(path)) {
     Complaint complaint{
-        kExitRefused, "FILE_EXISTS", path + " already exists and was not changed", {}};
+        kExitRefused, codes::kFileExists, path + " already exists and was not changed", {}};
     if (flags.create_store) {
       complaint.Add("what", "The database was not created.").Add("do", CreateStoreFix(path));
     }

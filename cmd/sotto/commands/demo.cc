@@ -31,7 +31,7 @@ int Demo(Context& context, const DemoFlags& flags) {
     if (!found.ok()) return context.Fail(found);
   } else if (std::error_code error; !std::filesystem::is_regular_file(options.sottod, error) ||
                                     access(options.sottod.c_str(), X_OK) != 0) {
-    return context.Fail(CodedError(absl::StatusCode::kNotFound, "DEMO_NO_SOTTOD",
+    return context.Fail(CodedError(absl::StatusCode::kNotFound, codes::kDemoNoSottod,
                                    options.sottod + " is not an executable file"));
   }
   options.interactive =

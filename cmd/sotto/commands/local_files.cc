@@ -39,7 +39,7 @@ bool IsUnreadable(const std::string& path) {
 }
 
 absl::Status FileTooLong(const std::string& name, size_t bytes_max) {
-  return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+  return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
                     absl::StrCat(name, ": the file is larger than ", bytes_max, " bytes"));
 }
 
@@ -51,7 +51,7 @@ absl::StatusOr<std::string> ReadToEnd(std::istream& in, const std::string& name,
     if (bytes.size() > bytes_max) return FileTooLong(name, bytes_max);
   }
   if (in.eof()) return bytes;
-  return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnreadable,
                     absl::StrCat(name, ": cannot read the file: ", std::strerror(errno)));
 }
 
@@ -62,7 +62,7 @@ absl::StatusOr<Config> LoadSettings(const Context& context) {
   sources.path = context.ConfigPath();
   sources.env = SottoEnvironment();
   if (IsUnreadable(sources.path)) {
-    return WithLine(CodedError(absl::StatusCode::kPermissionDenied, "CONFIG_INVALID",
+    return WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kConfigInvalid,
                                "permission denied for the configuration file " + sources.path),
                     "do", kUnreadableFix);
   }
@@ -71,7 +71,7 @@ absl::StatusOr<Config> LoadSettings(const Context& context) {
   if (!needs_file) sources.path.clear();
   if (needs_file && !FileExists(sources.path)) {
     return WithLine(
-        CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+        CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                    "no configuration file exists at " + sources.path),
         "do",
         "Pass the file with --config FILE, or set up this host with `sotto init` or `sotto join`.");
@@ -90,13 +90,13 @@ ConfigResult LoadConfigured(const Context& context) {
 
 std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow) {
   if (IsUnreadable(context.ConfigPath())) {
-    return {{FindingLevel::kError, "CONFIG_INVALID", context.ConfigPath(),
+    return {{FindingLevel::kError, codes::kConfigInvalid, context.ConfigPath(),
              "permission denied for the configuration file", kUnreadableFix}};
   }
   const ConfigResult loaded = LoadConfigured(context);
   const bool needs_file = !context.flags().config.empty() || SottoEnvironment().empty();
   if (!loaded.ok() && needs_file && loaded.files.empty() && !FileExists(context.ConfigPath())) {
-    return {{FindingLevel::kError, "CONFIG_MISSING", context.ConfigPath(),
+    return {{FindingLevel::kError, codes::kConfigMissing, context.ConfigPath(),
              "the configuration file does not exist",
              "Run `sotto init NAME` or `sotto join TOKEN`. For a manual setup: sotto config init "
              "--cluster NAME --bind ADDRESS"}};

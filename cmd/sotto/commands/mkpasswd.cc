@@ -89,7 +89,7 @@ absl::StatusOr<std::string> AskPassword(Context& context, const std::string& nam
   const bool is_same = again == password;
   WipeText(&again);
   if (is_same) return password;
-  return CodedError(absl::StatusCode::kInvalidArgument, "PASSWORD_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kPasswordInvalid,
                     "the two passwords do not match");
 }
 

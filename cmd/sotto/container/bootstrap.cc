@@ -44,7 +44,7 @@ absl::StatusOr<BootstrapOutcome> BootstrapCluster(Context& context, const Bootst
     has_requested = has_requested || result.ok();
     const absl::Status unfinished =
         has_requested
-            ? CodedError(absl::StatusCode::kUnavailable, "CLUSTER_NOT_CREATED",
+            ? CodedError(absl::StatusCode::kUnavailable, codes::kClusterNotCreated,
                          "an issuer was told to create the cluster, and is not serving it yet")
             : result.status();
     SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds pause, retries.Failed(unfinished));

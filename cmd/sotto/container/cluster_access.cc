@@ -79,7 +79,8 @@ absl::Status AddPresharedToken(const std::optional<std::string>& secret, JoinRol
 }  // namespace
 
 absl::Status UsageError(const std::string& message, const std::string& fix) {
-  const absl::Status status = CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message);
+  const absl::Status status =
+      CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message);
   return WithLine(WithLine(status, "why", "An option or its variable is missing or unsuitable."),
                   "do", fix);
 }
@@ -111,7 +112,7 @@ absl::StatusOr<ClusterAccess> ReadAccess(const AccessFlags& flags) {
   SOTTO_RETURN_IF_ERROR(AddPresharedToken(member, JoinRole::kMember, ephemeral_s, &out.tokens));
   if (issuer && member &&
       absl::StripAsciiWhitespace(*issuer) == absl::StripAsciiWhitespace(*member)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "JOIN_SECRET_INVALID",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kJoinSecretInvalid,
                       "the two secrets are equal, so every member could get the CA key");
   }
   if (!out.tokens.empty() && out.issuers.empty()) {

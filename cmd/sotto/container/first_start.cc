@@ -39,12 +39,13 @@ namespace {
 bool IsWorthRetrying(const absl::Status& status, const InviteToken& token) {
   const std::string code = ErrorCode(status);
   if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) return true;
-  for (const std::string_view passing : {"CLUSTER_NOT_CREATED", "ISSUER_NOT_SYNCED", "JOIN_BUSY",
-                                         "NODE_NOT_READY", "GUEST_WRONG_HOST"}) {
+  for (const std::string_view passing :
+       {codes::kClusterNotCreated, codes::kIssuerNotSynced, codes::kJoinBusy, codes::kNodeNotReady,
+        codes::kGuestWrongHost}) {
     if (code == passing) return true;
   }
   // The name is free again when the node's predecessor is dead or forgotten.
-  return token.is_for_group && code == "NAME_TAKEN";
+  return token.is_for_group && code == codes::kNameTaken;
 }
 
 // A failed attempt to join leaves only a private key. Anything else may belong to a cluster.
@@ -116,14 +117,14 @@ absl::StatusOr<InviteToken> TokenToJoinWith(Context& context, const RunFlags& fl
 // The pages of these codes give advice for tokens from `sotto invite`.
 absl::Status WithSecretAdvice(const absl::Status& status) {
   const std::string code = ErrorCode(status);
-  if (code == "TOKEN_ENDED") {
+  if (code == codes::kTokenEnded) {
     return WithLine(
         WithLine(status, "why",
                  "The join secret was revoked, by `sotto invite --revoke`, `--revoke-all` or "
                  "`sotto evict`."),
         "do", "Give a new join secret to the issuers and restart them. Then give it to this node.");
   }
-  if (code != "JOIN_UNREACHABLE") return status;
+  if (code != codes::kJoinUnreachable) return status;
   // An issuer closes the connection without a reason if it does not know the secret.
   const absl::Status unreachable =
       CodedError(status.code(), code,
@@ -146,7 +147,7 @@ absl::Status CheckNames(const RunFlags& flags, const ClusterAccess& access) {
     SOTTO_ASSIGN_OR_RETURN(name, OwnName());
   }
   if (IsValidMemberName(name)) return CheckIssuedName(name);
-  return CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
                     "the value of --name or SOTTO_NAME is not a valid node name");
 }
 
@@ -177,13 +178,13 @@ absl::StatusOr<bool> JoinOrAwaitBootstrap(Context& context, const RunFlags& flag
       context.Note("Joined the cluster.");
       return true;
     }
-    if (FileExists(place.config) && ErrorCode(status) == "HOST_SET_UP") {
+    if (FileExists(place.config) && ErrorCode(status) == codes::kHostSetUp) {
       context.Note("Another command, such as `sotto restore`, has set the node up.");
       return true;
     }
     if (!access.tokens.empty()) status = WithSecretAdvice(status);
     if (!IsWorthRetrying(status, token)) return status;
-    if (flags.bootstrap && ErrorCode(status) == "CLUSTER_NOT_CREATED") {
+    if (flags.bootstrap && ErrorCode(status) == codes::kClusterNotCreated) {
       const absl::Status asked = TryBootstrap(access.tokens.front(), access.issuers).status();
       if (!asked.ok()) status = asked;
     }

@@ -34,8 +34,8 @@ bool IsDaemonLockedOut(const Config& config) {
   const auto has = [&](std::string_view code) {
     return std::ranges::count(status->data.notes, code, &api::Note::code) > 0;
   };
-  if (!has("EVICTED") && !StateDirectory(config.node.state_dir).Has(StateFile::kRevoked))
-    return has("LOCKED_OUT");
+  if (!has(codes::kEvicted) && !StateDirectory(config.node.state_dir).Has(StateFile::kRevoked))
+    return has(codes::kLockedOut);
   // An issuer revokes the old certificate before it replies, and that reply can be lost. The key
   // of the interrupted request is then still there.
   return FileExists(config.tls.key + ".join");
@@ -49,7 +49,7 @@ absl::Status CheckNotEvicted(const Config& config, const Joined& offer) {
   SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(config.tls.cert));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(pem));
   if (EvictedUntilMs(trust->record(), config.node.name) < AdmittedMs(*own)) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kPermissionDenied, "EVICTED",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kEvicted,
                     "an operator evicted this node");
 }
 
@@ -76,7 +76,7 @@ absl::Status CheckRejoinWithSecret(const Config& config, const AccessFlags& flag
   SOTTO_ASSIGN_OR_RETURN(Joined offer, AskWithSecret(config, access, &key, /*check_only=*/true));
   const absl::Status allowed = CheckNotEvicted(config, offer);
   WipeGift(&offer);
-  if (ErrorCode(allowed) == "EVICTED") key.Remove();
+  if (ErrorCode(allowed) == codes::kEvicted) key.Remove();
   return allowed;
 }
 

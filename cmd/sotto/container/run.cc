@@ -102,16 +102,16 @@ void CloseNodeDirectory(const std::string& directory) {
 }
 
 absl::Status DirectoryInUse(const std::string& directory) {
-  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                              "another process is running the node in " + directory),
                   "do", "Stop that process, or give each node its own volume.");
 }
 
 absl::Status LockFileUnusable(const std::string& path, uid_t owner, int error) {
-  const absl::Status status = CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
-                                         "user " + std::to_string(geteuid()) + " cannot open " +
-                                             path + ", which belongs to user " +
-                                             std::to_string(owner) + ": " + std::strerror(error));
+  const absl::Status status = CodedError(
+      absl::StatusCode::kPermissionDenied, codes::kFolderUnwritable,
+      "user " + std::to_string(geteuid()) + " cannot open " + path + ", which belongs to user " +
+          std::to_string(owner) + ": " + std::strerror(error));
   return WithLine(
       WithLine(status, "why", "`sotto run` was probably started as another user."), "do",
       "Run the command as the directory's owner. If the node is stopped, you can delete " + path +
@@ -128,7 +128,7 @@ absl::StatusOr<Descriptor> LockNodeDirectory(const std::string& directory) {
     if (error != EROFS && lstat(path.c_str(), &info) == 0) {
       return LockFileUnusable(path, info.st_uid, error);
     }
-    made = CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
+    made = CodedError(absl::StatusCode::kPermissionDenied, codes::kFolderUnwritable,
                       "cannot write to " + directory + ": " + std::strerror(error));
   }
   if (!made.ok()) {
@@ -170,8 +170,9 @@ absl::StatusOr<std::vector<std::string>> DaemonCommand(const ConfiguredHost& hos
                                                        const ClusterAccess& access) {
   std::string program;
   if (!FindSottod(&program).ok()) {
-    return WithLine(CodedError(absl::StatusCode::kNotFound, "START_FAILED", "cannot find sottod"),
-                    "do", "Install sottod in the same directory as sotto.");
+    return WithLine(
+        CodedError(absl::StatusCode::kNotFound, codes::kStartFailed, "cannot find sottod"), "do",
+        "Install sottod in the same directory as sotto.");
   }
   SOTTO_ASSIGN_OR_RETURN(const FirstConfig given, SettingsOf(flags.host, host.place));
   std::vector<std::string> words{program, "--config", host.place.config};
@@ -241,7 +242,7 @@ absl::Status SetUpAndExecute(Context& context, const RunFlags& flags, bool is_lo
   for (std::string& word : words) argv.push_back(word.data());
   argv.push_back(nullptr);
   execv(argv.front(), argv.data());
-  return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kStartFailed,
                     "cannot execute " + words.front() + ": " + std::strerror(errno));
 }
 

@@ -92,7 +92,7 @@ absl::StatusOr<int> Supervise(const std::function<int()>& child,
     if (pid < 0) {
       const std::string why = std::strerror(errno);
       sigprocmask(SIG_SETMASK, &before, nullptr);
-      return CodedError(absl::StatusCode::kUnavailable, "START_FAILED", "cannot fork: " + why);
+      return CodedError(absl::StatusCode::kUnavailable, codes::kStartFailed, "cannot fork: " + why);
     }
     if (const std::optional<int> code = AwaitChild(pid, wants_restart)) return *code;
   }

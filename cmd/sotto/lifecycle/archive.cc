@@ -81,7 +81,7 @@ absl::Status TakeEntry(std::string_view* rest, Archive* archive) {
 }  // namespace
 
 absl::Status InvalidBackup(const std::string& why) {
-  return CodedError(absl::StatusCode::kDataLoss, "BACKUP_INVALID",
+  return CodedError(absl::StatusCode::kDataLoss, codes::kBackupInvalid,
                     "the backup cannot be restored: " + why);
 }
 

@@ -56,7 +56,7 @@ absl::Status AddTree(const std::string& path, const std::string& name, int depth
   if (stat(path.c_str(), &info) != 0 && errno == ENOENT) return absl::OkStatus();
   if (!S_ISDIR(info.st_mode) || depth == 0) {
     const absl::Status added = AddFile(path, name, archive);
-    return ErrorCode(added) == "FILE_MISSING" ? absl::OkStatus() : added;
+    return ErrorCode(added) == codes::kFileMissing ? absl::OkStatus() : added;
   }
   SOTTO_ASSIGN_OR_RETURN(const std::vector<std::string> children, ListDirectory(path));
   for (const std::string& child : children) {
@@ -103,7 +103,7 @@ absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& p
   SOTTO_ASSIGN_OR_RETURN(const std::vector<StateEntry> entries, ListState(config.node.state_dir));
   for (const StateEntry& entry : entries) {
     if (entry.name == FileNameOf(StateFile::kRejoinUnfinished)) {
-      return CodedError(absl::StatusCode::kFailedPrecondition, "REJOIN_UNFINISHED",
+      return CodedError(absl::StatusCode::kFailedPrecondition, codes::kRejoinUnfinished,
                         "the last `sotto join` on this host did not finish");
     }
     if (entry.kind != StateKind::kData) continue;
@@ -134,7 +134,7 @@ absl::StatusOr<Archive> Snapshot(const ConfigResult& loaded, const HostPlace& pl
     }
     std::this_thread::sleep_for(kRetryPause);
   } while (std::chrono::steady_clock::now() < end);
-  return CodedError(absl::StatusCode::kUnavailable, "BACKUP_BUSY",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kBackupBusy,
                     "the node's files kept changing, so no backup was written");
 }
 
@@ -148,7 +148,7 @@ absl::Status WriteBackup(const std::string& path, const std::string& bytes) {
   if (is_file && (info.st_size == 0 || start == kArchiveMagic)) {
     return AtomicWrite(path, bytes, 0600);
   }
-  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                              path + " exists and is not a sotto backup, so it was not replaced"),
                   "do", "Choose another file name.");
 }
@@ -190,12 +190,12 @@ void Report(Context& context, const BackupFlags& flags, const Config& config,
 
 absl::Status Backup(Context& context, const BackupFlags& flags) {
   if (flags.file.empty() || (flags.file == "-" && context.streams().out_is_terminal)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                       "\"sotto backup\" needs a file name, or - with standard output redirected");
   }
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, DefaultPlace(context, flags.dir));
   if (!FileExists(place.config) && (!place.is_service || SottoEnvironment().empty())) {
-    return WithLine(CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+    return WithLine(CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                                "there is no node to back up: " + place.config + " does not exist"),
                     "do", "Select the node with --dir DIR or --config FILE.");
   }

@@ -67,7 +67,7 @@ absl::StatusOr<HostPlace> DefaultPlace(const Context& context, const std::string
   }
   place.state_dir = StateFolderIn(place.state_dir);
   if (access(place.config.c_str(), R_OK) != 0 && errno == EACCES) {
-    return SystemError("FILE_UNREADABLE", "read " + place.config);
+    return SystemError(codes::kFileUnreadable, "read " + place.config);
   }
   return place;
 }
@@ -86,10 +86,10 @@ absl::StatusOr<LocalNode> LoadNode(const HostPlace& place) {
   SOTTO_ASSIGN_OR_RETURN(node.loaded, Load(place, node.daemon.sets));
   const Config::Node& own = node.loaded.config.node;
   if (access(own.state_dir.c_str(), R_OK | X_OK) != 0 && errno == EACCES) {
-    return SystemError("FILE_UNREADABLE", "read " + own.state_dir);
+    return SystemError(codes::kFileUnreadable, "read " + own.state_dir);
   }
   const absl::Status state = NodeState::Read(own.state_dir, own.cluster, own.name).status();
-  if (ErrorCode(state) == "STATE_OTHER_NODE") return state;
+  if (ErrorCode(state) == codes::kStateOtherNode) return state;
   return node;
 }
 
@@ -98,7 +98,7 @@ absl::Status CheckTarget(const Context& context, const std::string& dir,
   if (context.flags().target.empty() || !dir.empty()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::string target, context.SocketPath());
   if (Absolute(target) == Absolute(socket)) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                              "this command works on the files of " + context.ConfigPath() +
                                  ", but --target names the socket of another node"),
                   "do", "Select the node with --dir DIR or --config FILE instead of --target.");
@@ -108,7 +108,7 @@ absl::StatusOr<std::vector<std::string>> ListDirectory(const std::string& path) 
   std::vector<std::string> names;
   const std::unique_ptr<DIR, int (*)(DIR*)> directory(opendir(path.c_str()), &closedir);
   if (directory == nullptr && errno == ENOENT) return names;
-  if (directory == nullptr) return SystemError("FILE_UNREADABLE", "read " + path);
+  if (directory == nullptr) return SystemError(codes::kFileUnreadable, "read " + path);
   while (const dirent* entry = readdir(directory.get())) {
     std::string name = entry->d_name;
     if (name != "." && name != "..") names.push_back(std::move(name));

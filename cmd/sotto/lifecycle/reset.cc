@@ -62,7 +62,7 @@ absl::StatusOr<Host> FindHost(const Context& context, const std::string& dir) {
   SOTTO_RETURN_IF_ERROR(CheckTarget(context, dir, host.config.admin.socket));
   for (const std::string& path : {host.place.folder, host.config.node.state_dir}) {
     if (host.has_node && access(path.c_str(), W_OK) != 0 && errno != ENOENT) {
-      return SystemError("FOLDER_UNWRITABLE", "write to " + path);
+      return SystemError(codes::kFolderUnwritable, "write to " + path);
     }
   }
   return host;
@@ -91,7 +91,7 @@ absl::StatusOr<bool> StopNode(const Host& host) {
   const std::string& unit = host.place.unit;
   if (!unit.empty() && RunProgram({"systemctl", "disable", "--quiet", unit}) != 0 &&
       RunProgram({"systemctl", "is-enabled", "--quiet", unit}) == 0) {
-    return WithLine(CodedError(absl::StatusCode::kPermissionDenied, "STATE_IN_USE",
+    return WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kStateInUse,
                                "cannot disable the service " + unit + ", and nothing was changed"),
                     "do", "Run the command with sudo.");
   }
@@ -106,7 +106,7 @@ absl::StatusOr<bool> StopNode(const Host& host) {
   }
   if (daemon.unit.empty()) daemon.unit = unit;
   if (!StopDaemon(host.config, daemon).ok()) {
-    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                                "cannot stop the sottod that uses " + node.state_dir +
                                    ", so no file was deleted"),
                     "do", "Stop sottod, then run the same command again.");
@@ -120,7 +120,7 @@ absl::Status Apply(const ResetPlan& plan, const HostPlace& place) {
     for (const ResetPlan::Kept& kept : plan.kept) {
       if (kept.renamed_from.empty() || (kept.renamed_from == place.config) != config) continue;
       if (std::rename(kept.renamed_from.c_str(), kept.path.c_str()) != 0) {
-        return SystemError("FILE_UNWRITABLE", "rename " + kept.renamed_from);
+        return SystemError(codes::kFileUnwritable, "rename " + kept.renamed_from);
       }
     }
     return absl::OkStatus();
@@ -130,7 +130,7 @@ absl::Status Apply(const ResetPlan& plan, const HostPlace& place) {
     std::error_code error;
     std::filesystem::remove_all(path, error);
     errno = error.value();
-    if (error) return SystemError("FILE_UNWRITABLE", "delete " + path);
+    if (error) return SystemError(codes::kFileUnwritable, "delete " + path);
   }
   // The configuration goes last, so that an interrupted reset can be repeated.
   SOTTO_RETURN_IF_ERROR(rename_files(/*config=*/true));

@@ -92,7 +92,7 @@ absl::Status CheckVacant(const HostPlace& place, const RestorePlan& plan) {
     return FileExists(path) && !(may_resume && IsPartOf(plan, path));
   });
   if (found == paths.end()) return absl::OkStatus();
-  const absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
+  const absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                                          *found + " already exists, and nothing was changed");
   return WithLine(WithLine(status, "why", "A restore does not overwrite the files of a node."),
                   "do",
@@ -185,7 +185,7 @@ absl::Status Start(Context& context, const RestoreFlags& flags, HostPlace place)
   }
   if (flags.no_start) return absl::OkStatus();
   if (!place.unit.empty() && RunProgram({"systemctl", "enable", "--quiet", place.unit}) != 0) {
-    return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kStartFailed,
                       "systemd could not enable " + place.unit);
   }
   place.keeps_config = true;

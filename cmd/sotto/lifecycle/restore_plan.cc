@@ -117,7 +117,7 @@ absl::Status CheckContent(const Archive& archive, const Config& config, const st
   const absl::Status state =
       NodeState::Read(stage + "/state", config.node.cluster, config.node.name).status();
   // sottod recovers from a damaged node.state.
-  if (ErrorCode(state) == "STATE_OTHER_NODE") {
+  if (ErrorCode(state) == codes::kStateOtherNode) {
     return InvalidBackup("its state and its configuration are for different nodes");
   }
   const auto database = archive.find(EntryOf(StateFile::kDatabase));
@@ -151,7 +151,7 @@ absl::StatusOr<std::string> MakeStagingDirectory(const HostPlace& place) {
     std::string stage = std::filesystem::path(parent) / "sotto-restore-XXXXXX";
     if (!parent.empty() && mkdtemp(stage.data()) != nullptr) return stage;
   }
-  return SystemError("FOLDER_UNWRITABLE", "create a directory in " + near_target);
+  return SystemError(codes::kFolderUnwritable, "create a directory in " + near_target);
 }
 
 }  // namespace

@@ -25,13 +25,14 @@ constexpr Duration kConfirmationTime = Duration::Seconds(5);
 double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 1000; }
 
 bool IsWorthWaiting(const std::string& code, const LockCandidate::Terms& terms) {
-  if (code == "DAEMON_UNREACHABLE") {
+  if (code == codes::kDaemonUnreachable) {
     return terms.outlasts_errors || (terms.wait > Duration() && terms.wait != Duration::Max());
   }
-  if (code == "LOCK_NO_VOTERS" || code == "LOCK_RESET_NEEDED") return terms.outlasts_errors;
-  return code == "LOCK_HELD" || code == "LOCK_NO_MAJORITY" || code == "LOCK_LOST" ||
-         code == "LOCK_NOT_ELIGIBLE" || code == "API_BUSY" || code == "DAEMON_TIMEOUT" ||
-         code == "DAEMON_GONE" || code == "STATE_NOT_READY";
+  if (code == codes::kLockNoVoters || code == codes::kLockResetNeeded) return terms.outlasts_errors;
+  return code == codes::kLockHeld || code == codes::kLockNoMajority || code == codes::kLockLost ||
+         code == codes::kLockNotEligible || code == codes::kApiBusy ||
+         code == codes::kDaemonTimeout || code == codes::kDaemonGone ||
+         code == codes::kStateNotReady;
 }
 
 // The statuses of this node's instances of the service.
@@ -55,7 +56,7 @@ absl::StatusOr<std::set<std::string>> LocalStatuses(const ApiClient& client,
 }  // namespace
 
 absl::Status NotEligibleError(const std::string& reason) {
-  return CodedError(absl::StatusCode::kUnavailable, "LOCK_NOT_ELIGIBLE", reason);
+  return CodedError(absl::StatusCode::kUnavailable, codes::kLockNotEligible, reason);
 }
 
 void CandidateFlags::AddTo(Verb& verb) {
@@ -105,8 +106,9 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
   for (bool is_first = true;; is_first = false) {
     const absl::Status status = Attempt(terms, give_up - BootNow());
     const std::string code = ErrorCode(status);
-    const bool is_held = code == "LOCK_HELD";
-    const std::string reason = code == "LOCK_NOT_ELIGIBLE" ? std::string(status.message()) : code;
+    const bool is_held = code == codes::kLockHeld;
+    const std::string reason =
+        code == codes::kLockNotEligible ? std::string(status.message()) : code;
     if (const int signal = signals_.Take(status.ok() || is_held ? Duration() : kRetryPause * 4)) {
       if (status.ok()) Release();
       return {.signal = signal};
@@ -114,7 +116,7 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
     // Once it waits, the command also waits through restarts of the daemon and through repairs.
     if (status.ok() || (is_first && !IsWorthWaiting(code, terms))) return {status};
     // The default path of the socket depends on directories that sottod creates when it starts.
-    if (code == "DAEMON_UNREACHABLE") client_ = context_.Client().value_or(client_);
+    if (code == codes::kDaemonUnreachable) client_ = context_.Client().value_or(client_);
     notifier_.Enter(is_held ? "standby" : "fault");
     if (BootNow() >= give_up) {
       // LOCK_HELD can also mean a split vote, or voters that wait after a change.
@@ -180,14 +182,14 @@ void LockCandidate::RenewIfDue(Instant limit) {
   const absl::Status status =
       Ask(api::kPostLeaseRenew, {lease_.handle}, std::min(kCallTimeout, limit - BootNow()));
   // The last call is cut short at the limit. Its timeout must not hide the real cause.
-  if (renewal_.ok() || ErrorCode(status) != "DAEMON_TIMEOUT") renewal_ = status;
+  if (renewal_.ok() || ErrorCode(status) != codes::kDaemonTimeout) renewal_ = status;
   if (!status.ok()) renew_at_ = BootNow() + kRetryPause;
 }
 
 std::string LockCandidate::ReasonToYield(Instant limit) {
   // Other errors mean that sottod does not answer. The lease's deadline covers that.
   const absl::Status service = CheckService(std::min(kServiceTimeout, limit - BootNow()));
-  if (ErrorCode(service) == "LOCK_NOT_ELIGIBLE") return std::string(service.message());
+  if (ErrorCode(service) == codes::kLockNotEligible) return std::string(service.message());
   if (flags_.preempt_after_s == 0 || std::cmp_less_equal(lease_.waiting_priority, priority_)) {
     outranked_since_ = Instant::Never();
     return "";
@@ -225,7 +227,7 @@ void LockCandidate::ReleaseAtDeadline() {
 
 std::string LockCandidate::DescribeLoss() const {
   return absl::StrCat("lock ", flags_.name, " was not renewed in time", renewal_.ok() ? "" : ": ",
-                      ErrorCode(renewal_) == "DAEMON_TIMEOUT"
+                      ErrorCode(renewal_) == codes::kDaemonTimeout
                           ? "sottod or the voters did not answer"
                           : renewal_.message());
 }

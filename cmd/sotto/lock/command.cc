@@ -16,6 +16,7 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/lock/locked_run.h"
 #include "cmd/sotto/output/render.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
 
@@ -37,7 +38,7 @@ struct LockFlags {
 };
 
 int LockUsage(Context& context, const std::string& message, const std::string& example) {
-  return context.Fail(Complaint{kExitUsage, "USAGE", message, {}}.Add("do", example));
+  return context.Fail(Complaint{kExitUsage, codes::kUsage, message, {}}.Add("do", example));
 }
 
 int RunLock(Context& context, const LockFlags& flags) {
@@ -145,7 +146,7 @@ int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
   auto response = client->Call(api::kPostLeaseVoters, request);
   if (!response.ok()) {
     Complaint complaint = ComplaintOf(response.status());
-    if (complaint.code == "LOCK_CHANGE_UNFINISHED") complaint.exit = kExitPartial;
+    if (complaint.code == codes::kLockChangeUnfinished) complaint.exit = kExitPartial;
     return context.Fail(complaint);
   }
   if (response->data.wait_s > 0 && !request.reset_token_floor) {
@@ -156,7 +157,7 @@ int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
                            give_up)) {
       return context.Fail(Complaint{
           kExitPartial,
-          "LOCK_CHANGE_UNFINISHED",
+          codes::kLockChangeUnfinished,
           "the new voter list is in force, but not every holder has moved to it",
           {}}.Add("do", "Keep the former voters running, and run the command again."));
     }

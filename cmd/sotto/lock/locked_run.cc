@@ -143,22 +143,23 @@ class LockHolder {
                              : ". Use --wait-for-children to let them finish.\n");
     }
     if (exit_status.start_error != 0) {
-      context_.Fail(CodedError(absl::StatusCode::kInvalidArgument, "LOCK_COMMAND_FAILED",
+      context_.Fail(CodedError(absl::StatusCode::kInvalidArgument, codes::kLockCommandFailed,
                                "cannot run " + ShellQuote(run_.command[0]) + ": " +
                                    std::strerror(exit_status.start_error)));
       return exit_status.start_error == ENOENT ? kExitNotFound : kExitCannotRun;
     }
     if (exit_status.survivor != 0) {
       return context_.Fail(
-          CodedError(absl::StatusCode::kInternal, "LOCK_COMMAND_SURVIVES",
+          CodedError(absl::StatusCode::kInternal, codes::kLockCommandSurvives,
                      absl::StrCat("could not stop ", SurvivorName(exit_status.survivor),
                                   ", which may still run when another node gets the lock")));
     }
     if (exit_status.is_expired) {
       const std::string reason = yield_reason_.empty() ? candidate_.DescribeLoss() : yield_reason_;
-      FailWithTryAgain(CodedError(absl::StatusCode::kUnavailable,
-                                  yield_reason_.empty() ? "LOCK_LOST" : "LOCK_NOT_ELIGIBLE",
-                                  "the command was stopped, because " + reason));
+      FailWithTryAgain(
+          CodedError(absl::StatusCode::kUnavailable,
+                     yield_reason_.empty() ? codes::kLockLost : codes::kLockNotEligible,
+                     "the command was stopped, because " + reason));
       return static_cast<int>(run_.exit_if_lost);
     }
     const int status = exit_status.wait_status;
@@ -184,7 +185,7 @@ class LockHolder {
 int RunLocked(Context& context, const LockedRun& run) {
   if (!Watchdog::CanFindDescendants()) {
     context.Fail(
-        CodedError(absl::StatusCode::kFailedPrecondition, "LOCK_COMMAND_FAILED",
+        CodedError(absl::StatusCode::kFailedPrecondition, codes::kLockCommandFailed,
                    "cannot supervise a command, because /proc/PID/task/PID/children is missing"));
     return kExitCannotRun;
   }

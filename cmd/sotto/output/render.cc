@@ -9,6 +9,7 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -32,7 +33,7 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
     const auto found = std::find(names.begin(), names.end(), name);
     if (found == names.end()) {
       const std::string near = Nearest(name, names);
-      Complaint complaint{kExitUsage, "USAGE", "unknown column \"" + name + "\"", {}};
+      Complaint complaint{kExitUsage, codes::kUsage, "unknown column \"" + name + "\"", {}};
       if (!near.empty()) complaint.message += "; did you mean \"" + near + "\"?";
       complaint.Add(
           "do", "--columns " + [&] {

@@ -82,7 +82,7 @@ OutputFile::Commands CommandsOf(const RenderFlags& flags) {
       const std::string error = RunTimedCommand(
           {"/bin/sh", "-c", flags.check + " \"$1\"", "sh", candidate}, flags.command_timeout_s);
       if (error.empty()) return absl::OkStatus();
-      return CodedError(absl::StatusCode::kInternal, "RENDER_CHECK_FAILED",
+      return CodedError(absl::StatusCode::kInternal, codes::kRenderCheckFailed,
                         absl::StrCat("the check command ", error, "; ", flags.to, " is unchanged"));
     };
   }
@@ -90,7 +90,7 @@ OutputFile::Commands CommandsOf(const RenderFlags& flags) {
     commands.reload = [flags] {
       const std::string error = RunTimedCommand(flags.reload, flags.command_timeout_s);
       if (error.empty()) return absl::OkStatus();
-      return CodedError(absl::StatusCode::kInternal, "RENDER_RELOAD_FAILED",
+      return CodedError(absl::StatusCode::kInternal, codes::kRenderReloadFailed,
                         absl::StrCat("`", absl::StrJoin(flags.reload, " "), "` ", error));
     };
   }
@@ -127,7 +127,7 @@ absl::Status CheckHasTags(const ServiceTemplate& source, const boost::json::valu
       response.find_pointer("/data/0/tags", ignored) != nullptr) {
     return absl::OkStatus();
   }
-  return CodedError(absl::StatusCode::kUnimplemented, "DAEMON_TOO_OLD",
+  return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
                     "the template uses tags, but the running sottod is a release without them");
 }
 
@@ -162,8 +162,8 @@ absl::Status UpdateOutput(Context& context, const RenderFlags& flags, OutputFile
 
 int FailRender(Context& context, const absl::Status& status) {
   Complaint complaint = ComplaintOf(status);
-  if (complaint.code == "RENDER_RELOAD_FAILED") complaint.exit = kExitPartial;
-  if (complaint.code == "TEMPLATE_INVALID") complaint.exit = kExitBadConfig;
+  if (complaint.code == codes::kRenderReloadFailed) complaint.exit = kExitPartial;
+  if (complaint.code == codes::kTemplateInvalid) complaint.exit = kExitBadConfig;
   return context.Fail(complaint);
 }
 
@@ -287,7 +287,7 @@ class RenderLoop {
       Warn(status, "sotto keeps trying.", &file_warning_);
     }
     // The read-only socket shows findings, so they leave out the commands.
-    const bool is_below_min = ErrorCode(status) == "RENDER_BELOW_MIN";
+    const bool is_below_min = ErrorCode(status) == codes::kRenderBelowMin;
     if (!status.ok()) {
       Report(is_below_min ? Describe(status) : ErrorCode(status));
     } else {
@@ -338,7 +338,7 @@ class RenderLoop {
     if (is_report_refused_) return;
     const std::string code = ErrorCode(
         calls_.Call(api::kPostRenderReport, {ValidUtf8(file_.path()), problem_, ttl_s}).status());
-    is_report_refused_ = code == "API_UNKNOWN_CALL" || code == "NOT_PERMITTED";
+    is_report_refused_ = code == codes::kApiUnknownCall || code == codes::kNotPermitted;
   }
 
   absl::StatusOr<std::string> RenderSelection(const std::vector<api::Instance>& instances,
@@ -396,19 +396,19 @@ class RenderLoop {
 
 int RunRender(Context& context, RenderFlags flags) {
   if (const std::string error = ParseRenderLimits(flags); !error.empty()) {
-    Complaint complaint{kExitUsage, "USAGE", error};
+    Complaint complaint{kExitUsage, codes::kUsage, error};
     return context.Fail(complaint.Add("do", "sotto render --help"));
   }
   const bool prints = flags.to.empty();
   if (flags.template_path.empty() || (prints && !(flags.check.empty() && flags.reload.empty()))) {
-    Complaint complaint{kExitUsage, "USAGE",
+    Complaint complaint{kExitUsage, codes::kUsage,
                         flags.template_path.empty() ? "--template is required"
                                                     : "a check or a reload command needs --to"};
     return context.Fail(complaint.Add("do", "sotto render --help"));
   }
   if (std::error_code ignored;
       std::filesystem::equivalent(flags.to, flags.template_path, ignored)) {
-    Complaint complaint{kExitUsage, "USAGE", "--to and --template are the same file"};
+    Complaint complaint{kExitUsage, codes::kUsage, "--to and --template are the same file"};
     return context.Fail(complaint.Add("do", "Give the output another name."));
   }
   const absl::StatusOr<ServiceTemplate> source = LoadTemplate(flags.template_path);

@@ -95,7 +95,7 @@ absl::StatusOr<LastGoodLists::Selection> LastGoodLists::Select(
   }
   if (shortages.empty()) return Selection{lists_, absl::OkStatus()};
   absl::Status held =
-      CodedError(absl::StatusCode::kFailedPrecondition, "RENDER_BELOW_MIN", shortages);
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kRenderBelowMin, shortages);
   if (!is_complete) return held;
   return Selection{lists_, std::move(held)};
 }

@@ -33,10 +33,10 @@ absl::Status CannotWrite(const std::string& path) {
   const std::string message =
       absl::StrCat("cannot write ", path, ": ", std::strerror(error),
                    error == EBUSY ? "; if it is a mount point, mount its directory instead" : "");
-  if (error == ENOENT) return CodedError(absl::StatusCode::kNotFound, "FILE_MISSING", message);
+  if (error == ENOENT) return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing, message);
   if (error == ENOSPC)
-    return CodedError(absl::StatusCode::kResourceExhausted, "DISK_FULL", message);
-  return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE", message);
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kDiskFull, message);
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnwritable, message);
 }
 
 // Sets errno if it fails.
@@ -73,7 +73,7 @@ absl::StatusOr<OutputFile> OutputFile::Open(const std::string& path, Commands co
   const fs::path target = fs::weakly_canonical(fs::absolute(path, error), error);
   OutputFile file(error ? path : target.string(), std::move(commands));
   if (struct stat info{}; lstat(file.path_.c_str(), &info) == 0 && !S_ISREG(info.st_mode)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "FILE_NOT_REGULAR",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
                       absl::StrCat(path, " is not a regular file"));
   }
   const std::string lock = file.Hidden("lock");
@@ -81,7 +81,7 @@ absl::StatusOr<OutputFile> OutputFile::Open(const std::string& path, Commands co
   if (!file.lock_.ok()) return CannotWrite(path);
   if (flock(file.lock_.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return CannotWrite(lock);
-    return CodedError(absl::StatusCode::kUnavailable, "RENDER_LOCKED",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kRenderLocked,
                       absl::StrCat("another `sotto render` already maintains ", path));
   }
   file.reload_pending_ = file.commands_.reload && lseek(file.lock_.get(), 0, SEEK_END) > 0;

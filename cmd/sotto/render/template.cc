@@ -35,7 +35,7 @@ constexpr std::array<std::string_view, 4> kMemberVariables = {"address", "alive"
 enum class LoopKind : uint8_t { kNone, kServices, kInstances, kMembers };
 
 absl::Status InvalidTemplate(std::string_view message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "TEMPLATE_INVALID", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kTemplateInvalid, message);
 }
 
 absl::Status InvalidAt(std::string_view text, size_t position, const std::string& message) {

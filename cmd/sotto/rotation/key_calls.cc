@@ -52,7 +52,7 @@ absl::StatusOr<PreparedKey> ApiKeyCalls::Prepare(const std::vector<std::string>&
   api::PrepareKeyRequest body{.automatic = automatic};
   auto envelope = client_.Call(api::kPostKeyPrepare, body);
   // An older daemon takes no names here, and most rotations need none.
-  if (!skip.empty() && ErrorCode(envelope.status()) == "STORE_NOT_SHARED") {
+  if (!skip.empty() && ErrorCode(envelope.status()) == codes::kStoreNotShared) {
     body.skip = skip;
     envelope = client_.Call(api::kPostKeyPrepare, body);
   }

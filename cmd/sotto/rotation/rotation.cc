@@ -34,7 +34,7 @@ absl::Status CheckNames(const KeyStatus& status, const std::string& flag,
   for (const std::string& name : skip) {
     if (absl::c_linear_search(names, name)) continue;
     const std::string near = Nearest(name, names);
-    return WithLine(CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+    return WithLine(CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                                flag + " names \"" + name + "\", but there is no such member" +
                                    (near.empty() ? "" : "; did you mean \"" + near + "\"?")),
                     "state", "nothing was changed");
@@ -133,7 +133,7 @@ bool Rotation::Open() {
   if (!status_.remark.message.empty())
     record_.remark = status_.remark.code + ": " + status_.remark.message;
   for (const auto& unmet : status_.security.value_or(KeySecurity()).unmet) {
-    if (unmet.code != "STORE_EXPOSED" || order_.after_eviction) continue;
+    if (unmet.code != codes::kStoreExposed || order_.after_eviction) continue;
     record_.remark += (record_.remark.empty() ? "" : ". ") + unmet.code + ": " + unmet.message;
   }
   CountDrops();
@@ -149,7 +149,7 @@ bool Rotation::Open() {
   if (!prepared.ok()) return Stop(RotationEnd::kFailed, prepared.status());
   if (prepared->key.generation == 0) {
     return Stop(RotationEnd::kFailed,
-                CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
+                CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
                            "the reply from sottod does not name the new key"));
   }
   record_.from = prepared->active;
@@ -166,7 +166,7 @@ absl::StatusOr<PreparedKey> Rotation::Start() {
     record_.automatic = true;
     absl::StatusOr<PreparedKey> key = calls_->Replace(order_.skip, order_.now, order_.lock_out);
     const std::string code = ErrorCode(key.status());
-    const bool is_recorded = !code.starts_with("DAEMON_") && code != "EVICTED";
+    const bool is_recorded = !code.starts_with("DAEMON_") && code != codes::kEvicted;
     record_.is_leak_recorded = order_.now && (record_.is_leak_recorded || is_recorded);
     return key;
   }
@@ -181,7 +181,7 @@ absl::StatusOr<PreparedKey> Rotation::Start() {
 bool Rotation::ResumeActivated() {
   if (status_.next.generation != 0 || status_.active.generation == 0) return false;
   // An old backup shows a rotation of long ago as if it were under way; its key never seals again.
-  if (status_.store.code == "KEY_ROLLBACK") return false;
+  if (status_.store.code == codes::kKeyRollback) return false;
   const auto at = ParseUtc(status_.active.activated_at), now = ParseUtc(status_.as_of);
   if (!at || !now || static_cast<double>(*now - *at) > kResumeWithin * 1000) return false;
   const RetiringKey* from = nullptr;
@@ -241,7 +241,7 @@ bool Rotation::Spread() {
     }
     if (!activated && status_.store.ok && status_.next.generation != record_.to.generation) {
       return Stop(RotationEnd::kFailed,
-                  CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STATE",
+                  CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyState,
                              "generation " + std::to_string(record_.to.generation) +
                                  " of the cluster key is no longer waiting for activation. It was "
                                  "removed, or replaced by another key"));
@@ -254,7 +254,7 @@ bool Rotation::Spread() {
           [&] { return calls_->Activate(record_.to.generation, order_.skip, retire_after); });
       activated = status.ok();
       // Somebody has come to life since, or its word has not arrived everywhere.
-      if (!status.ok() && ErrorCode(status) != "KEY_NOT_SPREAD") {
+      if (!status.ok() && ErrorCode(status) != codes::kKeyNotSpread) {
         record_.step = Step::kActivate;
         return Stop(RotationEnd::kFailed, status);
       }
@@ -319,7 +319,7 @@ bool Rotation::AwaitDestruction() {
     if (!absl::c_all_of(security.needing, is_catching_up)) {
       std::erase_if(record_.security.needing, is_catching_up);
       return Stop(RotationEnd::kFailed,
-                  CodedError(absl::StatusCode::kFailedPrecondition, "KEY_STILL_NEEDED",
+                  CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyStillNeeded,
                              "some hosts still need an older key"));
     }
     if (status_.store.ok && !security.has_leaked_keys && security.unconfirmed.empty()) {

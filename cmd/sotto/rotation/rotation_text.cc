@@ -130,7 +130,7 @@ std::string StateText(const RotationRecord& record, const RotationOrder& order) 
   std::string text = "all nodes still encrypt with " + Generation(record.from);
   if (order.now) text += ", which has leaked";
   if (order.after_eviction) text += ", which the evicted host may have";
-  if (code == "KEY_STATE") return text;
+  if (code == codes::kKeyState) return text;
   return text + ". The new key (" + to + ") is PREPARED" +
          (record.automatic ? ". The members activate it once every live member has it" : "");
 }
@@ -228,7 +228,7 @@ Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& or
   const std::string limit = HumanDuration(order.timeout_s);
   Complaint complaint;
   complaint.exit = kExitPartial;
-  complaint.code = spread ? "KEY_SPREAD_STALLED" : "KEY_SEAL_STALLED";
+  complaint.code = spread ? codes::kKeySpreadStalled : codes::kKeySealStalled;
   complaint.message =
       spread ? who + " did not receive " + Generation(record.to) + " within " + limit
              : who + " did not start encrypting with " + Generation(record.to) + " within " + limit;
@@ -242,13 +242,13 @@ Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& or
 // --now has changed the key, but some member may still accept an older one.
 Complaint NotDestroyedComplaint(const RotationRecord& record, const RotationOrder& order) {
   const KeySecurity& security = record.security;
-  Complaint complaint{kExitPartial, "KEY_NOT_DESTROYED", "", {}};
+  Complaint complaint{kExitPartial, codes::kKeyNotDestroyed, "", {}};
   const std::string state = Generation(record.to) + " is ACTIVE. ";
   if (record.end == RotationEnd::kFailed) {
     RotationOrder forced = order;
     forced.lock_out.insert(forced.lock_out.end(), security.needing.begin(), security.needing.end());
     complaint = {kExitRefused,
-                 "KEY_STILL_NEEDED",
+                 codes::kKeyStillNeeded,
                  "destroying the old keys would lock out " + JoinNames(security.needing),
                  {}};
     complaint.Add("state", state + "The members still accept the leaked keys");
@@ -279,7 +279,7 @@ Complaint NotDestroyedComplaint(const RotationRecord& record, const RotationOrde
 
 Complaint InterruptedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint{
-      kExitPartial, "INTERRUPTED", "interrupted at step " + NumberText(record.step), {}};
+      kExitPartial, codes::kInterrupted, "interrupted at step " + NumberText(record.step), {}};
   if (record.seconds >= 0.05) complaint.message += " after " + HumanDuration(record.seconds);
   const std::vector<std::string> waiting = NamesOf(record.progress.Of(Kind::kWaiting));
   if (!waiting.empty()) complaint.Add("what", "still waiting for " + JoinNames(waiting));
@@ -319,7 +319,7 @@ void AddRemovalAdvice(const RotationRecord& record, Complaint* complaint) {
 Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint = ComplaintOf(record.status);
   // The database is down. A longer --timeout would not help.
-  if (complaint.code == "DB_TIMEOUT") complaint.exit = kExitTryAgain;
+  if (complaint.code == codes::kDbTimeout) complaint.exit = kExitTryAgain;
   const bool is_started = record.to.generation != 0;
   const bool is_leak_recorded = record.is_leak_recorded && complaint.exit != kExitForbidden;
   if (!is_started && !is_leak_recorded && !order.after_eviction) return complaint;
@@ -327,7 +327,7 @@ Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& ord
   EraseLines("state", &complaint);
   complaint.Add("state", StateText(record, order));
   if (!is_started) return complaint;
-  if (complaint.code == "KEY_STILL_NEEDED") AddRemovalAdvice(record, &complaint);
+  if (complaint.code == codes::kKeyStillNeeded) AddRemovalAdvice(record, &complaint);
   if (complaint.exit == kExitRefused) return complaint;
   complaint.exit = kExitPartial;
   if (complaint.code.starts_with("DAEMON_")) {
@@ -509,7 +509,7 @@ json::object RotationJson(const RotationRecord& record) {
 Complaint RotationComplaint(const RotationRecord& record, const RotationOrder& order) {
   const bool is_destroying = record.is_leak_recorded && record.step == Step::kRetire;
   if (is_destroying &&
-      (record.end == RotationEnd::kStalled || ErrorCode(record.status) == "KEY_STILL_NEEDED")) {
+      (record.end == RotationEnd::kStalled || ErrorCode(record.status) == codes::kKeyStillNeeded)) {
     return NotDestroyedComplaint(record, order);
   }
   switch (record.end) {

@@ -64,7 +64,7 @@ class AddressHolder {
       if (result.signal != 0 || !result.status.ok()) return result.status;
       absl::Status end = Hold();
       SOTTO_RETURN_IF_ERROR(RemoveAll());  // on failure, the lease must outlast the addresses
-      const bool is_refused = ErrorCode(end) == "VIP_FAILED" && CheckCarriers().ok();
+      const bool is_refused = ErrorCode(end) == codes::kVipFailed && CheckCarriers().ok();
       if (!end.ok()) candidate_.notifier().Enter(candidate_.is_preempted() ? "standby" : "fault");
       candidate_.Release();
       if (end.ok() || is_refused) return end;
@@ -134,7 +134,7 @@ class AddressHolder {
       refresh_at_ = now + kRefreshInterval;
     }
     if (BootNow() < expires_) return absl::OkStatus();
-    return CodedError(absl::StatusCode::kUnavailable, "LOCK_LOST", candidate_.DescribeLoss());
+    return CodedError(absl::StatusCode::kUnavailable, codes::kLockLost, candidate_.DescribeLoss());
   }
 
   void AnnounceIfDue() {

@@ -7,6 +7,7 @@
 
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/vip/address_holder.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/wire/lease_codec.h"
 
@@ -20,7 +21,8 @@ struct VipFlags {
 
 int RunVip(Context& context, const VipFlags& flags) {
   const auto usage = [&](const std::string& problem) {
-    return context.Fail(Complaint{kExitUsage, "USAGE", problem, {}}.Add("do", "sotto vip --help"));
+    return context.Fail(
+        Complaint{kExitUsage, codes::kUsage, problem, {}}.Add("do", "sotto vip --help"));
   };
   if (const char* problem = flags.candidate.Problem()) return usage(problem);
   if (!lease::IsValidLeaseName(flags.candidate.name)) {

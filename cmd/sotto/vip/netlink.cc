@@ -71,7 +71,7 @@ absl::Status VipStatus(int error, const std::string& action) {
   if (error == 0) return absl::OkStatus();
   return CodedError(
       error == EPERM ? absl::StatusCode::kPermissionDenied : absl::StatusCode::kInternal,
-      "VIP_FAILED", "cannot " + action + ": " + std::strerror(error));
+      codes::kVipFailed, "cannot " + action + ": " + std::strerror(error));
 }
 
 // The kernel checks the capability before it looks for the device.

@@ -12,7 +12,7 @@ namespace sotto {
 namespace {
 
 absl::Status AccessDenied(const std::string& message) {
-  return CodedError(absl::StatusCode::kPermissionDenied, "NOT_PERMITTED", message);
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kNotPermitted, message);
 }
 
 const char* GroupSettingOf(api::Permission level) {

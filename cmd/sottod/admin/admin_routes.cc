@@ -76,7 +76,8 @@ absl::StatusOr<std::string> PayloadFrom(const api::RequestPayload& content) {
 
 absl::StatusOr<CaAdmin*> CaOf(const Call& call) {
   if (CaAdmin* const ca = call.backend.cluster().ca()) return ca;
-  return CodedError(absl::StatusCode::kNotFound, "API_UNKNOWN_CALL", "this daemon manages no CA");
+  return CodedError(absl::StatusCode::kNotFound, codes::kApiUnknownCall,
+                    "this daemon manages no CA");
 }
 
 Answer GetVersion(const Call& call, const api::EmptyRequest&) {
@@ -403,7 +404,8 @@ constexpr auto kOnState = [](const Call& call, const auto& request) -> Answer {
       return kHandler(*state, request);
     }
   }
-  return CodedError(absl::StatusCode::kNotFound, "API_UNKNOWN_CALL", "this daemon has no state");
+  return CodedError(absl::StatusCode::kNotFound, codes::kApiUnknownCall,
+                    "this daemon has no state");
 };
 
 struct Binding {
@@ -481,7 +483,7 @@ absl::Status CheckOwner(const ApiRequest& request) {
     return absl::OkStatus();
   }
   return CodedError(
-      absl::StatusCode::kPermissionDenied, "NOT_PERMITTED",
+      absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
       absl::StrCat("user ", request.peer_uid,
                    " may not invite or evict hosts: only root and the user that runs sottod may"));
 }
@@ -496,7 +498,7 @@ Answer RunHandler(const Binding& binding, const Call& call) {
 int HttpStatusOf(const absl::Status& status) {
   // 403 is about the caller; a certificate or file that is refused to the daemon is a state to
   // mend.
-  if (ErrorCode(status) == "NOT_PERMITTED") return 403;
+  if (ErrorCode(status) == codes::kNotPermitted) return 403;
   switch (status.code()) {
     case absl::StatusCode::kInvalidArgument:
     case absl::StatusCode::kOutOfRange:
@@ -575,11 +577,13 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
                        const RealValues& own) {
   const api::Target& target = request.target;
   if (!target.status.ok()) return Problem(target.status);
-  if (target.allow.empty()) return Problem(404, "API_UNKNOWN_CALL", "sottod has no such API route");
+  if (target.allow.empty())
+    return Problem(404, codes::kApiUnknownCall, "sottod has no such API route");
   // The server answers these itself if its backend has leases and topics.
-  if (IsLeaseRoute(target.route)) return Problem(404, "API_UNKNOWN_CALL", "sottod has no leases");
+  if (IsLeaseRoute(target.route))
+    return Problem(404, codes::kApiUnknownCall, "sottod has no leases");
   if (target.route == &api::kPostTopic) {
-    return Problem(404, "API_UNKNOWN_CALL", "sottod has no topics");
+    return Problem(404, codes::kApiUnknownCall, "sottod has no topics");
   }
   for (const Binding& binding : kBindings) {
     if (binding.route != target.route) continue;
@@ -594,8 +598,8 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     if (!answer.ok()) return Problem(answer.status(), advice);
     return ApiReply{200, "application/json", *answer, ""};
   }
-  ApiReply refusal =
-      Problem(405, "API_METHOD", "HTTP method not allowed; this route accepts " + target.allow);
+  ApiReply refusal = Problem(405, codes::kApiMethod,
+                             "HTTP method not allowed; this route accepts " + target.allow);
   refusal.allow = target.allow;
   return refusal;
 }

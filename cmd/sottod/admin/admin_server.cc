@@ -37,15 +37,16 @@ constexpr std::chrono::seconds kReachKept{10};
 constexpr size_t kQueryBacklogBytesMax = size_t{4} << 20;
 
 HttpResponse NoThread() {
-  return Problem(503, "API_BUSY", "sottod cannot start another thread: a system limit was reached");
+  return Problem(503, codes::kApiBusy,
+                 "sottod cannot start another thread: a system limit was reached");
 }
 
 HttpResponse TooManySlowCalls() {
-  return Problem(503, "API_BUSY", "too many lock requests and queries are waiting");
+  return Problem(503, codes::kApiBusy, "too many lock requests and queries are waiting");
 }
 
 HttpResponse TooManyStreams() {
-  return Problem(503, "API_BUSY", "too many event streams are open");
+  return Problem(503, codes::kApiBusy, "too many event streams are open");
 }
 
 // The ring's events for one client: a snapshot, then each change.
@@ -303,7 +304,8 @@ void AdminServer::Impl::Dispatch(Clients& clients, ApiRequest request, Call call
   if (WorkerPool* const pool = OwnPoolOf(request.target.route)) {
     if (pool != &state_writes_) return RunOn(*pool, std::move(request), std::move(call));
     if (clients.writes >= options_.commands_max) {
-      return call->Answer(Problem(503, "API_BUSY", "too many changes are waiting for the disk"));
+      return call->Answer(
+          Problem(503, codes::kApiBusy, "too many changes are waiting for the disk"));
     }
     ++clients.writes;
     return RunOn(*pool, std::move(request), std::move(call),
@@ -321,7 +323,8 @@ void AdminServer::Impl::Dispatch(Clients& clients, ApiRequest request, Call call
     return Show(clients, std::move(request), std::move(call));
   }
   if (clients.commands >= options_.commands_max) {
-    return call->Answer(Problem(503, "API_BUSY", "sottod is busy: too many commands are waiting"));
+    return call->Answer(
+        Problem(503, codes::kApiBusy, "sottod is busy: too many commands are waiting"));
   }
   ++clients.commands;
   RunOn(CommandPoolOf(clients), std::move(request), std::move(call),
@@ -393,8 +396,8 @@ void AdminServer::Impl::Show(Clients& clients, ApiRequest request, Call call) {
     return call->Answer(reach_);
   }
   if (clients.is_showing) {
-    return call->Answer(
-        Problem(503, "API_BUSY", "another slow request on this socket is in progress; try again"));
+    return call->Answer(Problem(503, codes::kApiBusy,
+                                "another slow request on this socket is in progress; try again"));
   }
   clients.is_showing = true;
   if (is_reach)

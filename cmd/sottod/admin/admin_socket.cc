@@ -35,15 +35,17 @@ absl::Status Failed(absl::StatusCode kind, std::string_view code, std::string_vi
 }
 
 absl::Status Unusable(std::string_view what, const std::string& path, int error) {
-  return Failed(absl::StatusCode::kPermissionDenied, "ADMIN_SOCKET_UNUSABLE", what, path, error);
+  return Failed(absl::StatusCode::kPermissionDenied, codes::kAdminSocketUnusable, what, path,
+                error);
 }
 
 absl::Status FolderUnusable(std::string_view what, const std::string& path, int error) {
-  return Failed(absl::StatusCode::kPermissionDenied, "ADMIN_FOLDER_UNUSABLE", what, path, error);
+  return Failed(absl::StatusCode::kPermissionDenied, codes::kAdminFolderUnusable, what, path,
+                error);
 }
 
 absl::Status InUse(const std::string& path) {
-  return CodedError(absl::StatusCode::kAlreadyExists, "ADMIN_SOCKET_IN_USE",
+  return CodedError(absl::StatusCode::kAlreadyExists, codes::kAdminSocketInUse,
                     absl::StrCat("another process is already listening on ", path));
 }
 
@@ -75,7 +77,7 @@ absl::StatusOr<gid_t> FindGroup(const std::string& name) {
     buffer.resize(buffer.size() * 2);
   }
   if (error != 0 || found == nullptr) {
-    return CodedError(absl::StatusCode::kNotFound, "ADMIN_GROUP_UNKNOWN",
+    return CodedError(absl::StatusCode::kNotFound, codes::kAdminGroupUnknown,
                       absl::StrCat("this host has no group named \"", name, "\""));
   }
   return entry.gr_gid;
@@ -117,7 +119,7 @@ absl::Status RestoreGroup(const SocketGroup& files) {
 absl::StatusOr<std::unique_ptr<AdminSocket>> AdminSocket::Open(const std::string& path,
                                                                const std::string& group) {
   if (path.size() >= sizeof(sockaddr_un::sun_path)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "SOCKET_PATH_TOO_LONG",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kSocketPathTooLong,
                       absl::StrCat("admin.socket ", path, " is ", path.size(),
                                    " bytes long; the limit for a Unix socket path is ",
                                    sizeof(sockaddr_un::sun_path) - 1));

@@ -264,7 +264,7 @@ absl::StatusOr<std::string> MemberJson(const DaemonSnapshot& s, std::string_view
     for (const SuspicionCase& one : cases) suspicions.push_back(ToApi(s, one));
     return Respond(api::kGetMember, ObserverOf(s), out);
   }
-  return CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+  return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                     absl::StrCat("this node knows no member named \"", std::string(name), "\""));
 }
 
@@ -317,7 +317,7 @@ std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCe
 
 std::string ProblemJson(int http_status, const absl::Status& status, const RealValues& values) {
   std::string code = ErrorCode(status);
-  if (code.empty()) code = "INTERNAL";
+  if (code.empty()) code = codes::kInternal;
   api::Problem out{.status = http_status,
                    .code = code,
                    .title = code,

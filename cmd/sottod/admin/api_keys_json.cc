@@ -22,7 +22,7 @@ bool IsLiving(const KeyHolderView& holder) { return holder.state && IsLiving(*ho
 api::Error ErrorOf(const absl::Status& status) {
   if (status.ok()) return {};
   const std::string code = ErrorCode(status);
-  return {code.empty() ? "INTERNAL" : code, std::string(status.message())};
+  return {code.empty() ? codes::kInternal : code, std::string(status.message())};
 }
 
 api::Key KeysToApi(const KeyRowView& key, const KeyOverview& keys) {

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {
@@ -28,10 +29,10 @@ const HostView::Address* FindAddress(const std::vector<HostView::Address>& addre
 void AddHandlers(const DaemonSnapshot& s, Notes& notes) {
   for (const HandlerStats& handler : s.handlers) {
     if (!handler.last_error.empty()) {
-      notes.push_back({"HANDLER_TROUBLE", NoteLevel::kYellow,
+      notes.push_back({codes::kHandlerTrouble, NoteLevel::kYellow,
                        absl::StrCat("the last run of a handler failed: ", handler.last_error)});
     } else if (handler.waiting > 0 && handler.dropped > 0) {
-      notes.push_back({"HANDLER_TROUBLE", NoteLevel::kYellow,
+      notes.push_back({codes::kHandlerTrouble, NoteLevel::kYellow,
                        absl::StrCat(handler.program, " cannot keep up with its events: ",
                                     handler.waiting, " queued, ", handler.dropped, " dropped")});
     }
@@ -50,7 +51,7 @@ void AddDuplicateAddresses(const DaemonSnapshot& s, Notes& notes) {
   std::ranges::stable_sort(used, {}, address);
   const auto first = std::ranges::adjacent_find(used, {}, address);
   if (first == used.end()) return;
-  notes.push_back({"ADDRESS_DUPLICATE", NoteLevel::kYellow,
+  notes.push_back({codes::kAddressDuplicate, NoteLevel::kYellow,
                    absl::StrCat(*first->second, " and ", *std::next(first)->second,
                                 " both advertise ", ToString(first->first),
                                 ". Give each node its own reachable address in gossip.advertise "
@@ -70,8 +71,9 @@ HealthCheck CheckJoined(const DaemonSnapshot& snapshot) {
   }
   if (standing.name_conflict) return answer(false, "another process is using this node's name");
   for (const HealthNote& note : FindHealthNotes(snapshot)) {
-    if (note.code == "EVICTED") return answer(false, "the node was evicted from the cluster");
-    if (note.code == "LOCKED_OUT") return answer(false, "the node lacks the cluster's current key");
+    if (note.code == codes::kEvicted) return answer(false, "the node was evicted from the cluster");
+    if (note.code == codes::kLockedOut)
+      return answer(false, "the node lacks the cluster's current key");
   }
   if (!standing.announced) {
     return answer(false, "the node has not announced itself to the cluster yet");
@@ -106,7 +108,7 @@ std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertise
       others.push_back(ToString(Endpoint{address.ip.ip, endpoint.port}));
     }
     notes.push_back(
-        {"ADVERTISE_UNREACHED", NoteLevel::kRed,
+        {codes::kAdvertiseUnreached, NoteLevel::kRed,
          absl::StrCat("this node advertises ", ToString(endpoint), ", but interface ",
                       had->interface, " no longer has that address. It now has ",
                       others.empty() ? "no address" : absl::StrJoin(others, ", "),
@@ -147,8 +149,9 @@ bool IsShown(const DaemonSnapshot& s, const MemberInfo& member) {
 }
 
 std::vector<HealthCheck> CheckLiveness(const DaemonSnapshot& s) {
-  const bool hangs = std::any_of(s.lasting_notes.begin(), s.lasting_notes.end(),
-                                 [](const auto& note) { return note.code == "NODE_UNRESPONSIVE"; });
+  const bool hangs =
+      std::any_of(s.lasting_notes.begin(), s.lasting_notes.end(),
+                  [](const auto& note) { return note.code == codes::kNodeUnresponsive; });
   return {{"loop", !hangs,
            hangs ? "the protocol loop is not responding" : "the protocol loop is running"}};
 }

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "cmd/sottod/admin/health.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {
@@ -115,7 +116,7 @@ void AddNode(const DaemonSnapshot& s, Families& out) {
       .Add({}, standing.health_score);
   const bool reload_refused =
       std::any_of(s.lasting_notes.begin(), s.lasting_notes.end(),
-                  [](const HealthNote& note) { return note.code == "RELOAD_FAILED"; });
+                  [](const HealthNote& note) { return note.code == codes::kReloadFailed; });
   out.Gauge("sotto_config_last_reload_successful",
             "1 unless the last configuration reload was rejected")
       .Add({}, !reload_refused);

@@ -11,6 +11,7 @@
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/admin/metrics.h"
 #include "cmd/sottod/admin/prometheus_targets.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
 
 namespace sotto {
@@ -39,8 +40,8 @@ HttpResponse AnswerChecks(const DaemonSnapshot& snapshot, const std::vector<Heal
 std::vector<HealthCheck> CheckIssuerReadiness(const DaemonSnapshot& snapshot) {
   // ISSUER_PENDING starts with the issuer's name. An unresponsive node cannot report it.
   const bool may_wait = std::ranges::any_of(snapshot.lasting_notes, [&](const HealthNote& note) {
-    return note.code == "NODE_UNRESPONSIVE" ||
-           (note.code == "ISSUER_PENDING" && note.text.starts_with(snapshot.node + " "));
+    return note.code == codes::kNodeUnresponsive ||
+           (note.code == codes::kIssuerPending && note.text.starts_with(snapshot.node + " "));
   });
   std::vector<HealthCheck> checks = CheckReadiness(snapshot);
   checks.push_back({"ca_key", !may_wait,
@@ -72,24 +73,24 @@ MonitorHandler::MonitorHandler(const AdminBackend* backend, std::vector<std::str
 void MonitorHandler::Handle(HttpRequest request, std::shared_ptr<HttpCall> call) {
   if (!hosts_.Allows(request.host)) {
     return call->Answer(
-        Refusal(421, "HTTP_HOST_REFUSED",
+        Refusal(421, codes::kHttpHostRefused,
                 absl::StrCat("this node does not accept the HTTP Host header ", request.host)));
   }
   std::string path = request.target.substr(0, request.target.find('?'));
   if (path == kTargets && !service_discovery_) {
     return call->Answer(
-        Refusal(404, "API_UNKNOWN_CALL",
+        Refusal(404, codes::kApiUnknownCall,
                 "/sd is off; set http.service_discovery = true and restart sottod"));
   }
   if (path != kMetrics && path != kLive && path != kReady && path != kIssuerReady &&
       path != kTargets) {
     return call->Answer(Refusal(
-        404, "API_UNKNOWN_CALL",
+        404, codes::kApiUnknownCall,
         "this listener serves only /metrics, /livez and /readyz; the API is on the admin socket"));
   }
   if (request.method != "GET") {
     HttpResponse refusal =
-        Refusal(405, "API_METHOD", "HTTP method not allowed; this route accepts GET, HEAD");
+        Refusal(405, codes::kApiMethod, "HTTP method not allowed; this route accepts GET, HEAD");
     refusal.allow = "GET, HEAD";
     return call->Answer(refusal);
   }

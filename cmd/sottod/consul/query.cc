@@ -57,7 +57,7 @@ absl::Status ParsePath(const std::string& path, Selection* selection) {
     }
     return absl::OkStatus();
   }
-  return CodedError(absl::StatusCode::kUnimplemented, "API_UNKNOWN_CALL",
+  return CodedError(absl::StatusCode::kUnimplemented, codes::kApiUnknownCall,
                     "sotto serves only Consul's catalog and health routes; see docs/consul.md");
 }
 

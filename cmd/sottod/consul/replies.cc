@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "crypto/sha256.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
 
 namespace sotto::consul {
@@ -290,7 +291,7 @@ HttpResponse Reply(const Selection& selection, const Catalog& catalog, const Ide
   }
   const bool lists_services = NamesService(selection.route) || selection.route == Route::kServices;
   if (catalog.is_partial() && lists_services && (reply.body == "[]" || reply.body == "{}")) {
-    return ErrorReply(503, "ISOLATED",
+    return ErrorReply(503, codes::kIsolated,
                       "this node is cut off from the cluster and can reach no matching instance; "
                       "run `sotto status` on it");
   }

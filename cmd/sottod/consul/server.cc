@@ -51,13 +51,13 @@ void Server::Wake() {
 
 void Server::Handle(HttpRequest request, std::shared_ptr<HttpCall> call) {
   if (!hosts_.Allows(request.host)) {
-    return call->Answer(ErrorReply(421, "HTTP_HOST_REFUSED",
+    return call->Answer(ErrorReply(421, codes::kHttpHostRefused,
                                    absl::StrCat("this node does not accept the HTTP Host header ",
                                                 request.host, "; add the name to http.hosts")));
   }
   if (request.method != "GET") {
     HttpResponse refusal =
-        ErrorReply(405, "API_METHOD",
+        ErrorReply(405, codes::kApiMethod,
                    "sotto's Consul API is read-only; register a service with `sotto services add`");
     refusal.allow = "GET, HEAD";
     return call->Answer(refusal);
@@ -76,7 +76,7 @@ void Server::Handle(HttpRequest request, std::shared_ptr<HttpCall> call) {
   if (!MustWait(*query)) return call->Answer(ReplyTo(query->selection));
   if (waiters_.size() >= options_.waiting_max) {
     return call->Answer(ErrorReply(
-        503, "API_BUSY",
+        503, codes::kApiBusy,
         absl::StrCat(waiters_.size(), " queries are already waiting, which is the limit; retry")));
   }
   const Clock::time_point deadline = Clock::now() + query->wait;

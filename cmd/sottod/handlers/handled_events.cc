@@ -26,7 +26,7 @@ HandledEvents::HandledEvents(const std::string& state_dir, LogSink log)
     : directory_(state_dir), log_(std::move(log)) {
   const absl::StatusOr<std::string> body = directory_.Read(StateFile::kHandledEvents);
   if (!body.ok()) {
-    if (ErrorCode(body.status()) != "FILE_MISSING") Warn("handled_events_lost", body.status());
+    if (ErrorCode(body.status()) != codes::kFileMissing) Warn("handled_events_lost", body.status());
     return;
   }
   for (const absl::string_view line : absl::StrSplit(*body, '\n', absl::SkipEmpty())) {

@@ -36,7 +36,7 @@ class Run {
   ProgramResult Do() {
     if (const int error = Start(); error != 0) {
       result_.status = CodedError(
-          absl::StatusCode::kUnavailable, "HANDLER_NOT_STARTED",
+          absl::StatusCode::kUnavailable, codes::kHandlerNotStarted,
           absl::StrCat(run_.argv.front(), ": cannot start the handler: ", std::strerror(error)));
       return std::move(result_);
     }
@@ -90,7 +90,7 @@ class Run {
       const auto left = std::chrono::ceil<milliseconds>(until - Clock::now());
       if (left.count() <= 0) {
         if (why_.ok()) {
-          why_ = CodedError(absl::StatusCode::kDeadlineExceeded, "HANDLER_TIMEOUT",
+          why_ = CodedError(absl::StatusCode::kDeadlineExceeded, codes::kHandlerTimeout,
                             absl::StrCat(run_.argv.front(), ": the handler timed out after ",
                                          run_.timeout.count(), " ms"));
         }
@@ -113,7 +113,7 @@ class Run {
     if (fds[2].revents != 0) ReadErrors();
     ended_ = pidfd_.ok() ? (fds[0].revents & POLLIN) != 0 : HasExited();
     if (fds[4].revents != 0 && why_.ok()) {
-      why_ = CodedError(absl::StatusCode::kCancelled, "HANDLER_STOPPED",
+      why_ = CodedError(absl::StatusCode::kCancelled, codes::kHandlerStopped,
                         absl::StrCat(run_.argv.front(),
                                      ": the handler was stopped because sottod is shutting down or "
                                      "the handler was removed from the configuration"));
@@ -150,7 +150,7 @@ class Run {
     if (result_.output.size() + static_cast<size_t>(n) > run_.output_bytes_max) {
       if (why_.ok()) {
         why_ =
-            CodedError(absl::StatusCode::kResourceExhausted, "HANDLER_OUTPUT_TOO_LONG",
+            CodedError(absl::StatusCode::kResourceExhausted, codes::kHandlerOutputTooLong,
                        absl::StrCat(run_.argv.front(), ": the handler wrote more than ",
                                     run_.output_bytes_max, " bytes; its response was discarded"));
       }
@@ -196,11 +196,11 @@ class Run {
       result_.status = why_;
     } else if (WIFSIGNALED(status)) {
       result_.status =
-          CodedError(absl::StatusCode::kInternal, "HANDLER_FAILED",
+          CodedError(absl::StatusCode::kInternal, codes::kHandlerFailed,
                      absl::StrCat(run_.argv.front(), ": killed by signal ", WTERMSIG(status)));
     } else if (WEXITSTATUS(status) != 0) {
       result_.status =
-          CodedError(absl::StatusCode::kInternal, "HANDLER_FAILED",
+          CodedError(absl::StatusCode::kInternal, codes::kHandlerFailed,
                      absl::StrCat(run_.argv.front(), ": exit code ", WEXITSTATUS(status)));
     }
     if (!result_.status.ok() && !run_.truncates_output) result_.output.clear();

@@ -105,7 +105,7 @@ class HandlerRunner::Worker {
     }
     const uint64_t dropped = ++stats_.dropped;
     lock.unlock();
-    Warn("HANDLER_QUEUE_FULL",
+    Warn(codes::kHandlerQueueFull,
          absl::StrCat(config_.run.front(), ": ", config_.queue,
                       " events are queued, which is the handler's limit; ", dropped,
                       " dropped so far"),
@@ -127,7 +127,7 @@ class HandlerRunner::Worker {
     while (auto job = Next()) {
       if (job->deadline <= Clock::now()) {
         Finish(CodedError(
-                   absl::StatusCode::kDeadlineExceeded, "HANDLER_TOO_LATE",
+                   absl::StatusCode::kDeadlineExceeded, codes::kHandlerTooLate,
                    absl::StrCat(config_.run.front(),
                                 ": the query timed out while it waited in the handler's queue")),
                "");
@@ -189,7 +189,7 @@ class HandlerRunner::Worker {
     if (!log_) return;
     LogRecord record{LogLevel::kWarn,
                      "handler_failed",
-                     {{"code", code.empty() ? "INTERNAL" : code}, {"message", message}}};
+                     {{"code", code.empty() ? codes::kInternal : code}, {"message", message}}};
     if (!error_text.empty()) record.fields.emplace_back("stderr", ValidUtf8(error_text));
     log_(record);
   }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -34,17 +35,17 @@ Look LookOf(EventKind kind) {
     case EventKind::kPaused:
       return {true, LogLevel::kInfo, ""};
     case EventKind::kIsolated:
-      return {true, LogLevel::kWarn, "ISOLATED"};
+      return {true, LogLevel::kWarn, codes::kIsolated};
     case EventKind::kMinority:
-      return {true, LogLevel::kWarn, "MINORITY"};
+      return {true, LogLevel::kWarn, codes::kMinority};
     case EventKind::kNameConflict:
-      return {true, LogLevel::kError, "NAME_CONFLICT"};
+      return {true, LogLevel::kError, codes::kNameConflict};
     case EventKind::kSendsRefused:
-      return {true, LogLevel::kWarn, "SENDS_REFUSED"};
+      return {true, LogLevel::kWarn, codes::kSendsRefused};
     case EventKind::kKeyTrouble:
-      return {true, LogLevel::kWarn, "KEY_TROUBLE"};
+      return {true, LogLevel::kWarn, codes::kKeyTrouble};
     case EventKind::kClockSuspect:
-      return {true, LogLevel::kWarn, "CLOCK_SUSPECT"};
+      return {true, LogLevel::kWarn, codes::kClockSuspect};
     case EventKind::kEventsMissed:
       return {true, LogLevel::kWarn, ""};
   }

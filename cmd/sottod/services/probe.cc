@@ -210,7 +210,7 @@ CheckResult RunCommand(const ServiceConfig& service, const ServiceCheck& check,
                  stop);
   if (result.status.ok()) return {ServiceReason::kNone, "exit code 0"};
   const std::string code = ErrorCode(result.status);
-  if (code == "HANDLER_TIMEOUT") {
+  if (code == codes::kHandlerTimeout) {
     return {ServiceReason::kTimeout,
             absl::StrCat(check.run.front(), ": killed after ", ToText(check.Timeout()))};
   }
@@ -218,7 +218,7 @@ CheckResult RunCommand(const ServiceConfig& service, const ServiceCheck& check,
   if (errors.size() > kDetailBytesMax) errors.erase(0, errors.size() - kDetailBytesMax);
   const std::string output(absl::StripAsciiWhitespace(result.output));
   errors = absl::StrCat(output, output.empty() || errors.empty() ? "" : "; ", errors);
-  return {code == "HANDLER_FAILED" ? ServiceReason::kExitStatus : ServiceReason::kError,
+  return {code == codes::kHandlerFailed ? ServiceReason::kExitStatus : ServiceReason::kError,
           std::string(result.status.message()), errors};
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
 
 namespace sotto {
@@ -26,8 +27,8 @@ void RenderReports::AddNotes(Clock::time_point now, std::vector<HealthNote>* not
     if (!is_silent && report.problem.empty()) continue;
     const std::string state = is_silent ? "is not updated: its `sotto render` was killed or hangs"
                                         : "is out of date: " + report.problem;
-    notes->push_back(
-        {"RENDER_HELD", NoteLevel::kYellow, Escape(absl::StrCat("the file ", file, " ", state))});
+    notes->push_back({codes::kRenderHeld, NoteLevel::kYellow,
+                      Escape(absl::StrCat("the file ", file, " ", state))});
   }
 }
 

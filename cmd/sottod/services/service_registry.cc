@@ -31,14 +31,14 @@ void DefineConfigured(const std::vector<ServiceConfig>& configured, LocalService
 absl::Status CheckNotConfigured(const LocalService& service) {
   if (!service.IsFromConfig()) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kFailedPrecondition, "SERVICE_IN_CONFIG",
+      absl::StatusCode::kFailedPrecondition, codes::kServiceInConfig,
       absl::StrCat("the instance ", service.config.id, " is defined at ", service.config.origin));
 }
 
 absl::Status CheckInstanceOwner(const LocalService& service, AppUser user) {
   if (service.Admits(user)) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kPermissionDenied, "NOT_PERMITTED",
+      absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
       absl::StrCat("the instance ", service.config.id, " belongs to ",
                    service.owner ? absl::StrCat("user ", *service.owner) : "the operator",
                    ". An application can change only the instances that its user has added. An "
@@ -50,13 +50,13 @@ absl::Status ExplainUnsavedDrain(const std::string& subject, const absl::Status&
   if (saved.ok()) return saved;
   // UNAVAILABLE, because the request was not refused and a repetition can complete it.
   return CodedError(
-      absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+      absl::StatusCode::kUnavailable, codes::kStateUnwritable,
       absl::StrCat(subject, " is drained, but a restart would undo that until the flag is stored: ",
                    saved.message()));
 }
 
 absl::Status DrainedAgain(const std::string& subject) {
-  return CodedError(absl::StatusCode::kFailedPrecondition, "SERVICE_DRAINING",
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kServiceDraining,
                     subject + " was drained again while this request waited for the disk");
 }
 
@@ -101,11 +101,12 @@ ServiceSummary Summarize(const LocalServices& services, bool is_host_drained) {
                                const std::vector<std::string>& ids) {
     if (!ids.empty()) summary.notes.push_back({code, level, text + absl::StrJoin(ids, ", ")});
   };
-  note("SERVICE_FAILING", NoteLevel::kYellow, "services on this node fail their check: ", failing);
-  note("SERVICE_STARTING", NoteLevel::kNote,
+  note(codes::kServiceFailing, NoteLevel::kYellow,
+       "services on this node fail their check: ", failing);
+  note(codes::kServiceStarting, NoteLevel::kNote,
        "services on this node have not passed their check yet: ", starting);
   if (is_host_drained) draining.emplace_back("all new instances (until `undrain --all`)");
-  note("SERVICE_DRAINING", NoteLevel::kNote, "services on this node are drained: ", draining);
+  note(codes::kServiceDraining, NoteLevel::kNote, "services on this node are drained: ", draining);
   return summary;
 }
 
@@ -243,7 +244,7 @@ absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id,
   SOTTO_RETURN_IF_ERROR(CheckInstanceOwner(service, user));
   if (draining) return Drain(id, user);
   if (const std::lock_guard lock(mutex_); user && is_host_drained_) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, "SERVICE_DRAINING",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kServiceDraining,
                       "this host is drained until an operator runs `sotto services undrain --all`");
   }
   return Undrain(service);
@@ -328,7 +329,7 @@ absl::StatusOr<LocalService> ServiceRegistry::Report(const std::string& id, bool
   if (check == checks_.end() || check->second.config.KindOfCheck() != CheckKind::kTtl) {
     lock.unlock();
     SOTTO_RETURN_IF_ERROR(Find(id).status());
-    return CodedError(absl::StatusCode::kFailedPrecondition, "SERVICE_NO_TTL",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kServiceNoTtl,
                       "the instance " + id + " has no TTL check");
   }
   check->second.expiry = Clock::now() + ToChrono(TtlOf(check->second.config));
@@ -407,7 +408,7 @@ absl::Status ServiceRegistry::SaveWithTimeout() {
     return saved.get();
   }
   const std::lock_guard lock(mutex_);
-  save_status_ = CodedError(absl::StatusCode::kUnavailable, "STATE_UNWRITABLE",
+  save_status_ = CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
                             is_posted ? "the disk did not complete the write in time"
                                       : "sottod cannot start a thread for the write");
   UpdateSummary();  // the next successful save clears the finding, and Tick starts one
@@ -420,7 +421,7 @@ absl::StatusOr<LocalService> ServiceRegistry::Find(const std::string& id) const 
   std::vector<std::string> ids;
   for (const auto& entry : services) ids.push_back(entry.first);
   return CodedError(
-      absl::StatusCode::kNotFound, "SERVICE_UNKNOWN",
+      absl::StatusCode::kNotFound, codes::kServiceUnknown,
       absl::StrCat("this node has no instance with the id \"", Escape(id.substr(0, 64)),
                    "\"; it has ", ids.empty() ? "none" : absl::StrJoin(ids, ", ")));
 }
@@ -581,12 +582,12 @@ void ServiceRegistry::UpdateSummary() {
   summary.checks_failed = checks_failed_;
   for (const auto& [id, error] : unpublished_) {
     summary.notes.push_back(
-        {"SERVICE_NOT_PUBLISHED", NoteLevel::kYellow,
+        {codes::kServiceNotPublished, NoteLevel::kYellow,
          absl::StrCat("the other members do not see the instance ", id, ": ", error.message())});
   }
   if (!save_status_.ok()) {
     summary.notes.push_back(
-        {"STATE_UNWRITABLE", NoteLevel::kYellow,
+        {codes::kStateUnwritable, NoteLevel::kYellow,
          absl::StrCat("the latest changes of this node's services are not stored: ",
                       save_status_.message())});
   }

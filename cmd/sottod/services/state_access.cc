@@ -13,9 +13,9 @@ StateAccess StateAccessOf(Agent& agent) {
       return CodedError(absl::StatusCode::kUnavailable, code,
                         cause + ", so it does not exchange state or services with the cluster");
     };
-    if (agent.is_evicted()) return refuse("EVICTED", "this node has been evicted");
+    if (agent.is_evicted()) return refuse(codes::kEvicted, "this node has been evicted");
     if (agent.node().View()->standing.name_conflict) {
-      return refuse("NAME_CONFLICT", "this node's name is in use by another process");
+      return refuse(codes::kNameConflict, "this node's name is in use by another process");
     }
     return absl::OkStatus();
   };

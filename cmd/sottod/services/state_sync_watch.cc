@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/protocol/action.h"
 
 namespace sotto {
@@ -41,7 +42,7 @@ void StateSyncWatch::AddNotes(Clock::time_point now, std::vector<HealthNote>* no
   if (!failures_ || now - failures_->last > kSyncFailureExpiry) return;
   const auto span = std::chrono::floor<std::chrono::seconds>(failures_->last - failures_->first);
   if (span < kSyncFailureSpan) return;
-  notes->push_back({"STATE_SYNC_FAILING", NoteLevel::kYellow,
+  notes->push_back({codes::kStateSyncFailing, NoteLevel::kYellow,
                     absl::StrCat("this node's state syncs have failed for ", span.count(),
                                  " s, so state and services may be out of date. Check TCP to ",
                                  failures_->peer, ". Last error: ", failures_->error)});

@@ -111,9 +111,9 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
     return call.Answer({.body = Respond(api::kPostTopic, {state.self, UnixMillis()}, published),
                         .close_if_crowded = true});
   }
-  if (ErrorCode(status) != "MESSAGES_EXHAUSTED") return call.Answer(Problem(status));
+  if (ErrorCode(status) != codes::kMessagesExhausted) return call.Answer(Problem(status));
   if (waiting_.size() >= kWaitingPublishersMax || !call.ReserveWait(SIZE_MAX)) {
-    HttpResponse busy = Problem(503, "API_BUSY", "too many publishers are waiting for room");
+    HttpResponse busy = Problem(503, codes::kApiBusy, "too many publishers are waiting for room");
     busy.close = true;
     return call.Answer(busy);
   }
@@ -124,7 +124,7 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
     waiting_.remove(waiter);
     // A client that has given up may have published a newer message since.
     if (HasClientGone(*waiter->call)) {
-      return waiter->call->Answer(Problem(503, "API_BUSY", "the client has disconnected"));
+      return waiter->call->Answer(Problem(503, codes::kApiBusy, "the client has disconnected"));
     }
     const absl::Status access = state.access();
     if (!access.ok()) return waiter->call->Answer(Problem(access));
@@ -140,7 +140,7 @@ void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,
   if (status.ok()) status = state.access();
   if (!status.ok()) return call->Answer(Problem(status));
   if (*subscribers_ >= kSubscribersMax || !call->ReserveWait(SIZE_MAX)) {
-    return call->Answer(Problem(503, "API_BUSY", "too many subscriptions are open"));
+    return call->Answer(Problem(503, codes::kApiBusy, "too many subscriptions are open"));
   }
   const auto pump = [weak = std::weak_ptr(call)] {
     if (const std::shared_ptr<HttpCall> open = weak.lock()) open->Pump();
@@ -155,7 +155,7 @@ void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,
 void TopicRoutes::Stop() {
   for (const std::shared_ptr<Publication>& publication : std::exchange(waiting_, {})) {
     publication->call->Answer(
-        Problem(503, "API_BUSY", "sottod is stopping; the messages were not published"));
+        Problem(503, codes::kApiBusy, "sottod is stopping; the messages were not published"));
   }
 }
 

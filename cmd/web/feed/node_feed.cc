@@ -34,7 +34,7 @@ json::value ErrorJson(const absl::Status& status) {
 
 // A daemon's read-only socket refuses a route that it does not know as not permitted.
 bool IsUnknownRoute(const absl::Status& status) {
-  return ErrorCode(status) == "API_UNKNOWN_CALL" || ErrorCode(status) == "NOT_PERMITTED";
+  return ErrorCode(status) == codes::kApiUnknownCall || ErrorCode(status) == codes::kNotPermitted;
 }
 
 }  // namespace
@@ -143,7 +143,7 @@ bool NodeFeed::IsEarlierRelease(const Node& node) const {
 void NodeFeed::Fetch(Node* node, const Source& source) {
   if (source.is_new && IsEarlierRelease(*node)) {
     return StoreResult(node, source.part,
-                       CodedError(absl::StatusCode::kUnimplemented, "API_UNKNOWN_CALL",
+                       CodedError(absl::StatusCode::kUnimplemented, codes::kApiUnknownCall,
                                   "version 0.1 of sottod does not have this route"));
   }
   const auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);

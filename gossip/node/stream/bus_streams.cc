@@ -141,7 +141,7 @@ void BusStreams::Fail(bus::StreamId id, const absl::Status& status) {
   if (const std::shared_ptr<Conversation>& talk = it->second.talk) {
     const DropReason drop = talk->channel().last_drop();
     if (drop != DropReason::kNone) ++context_.stats().drops[static_cast<size_t>(drop)];
-    if (ErrorCode(status) == "STREAM_MALFORMED") {
+    if (ErrorCode(status) == codes::kStreamMalformed) {
       context_.reporter().Refuse(status, talk->peer().name);
     }
   }

@@ -45,7 +45,7 @@ constexpr size_t kAsideMax = 8;
 // Connects to the first endpoint that answers.
 awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
                                                StreamTarget target) {
-  absl::Status last = CodedError(absl::StatusCode::kUnavailable, "DIAL_NO_ADDRESS",
+  absl::Status last = CodedError(absl::StatusCode::kUnavailable, codes::kDialNoAddress,
                                  absl::StrCat(target.text, " has no usable address"));
   bool unsent = true;
   bool refused = !target.routes.empty();
@@ -80,7 +80,8 @@ awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
     refused = refused && ec == asio::error::connection_refused;
     last = CodedError(
         absl::StatusCode::kUnavailable,
-        unsent ? "DIAL_UNSENT" : (ec == asio::error::timed_out ? "DIAL_TIMEOUT" : "DIAL_FAILED"),
+        unsent ? codes::kDialUnsent
+               : (ec == asio::error::timed_out ? codes::kDialTimeout : codes::kDialFailed),
         absl::StrCat("cannot connect to ", AddressText(route.to), ": ", ec.message()));
   }
   if (refused && target.on_host) target.on_host(false);
@@ -170,7 +171,7 @@ absl::Status Conversation::BeginSealed(const Preamble& preamble) {
   // Who was offered our key seals with it by now, if it could take it; else the first frame tells.
   const bool offered = key && !they_hold && !parts_->keys.OfferKey(key->id(), preamble).empty();
   if (!offered && (!we_hold || !they_hold)) {
-    return CodedError(absl::StatusCode::kUnauthenticated, "KEY_MISMATCH",
+    return CodedError(absl::StatusCode::kUnauthenticated, codes::kKeyMismatch,
                       absl::StrCat(peer_.name, " encrypts with cluster key ",
                                    preamble.sealing_key ? ToString(*preamble.sealing_key) : "none",
                                    " and this node with ", key ? ToString(key->id()) : "none", "; ",
@@ -206,7 +207,7 @@ awaitable<absl::Status> Conversation::HearPreamble(Preamble* theirs) {
 awaitable<absl::Status> Conversation::TellEvicted(Preamble* theirs) {
   if (++evicted_told_ > kEvictedPreamblesMax) {
     co_return CodedError(
-        absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
+        absl::StatusCode::kResourceExhausted, codes::kStreamMalformed,
         absl::StrCat(peer_.name, " sent too many messages about evicted hosts on one connection"));
   }
   if (evicted_told_ == 1) {
@@ -320,7 +321,7 @@ CertificateBundle Conversation::Bundle(const WantCertificates& want) {
 awaitable<absl::StatusOr<StreamMessage>> Conversation::ReadMessage() {
   while (true) {
     if (++messages_ > kMessagesMax) {
-      co_return CodedError(absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
+      co_return CodedError(absl::StatusCode::kResourceExhausted, codes::kStreamMalformed,
                            absl::StrCat(peer_.name, " sent too many messages on one connection"));
     }
     const absl::StatusOr<std::string> bytes = co_await channel_->Read();
@@ -360,7 +361,7 @@ awaitable<absl::StatusOr<CertificateBundle>> Conversation::NextBundle() {
     if (!message.ok()) co_return message.status();
     if (auto* bundle = std::get_if<CertificateBundle>(&*message)) co_return std::move(*bundle);
     if (aside_.size() >= kAsideMax) {
-      co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+      co_return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
                            absl::StrCat(peer_.name, " did not answer a request for certificates"));
     }
     aside_.push_back(*std::move(message));
@@ -450,7 +451,7 @@ awaitable<absl::StatusOr<std::vector<StatementRef>>> Conversation::Resolve(
         // Nobody honest passes on what it has not verified.
         if (dropped.reason == DropReason::kBadSignature) {
           co_return CodedError(
-              absl::StatusCode::kUnauthenticated, "STATEMENT_FORGED",
+              absl::StatusCode::kUnauthenticated, codes::kStatementForged,
               absl::StrCat(peer_.name, " sent a membership update with an invalid signature"));
         }
       }
@@ -491,7 +492,7 @@ awaitable<absl::StatusOr<Conversation::Table>> Conversation::ReceiveTable(SyncRo
     rows += part.statements.size() + part.dead_names.size();
     if (rows > rows_max) {
       co_return CodedError(
-          absl::StatusCode::kResourceExhausted, "STREAM_MALFORMED",
+          absl::StatusCode::kResourceExhausted, codes::kStreamMalformed,
           absl::StrCat(peer_.name, " sent a member list with more than ", rows_max, " entries"));
     }
     table.dead_names.insert(table.dead_names.end(), part.dead_names.begin(), part.dead_names.end());
@@ -508,7 +509,7 @@ awaitable<absl::StatusOr<Conversation::Table>> Conversation::ReceiveTable(SyncRo
     if (!next.ok()) co_return next.status();
     auto* more = std::get_if<SyncRows>(&*next);
     if (more == nullptr) {
-      co_return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+      co_return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
                            absl::StrCat(peer_.name, " sent an incomplete member list"));
     }
     part = std::move(*more);
@@ -558,7 +559,7 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
   *status = co_await talk->Open(target.handshake_timeout);
   if (status->ok()) co_return talk;
   channel->Close();
-  if (ErrorCode(*status) == "TLS_REFUSED_REVOKED") {
+  if (ErrorCode(*status) == codes::kTlsRefusedRevoked) {
     // A stranger can send this alert during the handshake. Only a proven member is named.
     const bool is_proven = !channel->tls_description().empty();
     parts->context.reporter().Refuse(

@@ -29,7 +29,7 @@ absl::Status Unconfirmed(const absl::Status& why) {
 }
 
 absl::Status Malformed(const std::string& peer) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
                     absl::StrCat(peer, " sent an invalid reply to a message"));
 }
 
@@ -117,7 +117,7 @@ awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation> talk, Messa
       co_await inbox->Deliver(executor, std::move(received), std::move(place));
   talk->channel().AllowSteps(StreamChannel::kStepTimeout);
   if (!verdict) {
-    co_return CodedError(absl::StatusCode::kDeadlineExceeded, "STREAM_TIMEOUT",
+    co_return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kStreamTimeout,
                          "the application did not accept a message in time");
   }
   co_return co_await SendReceipt(talk, *verdict);

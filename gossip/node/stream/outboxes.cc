@@ -32,15 +32,15 @@ constexpr std::chrono::seconds kStreamLeftMin{20};
 constexpr int kStreamSendsMax = Conversation::kMessagesMax / 4;
 
 absl::Status NotDelivered(std::string_view why) {
-  return CodedError(absl::StatusCode::kUnavailable, "MEMBER_UNREACHABLE",
+  return CodedError(absl::StatusCode::kUnavailable, codes::kMemberUnreachable,
                     absl::StrCat("the message was not delivered: ", std::string(why)));
 }
 
 // Whether the peer has read the message, so that the stream can be reused.
 bool IsAnswer(const absl::Status& status) {
   const std::string code = ErrorCode(status);
-  return status.ok() || code == "MESSAGE_REFUSED" || code == "MEMBER_BUSY" ||
-         code == "MESSAGE_FAILED";
+  return status.ok() || code == codes::kMessageRefused || code == codes::kMemberBusy ||
+         code == codes::kMessageFailed;
 }
 
 bool NeedsRenewal(Conversation& talk) {
@@ -60,7 +60,7 @@ Outboxes::Outboxes(const SessionParts& sessions, Locate locate)
 absl::Status Outboxes::CheckRoom(const std::string& member, size_t bytes) const {
   const auto full = [](const Backlog& backlog, const std::string& receiver) {
     return CodedError(
-        absl::StatusCode::kResourceExhausted, "MESSAGES_EXHAUSTED",
+        absl::StatusCode::kResourceExhausted, codes::kMessagesExhausted,
         absl::StrCat("the send queue is full: ", backlog.messages, " messages (", backlog.bytes,
                      " bytes) are waiting for ", receiver, "; retry after some have completed"));
   };
@@ -139,7 +139,7 @@ void Outboxes::OnTimeout(const std::string& member, const std::shared_ptr<Messag
   Finish(
       message,
       CodedError(
-          absl::StatusCode::kDeadlineExceeded, "MESSAGE_TIMEOUT",
+          absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
           sending ? "no acknowledgement arrived in time; the message may still have been delivered"
                   : "the message timed out in the send queue and was not sent"));
 }
@@ -175,7 +175,7 @@ awaitable<void> Outboxes::Drive(SessionPartsRef parts, std::string member) {
     box.waiting.pop_front();
     absl::Status status = co_await SendNext(parts, member, &box, &talk);
     if (stopped_) co_return;
-    is_peer_busy = ErrorCode(status) == "MEMBER_BUSY";
+    is_peer_busy = ErrorCode(status) == codes::kMemberBusy;
     const std::shared_ptr<Message> message = std::exchange(box.sending, nullptr);
     if (!message) continue;
     Finish(message, std::move(status));

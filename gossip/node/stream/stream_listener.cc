@@ -86,7 +86,7 @@ awaitable<void> StreamListener::Accept(SessionPartsRef held, tcp::acceptor* acce
         admission_->AdmitAddress(remote.address().to_string()));
     if (!*place) {
       context_.reporter().Refuse(
-          CodedError(absl::StatusCode::kResourceExhausted, "STREAMS_EXHAUSTED",
+          CodedError(absl::StatusCode::kResourceExhausted, codes::kStreamsExhausted,
                      "too many incoming connections have not completed the TLS handshake"),
           remote.address().to_string());
       continue;

@@ -138,7 +138,7 @@ awaitable<absl::StatusOr<StreamTarget>> SyncDriver::Resolve(std::string contact)
   timer->cancel();
   if (ec) {
     co_return CodedError(
-        absl::StatusCode::kUnavailable, "CONTACT_NOT_RESOLVED",
+        absl::StatusCode::kUnavailable, codes::kContactNotResolved,
         absl::StrCat("cannot resolve the seed address ", contact, ": ", ec.message()));
   }
   for (const auto& entry : found) {

@@ -54,13 +54,13 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   if (!answer.ok()) co_return answer.status();
   if (const auto* busy = std::get_if<StreamBusy>(&*answer)) {
     co_return CodedError(
-        absl::StatusCode::kUnavailable, "SYNC_BUSY",
+        absl::StatusCode::kUnavailable, codes::kSyncBusy,
         absl::StrCat(talk->peer().name, " is busy; try again in ", busy->retry_after_ms, " ms"));
   }
   auto* rows = std::get_if<EventRows>(&*answer);
   if (rows == nullptr) {
     co_return CodedError(
-        absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+        absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
         absl::StrCat(talk->peer().name,
                      " sent an unexpected reply when this node asked for its recent events"));
   }
@@ -74,7 +74,7 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   if (!taken.ok()) co_return taken.status();
   if (std::holds_alternative<SyncDone>(*taken)) co_return absl::OkStatus();
   co_return CodedError(
-      absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+      absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
       absl::StrCat(talk->peer().name, " did not acknowledge the events that this node sent to it"));
 }
 

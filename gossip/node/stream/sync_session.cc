@@ -119,7 +119,7 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
     result.outcome = SyncOutcome::kBusy;
     result.retry_after_ms = busy->retry_after_ms;
     result.status = CodedError(
-        absl::StatusCode::kUnavailable, "SYNC_BUSY",
+        absl::StatusCode::kUnavailable, codes::kSyncBusy,
         absl::StrCat(talk->peer().name, " is busy; try again in ", busy->retry_after_ms, " ms"));
   } else if (const auto* equal = std::get_if<SyncEqual>(&*answer)) {
     result.status = co_await CompareEvents(talk, *equal);
@@ -129,7 +129,7 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
     if (result.status.ok()) result.outcome = SyncOutcome::kMerged;
   } else {
     result.status =
-        CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+        CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
                    absl::StrCat(talk->peer().name, " sent an invalid reply to a member list sync"));
   }
   co_return result;
@@ -138,7 +138,8 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
 // A new connection helps only if the kept one was lost.
 bool IsConnectionLost(const absl::Status& status) {
   const std::string code = ErrorCode(status);
-  return code == "STREAM_CLOSED" || code == "STREAM_FAILED" || code == "TLS_PEER_CLOSED";
+  return code == codes::kStreamClosed || code == codes::kStreamFailed ||
+         code == codes::kTlsPeerClosed;
 }
 
 // Keeps a joining node's stream for its next sync, and closes any other.
@@ -235,7 +236,7 @@ awaitable<StreamPingResult> RunStreamPing(
   std::shared_ptr<Conversation> talk = co_await Dial(parts, target, &status);
   if (!talk) {
     const std::string code = ErrorCode(status);
-    result.unsent = code == "DIAL_UNSENT" || code == "DIAL_NO_ADDRESS";
+    result.unsent = code == codes::kDialUnsent || code == codes::kDialNoAddress;
     co_return result;
   }
   const Instant sent_at = SteadyNow();
@@ -387,7 +388,7 @@ awaitable<void> ServeStream(SessionPartsRef parts, BusStreams* bus, tcp::socket 
   if (!status.ok()) {
     channel->Close();
     // A peer that went away is no refusal.
-    if (IsRefusal(status) || ErrorCode(status).rfind("TLS_REFUSED", 0) == 0) {
+    if (IsRefusal(status) || ErrorCode(status).rfind(codes::kTlsRefused, 0) == 0) {
       parts->context.reporter().Refuse(status,
                                        talk->peer().name.empty() ? remote : talk->peer().name);
     }

@@ -47,10 +47,10 @@ awaitable<absl::StatusOr<StateExchange>> VerifyStateRows(std::shared_ptr<Convers
 
 absl::Status UnexpectedStateReply(const std::string& peer, const StreamMessage& reply) {
   if (std::holds_alternative<StreamBusy>(reply)) {
-    return CodedError(absl::StatusCode::kUnavailable, "SYNC_BUSY",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kSyncBusy,
                       absl::StrCat(peer, " is busy; this node will try again"));
   }
-  return CodedError(absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
                     absl::StrCat(peer, " sent an unexpected reply to a request for member state"));
 }
 

@@ -25,7 +25,7 @@ void TakeTable(Conversation& talk, const SyncTable& table) {
 
 absl::Status OutOfPlace(const Conversation& talk, const char* missing) {
   return CodedError(
-      absl::StatusCode::kInvalidArgument, "STREAM_MALFORMED",
+      absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
       absl::StrCat(talk.peer().name, " did not send its ", missing, " during a member list sync"));
 }
 

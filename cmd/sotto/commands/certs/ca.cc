@@ -195,7 +195,7 @@ absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
   const std::string& phase = data.phase;
   api::RotateCaRequest order{.lock_out = flags.lock_out};
   if (flags.compromised && phase == "rejoining" && !flags.restart) {
-    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CA_ROTATION_REFUSED",
+    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
                                "this host has already replaced the CA, and hosts are rejoining"),
                     "do", "see sotto ca status. If the new CA was stolen too, add --restart");
   }
@@ -217,7 +217,7 @@ absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
   }
   // Without an answer, the daemon may have started the rotation.
   const std::string code = ErrorCode(started);
-  if (!code.starts_with("DAEMON_") && code != "API_BAD_ANSWER") unlink(file.path.c_str());
+  if (!code.starts_with("DAEMON_") && code != codes::kApiBadAnswer) unlink(file.path.c_str());
   return started;
 }
 
@@ -271,7 +271,8 @@ Complaint Unfinished(const api::CaStatus& data) {
     waits.push_back(host.name + " (" + StepText(host) + ")");
   }
   const std::string& problem = data.problem;
-  Complaint complaint{kExitPartial, problem.empty() ? "CA_ROTATION_PENDING" : "CA_ROTATION_FAILED",
+  Complaint complaint{kExitPartial,
+                      problem.empty() ? codes::kCaRotationPending : codes::kCaRotationFailed,
                       "the CA rotation has not finished"};
   complaint.Add("why", !problem.empty() ? problem
                        : waits.empty()  ? "no issuer has retired the old CA yet"
@@ -331,7 +332,7 @@ int PrintFinished(Context& context, api::Response<api::CaStatus> envelope, const
 int RunRotate(Context& context, const CaFlags& flags) {
   if (flags.compromised && !flags.lock_out.empty()) {
     return context.Fail(
-        Complaint{kExitUsage, "USAGE",
+        Complaint{kExitUsage, codes::kUsage,
                   "--compromised locks out every other host, so it does not take --yes-lock-out"});
   }
   const auto client = ClientOf(context);

@@ -29,7 +29,7 @@ namespace json = boost::json;
 
 absl::Status MustNotExist(const std::string& path) {
   if (!FileExists(path)) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                              path + " already exists; nothing was changed"),
                   "do", "to create another CA, choose another directory with --dir PATH");
 }
@@ -60,7 +60,7 @@ absl::StatusOr<std::string> ClusterOf(const Certificate& ca) {
     }
     at = end + 1;
   }
-  return CodedError(absl::StatusCode::kInvalidArgument, "CA_UNREADABLE",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kCaUnreadable,
                     "the CA's subject \"" + subject + "\" does not contain a cluster name");
 }
 
@@ -85,7 +85,8 @@ WipedPair::~WipedPair() { WipeText(&pair.key_pem); }
 
 int RunCreateCa(Context& context, const CertsFlags& flags) {
   if (flags.cluster.empty()) {
-    Complaint complaint{kExitUsage, "USAGE", "\"sotto certs ca create\" needs --cluster NAME", {}};
+    Complaint complaint{
+        kExitUsage, codes::kUsage, "\"sotto certs ca create\" needs --cluster NAME", {}};
     return context.Fail(complaint.Add("do", "sotto certs ca create --cluster edge-prod"));
   }
   const absl::Status status = CreateCa(flags);
@@ -113,7 +114,7 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
   rules.also_owner = FolderOwner(dir);
   const absl::StatusOr<SecretBytes> key = ReadSecretText(stem + ".key", SecretForm::kPem, rules);
   if (!key.ok()) {
-    if (ErrorCode(key.status()) != "FILE_MISSING") return key.status();
+    if (ErrorCode(key.status()) != codes::kFileMissing) return key.status();
     return WithLine(
         key.status(), "do",
         "run this on the host that has the CA key, and give its directory with --dir PATH");
@@ -129,7 +130,7 @@ absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir
   const DirPtr folder(opendir(dir.c_str()));
   if (folder == nullptr) {
     return WithLine(
-        CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+        CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                    "the directory " + dir + " does not exist, or this user cannot read it"),
         "do", "sotto certs ls --dir PATH");
   }

@@ -33,13 +33,13 @@ absl::Status MustBeFree(const CertsFlags& flags, const std::string& name) {
     if (!FileExists(stem + end)) continue;
     // The authority's own files are named as a node's of that name would be.
     if (name == "ca") {
-      return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+      return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                                  stem + end + " belongs to the CA; nothing was changed"),
                       "do", "give the node another name");
     }
     if (flags.renew) continue;
     return WithLine(
-        CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+        CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                    stem + end + " already exists; nothing was changed"),
         "do",
         "to replace it: sotto certs issue " + name + " --renew --dir " + ShellQuote(flags.dir));
@@ -52,13 +52,13 @@ absl::Status CheckNames(const CertsFlags& flags) {
   for (size_t i = 0; i < flags.names.size(); ++i) {
     const std::string& name = flags.names[i];
     if (!IsValidMemberName(name)) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
                         "\"" + name +
                             "\" is not a valid node name: use 1 to 128 characters from A-Z a-z 0-9 "
                             ". _ -, starting with a letter or a digit");
     }
     if (std::count(flags.names.begin(), flags.names.end(), name) > 1) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                         "\"" + name + "\" is given twice");
     }
     SOTTO_RETURN_IF_ERROR(MustBeFree(flags, name));
@@ -127,7 +127,7 @@ absl::StatusOr<json::object> IssueOne(const Authority& authority, const CertsFla
   const CertificateRef former = FindFormer(flags, name);
   const IssueRequest request = RequestFor(authority, flags, name, former, evictions);
   if (request.not_after_unix_s <= NowUnixMs() / 1000) {
-    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CERT_EXPIRED",
+    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertExpired,
                                "the CA expired on " + FormatDay(request.not_after_unix_s)),
                     "do", "sotto certs ca create --cluster " + authority.cluster + " --dir NEW");
   }

@@ -69,7 +69,7 @@ absl::StatusOr<CertsPlaces> PlacesOf(Context& context, const CertsFlags& flags) 
     AddRenewed(context, *config, &places);
   } else if (!context.flags().config.empty()) {
     return config.status();
-  } else if (ErrorCode(config.status()) != "FILE_MISSING") {
+  } else if (ErrorCode(config.status()) != codes::kFileMissing) {
     context.Note("Only " + flags.dir + " is shown, because the configuration cannot be used: " +
                  Describe(config.status()));
   }

@@ -116,7 +116,7 @@ absl::Status Resolve(const std::string& word, const CertsFlags& flags, const Aut
     revoked->push_back({"", serial});
     return absl::OkStatus();
   }
-  return WithLine(CodedError(absl::StatusCode::kNotFound, "FILE_MISSING",
+  return WithLine(CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                              "there is no certificate of \"" + word + "\" in " + flags.dir),
                   "do",
                   "list the certificates with `sotto certs ls --dir " + ShellQuote(flags.dir) +

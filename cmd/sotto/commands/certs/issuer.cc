@@ -39,7 +39,7 @@ absl::StatusOr<SecretBytes> ReadRecovery(Context& context, const std::string& pa
     return ReadSecretText(path, SecretForm::kPem, {.also_owner = FolderOwner(FolderOf(path))});
   }
   if (context.streams().in_is_terminal) {
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                                "refusing to read a key from a terminal, where it would be visible"),
                     "do", "Pass the file with --recovery FILE, or pipe it to --recovery -.");
   }
@@ -48,7 +48,7 @@ absl::StatusOr<SecretBytes> ReadRecovery(Context& context, const std::string& pa
                     static_cast<std::streamsize>(typed.size()));
   const auto size = static_cast<size_t>(context.in().gcount());
   if (size > kSecretFileBytesMax) {
-    return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
                       "standard input is too long for a recovery file");
   }
   return MeantSecret(typed.view().first(size), SecretForm::kPem);
@@ -110,7 +110,7 @@ absl::Status Install(Context& context, const Config& config, const IssuerFlags& 
   SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));
   const std::string folder = AuthorityFolderIn(config.node.state_dir);
   if (FileExists(folder + "/ca.key") && !flags.replace) {
-    return WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+    return WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                                         folder + " already contains a CA key; nothing was changed"),
                              "do", "sotto certs ls --dir " + ShellQuote(folder)),
                     "do", "to overwrite it, run the same command with --replace");
@@ -146,7 +146,7 @@ int RunAddThisNode(Context& context, const IssuerFlags& flags) {
 int RunAddMember(Context& context, const IssuerFlags& flags) {
   if (!flags.recovery.empty() || flags.dir != IssuerFlags().dir) {
     Complaint complaint{
-        kExitUsage, "USAGE", "NAME cannot be combined with --recovery or --ca-dir", {}};
+        kExitUsage, codes::kUsage, "NAME cannot be combined with --recovery or --ca-dir", {}};
     return context.Fail(
         complaint.Add("do", "on an issuer: sotto issuer add " + ShellQuote(flags.name))
             .Add("do", "to install a CA key from a file on this node, omit NAME"));

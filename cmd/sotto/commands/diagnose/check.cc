@@ -97,7 +97,7 @@ absl::StatusOr<Limits> ParseLimits(const std::string& flag, const std::string& t
   const auto refuse = [&](const std::string& rule) {
     const std::string example = parse == ParseMembers ? "5,3" : at_least ? "5d,1d" : "40d,60d";
     const absl::Status usage =
-        CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+        CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                    absl::StrCat(flag, ": ", rule, ", such as ", example, ", got \"", text, "\""));
     return WithLine(usage, "do", "sotto check --help");
   };
@@ -206,7 +206,7 @@ void AddNotes(const api::Status& status, const Thresholds& thresholds, Report* r
     const std::string& code = note.code;
     const std::string& text = note.text;
     const bool is_decided = thresholds.certificate.warning.has_value() &&
-                            code == "CERT_EXPIRES_SOON" &&
+                            code == codes::kCertExpiresSoon &&
                             text.starts_with("the node's certificate ");
     if (is_decided) continue;
     const State state = level == "red" ? kCritical : level == "yellow" ? kWarning : kOk;
@@ -266,13 +266,13 @@ int RunCheck(Context& context, const CheckFlags& flags) {
   if (!status.ok()) {
     // A stopped daemon is CRITICAL. Other errors do not prove a fault, so they are UNKNOWN.
     const Complaint complaint = ComplaintOf(status.status());
-    return TellFailure(context, complaint.code == "DAEMON_UNREACHABLE" ? kCritical : kUnknown,
+    return TellFailure(context, complaint.code == codes::kDaemonUnreachable ? kCritical : kUnknown,
                        complaint);
   }
   const api::Status& data = status->data;
   if (data.health.empty()) {
     return FailCheck(context,
-                     ComplaintOf(CodedError(absl::StatusCode::kInternal, "API_BAD_ANSWER",
+                     ComplaintOf(CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
                                             "sottod's status response has no \"health\" field")));
   }
   // A slow or unreachable database must not prevent the rest of the report.

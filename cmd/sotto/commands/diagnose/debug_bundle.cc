@@ -165,9 +165,9 @@ std::string BundleName(const api::Response<api::Status>& status) {
 // Not AtomicWrite, because `out` may be a device or a pipe.
 absl::Status WriteBundle(Context& context, const std::string& out, const std::string& archive) {
   if (out == "-" && context.streams().out_is_terminal) {
-    return WithLine(
-        CodedError(absl::StatusCode::kInvalidArgument, "USAGE", "standard output is a terminal"),
-        "do", "Redirect it to a file: sotto debug bundle --out - > bundle.tar.gz");
+    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
+                               "standard output is a terminal"),
+                    "do", "Redirect it to a file: sotto debug bundle --out - > bundle.tar.gz");
   }
   std::ofstream file;
   if (out != "-") {
@@ -176,9 +176,10 @@ absl::Status WriteBundle(Context& context, const std::string& out, const std::st
     umask(before);
   }
   if ((out == "-" ? context.out() : file) << archive << std::flush) return absl::OkStatus();
-  return WithLine(
-      CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNWRITABLE", "cannot write " + out),
-      "do", "Name a writable file with --out FILE, or use --out - for standard output.");
+  return WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnwritable,
+                             "cannot write " + out),
+                  "do",
+                  "Name a writable file with --out FILE, or use --out - for standard output.");
 }
 
 int Collect(Context& context, std::string out) {

@@ -14,6 +14,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -82,7 +83,8 @@ void PrintWrapped(std::ostream& out, const char* label, std::string_view text, s
 int ExplainCode(Context& context, const std::string& code) {
   const CodeInfo* info = FindCode(code);
   if (info == nullptr) {
-    Complaint complaint{kExitFailed, "CODE_UNKNOWN", "unknown error code \"" + code + "\"", {}};
+    Complaint complaint{
+        kExitFailed, codes::kCodeUnknown, "unknown error code \"" + code + "\"", {}};
     const std::string near(NearestCode(code));
     if (near.empty()) return context.Fail(complaint.Add("do", "sotto explain"));
     complaint.message += "; did you mean \"" + near + "\"?";

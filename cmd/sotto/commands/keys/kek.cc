@@ -15,6 +15,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
@@ -43,7 +44,7 @@ absl::StatusOr<KekRef> GenerateKekFile(const std::string& file) {
 
 int Generate(Context& context, const KekFlags& flags) {
   if (flags.to.empty() || flags.to == "-") {
-    Complaint complaint{kExitUsage, "USAGE", "\"sotto kek generate\" needs --to FILE", {}};
+    Complaint complaint{kExitUsage, codes::kUsage, "\"sotto kek generate\" needs --to FILE", {}};
     complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
     return context.Fail(complaint.Add("do", "sotto kek generate --to /etc/sotto/kek"));
   }

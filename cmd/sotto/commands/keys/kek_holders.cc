@@ -72,7 +72,7 @@ absl::Status KekHolders::Check(const std::vector<KekId>& keks,
   return WithLine(
       WithLine(
           WithLine(
-              CodedError(absl::StatusCode::kFailedPrecondition, "KEK_NOT_LOADED",
+              CodedError(absl::StatusCode::kFailedPrecondition, codes::kKekNotLoaded,
                          absl::StrCat("re-encrypting the stored keys would lock out live members: ",
                                       absl::StrJoin(reasons, "; "))),
               "state", "Nothing was changed."),

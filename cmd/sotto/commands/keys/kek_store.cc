@@ -285,7 +285,8 @@ std::string SentenceOf(const KekStoreFlags& flags, const StoreTarget& target,
 
 int RunRekey(Context& context, const KekStoreFlags& flags) {
   if (!flags.backup.empty() && !flags.rollback.empty()) {
-    Complaint complaint{kExitUsage, "USAGE", "--backup and --rollback cannot be used together", {}};
+    Complaint complaint{
+        kExitUsage, codes::kUsage, "--backup and --rollback cannot be used together", {}};
     return context.Fail(complaint.Add("do", "Pass either --backup FILE or --rollback FILE."));
   }
   const absl::Status named = CheckMemberWords(flags.skip);

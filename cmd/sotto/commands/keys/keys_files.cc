@@ -80,7 +80,7 @@ absl::StatusOr<ClusterKeyRef> GenerateTo(const KeysFilesFlags& flags, const std:
 
 // Of `verb`, which wants a new file for a key.
 int FailWithoutFile(Context& context, const std::string& verb) {
-  Complaint complaint{kExitUsage, "USAGE", "\"sotto keys " + verb + "\" needs --to FILE", {}};
+  Complaint complaint{kExitUsage, codes::kUsage, "\"sotto keys " + verb + "\" needs --to FILE", {}};
   complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
   return context.Fail(complaint.Add("do", "sotto keys " + verb + " --to cluster.key"));
 }
@@ -115,7 +115,7 @@ absl::Status ReadKeyText(Context& context, const std::string& from, SecretText* 
     return absl::OkStatus();
   }
   if (context.streams().in_is_terminal) {
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                                "refusing to read a key from a terminal, where it would be visible"),
                     "do", "Pass the key with --from FILE, or pipe it to --from -.");
   }
@@ -149,7 +149,7 @@ absl::StatusOr<std::unique_ptr<UsedStore>> OpenUsed(const StoreTarget& target) {
   SOTTO_ASSIGN_OR_RETURN(used->database, OpenDatabase(target.url, target.options));
   used->table = std::make_unique<KeyTable>(used->database, target.cluster);
   absl::StatusOr<KeyRows> rows = used->table->Read();
-  if (ErrorCode(rows.status()) == "DB_TABLE_MISSING") return nullptr;
+  if (ErrorCode(rows.status()) == codes::kDbTableMissing) return nullptr;
   SOTTO_RETURN_IF_ERROR(rows.status());
   if (rows->keys.empty()) return nullptr;
   used->rows = *std::move(rows);
@@ -161,8 +161,8 @@ absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context) {
   SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
   if (!StateDirectory(config.node.state_dir).Has(StateFile::kNodeState)) return nullptr;
   auto state = NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name);
-  if (ErrorCode(state.status()) != "STATE_IN_USE") return state;
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "KEY_RETURNS",
+  if (ErrorCode(state.status()) != codes::kStateInUse) return state;
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
                              "this key was removed from this host earlier, and the running sottod "
                              "would keep rejecting it"),
                   "do", "Stop sottod, run this command again, then start sottod.");
@@ -224,14 +224,14 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
   const bool is_file = used != nullptr && used->database->dialect() == SqlDialect::kSqlite;
   if (flags.replace && used != nullptr && !is_file) {
     return WithLine(
-        CodedError(absl::StatusCode::kFailedPrecondition, "KEY_EXISTS",
+        CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyExists,
                    "--replace does not work on a database server, where all members share the key"),
         "do",
         "Run `sotto keys import --prepared --from " + ShellQuote(flags.from) +
             "`, then `sotto keys activate` with the key's fingerprint.");
   }
   // Who has deleted the row of a host wants this key there, as with --replace.
-  const bool is_deleted = is_file && ErrorCode(used->rows.row_status) == "KEY_MISSING";
+  const bool is_deleted = is_file && ErrorCode(used->rows.row_status) == codes::kKeyMissing;
   if (is_file && (flags.replace || is_deleted)) {
     SOTTO_RETURN_IF_ERROR(
         ConsentToReplace(context, flags, target, ToString(key->id()), !flags.replace));
@@ -290,7 +290,7 @@ int ImportKeyPrepared(Context& context, const KeysFilesFlags& flags, const Store
 int ImportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.from.empty()) {
     Complaint complaint{
-        kExitUsage, "USAGE", "\"sotto keys import\" needs --from FILE, or --from -", {}};
+        kExitUsage, codes::kUsage, "\"sotto keys import\" needs --from FILE, or --from -", {}};
     return context.Fail(complaint.Add("do", "sotto keys import --from cluster.key"));
   }
   const auto target = StoreTargetOf(context, flags.store);
@@ -299,7 +299,7 @@ int ImportKey(Context& context, const KeysFilesFlags& flags) {
   if (!made.ok()) return context.Fail(made);
   if (flags.prepared) return ImportKeyPrepared(context, flags, *target);
   const auto stored = Import(context, flags, *target);
-  if (ErrorCode(stored.status()) == "KEY_EXISTS" && !flags.replace) {
+  if (ErrorCode(stored.status()) == codes::kKeyExists && !flags.replace) {
     return context.Fail(
         WithLine(stored.status(), "do",
                  "To change the key of a running cluster: sotto keys import --from " +

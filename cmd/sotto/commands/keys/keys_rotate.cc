@@ -146,11 +146,12 @@ int RunRotate(Context& context, const KeysRotateFlags& flags) {
   named.Update(CheckMemberWords(flags.lock_out));
   if (!named.ok()) return context.Fail(named);
   if (flags.now && retire_after->value_or(0) != 0) {
-    Complaint complaint{kExitUsage, "USAGE", "--now cannot be combined with --retire-after", {}};
+    Complaint complaint{
+        kExitUsage, codes::kUsage, "--now cannot be combined with --retire-after", {}};
     return context.Fail(complaint.Add("do", "sotto keys rotate --now"));
   }
   if (!flags.now && !flags.lock_out.empty()) {
-    Complaint complaint{kExitUsage, "USAGE", "--yes-lock-out needs --now", {}};
+    Complaint complaint{kExitUsage, codes::kUsage, "--yes-lock-out needs --now", {}};
     return context.Fail(complaint.Add("why", "A rotation without --now locks out no host"));
   }
   RotationOrder order;
@@ -185,7 +186,7 @@ int RotateToNewKey(Context& context) {
     if (record.end != RotationEnd::kDone || !is_exposed) return Finish(context, record, order);
     if (round < kRoundsMax) continue;
     Complaint complaint{kExitPartial,
-                        "KEY_EXPOSED",
+                        codes::kKeyExposed,
                         "the evicted host may know the cluster key that is still in use on " +
                             JoinWords(record.security.exposed),
                         {}};

@@ -212,7 +212,7 @@ std::vector<std::string> Pending(const KeyStatus& status) {
 int DeadlinePassed(Context& context, double timeout_s, const std::vector<std::string>& pending,
                    const absl::Status& last) {
   Complaint complaint{kExitDeadline,
-                      "WAIT_DEADLINE",
+                      codes::kWaitDeadline,
                       "the key change did not finish within " + HumanDuration(timeout_s),
                       {}};
   if (!last.ok()) {
@@ -231,7 +231,7 @@ int ShowStatus(Context& context, const api::Response<api::KeyStatus>& envelope) 
 
 int Interrupted(Context& context, double seconds, const std::vector<std::string>& pending) {
   Complaint complaint{
-      kExitPartial, "INTERRUPTED", "interrupted after " + HumanDuration(seconds), {}};
+      kExitPartial, codes::kInterrupted, "interrupted after " + HumanDuration(seconds), {}};
   complaint.Add("what", "still waiting for " + JoinWords(pending));
   return context.Fail(
       complaint.Add("do", "run `sotto keys status` to see the state of each member"));

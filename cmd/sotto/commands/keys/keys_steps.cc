@@ -32,7 +32,8 @@ struct KeysStepsFlags {
 };
 
 absl::Status UsageError(const std::string& text, const std::string& advice) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", text), "do", advice);
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, text), "do",
+                  advice);
 }
 
 absl::StatusOr<ApiClient> StepClient(const Context& context) {
@@ -71,7 +72,7 @@ absl::StatusOr<uint64_t> FindGeneration(const ApiClient& client, const std::stri
   if (found.size() == 1) return found[0];
   if (found.empty()) {
     return WithLine(
-        CodedError(absl::StatusCode::kNotFound, "KEY_UNKNOWN",
+        CodedError(absl::StatusCode::kNotFound, codes::kKeyUnknown,
                    "this node's database has no key " + id),
         "do",
         "list the keys with `sotto keys ls`, or add this key with `sotto keys import --prepared "
@@ -137,7 +138,7 @@ void TellWhoLacksIt(Context& context, const ApiClient& client, uint64_t generati
 int ActivateRefused(Context& context, const ApiClient& client, const KeysStepsFlags& flags,
                     uint64_t generation, const absl::Status& status) {
   Complaint complaint = ComplaintOf(status);
-  if (complaint.code == "KEY_NOT_SPREAD") {
+  if (complaint.code == codes::kKeyNotSpread) {
     const std::vector<KeyHolder> members = MembersWhere(client, [&](const KeyHolder& member) {
       return member.living && member.held.value_or(0) < generation;
     });
@@ -195,7 +196,7 @@ int RunActivate(Context& context, const KeysStepsFlags& flags) {
 int RemoveRefused(Context& context, const ApiClient& client, const KeysStepsFlags& flags,
                   uint64_t generation, const absl::Status& status) {
   Complaint complaint = ComplaintOf(status);
-  if (complaint.code == "KEY_STILL_NEEDED") {
+  if (complaint.code == codes::kKeyStillNeeded) {
     const std::vector<std::string> needy = NamesWhere(client, [&](const KeyHolder& member) {
       return NeedsKey(member, generation) && std::find(flags.lock_out.begin(), flags.lock_out.end(),
                                                        member.name) == flags.lock_out.end();

@@ -17,6 +17,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "store/open_store.h"
 #include "store/schema.h"
@@ -88,7 +89,7 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
 int RunCopy(Context& context, const StoreCommandFlags& flags) {
   if (flags.from.empty() || flags.to.empty()) {
     Complaint complaint{
-        kExitUsage, "USAGE", "\"sotto store copy\" needs --from URL and --to URL", {}};
+        kExitUsage, codes::kUsage, "\"sotto store copy\" needs --from URL and --to URL", {}};
     return context.Fail(complaint.Add("do",
                                       "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to "
                                       "postgres://sotto@db.internal/app"));

@@ -55,7 +55,7 @@ std::string LocalActor() { return "uid " + std::to_string(getuid()); }
 absl::Status CheckClusterName(const std::string& name) {
   if (IsValidClusterName(name)) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kInvalidArgument, "CLUSTER_NAME_INVALID",
+      absl::StatusCode::kInvalidArgument, codes::kClusterNameInvalid,
       "\"" + name +
           "\" is not a valid cluster name: use 1 to 40 characters from A-Z a-z 0-9 . _ -");
 }

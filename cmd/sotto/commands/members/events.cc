@@ -19,6 +19,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/duration.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
@@ -181,7 +182,7 @@ int RunEvents(Context& context, const EventsFlags& flags) {
   if (!since.has_value()) {
     Complaint complaint{
         kExitUsage,
-        "USAGE",
+        codes::kUsage,
         "--since expects a duration such as 10m or a sequence number, got \"" + flags.since + "\"",
         {}};
     return context.Fail(complaint.Add("do", "sotto events --since 10m"));

@@ -63,7 +63,7 @@ absl::StatusOr<Question> QuestionFor(const ApiClient& client, const std::string&
 
 // A script gets an error for an unknown name, which may be a typing error. A person is asked.
 absl::Status Unknown(const std::string& name, const std::string& near) {
-  absl::Status status = CodedError(absl::StatusCode::kNotFound, "MEMBER_UNKNOWN",
+  absl::Status status = CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                                    "there is no member named " + name + "; nothing was changed");
   if (!near.empty()) status = WithLine(status, "do", "did you mean " + near + "?");
   return WithLine(
@@ -175,7 +175,7 @@ Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& dat
                                bool is_automatic) {
   const std::vector<std::string>& unheard = data.unheard;
   Complaint complaint{kExitPartial,
-                      "EVICTION_UNCONFIRMED",
+                      codes::kEvictionUnconfirmed,
                       JoinWords(unheard.empty() ? Awaited(data, data.issuers_pending) : unheard) +
                           " did not confirm the eviction of " + flags.name,
                       {}};
@@ -201,7 +201,7 @@ Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& dat
 // Without a KEK, the new key replaces the one that the other program reads.
 void WarnIfRowIsShared(Context& context, const ApiClient& client) {
   const auto status = client.Call(api::kGetKeyStatus);
-  if (!status.ok() || status->data.remark.code != "SYSTEMS_SHARED") return;
+  if (!status.ok() || status->data.remark.code != codes::kSystemsShared) return;
   context.Note(
       "The eviction changes the cluster key, which another program may read from the table "
       "Systems. See `sotto explain SYSTEMS_SHARED`.");
@@ -213,7 +213,7 @@ int CheckAccessIsGone(Context& context, const ApiClient& client, const std::stri
   if (!status.ok()) return context.Fail(status.status());
   const KeySecurity security = status->data.security.value_or(KeySecurity());
   for (const api::Requirement& unmet : security.unmet) {
-    if (unmet.code != "STORE_EXPOSED") continue;
+    if (unmet.code != codes::kStoreExposed) continue;
     Complaint complaint{
         kExitPartial, unmet.code, "the key was changed, but an evicted host may still read it", {}};
     return context.Fail(complaint.Add("do", unmet.message));
@@ -228,8 +228,8 @@ int RunEvict(Context& context, const EvictFlags& flags) {
   const absl::Status named = CheckMemberWord(flags.name);
   if (!named.ok()) return context.Fail(named);
   if (flags.access_removed && flags.keep_key) {
-    return context.Fail(
-        Complaint{kExitUsage, "USAGE", "--access-removed cannot be combined with --keep-key", {}});
+    return context.Fail(Complaint{
+        kExitUsage, codes::kUsage, "--access-removed cannot be combined with --keep-key", {}});
   }
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());

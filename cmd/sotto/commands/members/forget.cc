@@ -13,6 +13,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -20,7 +21,7 @@ namespace {
 Complaint FailureOf(const absl::Status& status, const std::string& name,
                     const std::vector<std::string>& known) {
   Complaint complaint = ComplaintOf(status);
-  const std::string near = complaint.code == "MEMBER_UNKNOWN" ? Nearest(name, known) : "";
+  const std::string near = complaint.code == codes::kMemberUnknown ? Nearest(name, known) : "";
   if (!near.empty()) complaint.Add("what", "did you mean \"" + near + "\"?");
   return complaint;
 }

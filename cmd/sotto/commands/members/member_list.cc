@@ -85,7 +85,7 @@ absl::Status KeepMatching(const std::string& filter, MemberList* list) {
   if (equals == std::string::npos ||
       (key != "state" && key != "name" && key.rfind("tag.", 0) != 0)) {
     return WithLine(
-        CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+        CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                    "--filter expects state=…, name=… or tag.KEY=…, got \"" + filter + "\""),
         "do", "sotto members --filter state=suspect,dead");
   }
@@ -99,7 +99,7 @@ absl::Status KeepMatching(const std::string& filter, MemberList* list) {
   for (const std::string& word : wanted) {
     if (key != "state" || std::find(states.begin(), states.end(), word) != states.end()) continue;
     const std::string near = Nearest(word, states);
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                                "unknown state \"" + word + "\"; " +
                                    (near.empty() ? "the states are " + JoinWords(states)
                                                  : "did you mean \"" + near + "\"?")),
@@ -205,7 +205,7 @@ ListView MembersView(const MemberList& envelope, const std::string& columns) {
 
 absl::Status CheckMemberWord(const std::string& name) {
   if (IsValidMemberName(name)) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                              "\"" + name + "\" is not a valid member name"),
                   "do", "sotto members ls");
 }

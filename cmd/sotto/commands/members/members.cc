@@ -40,7 +40,7 @@ absl::StatusOr<MemberList> FetchMembers(const ApiClient& client, const MembersFl
 
 // A name that nobody has: the nearest one that somebody has.
 absl::Status WithNearest(const ApiClient& client, const std::string& name, absl::Status status) {
-  if (ErrorCode(status) != "MEMBER_UNKNOWN") return status;
+  if (ErrorCode(status) != codes::kMemberUnknown) return status;
   const auto envelope = client.Call(api::kGetMembers, {.all = true});
   if (!envelope.ok()) return status;
   std::vector<std::string> names;

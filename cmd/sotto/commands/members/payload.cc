@@ -14,7 +14,7 @@ namespace {
 constexpr size_t kPayloadBytesMax = 16 * 1024;
 
 absl::Status TooLong() {
-  return CodedError(absl::StatusCode::kInvalidArgument, "PAYLOAD_TOO_LONG",
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kPayloadTooLong,
                     "the payload is larger than 16 KiB; an event can carry about 1 KiB");
 }
 
@@ -23,7 +23,7 @@ absl::Status TooLong() {
 absl::StatusOr<std::string> ReadPayload(Context& context, const std::string& word,
                                         const std::string& file) {
   if (!file.empty() && !word.empty()) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                       "pass the payload either as an argument or with --file, not both");
   }
   if (file.empty() && word != "-") {
@@ -32,7 +32,7 @@ absl::StatusOr<std::string> ReadPayload(Context& context, const std::string& wor
   }
   absl::StatusOr<std::string> bytes =
       ReadFileOrInput(context, file.empty() ? word : file, kPayloadBytesMax);
-  if (ErrorCode(bytes.status()) == "FILE_TOO_LONG") return TooLong();
+  if (ErrorCode(bytes.status()) == codes::kFileTooLong) return TooLong();
   return bytes;
 }
 

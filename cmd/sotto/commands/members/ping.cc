@@ -19,6 +19,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -109,7 +110,7 @@ int JudgePing(Context& context, const PingFlags& flags, const Trips& udp, const 
     return kExitPartial;
   }
   Complaint complaint{
-      kExitDeadline, "PING_UNANSWERED", flags.name + " did not answer over UDP or TCP", {}};
+      kExitDeadline, codes::kPingUnanswered, flags.name + " did not answer over UDP or TCP", {}};
   return context.Fail(
       complaint.Add("do", "Run `sotto members show " + flags.name +
                               "` to see its state, and `sotto reach` to find blocked links."));

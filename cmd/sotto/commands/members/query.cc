@@ -39,7 +39,7 @@ absl::StatusOr<api::Map<std::string>> TagsOf(const std::vector<std::string>& wor
   for (const std::string& word : words) {
     const size_t equals = word.find('=');
     if (equals == 0 || equals == std::string::npos) {
-      return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                         "--tag expects KEY=GLOB, got \"" + word + "\"");
     }
     tags.emplace_back(word.substr(0, equals), word.substr(equals + 1));
@@ -77,7 +77,7 @@ class Asking {
     if (answered > 0) return kExitPartial;
     Complaint complaint{
         kExitDeadline,
-        "QUERY_UNANSWERED",
+        codes::kQueryUnanswered,
         expected == 0
             ? "no member matches --node and --tag for the query \"" + name + "\""
             : "none of " + Plural(expected, "member") + " answered the query \"" + name + "\"",

@@ -10,6 +10,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -48,7 +49,7 @@ int SetTags(Context& context, const std::vector<std::string>& words) {
     if (equals == std::string::npos || equals == 0 || !keys.insert(word.substr(0, equals)).second) {
       const bool twice = equals != std::string::npos && equals != 0;
       Complaint complaint{kExitUsage,
-                          "USAGE",
+                          codes::kUsage,
                           twice ? "\"" + word.substr(0, equals) + "\" is given twice"
                                 : "expected a tag as KEY=VALUE, got \"" + word + "\"",
                           {}};

@@ -47,8 +47,8 @@ struct TopicFlags {
 };
 
 absl::Status ExplainMissingTopics(const absl::Status& status) {
-  if (ErrorCode(status) != "API_UNKNOWN_CALL") return status;
-  return CodedError(absl::StatusCode::kUnimplemented, "DAEMON_TOO_OLD",
+  if (ErrorCode(status) != codes::kApiUnknownCall) return status;
+  return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
                     "the running sottod is an older release without topics");
 }
 
@@ -66,7 +66,7 @@ absl::StatusOr<std::string> ReadAvailableInput(std::istream& in) {
     count = in.read(bytes.data(), static_cast<std::streamsize>(bytes.size())).gcount();
   }
   if (count < 0) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "FILE_UNREADABLE",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kFileUnreadable,
                       absl::StrCat("cannot read standard input: ", std::strerror(errno)));
   }
   bytes.resize(static_cast<size_t>(count));
@@ -128,12 +128,12 @@ absl::Status PublishInput(Context& context, const TopicFlags& flags, TopicPublis
                                                : publisher.PublishLines(context.in());
   }
   if (has_message) {
-    return CodedError(absl::StatusCode::kInvalidArgument, "USAGE",
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                       "pass the message either as an argument or with --file, not both");
   }
   const absl::StatusOr<std::string> bytes =
       ReadFileOrInput(context, flags.file, kTopicMessageBytesMax);
-  if (ErrorCode(bytes.status()) == "FILE_TOO_LONG") return api::CheckMessageSize(UINT64_MAX);
+  if (ErrorCode(bytes.status()) == codes::kFileTooLong) return api::CheckMessageSize(UINT64_MAX);
   return bytes.ok() ? publisher.PublishOne(*bytes) : bytes.status();
 }
 
@@ -189,7 +189,7 @@ class TopicPrinter {
   absl::Status StatusAtTimeout() const {
     if (messages_ >= flags_.count) return absl::OkStatus();
     return CodedError(
-        absl::StatusCode::kDeadlineExceeded, "WAIT_DEADLINE",
+        absl::StatusCode::kDeadlineExceeded, codes::kWaitDeadline,
         absl::StrCat("timed out after ", messages_, " of ",
                      Plural(static_cast<size_t>(flags_.count), "message"), " on ", flags_.name));
   }

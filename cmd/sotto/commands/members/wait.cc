@@ -52,7 +52,8 @@ struct Standing {
 bool KeyAgreed(const api::Status& data, const api::KeyStatus& keys) {
   for (const api::Note& note : data.notes) {
     const std::string& code = note.code;
-    if (code == "KEY_TROUBLE" || code == "KEY_BEHIND" || code == "KEY_MISMATCH") return false;
+    if (code == codes::kKeyTrouble || code == codes::kKeyBehind || code == codes::kKeyMismatch)
+      return false;
   }
   return keys.key_agreed;
 }
@@ -109,15 +110,15 @@ bool HasJoined(const api::Status& data) {
   if (standing.leaving || standing.left || standing.name_conflict) return false;
   const auto& notes = data.notes;
   return std::none_of(notes.begin(), notes.end(),
-                      [](const api::Note& note) { return note.code == "CONTACTS_UNREACHED"; });
+                      [](const api::Note& note) { return note.code == codes::kContactsUnreached; });
 }
 
 // As /readyz/issuer: trouble with other members does not count.
 bool IsReadyToServe(const api::Status& data) {
   const bool is_blocked = std::ranges::any_of(data.notes, [&](const api::Note& note) {
-    return note.code == "LOCKED_OUT" || note.code == "EVICTED" ||
-           note.code == "NODE_UNRESPONSIVE" ||
-           (note.code == "ISSUER_PENDING" && note.text.starts_with(data.node + " "));
+    return note.code == codes::kLockedOut || note.code == codes::kEvicted ||
+           note.code == codes::kNodeUnresponsive ||
+           (note.code == codes::kIssuerPending && note.text.starts_with(data.node + " "));
   });
   const api::Standing& standing = data.standing;
   const bool is_among_others = standing.announced && !standing.leaving && !standing.left &&
@@ -193,7 +194,7 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
   if (!flags.service.empty()) asked.push_back(WantedInstances(flags));
   Complaint complaint{
       kExitDeadline,
-      "WAIT_DEADLINE",
+      codes::kWaitDeadline,
       "timed out after " + HumanDuration(timeout_s) + " waiting for " + JoinWords(asked),
       {}};
   if (!last_error.ok()) {
@@ -214,13 +215,13 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
 
 int RunWait(Context& context, WaitFlags flags) {
   if (flags.service.empty() && (flags.instances != 1 || !flags.tag.empty())) {
-    Complaint complaint{kExitUsage, "USAGE", "--instances and --tag need --service NAME", {}};
+    Complaint complaint{kExitUsage, codes::kUsage, "--instances and --tag need --service NAME", {}};
     return context.Fail(complaint.Add("do", "sotto wait --service web --instances 3"));
   }
   if (flags.members == 0 && !flags.key_agreed && !flags.views_agree && !flags.healthy &&
       !flags.ready && flags.service.empty()) {
     Complaint complaint{kExitUsage,
-                        "USAGE",
+                        codes::kUsage,
                         "\"sotto wait\" needs a condition: --members, --key-agreed, --views-agree, "
                         "--healthy, --ready or --service",
                         {}};

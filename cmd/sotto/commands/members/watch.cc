@@ -15,6 +15,7 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -110,7 +111,7 @@ int RunWatch(Context& context, WatchFlags flags) {
     if (std::find(known.begin(), known.end(), word) != known.end()) continue;
     const std::string near = Nearest(word, known);
     Complaint complaint{kExitUsage,
-                        "USAGE",
+                        codes::kUsage,
                         "unknown event type \"" + word + "\"" +
                             (near.empty() ? "" : "; did you mean \"" + near + "\"?"),
                         {}};

@@ -19,6 +19,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/number.h"
 #include "gossip/base/status_macros.h"
 
@@ -130,7 +131,7 @@ int ListLocalServices(Context& context) {
 }
 
 absl::Status ServiceUsage(const std::string& message) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message), "do",
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message), "do",
                   "sotto services add --help");
 }
 
@@ -273,7 +274,7 @@ void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
 void WarnIfNoneIsServed(Context& context, const std::string& service) {
   const auto served = CallStateRoute(context, api::kGetServices, {.name = service});
   if (const std::string code = ErrorCode(served.status());
-      code == "EVICTED" || code == "NAME_CONFLICT") {
+      code == codes::kEvicted || code == codes::kNameConflict) {
     context.Note("warning: " + std::string(served.status().message()));
   }
   if (!served.ok() || !served->data.empty()) return;
@@ -285,9 +286,9 @@ void WarnIfNoneIsServed(Context& context, const std::string& service) {
 int ChangeHost(Context& context, bool drains, const char* done) {
   const auto response =
       CallStateRoute(context, drains ? api::kPostHostDrain : api::kPostHostUndrain);
-  if (ErrorCode(response.status()) == "DAEMON_TOO_OLD") {
+  if (ErrorCode(response.status()) == codes::kDaemonTooOld) {
     return context.Fail(CodedError(
-        absl::StatusCode::kUnimplemented, "DAEMON_TOO_OLD",
+        absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
         "the running sottod is an older release without --all; name each instance instead"));
   }
   if (!response.ok()) return context.Fail(response.status());
@@ -337,7 +338,7 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
         .Run([&context, &change, flags] {
           if (flags->all != flags->id.empty()) {
             return context.Fail(
-                Complaint{kExitUsage, "USAGE", "give either an ID or --all", {}}.Add(
+                Complaint{kExitUsage, codes::kUsage, "give either an ID or --all", {}}.Add(
                     "do", absl::StrCat("sotto services ", change.name, " --help")));
           }
           const bool drains = change.route == &api::kPostServiceDrain;
@@ -356,7 +357,7 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
 int PrintOwners(Context& context, const OwnerFlags& flags) {
   if (flags.service.empty()) {
     return context.Fail(
-        Complaint{kExitUsage, "USAGE", "\"sotto owner\" needs --service NAME", {}}.Add(
+        Complaint{kExitUsage, codes::kUsage, "\"sotto owner\" needs --service NAME", {}}.Add(
             "do", "sotto owner --help"));
   }
   const auto response = CallStateRoute(

@@ -23,6 +23,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
@@ -47,7 +48,7 @@ struct StateFlags {
 using StateRows = std::map<std::pair<std::string, std::string>, std::string>;
 
 absl::Status StateUsage(const std::string& message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message);
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message);
 }
 
 absl::StatusOr<api::StateRequest> StateRequestOf(const StateFlags& flags) {
@@ -124,7 +125,7 @@ int GetStateKey(Context& context, const StateFlags& flags) {
   const StateRows rows = RowsOf(response->data);
   const auto found = rows.find({member, flags.key});
   if (found == rows.end()) {
-    return context.Fail(CodedError(absl::StatusCode::kNotFound, "STATE_KEY_UNKNOWN",
+    return context.Fail(CodedError(absl::StatusCode::kNotFound, codes::kStateKeyUnknown,
                                    member + " has no key \"" + flags.key + "\""));
   }
   const std::string& value = found->second;
@@ -156,8 +157,8 @@ int SetStateKey(Context& context, const StateFlags& flags) {
   }
   const absl::StatusOr<std::string> value =
       ReadPayload(context, has_value ? flags.value : "", flags.file);
-  if (ErrorCode(value.status()) == "PAYLOAD_TOO_LONG") {
-    return context.Fail(CodedError(absl::StatusCode::kInvalidArgument, "STATE_TOO_LARGE",
+  if (ErrorCode(value.status()) == codes::kPayloadTooLong) {
+    return context.Fail(CodedError(absl::StatusCode::kInvalidArgument, codes::kStateTooLarge,
                                    "the value is larger than 16 KiB"));
   }
   if (!value.ok()) return context.Fail(value.status());
@@ -251,7 +252,7 @@ absl::Status WatchState(Context& context, const StateFlags& flags) {
   while (!context.ReaderGone()) {
     const absl::Status status = client.Watch(api::kGetStateStream, request, handler);
     if (status.ok() || flags.end_with_daemon || !MayPass(status)) return ExplainOldDaemon(status);
-    if (watcher.TakeHasEvents() || (!lost && ErrorCode(status) == "STATE_NOT_READY")) {
+    if (watcher.TakeHasEvents() || (!lost && ErrorCode(status) == codes::kStateNotReady)) {
       lost = Clock::now();
       context.Note("note: " + std::string(status.message()) + "; trying again");
     }

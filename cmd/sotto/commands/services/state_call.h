@@ -17,13 +17,14 @@ namespace sotto::cli {
 // Turns the refusal of an unknown route or option into DAEMON_TOO_OLD. Other errors stay unchanged.
 inline absl::Status ExplainOldDaemon(const absl::Status& status) {
   const std::string message(status.message());
-  if (ErrorCode(status) == "API_BAD_REQUEST" && (message.starts_with("unknown JSON field") ||
-                                                 message.starts_with("unknown query parameter"))) {
-    return CodedError(absl::StatusCode::kUnimplemented, "DAEMON_TOO_OLD",
+  if (ErrorCode(status) == codes::kApiBadRequest &&
+      (message.starts_with("unknown JSON field") ||
+       message.starts_with("unknown query parameter"))) {
+    return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
                       "the running sottod is an older release without this option: " + message);
   }
-  if (ErrorCode(status) != "API_UNKNOWN_CALL") return status;
-  return CodedError(absl::StatusCode::kUnimplemented, "DAEMON_TOO_OLD",
+  if (ErrorCode(status) != codes::kApiUnknownCall) return status;
+  return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
                     "the running sottod is an older release without state and services");
 }
 

@@ -105,7 +105,7 @@ absl::Status StopDaemon(const Config& config, const HostDaemon& daemon) {
   const auto end = std::chrono::steady_clock::now() + kStopWithin;
   while (IsRunning(daemon.pid) || NodeState::IsInUse(config.node.state_dir)) {
     if (!may_stop || std::chrono::steady_clock::now() >= end) {
-      return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+      return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                                  "cannot stop the sottod that uses " + config.node.state_dir),
                       "do", "Stop sottod, then run the same command again with --no-start.");
     }

@@ -125,7 +125,7 @@ absl::Status SetUpDifferently(const ConfiguredHost& host,
                               const std::vector<std::string>& differences) {
   const Config::Node& node = host.config.node;
   absl::Status status =
-      CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
+      CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                  absl::StrCat("this host is already configured as ", node.name, " in cluster ",
                               node.cluster, ", and nothing was changed"));
   status = WithLine(std::move(status), "why", absl::StrJoin(differences, " "));

@@ -50,7 +50,8 @@ constexpr char kPackageFolder[] = "/etc/sotto";
 constexpr char kPackageState[] = "/var/lib/sotto";
 
 absl::Status NotInstalled(std::string_view why) {
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED", why), "do",
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled, why),
+                  "do",
                   "Install the sotto package, run bin/sotto from the unpacked release tarball, or "
                   "add --dir DIR to run without a service.");
 }
@@ -72,13 +73,13 @@ absl::Status InstallFromTarball() {
   }
   if (geteuid() != 0) {
     if (FileExists(kPackageFolder)) return absl::OkStatus();
-    return CodedError(absl::StatusCode::kFailedPrecondition, "NEEDS_ROOT",
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNeedsRoot,
                       "only root can install the sottod service");
   }
   SOTTO_RETURN_IF_ERROR(CheckTarballParents(program, TrustedTarballUsers()));
   SOTTO_RETURN_IF_ERROR(CheckTarballPermissions(program));
   if (RunProgram({"/bin/sh", script, "--if-missing"}) == 0) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED",
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled,
                              script + " could not install the sottod service"),
                   "do", "Fix the error above, then run the same command again.");
 }
@@ -127,7 +128,7 @@ std::string LogOf(const HostPlace& place) {
 absl::StatusOr<pid_t> Detach(const HostPlace& place) {
   const std::vector<std::string> words = StartLine(place);
   const auto failed = [&words](int error) {
-    return CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+    return CodedError(absl::StatusCode::kUnavailable, codes::kStartFailed,
                       "cannot start " + words[0] + ": " + std::strerror(error));
   };
   const Descriptor input(open("/dev/null", O_RDONLY | O_CLOEXEC));
@@ -185,7 +186,7 @@ absl::Status StartUnit(const HostPlace& place) {
     RunProgram({"systemctl", "disable", "--now", "--quiet", place.unit});
     std::filesystem::remove(place.config);
   }
-  absl::Status failed = CodedError(absl::StatusCode::kUnavailable, "START_FAILED",
+  absl::Status failed = CodedError(absl::StatusCode::kUnavailable, codes::kStartFailed,
                                    "systemd could not start " + place.unit);
   failed = WithLine(std::move(failed), "why", why.empty() ? "The journal has no entry." : why);
   return WithLine(std::move(failed), "do",
@@ -210,7 +211,7 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
         const std::string message =
             std::string("cannot write to ") + folder + ": " + std::strerror(error);
         return CodedError(absl::StatusCode::kFailedPrecondition,
-                          error == EACCES ? "NEEDS_ROOT" : "FOLDER_UNWRITABLE", message);
+                          error == EACCES ? codes::kNeedsRoot : codes::kFolderUnwritable, message);
       }
     }
   } else {
@@ -222,7 +223,7 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
   if (!FileExists(place.config)) return place;
   const std::string start = StartCommand(place);
   return WithLine(
-      WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
+      WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                                    place.config + " already exists, and nothing was changed"),
                         "do", "Check the node: " + ToolFor(place) + " status"),
                "do", "If it is not running: " + start),
@@ -237,7 +238,7 @@ absl::StatusOr<std::string> OwnName() {
     return std::string(host.data());
   }
   return WithLine(
-      CodedError(absl::StatusCode::kInvalidArgument, "MEMBER_NAME_INVALID",
+      CodedError(absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
                  "the hostname \"" + std::string(host.data()) + "\" is not a valid node name"),
       "do", "Choose a name with --name, for example --name gw-1.");
 }
@@ -314,7 +315,7 @@ absl::Status StartHost(Context& context, const HostPlace& place) {
   if (has_ended && !place.keeps_config) std::filesystem::remove(place.config);
   const std::string log = LogOf(place);
   absl::Status failed = CodedError(
-      absl::StatusCode::kUnavailable, "START_FAILED",
+      absl::StatusCode::kUnavailable, codes::kStartFailed,
       has_ended ? "sottod exited during startup" : "sottod does not respond on " + socket);
   if (FileExists(log)) failed = WithLine(std::move(failed), "why", LastError(log));
   if (has_ended)

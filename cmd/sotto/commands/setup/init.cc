@@ -65,7 +65,7 @@ absl::Status CheckAuthorityOf(const std::string& cluster, const std::string& fol
   Authority authority;
   SOTTO_RETURN_IF_ERROR(LoadAuthority(folder, &authority));
   if (authority.cluster == cluster) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "CERT_OTHER_CLUSTER",
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertOtherCluster,
                              folder + " contains the CA of another cluster, " + authority.cluster),
                   "do",
                   "If that cluster no longer needs it: mv " + ShellQuote(folder) + " " +
@@ -111,12 +111,12 @@ absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const InitFlag
   const absl::Cleanup wipe = [&text] { WipeText(&text); };
   const absl::Status written = AtomicCreate(path, text, 0600);
   if (written.ok()) return path;
-  if (ErrorCode(written) != "FILE_EXISTS") return written;
+  if (ErrorCode(written) != codes::kFileExists) return written;
   const absl::StatusOr<SecretBytes> there = ReadSecretFile(path, FileRules());
   const bool is_same = there.ok() && std::equal(text.begin(), text.end(), there->view().begin(),
                                                 there->view().end());
   if (is_same) return path;
-  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "FILE_EXISTS",
+  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                              path + " already exists and may belong to another cluster"),
                   "do", "Choose another path with --recovery FILE.");
 }
@@ -159,9 +159,9 @@ absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster
   SetFileOwner(url, &options);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenDatabase(url, options));
   const absl::StatusOr<KeyRows> rows = KeyTable(database, cluster).Read();
-  if (ErrorCode(rows.status()) == "DB_TABLE_MISSING") return absl::OkStatus();
+  if (ErrorCode(rows.status()) == codes::kDbTableMissing) return absl::OkStatus();
   if (!rows.ok() || rows->members.empty()) return rows.status();
-  absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, "STORE_NOT_EMPTY",
+  absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kStoreNotEmpty,
                                    "cluster " + cluster + " already uses " + RedactStoreUrl(url));
   status = WithLine(std::move(status), "why",
                     "The database lists the member " + rows->members.front().name +

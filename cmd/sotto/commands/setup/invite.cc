@@ -33,7 +33,7 @@ struct InviteFlags {
 };
 
 absl::Status InviteUsage(const std::string& message) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message), "do",
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message), "do",
                   "sotto invite --help");
 }
 

@@ -13,6 +13,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -34,7 +35,7 @@ int RunJoin(Context& context, const std::vector<std::string>& contacts) {
   const auto envelope = client->Call(api::kPostJoin, body);
   if (!envelope.ok()) {
     Complaint complaint = ComplaintOf(envelope.status());
-    if (complaint.code == "JOIN_FAILED")
+    if (complaint.code == codes::kJoinFailed)
       complaint.Add("state", "sottod keeps trying these addresses until it restarts.");
     return context.Fail(complaint);
   }

@@ -39,7 +39,7 @@ constexpr std::chrono::seconds kMeetWithin{30};
 
 absl::Status NeedsPassword(const std::string& url) {
   return WithLine(
-      WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "STORE_PASSWORD_MISSING",
+      WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kStorePasswordMissing,
                           "this cluster uses the database " + url + ", which needs a password"),
                "state", "This host is not configured yet. The token is still valid for it."),
       "do", "Run the same command with --password-file FILE (mode 0600).");
@@ -98,7 +98,7 @@ absl::Status CheckFormerNode(const HostPlace& place, const JoinHostFlags& flags,
 absl::Status CheckWantedCluster(const std::string& wanted, const Joined& offer) {
   if (wanted.empty() || wanted == offer.cluster) return absl::OkStatus();
   const absl::Status status =
-      CodedError(absl::StatusCode::kFailedPrecondition, "JOIN_OTHER_CLUSTER",
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kJoinOtherCluster,
                  "the issuer at " + ToString(offer.found_at) + " belongs to cluster " +
                      offer.cluster + ", not " + wanted + ". This node was not set up");
   return WithLine(WithLine(status, "why", "The cluster name or the issuer's address is wrong."),
@@ -113,7 +113,8 @@ absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
   const JoinOptions options{.check_only = check_only};
   absl::StatusOr<Joined> joined = AskWithKey(token, name, key, options);
   const std::string code = ErrorCode(joined.status());
-  if ((code != "TOKEN_USED_UP" && code != "NAME_TAKEN") || !FileExists(place.Pki("node.key"))) {
+  if ((code != codes::kTokenUsedUp && code != codes::kNameTaken) ||
+      !FileExists(place.Pki("node.key"))) {
     return joined;
   }
   SOTTO_ASSIGN_OR_RETURN(std::string node_key, KeyOnDisk(place));
@@ -132,7 +133,7 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   const AuthorityLock one_join_at_a_time(place.folder);
   SOTTO_RETURN_IF_ERROR(PlaceFor(flags.dir).status());  // another join may have held the lock
   if (NodeState::IsInUse(place.state_dir)) {
-    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, "STATE_IN_USE",
+    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                                "a running sottod uses " + place.state_dir),
                     "do", "Stop sottod, then run the same command again.");
   }
@@ -204,7 +205,7 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
-  return WithLine(CodedError(absl::StatusCode::kUnavailable, "JOIN_UNANSWERED",
+  return WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kJoinUnanswered,
                              "sottod is running, but it has not reached any other member yet"),
                   "do",
                   "Open the gossip port (default: 7950) for UDP and TCP, then run `sotto status`.");

@@ -32,7 +32,7 @@ using Host = ConfiguredHost;
 
 absl::Status AlreadySetUp(const Host& host, const std::string& why) {
   const std::string& name = host.config.node.name;
-  absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, "HOST_SET_UP",
+  absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                                    "this host is already configured as " + name + " in " +
                                        host.place.config + ", and nothing was changed");
   status = WithLine(std::move(status), "why", why);
@@ -47,7 +47,7 @@ absl::Status AlreadySetUp(const Host& host, const std::string& why) {
 // Scripts expect HOST_SET_UP for a token that is meant for new hosts.
 absl::Status Explain(const Host& host, const absl::Status& refusal) {
   const std::string code = ErrorCode(refusal);
-  const bool is_for_a_new_host = code == "TOKEN_USED_UP" || code == "NAME_TAKEN";
+  const bool is_for_a_new_host = code == codes::kTokenUsedUp || code == codes::kNameTaken;
   if (!is_for_a_new_host && !host.daemon.has_peers) return refusal;
   return AlreadySetUp(host, "The token cannot be used to rejoin: " +
                                 std::string(refusal.message()) + " (" + code + ").");
@@ -68,7 +68,7 @@ absl::Status MakeStateDirectory(const Host& host) {
   }
   if (geteuid() != 0 || owner.st_uid == 0) return absl::OkStatus();
   if (lchown(path.c_str(), owner.st_uid, owner.st_gid) == 0) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kPermissionDenied, "FOLDER_UNWRITABLE",
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFolderUnwritable,
                     "cannot set the owner of " + path);
 }
 
@@ -76,8 +76,8 @@ absl::Status MakeStateDirectory(const Host& host) {
 // this cluster if a member has the issuer's address.
 bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Status& refusal) {
   const std::string code = ErrorCode(refusal);
-  if (code != "NAME_TAKEN" && code != "TOKEN_USED_UP" && code != "TOKEN_ENDED" &&
-      code != "TOKEN_UNKNOWN") {
+  if (code != codes::kNameTaken && code != codes::kTokenUsedUp && code != codes::kTokenEnded &&
+      code != codes::kTokenUnknown) {
     return false;
   }
   std::vector<std::string> known;
@@ -151,7 +151,7 @@ bool NeedsRejoin(const Host& host) {
   const auto& notes = status->data.notes;
   return std::any_of(notes.begin(), notes.end(), [](const api::Note& note) {
     const std::string& code = note.code;
-    return code == "EVICTED" || code == "KEY_MISMATCH";
+    return code == codes::kEvicted || code == codes::kKeyMismatch;
   });
 }
 

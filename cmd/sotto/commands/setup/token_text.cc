@@ -51,12 +51,12 @@ absl::StatusOr<std::string> ReadAll(std::istream& in, const std::string& what) {
   in.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<size_t>(in.gcount()));
   if (in.bad()) {
-    return CodedError(absl::StatusCode::kPermissionDenied, "FILE_UNREADABLE",
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnreadable,
                       "cannot read " + what + ": " + std::strerror(errno));
   }
   if (text.size() <= kSecretFileBytesMax) return text;
   WipeText(&text);
-  return CodedError(absl::StatusCode::kResourceExhausted, "FILE_TOO_LONG",
+  return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
                     what + " is longer than 64 KiB");
 }
 
@@ -70,7 +70,7 @@ absl::StatusOr<std::optional<InviteToken>> TokenFrom(absl::StatusOr<std::string>
 }
 
 absl::Status Usage(const std::string& message) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, "USAGE", message), "do",
+  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message), "do",
                   "Pass the token as an argument, with --token-file FILE, on standard input or in "
                   "SOTTO_TOKEN.");
 }
@@ -92,7 +92,7 @@ absl::StatusOr<std::string> ReadInputFile(const std::string& path) {
   if (file.is_open()) return ReadAll(file, path);
   const bool is_missing = errno == ENOENT;
   return CodedError(is_missing ? absl::StatusCode::kNotFound : absl::StatusCode::kPermissionDenied,
-                    is_missing ? "FILE_MISSING" : "FILE_UNREADABLE",
+                    is_missing ? codes::kFileMissing : codes::kFileUnreadable,
                     "cannot read " + path + ": " + std::strerror(errno));
 }
 

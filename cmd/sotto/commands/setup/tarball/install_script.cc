@@ -27,7 +27,7 @@ constexpr char kTarballScript[] = "share/sotto/install";
 constexpr char kTarballFileList[] = "share/sotto/files";  // each line has a mode and a path
 
 absl::Status TarballRefused(const std::string& path, const std::string& problem) {
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, "NOT_INSTALLED",
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled,
                              "the tarball was not installed, because " + path + " " + problem),
                   "do",
                   "Unpack the tarball again as root, in a directory that only root can write to, "
