@@ -16,18 +16,12 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "cmd/agent/hosts/member_release.h"
 #include "gossip/base/log.h"
 #include "gossip/node.h"
 #include "gossip/node/spread_record.h"
 
 namespace sotto {
-
-// Whether the member runs a release before 0.2.0, which ignores record entries and agent queries.
-// False for an evicted member, whose claims are empty.
-inline bool RunsEarlierRelease(const MemberInfo& member) {
-  return !member.is_self && !member.claims->addresses.empty() &&
-         (member.claims->capabilities & kCapabilityState) == 0;
-}
 
 // Empty if the view does not list this node.
 std::string OwnNameIn(const NodeView& view);

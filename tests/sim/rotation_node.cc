@@ -25,7 +25,8 @@ constexpr int kHastyStepsMax = 200;
 
 std::shared_ptr<const AliveClaims> ClaimsOf(bool is_legacy) {
   static const auto legacy = std::make_shared<const AliveClaims>();
-  static const auto current = std::make_shared<const AliveClaims>(AliveClaims{.software = "sim"});
+  static const auto current =
+      std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kCapabilityState});
   return is_legacy ? legacy : current;
 }
 

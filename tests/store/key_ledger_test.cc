@@ -444,7 +444,7 @@ class RosterTest : public testing::Test {
     view.now = Instant() + Duration::Millis(now_ms - kNow);
     for (const auto& [name, state] : members) {
       const auto claims = std::make_shared<AliveClaims>();
-      if (name != "old") claims->software = "0.2.0";
+      if (name != "old") claims->capabilities = kCapabilityState;
       MemberInfo& member = view.members.emplace_back();
       member.name = name;
       member.state = state;

@@ -35,7 +35,8 @@ std::string NameOf(size_t rank) { return absl::StrFormat("%0128d", rank); }
 class LargeCluster final : public KeyHost {
  public:
   LargeCluster(size_t members, size_t own_rank) {
-    const auto claims = std::make_shared<const AliveClaims>(AliveClaims{.software = "0.2.0"});
+    const auto claims =
+        std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kCapabilityState});
     for (size_t rank = 0; rank < members; ++rank) {
       MemberInfo& member = view_->members.emplace_back();
       member.name = NameOf(rank);

@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "cmd/agent/hosts/member_release.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 #include "store/files/state_directory.h"
@@ -181,7 +182,7 @@ void Roster::See(const MemberInfo& member) {
       (member.state == MemberState::kAlive || host.boot > tombstone->second.boot)) {
     tombstones_.erase(tombstone);
   }
-  if (!member.claims->software.empty()) {
+  if (HasCapabilities(member)) {
     host.keys = Keys::kTakes;
     host.asked_boot = host.boot;
   }

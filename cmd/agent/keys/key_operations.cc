@@ -11,6 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/keys/key_holders.h"
 #include "cmd/agent/temporary_error.h"
 #include "gossip/base/clock.h"
@@ -150,7 +151,7 @@ void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
     }
     if (is_exposed) out->exposed.push_back(member.name);
     const bool lacks_labels = answer != answers.end() && answer->second.claim.orders_digest == 0;
-    if (lacks_labels || member.claims->software.empty() || programs.contains(member.name)) {
+    if (lacks_labels || !HasCapabilities(member) || programs.contains(member.name)) {
       out->cannot_confirm.push_back(member.name);
     }
   }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/hosts/member_release.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
 
@@ -107,7 +108,7 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
   const std::shared_ptr<const NodeView> view = context_.host.View();
   std::set<std::string_view> earlier;
   for (const MemberInfo& member : view->members) {
-    if (member.claims->software.empty()) earlier.insert(member.name);
+    if (!HasCapabilities(member)) earlier.insert(member.name);
   }
   std::set<std::string> asked;
   for (LivingMember& member : survey_.Living(rows)) asked.insert(std::move(member.name));
@@ -143,7 +144,7 @@ std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
   if (informed.empty()) return names;
   const std::shared_ptr<const NodeView> view = context_.host.View();
   for (const MemberInfo& member : view->members) {
-    const bool is_earlier = IsLiving(member.state) && member.claims->software.empty();
+    const bool is_earlier = IsLiving(member.state) && !HasCapabilities(member);
     if (is_earlier && informed.contains(member.name)) names.push_back(member.name);
   }
   return names;

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "cmd/agent/hosts/member_release.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/options.h"
@@ -110,7 +111,7 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
     if (member.is_self) continue;
     seen.push_back({member.name, member.state, Judge(member, rows, now_ms)});
     NoteBoot(member);
-    const bool is_new = IsLiving(seen.back().state) && !member.claims->software.empty();
+    const bool is_new = IsLiving(seen.back().state) && HasCapabilities(member);
     if (is_new && options_.one_machine && !answered_.contains(member.name)) {
       presumed_takers_.insert(member.name);
     }

@@ -45,7 +45,10 @@ absl::Status Enroll(size_t index, const PemPair& authority, const ClusterKeyRef&
 }  // namespace
 
 StatementRef Sign(const Member& member, const StatementDraft& draft) {
-  absl::StatusOr<StatementRef> statement = SignDraft(draft, member.signer);
+  StatementDraft current = draft;
+  // Without a capability, a member counts as an old release. These members serve no state.
+  current.capabilities = kCapabilityLeases;
+  absl::StatusOr<StatementRef> statement = SignDraft(current, member.signer);
   SOTTO_CHECK(statement.ok());
   return *std::move(statement);
 }
