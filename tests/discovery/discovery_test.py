@@ -262,7 +262,8 @@ class ThreeHosts(Processes):
         self.assertIn("SERVFAIL", self.dig("db.sotto.internal"))
         cluster.run(0, "services", "rm", "own")
         wait_for("only the removed service is dropped", lambda: read(output) == "db web ")
-        wait_for("both are dead", lambda: cluster.data(0, "status")["members"]["dead"] == 2)
+        wait_for("both are dead", lambda: json.loads(  # an isolated node's status exits 1
+            cluster.attempt(0, "-o", "json", "status").stdout)["data"]["members"]["dead"] == 2)
         self.assertIn("SERVFAIL", self.dig("db.sotto.internal"))
         cluster.start_node(2)
         wait_for("gossip decides again", lambda: "NXDOMAIN" in self.dig("db.sotto.internal"))
@@ -372,6 +373,8 @@ class ThreeHosts(Processes):
         wait_for("the file is complete", lambda: read(output) == "n1n2n3")
         cluster.run(2, "services", "drain", "web")
         self.wait_for_log("render", "RENDER_BELOW_MIN")
+        cluster.run(0, "--config", f"{self.folder}/n1/sottod.toml", "issuer", "add",
+                    "--ca-dir", f"{self.folder}/ca")
         cluster.run(0, "evict", "n3", "--yes")
         wait_for("the file drops n3", lambda: read(output) == "n1n2")
 
