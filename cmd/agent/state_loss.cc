@@ -81,6 +81,14 @@ absl::StatusOr<std::vector<RecoverableFile>> CheckStateFiles(const NodeState& st
     LogLoss(log, LossText(directory, StateFile::kInventory));
   }
   SOTTO_RETURN_IF_ERROR(directory.TakeInventory(state.boot_number()));
+  for (const StateFileInfo& info : AllStateFiles()) {
+    if (info.loss == Loss::kRefuse && directory.HasLost(info.file)) {
+      return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
+                        absl::StrCat(LossText(directory, info.file),
+                                     ". If you removed it on purpose, also delete ",
+                                     directory.PathOf(StateFile::kInventory)));
+    }
+  }
   std::vector<RecoverableFile> files;
   for (const StateFileInfo& info : AllStateFiles()) {
     if (info.loss == Loss::kWarn) {
@@ -90,11 +98,6 @@ absl::StatusOr<std::vector<RecoverableFile>> CheckStateFiles(const NodeState& st
       SOTTO_RETURN_IF_ERROR(directory.Remove(info.file));
     } else if (info.loss == Loss::kLog && IsDamaged(directory, info.file)) {
       LogLoss(log, LossText(directory, info.file));
-    } else if (info.loss == Loss::kRefuse && directory.HasLost(info.file)) {
-      return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
-                        absl::StrCat(LossText(directory, info.file),
-                                     ". If you removed it on purpose, also delete ",
-                                     directory.PathOf(StateFile::kInventory)));
     }
   }
   return files;

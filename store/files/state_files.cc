@@ -37,9 +37,10 @@ constexpr StateFileInfo kRows[] = {
      "The node accepts an old database backup once"},
     {StateFile::kPeers, "peers", "sotto-peers 1", Access::kPrivate, Loss::kLog, Kind::kData,
      Rejoin::kUpdate, "The addresses of known members", "The node uses its other contacts"},
-    {StateFile::kRenewed, "renewed.pem", nullptr, Access::kSecret, Loss::kLog, Kind::kData,
+    {StateFile::kRenewed, "renewed.pem", nullptr, Access::kSecret, Loss::kHarmless, Kind::kData,
      Rejoin::kDelete, "The renewed certificate and private key",
-     "The node uses its configured certificate. Rejoin it if that is no longer valid"},
+     "The node uses its configured certificate. After a CA replacement, an issuer signs itself a "
+     "new one, and other nodes must rejoin"},
     {StateFile::kAuthority, "authority", nullptr, Access::kSecret, Loss::kReader, Kind::kData,
      Rejoin::kUpdate, "A directory with an issuer's CA key",
      "The node issues no certificates. Run `sotto issuer add`"},

@@ -10,11 +10,13 @@
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/renewed_pair.h"
+#include "cmd/agent/state_loss.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_text.h"
 #include "store/files/state_directory.h"
@@ -104,6 +106,12 @@ absl::Status PrepareIdentity(const AgentConfig& config) {
   if (StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kRejoinUnfinished,
                       "the last `sotto join` on this host did not finish");
+  }
+  if (StateDirectory(state_dir).HasLost(StateFile::kReplacedCa)) {
+    // Without this, the configuration check would blame the certificate.
+    SOTTO_ASSIGN_OR_RETURN(const auto state,
+                           NodeState::Open(state_dir, config.node.cluster, config.node.name));
+    SOTTO_RETURN_IF_ERROR(CheckStateFiles(*state, [](const LogRecord&) {}).status());
   }
   // If this fails, the configuration check reports the untrusted certificate.
   static_cast<void>(RenewUnderNewCa(config));

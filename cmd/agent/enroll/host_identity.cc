@@ -141,7 +141,9 @@ bool HasCommonCa(const AgentConfig& config, const Joined& offer) {
   const absl::Status replaced =
       UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config));
   WipeText(&pair.key_pem);
-  if (!replaced.ok()) return false;
+  if (!replaced.ok() || StateDirectory(config.node.state_dir).HasLost(StateFile::kReplacedCa)) {
+    return false;
+  }
   const absl::StatusOr<TrustStoreRef> own =
       TrustStore::Create(ca_pem, "", offer.cluster, 1, nullptr, record);
   const absl::StatusOr<TrustStoreRef> theirs =
