@@ -67,6 +67,13 @@ absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation,
   }
 }
 
+absl::Status EvictionUnconfirmed(const std::string& name, const EvictOutcome& outcome) {
+  return CodedError(
+      absl::StatusCode::kDeadlineExceeded, codes::kEvictionUnconfirmed,
+      absl::StrCat(NameList(outcome.unheard.empty() ? outcome.issuers_pending : outcome.unheard),
+                   " did not confirm the eviction of ", name));
+}
+
 }  // namespace
 
 absl::StatusOr<KeyId> RotateAndWait(KeyAdmin& keys, std::chrono::milliseconds timeout) {
@@ -80,19 +87,25 @@ absl::StatusOr<EvictOutcome> EvictAndWait(ClusterAdmin& admin, const std::string
                                           std::chrono::milliseconds timeout) {
   const CommandPoll poll(timeout);
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, admin.Evict({.name = name, .rekey = true}));
-  while (!outcome.unheard.empty() || !outcome.issuers_pending.empty()) {
-    if (!poll.Wait()) {
-      return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kEvictionUnconfirmed,
-                        absl::StrCat(NameList(outcome.unheard.empty() ? outcome.issuers_pending
-                                                                      : outcome.unheard),
-                                     " did not confirm the eviction of ", name));
-    }
+  // A member of an earlier release may never confirm, and must not delay the key change.
+  const auto is_current = [&](const std::string& member) {
+    return std::ranges::count(outcome.earlier_release, member) == 0;
+  };
+  const auto ask_again = [&] {
     outcome = admin.Evict({.name = name, .check = true}).value_or(outcome);
+  };
+  while (std::ranges::any_of(outcome.unheard, is_current)) {
+    if (!poll.Wait()) return EvictionUnconfirmed(name, outcome);
+    ask_again();
   }
   const absl::StatusOr<PrepareOutcome> key = admin.keys().ReplaceKey({.actor = kLibraryActor});
   const absl::Status status =
       key.ok() ? AwaitGeneration(admin.keys(), key->generation, poll).status() : key.status();
   if (!status.ok()) return WithContext(status, name + " is evicted, but may know the key in use");
+  while (!outcome.unheard.empty() || std::ranges::any_of(outcome.issuers_pending, is_current)) {
+    if (!poll.Wait()) return EvictionUnconfirmed(name, outcome);
+    ask_again();
+  }
   return outcome;
 }
 
