@@ -3,7 +3,7 @@
 // In each run, clients compete for one lease while faults and voter changes happen. Then all faults
 // end, and the lease must become available again.
 // A second run for each seed has no network faults, and checks progress through voter changes.
-// In a third, one host or its disk fails in the middle of a change.
+// In a third, one host or its disk fails in the middle of a change. A fourth has rival changes.
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -326,6 +326,21 @@ void RunInterruptedChange(World& world) {
   if (result.outcome != Outcome::kOk) world.Fail("an interrupted change blocks new grants");
 }
 
+// The voters' repairs race with each other and with a rival, and nobody hears which list has won.
+void RunRivalChanges(World& world) {
+  Rng& rng = world.rng();
+  world.Await(0, NameVoters(world, false));
+  world.RunFor(Duration::Millis(100));
+  world.network().drops = [&rng](size_t, size_t, const Message& message) {
+    if (message.list && message.list->rank.epoch > 0) return true;
+    return message.ballot != 0 && rng.Chance(1, 2);
+  };
+  for (size_t host = 0; host < 2; ++host) {
+    world.After(Millis(rng, 300), [&world, host] { world.Do(host, NameVoters(world, false)); });
+  }
+  world.RunFor(Duration::Seconds(3));
+}
+
 }  // namespace
 }  // namespace sotto::lease
 
@@ -335,8 +350,8 @@ int main(int argc, char** argv) {
   const uint64_t count = std::strtoull(argv[2], nullptr, 10);
   uint64_t holdings = 0;
   for (uint64_t seed = first; seed < first + count; ++seed) {
-    for (const auto run :
-         {sotto::lease::RunOnce, sotto::lease::RunProgress, sotto::lease::RunInterruptedChange}) {
+    for (const auto run : {sotto::lease::RunOnce, sotto::lease::RunProgress,
+                           sotto::lease::RunInterruptedChange, sotto::lease::RunRivalChanges}) {
       sotto::lease::World world(sotto::lease::kHosts, seed);
       run(world);
       if (run == sotto::lease::RunOnce) holdings += world.holdings();
