@@ -268,6 +268,7 @@ KeyRows& KeyRows::operator=(KeyRows&& other) noexcept {
   members = std::move(other.members);
   moved_to = std::move(other.moved_to);
   malformed = std::move(other.malformed);
+  has_own_row_marker = other.has_own_row_marker;
   labels = std::move(other.labels);
   foreign_row = std::move(other.foreign_row);
   same_key = std::move(other.same_key);
@@ -339,6 +340,14 @@ std::vector<std::string> NeededBy(const KeyRows& rows, uint64_t generation) {
   return names;
 }
 
+void RequireOwnRow(std::string_view cluster, KeyRows* rows) {
+  if (rows->row != kClusterKeyRow) return;
+  rows->row = ClusterKeyRowOf(cluster);
+  WipeText(&rows->value);
+  rows->row_status = CodedError(absl::StatusCode::kNotFound, codes::kKeyMissing,
+                                absl::StrCat("the Systems table has lost the row ", rows->row));
+}
+
 absl::Status CheckNotMoved(const KeyRows& rows) {
   if (rows.moved_to.empty()) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreMoved,
@@ -397,6 +406,9 @@ absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_vie
   if (!tables) return out;
   SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
   SOTTO_RETURN_IF_ERROR(ReadMembers(transaction, cluster, &out));
+  SOTTO_ASSIGN_OR_RETURN(out.has_own_row_marker, HasOwnRowMarker(transaction, cluster));
+  // A leftover marker must not block a new cluster with the same name.
+  if (out.has_own_row_marker && !out.keys.empty()) RequireOwnRow(cluster, &out);
   SOTTO_ASSIGN_OR_RETURN(out.labels, ReadLabelsRow(transaction, cluster));
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult moved,

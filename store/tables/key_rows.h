@@ -64,6 +64,7 @@ struct KeyRows {
   std::vector<KeyMember> members;     // by name
   std::string moved_to;               // the store that took over; empty: none
   std::string malformed;              // a row of ours that is unreadable, and left out; or empty
+  bool has_own_row_marker = false;  // see order_rows.h
   std::string labels;                 // encoded and not yet verified (order_rows.h); or empty
                                       // Not where the rows were locked:
   std::string foreign_row;            // the name of a row in Systems that is not ours; empty: none
@@ -94,6 +95,10 @@ struct KeyRows {
 
 // Who does not seal with a key newer than `generation`, as far as its record says; by name.
 std::vector<std::string> NeededBy(const KeyRows& rows, uint64_t generation);
+
+// If `rows` fell back to the shared Systems row, reports the cluster's own row as missing instead.
+// The shared row may hold the key of another cluster or program.
+void RequireOwnRow(std::string_view cluster, KeyRows* rows);
 
 // STORE_MOVED: the keys are changed in another store by now.
 absl::Status CheckNotMoved(const KeyRows& rows);

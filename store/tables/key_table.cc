@@ -98,13 +98,6 @@ absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
                    ToString(key.id()), ", which must be activated first"));
 }
 
-// Without its own row, the cluster would overwrite the key of another cluster or program.
-void RequireOwnRow(std::string_view cluster, KeyRows* rows) {
-  if (rows->row != kClusterKeyRow) return;
-  rows->row = ClusterKeyRowOf(cluster);
-  rows->row_status = CodedError(StatusCode::kNotFound, codes::kKeyMissing, "the row is missing");
-}
-
 // Puts the ACTIVE key back into a Systems row that holds no usable key.
 absl::Status ResetInvalidRow(SqlTransaction& transaction, std::string_view cluster,
                              const KeyPolicy& policy, KeyRows* rows) {

@@ -15,6 +15,7 @@ namespace {
 
 constexpr char kFromOrderRows[] = " FROM ClusterKeyHistory WHERE ClusterName = ? AND At = -1 AND ";
 constexpr std::string_view kLabelsId = "labels";
+constexpr std::string_view kOwnRowId = "own-row";
 
 absl::Status WriteOrderRow(SqlTransaction& transaction, std::string_view cluster,
                            std::string_view id, std::string_view text) {
@@ -29,8 +30,8 @@ absl::StatusOr<std::map<std::string, std::string>> EvictionRowsById(SqlTransacti
                                                                     std::string_view cluster) {
   // Each eviction has two lines.
   const std::string sql =
-      absl::StrCat("SELECT Id, Detail", kFromOrderRows, "Id <> ? LIMIT ", 2 * Evictions::kMax);
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, kLabelsId}));
+      absl::StrCat("SELECT Id, Detail", kFromOrderRows, "Id NOT IN (?, ?) LIMIT ", 2 * Evictions::kMax);
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, kLabelsId, kOwnRowId}));
   std::map<std::string, std::string> rows;
   for (size_t i = 0; i < result.rows.size(); ++i) {
     const std::string *id = result.Text(i, 0), *line = result.Text(i, 1);
@@ -52,6 +53,16 @@ absl::StatusOr<std::string> ReadLabelsRow(SqlTransaction& transaction, std::stri
 absl::Status WriteLabelsRow(SqlTransaction& transaction, std::string_view cluster,
                             const std::string& labels) {
   return WriteOrderRow(transaction, cluster, kLabelsId, absl::Base64Escape(labels));
+}
+
+absl::StatusOr<bool> HasOwnRowMarker(SqlTransaction& transaction, std::string_view cluster) {
+  const std::string sql = absl::StrCat("SELECT Id", kFromOrderRows, "Id = ?");
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, kOwnRowId}));
+  return !result.rows.empty();
+}
+
+absl::Status WriteOwnRowMarker(SqlTransaction& transaction, std::string_view cluster) {
+  return WriteOrderRow(transaction, cluster, kOwnRowId, "");
 }
 
 absl::StatusOr<std::set<std::string>> ReadEvictionRows(SqlTransaction& transaction,

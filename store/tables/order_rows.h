@@ -2,7 +2,8 @@
 //
 // They are rows of ClusterKeyHistory with At = -1. Earlier releases skip such rows, and an existing
 // database needs no new table and no new grant. The row with the Id "labels" holds the encoded
-// labels in base64. Each other row holds one CA-signed line of the cluster record.
+// labels in base64. The row "own-row" marks a cluster that has its own Systems row. Each other row
+// holds one CA-signed line of the cluster record.
 // Threads: as the transaction. Errors: as sql.h.
 #ifndef SOTTO_STORE_TABLES_ORDER_ROWS_H_
 #define SOTTO_STORE_TABLES_ORDER_ROWS_H_
@@ -21,6 +22,9 @@ namespace sotto {
 absl::StatusOr<std::string> ReadLabelsRow(SqlTransaction& transaction, std::string_view cluster);
 absl::Status WriteLabelsRow(SqlTransaction& transaction, std::string_view cluster,
                             const std::string& labels);
+
+absl::StatusOr<bool> HasOwnRowMarker(SqlTransaction& transaction, std::string_view cluster);
+absl::Status WriteOwnRowMarker(SqlTransaction& transaction, std::string_view cluster);
 
 absl::StatusOr<std::set<std::string>> ReadEvictionRows(SqlTransaction& transaction,
                                                        std::string_view cluster);

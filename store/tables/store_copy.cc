@@ -231,7 +231,8 @@ absl::Status Copy::WriteRows(SqlTransaction& target, const Holding& from) const 
 absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
   SOTTO_ASSIGN_OR_RETURN(const KeyRows held, ReadKeyRows(target, params_.cluster, /*lock=*/true));
   SOTTO_ASSIGN_OR_RETURN(found_, LookAtTarget(from, held));
-  report_.row = held.row_status.ok() ? held.row : from.rows.row;
+  const std::string own_row = ClusterKeyRowOf(params_.cluster);
+  report_.row = held.row_status.ok() || held.row == own_row ? held.row : from.rows.row;
   if (found_ == Found::kFinished) return absl::OkStatus();
   if (found_ == Found::kNothing) {
     SOTTO_RETURN_IF_ERROR(Point(target, source_.display_url(), /*anew=*/true));
@@ -245,8 +246,8 @@ absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
                            ChooseKeyRow(target, params_.cluster, report_.row, from.rows.value));
     return AddSystemsRow(target, report_.row, from.rows.value);
   }
-  if (held.value == from.rows.value) return absl::OkStatus();
-  const std::string own_row = ClusterKeyRowOf(params_.cluster);
+  const bool needs_own_row = from.rows.has_own_row_marker && held.row != own_row;
+  if (held.value == from.rows.value && !needs_own_row) return absl::OkStatus();
   if (found_ == Found::kUnfinished && (held.row == own_row || held.row == from.rows.row)) {
     SOTTO_ASSIGN_OR_RETURN(report_.row,
                            ChooseKeyRow(target, params_.cluster, held.row, from.rows.value));

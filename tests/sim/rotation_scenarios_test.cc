@@ -56,6 +56,18 @@ void ExpectSameKey(World& world, const Host& a, const Host& b) {
   EXPECT_EQ(KeyOf(a), KeyOf(b));
 }
 
+void Restart(World& world, Host& host) {
+  host.node = nullptr;
+  StartHost(world, host);
+}
+
+// Returns the first value of the result, or an empty string.
+std::string Sql(const Host& host, const std::string& sql) {
+  const SqlResult result = host.database->Run(sql, {}, SqlTime::max()).value();
+  const std::string* text = result.Text(0, 0);
+  return text == nullptr ? "" : *text;
+}
+
 // ---- leaks --------------------------------------------------------------------------------------
 
 TEST(LateKeys, ALockedOutSideReturnsWithAHigherNumber) {
@@ -369,6 +381,62 @@ TEST(SharedTable, ADestroyedKeyInTheSystemsRowIsOverwritten) {
     EXPECT_TRUE(a.database->Run(restore, {}, SqlTime::max()).ok());
     Wait(world, 25);
     EXPECT_EQ(a.node->Rows()->value, value);
+  });
+}
+
+TEST(SharedTable, ADeletedSystemsRowGetsTheKeyBack) {
+  Play({kShared, kOwnWithKek}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const KeyId key = KeyOf(a);
+    Sql(a, "DELETE FROM Systems");
+    Wait(world, 25);
+    EXPECT_TRUE(a.node->Rows()->row_status.ok());
+    EXPECT_EQ(KeyOf(a), key);
+  });
+}
+
+constexpr char kAddOwnRow[] = "INSERT INTO Systems SELECT Name || ':sim', Value FROM Systems";
+constexpr char kDeleteOwnRow[] = "DELETE FROM Systems WHERE Name = 'ClusterEncryptionKey:sim'";
+
+void ExpectOnlyOwnRowRepaired(World& world, const Host& host, KeyId key) {
+  const std::string select = "SELECT Value FROM Systems WHERE Name = 'ClusterEncryptionKey";
+  const std::string shared = Sql(host, select + "'");
+  Wait(world, 30);
+  EXPECT_EQ(KeyOf(host), key);
+  EXPECT_EQ(Sql(host, select + "'"), shared);
+  EXPECT_EQ(Sql(host, select + ":sim'"), host.node->Rows()->active()->value);
+}
+
+TEST(SharedTable, ALostOwnRowDoesNotOverwriteTheSharedRow) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    Sql(a, kAddOwnRow);
+    FinishRotateNow(world, a);
+    Sql(a, kDeleteOwnRow);
+    ExpectOnlyOwnRowRepaired(world, a, KeyOf(a));
+  });
+}
+
+TEST(SharedTable, AHostThatNeverSawTheOwnRowIgnoresTheSharedRow) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    d.node = nullptr;
+    Sql(a, kAddOwnRow);
+    const KeyId key = RotateAndWait(world, a);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    Sql(a, kDeleteOwnRow);
+    UpdateRowOn(world, a);
+    StartHost(world, d);
+    ExpectOnlyOwnRowRepaired(world, d, key);
+  });
+}
+
+TEST(SharedTable, RestartedNodesAddTheOwnRowToAnOlderBackup) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string backup = BackUpTable(world);
+    Sql(a, kAddOwnRow);
+    Wait(world, 11);
+    RestoreTable(world, backup);
+    UpdateRowOn(world, a);
+    for (Host& host : world.hosts) Restart(world, host);
+    ExpectOnlyOwnRowRepaired(world, a, KeyOf(a));
   });
 }
 

@@ -128,6 +128,7 @@ void KeyContext::ForgetUnstored(KeyId id, KeyTable& table) const {
 }
 
 absl::Status KeyContext::ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceParams params) {
+  params.has_own_row = ledger.has_own_row();
   params.before_row = [this](const ClusterKey& key) { return NoteMade(key); };
   const absl::Status status = table.Replace(agent->policy(), params).status();
   if (!status.ok()) ForgetUnstored(params.key->id(), table);

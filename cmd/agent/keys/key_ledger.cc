@@ -303,6 +303,18 @@ bool KeyLedger::MergeAge(KeyId id, int64_t since_ms) {
   return true;
 }
 
+// ---- what this node has seen in the database ----------------------------------------------------
+
+bool KeyLedger::has_own_row() const {
+  const std::lock_guard lock(mutex_);
+  return has_own_row_;
+}
+
+void KeyLedger::NoteOwnRow() {
+  const std::lock_guard lock(mutex_);
+  has_own_row_ = true;
+}
+
 // ---- between members ----------------------------------------------------------------------------
 
 std::string KeyLedger::ExportLabels() const {
@@ -497,6 +509,7 @@ void KeyLedger::CheckRecordFile() {
 void KeyLedger::ParseStored(const std::string& line) {
   const Words words = Split(line, ' ');
   if (const std::optional<KeyMarks::Entry> mark = KeyMarks::ParseLine(line)) marks_.Raise(*mark);
+  if (line == "own-row") has_own_row_ = true;
   if (line == "has-record") has_record_ = true;
   if (line == "lost-record") has_lost_record_ = true;
   if (line.starts_with("damage ")) damage_ = line.substr(sizeof("damage ") - 1);
@@ -525,6 +538,7 @@ std::string KeyLedger::Format() const {
                     absl::StrJoin(consent_->lock_out, " "), "\n");
   }
   if (row_key_) absl::StrAppend(&text, "row ", ToString(row_key_->id), " ", row_key_->orders, "\n");
+  if (has_own_row_) text += "own-row\n";
   if (has_record_) text += "has-record\n";
   if (has_lost_record_) text += "lost-record\n";
   if (!damage_.empty() && is_damage_stored_) absl::StrAppend(&text, "damage ", damage_, "\n");

@@ -87,6 +87,12 @@ class KeyLedger {
   // times, so a wrong clock causes at most one early rotation.
   int64_t ActiveSince(const KeyRow& active, int64_t now_ms);
 
+  // ---- what this node has seen in the database --------------------------------------------------
+
+  // Whether the cluster's key has ever been in the Systems row with the cluster's name.
+  bool has_own_row() const;
+  void NoteOwnRow();
+
   // ---- between members (KeyCourier) -------------------------------------------------------------
 
   // For a preamble: the labels of the active key and of the newest others.
@@ -155,6 +161,7 @@ class KeyLedger {
   KeyMarks marks_;
   std::map<KeyId, int64_t> active_since_;  // of keys in the ring
   std::optional<KeyId> first_active_;      // the active key at this start
+  bool has_own_row_ = false;
   bool has_seen_record_ = false;
   bool has_lost_evictions_ = false;
   bool has_record_ = false;  // the file `evicted` must exist

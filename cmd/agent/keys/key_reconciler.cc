@@ -94,6 +94,7 @@ KeyLook KeyReconciler::Look(KeyTable& table) {
     look.status = rows.status();
     return look;
   }
+  repair_.KeepOwnRow(&*rows, table);
   if (orders.is_table_behind()) {
     // A member that lacked the eviction may have updated these rows, so they prove no access.
     for (const KeyMember& row : rows->members) {

@@ -9,6 +9,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/schema.h"
+#include "store/tables/order_rows.h"
 
 namespace sotto {
 namespace {
@@ -61,13 +62,25 @@ uint64_t LostGeneration(const KeyRows& rows) {
   return lost;
 }
 
-absl::Status TableRepair::Check(const KeyRows& rows) {
+void TableRepair::KeepOwnRow(KeyRows* rows, KeyTable& table) {
+  if (rows->row != kClusterKeyRow) context_.ledger.NoteOwnRow();
+  if (!context_.ledger.has_own_row() || !rows->moved_to.empty()) return;
+  RequireOwnRow(table.cluster(), rows);
+  // An empty table may be in the middle of a restore.
+  if (rows->has_own_row_marker || rows->keys.empty()) return;
+  const auto write = [&](SqlTransaction& transaction) {
+    return WriteOwnRowMarker(transaction, table.cluster());
+  };
+  marker_log_.Report(context_.host, "own_row_not_recorded",
+                     table.database().Transact(SqlMode::kLocked, write), LogLevel::kWarn);
+}
+
+absl::Status TableRepair::Check(const KeyRows& rows) const {
   const NodeKeys ring = context_.agent->ring();
   const NodeKey* own = ring.Find(ring.sealing);
   const KeyRow* active = rows.active();
   const KeyLedger& ledger = context_.ledger;
   if (rows.Find(ring.sealing) != nullptr) {
-    if (rows.row_status.ok()) has_own_row_ = rows.row != kClusterKeyRow;
     // A host that was locked out can write its key back with a higher generation.
     if (active == nullptr || !rows.moved_to.empty() ||
         ledger.Verdict(active->id) != KeyMark::kDestroyed) {
@@ -81,7 +94,7 @@ absl::Status TableRepair::Check(const KeyRows& rows) {
   if (own == nullptr || (own->provisional && own->wrapped.empty())) return absl::OkStatus();
   const bool is_unsafe =
       active != nullptr && ledger.Verdict(active->id) > ledger.Verdict(ring.sealing);
-  const bool has_lost_row = rows.keys.empty() && has_own_row_ && rows.row == kClusterKeyRow;
+  const bool has_lost_row = rows.keys.empty() && ledger.has_own_row() && !rows.row_status.ok();
   if (!rows.moved_to.empty() || (!is_unsafe && !has_lost_row)) return absl::OkStatus();
   return CodedError(
       absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
@@ -106,6 +119,7 @@ TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
   const bool is_refused = code == codes::kKeyRollback || code == codes::kKeyReturns;
   if (is_refused && active->id != ring.sealing) return Fault::kDiverged;
   if (!context_.is_apart && LostGeneration(rows) != 0) return Fault::kDiverged;
+  if (code == codes::kKeyMissing) return Fault::kLost;
   // Only Systems was restored, and its key is older than an eviction or a leak.
   return code == codes::kKeyReturns && context_.ledger.labels().has_orders() ? Fault::kLost
                                                                              : Fault::kNone;
@@ -172,7 +186,7 @@ std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
 absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bool may_create) {
   return WriteOrCreate(table, may_create, [&] {
     return table.Restore(context_.agent->policy(), HeldKeys(),
-                         context_.options.rotation.retire_after_ms, actor, has_own_row_);
+                         context_.options.rotation.retire_after_ms, actor, context_.ledger.has_own_row());
   });
 }
 
@@ -183,7 +197,6 @@ absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
   params.above = std::max(
       {context_.agent->ring().newest(), context_.agent->generation_seen(), LostGeneration(rows)});
-  params.has_own_row = has_own_row_;
   return WriteOrCreate(table, context_.options.may_create_tables,
                        [&] { return context_.ReplaceAtOnce(table, params); });
 }

@@ -8,7 +8,6 @@
 #ifndef SOTTO_CMD_AGENT_KEYS_TABLE_REPAIR_H_
 #define SOTTO_CMD_AGENT_KEYS_TABLE_REPAIR_H_
 
-#include <atomic>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -29,9 +28,12 @@ class TableRepair {
  public:
   TableRepair(KeyContext* context, KeySurvey* survey) : context_(*context), survey_(*survey) {}
 
+  // Once the cluster has its own Systems row, it never falls back to the shared one. The ledger and
+  // the database both record this, because a restore or a new host lacks one of them.
+  void KeepOwnRow(KeyRows* rows, KeyTable& table);
   // KEY_ROLLBACK if the table has lost this node's key, and following it would undo an eviction or
   // the response to a leak, or would take another cluster's key.
-  absl::Status Check(const KeyRows& rows);
+  absl::Status Check(const KeyRows& rows) const;
   // Repairs the table if `look` shows a fault and it is this node's turn. Returns whether it did.
   bool Run(const KeyLook& look, KeyTable& table);
   // `sotto keys verify --repair`: creates missing tables, and writes this node's keys back.
@@ -49,9 +51,8 @@ class TableRepair {
 
   KeyContext& context_;
   KeySurvey& survey_;
-  std::atomic<bool> has_own_row_{false};  // the cluster's key was in the Systems row with its name
   KeyTimer timer_;
-  StatusLog log_;
+  StatusLog log_, marker_log_;
 };
 
 }  // namespace sotto
