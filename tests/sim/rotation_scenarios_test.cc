@@ -261,6 +261,29 @@ TEST(LateKeys, AnEvictedHostWithAccessStopsByItselfAndIsReportedIfItWrites) {
   });
 }
 
+TEST(LateKeys, AWriteByAnEvictedHostIsReportedAfterARestart) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    b.node = nullptr;
+    EXPECT_TRUE(a.node->table().Acknowledge({d.name, 1, 1, "", world.now_ms}).ok());
+    Wait(world, 11);
+    StartHost(world, b);
+    Wait(world, 1);
+    EXPECT_TRUE(Reports(*b.node, "STORE_EXPOSED")) << "it was down during the write";
+    EXPECT_TRUE(a.node->table().ForgetMember(d.name).ok());
+    Restart(world, a);
+    Wait(world, 1);
+    EXPECT_TRUE(Reports(*a.node, "STORE_EXPOSED"));
+    b.node = nullptr;
+    EvictOn(world, a, d);
+    Wait(world, 20);
+    StartHost(world, b);
+    Wait(world, 11);
+    for (const Host* host : {&a, &b}) EXPECT_FALSE(Reports(*host->node, "STORE_EXPOSED"));
+  });
+}
+
 TEST(LateKeys, AJoinOrARestartAfterTheOrdersCausesNoRotation) {
   Play({kOwn, kSharedWithKek}, [](World& world, Host& a, Host& b, Host&, Host& d) {
     FinishRotateNow(world, a);

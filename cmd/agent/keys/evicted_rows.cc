@@ -3,22 +3,35 @@
 #include <algorithm>
 #include <utility>
 
+#include "crypto/sha256.h"
+
 namespace sotto {
 
 void EvictedRows::OnRecord(const ClusterRecord& record) {
   const bool had_access = !WithAccess().empty();
   const std::lock_guard lock(mutex_);
   std::map<std::string, Host> former = std::exchange(hosts_, {});
+  const bool is_first = former.empty();
+  for (const auto& [name, seen] : ledger_.evicted_rows()) former.try_emplace(name, Host{{}, seen});
+  bool has_changed = false;
   for (const Removal& removal : Removals(record)) {
-    const int64_t version = record.Find(ClusterRecord::kRemovalKind, removal.name)->version;
-    const Host& known = former[removal.name];
-    const bool is_same = known.removal == removal && known.version == version;
-    hosts_[removal.name] = is_same ? known : Host{removal, version, std::nullopt};
-    if (had_access) hosts_[removal.name].since_ms.reset();
+    const uint64_t digest = ShortDigest(record.LineOf(ClusterRecord::kRemovalKind, removal.name));
+    Host& host = hosts_[removal.name];
+    if (former[removal.name].seen.removal == digest) {
+      host = former[removal.name];
+    } else {
+      has_changed = !is_first;
+    }
+    host.removal = removal;
+    host.seen.removal = digest;
   }
+  if (!had_access && !has_changed) return;
+  // Another evicted host may have written these rows while it had access.
+  for (auto& [name, host] : hosts_) host.seen.since_ms = 0;
+  Store();
 }
 
-void EvictedRows::Observe(const KeyRows& rows, int64_t now_ms) {
+void EvictedRows::Observe(const KeyRows& rows, const Roster& roster, int64_t now_ms) {
   // A host with access is reported anyway, and it also writes the rows of other evicted hosts.
   if (!WithAccess().empty()) return;
   const std::lock_guard lock(mutex_);
@@ -26,17 +39,26 @@ void EvictedRows::Observe(const KeyRows& rows, int64_t now_ms) {
     const auto found = hosts_.find(row.name);
     if (found == hosts_.end()) continue;
     Host& host = found->second;
-    if (!host.since_ms) host.since_ms = std::max(row.last_seen_ms, now_ms);
+    if (host.seen.since_ms == 0) host.seen.since_ms = std::max(row.last_seen_ms, now_ms);
     // An older time comes from a restored table, or from a slow clock. Only the latter keeps
     // rising.
     if (row.last_seen_ms != host.row_ms)
       host.advances = row.last_seen_ms > host.row_ms ? host.advances + 1 : 0;
     host.row_ms = row.last_seen_ms;
-    host.has_written = host.has_written || row.last_seen_ms > *host.since_ms || host.advances > 2;
+    if (row.last_seen_ms > host.seen.since_ms || host.advances > 2) host.seen.has_written = true;
   }
   for (auto& [name, host] : hosts_) {
-    if (!host.since_ms) host.since_ms = now_ms;
+    if (host.seen.since_ms == 0) host.seen.since_ms = now_ms;
+    // The row belongs to a later host with the same name.
+    if (!roster.IsEvicted(name)) host = {host.removal, {host.seen.removal}};
   }
+  Store();
+}
+
+void EvictedRows::Store() {
+  std::map<std::string, KeyLedger::EvictedRow> stored;
+  for (const auto& [name, host] : hosts_) stored[name] = host.seen;
+  ledger_.SetEvictedRows(std::move(stored));
 }
 
 std::vector<std::string> EvictedRows::WithAccess() const {
@@ -52,7 +74,7 @@ std::vector<std::string> EvictedRows::Writing(const Roster& roster) const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, host] : hosts_) {
-    if (host.has_written && !host.removal.has_store_access && roster.IsEvicted(name))
+    if (host.seen.has_written && !host.removal.has_store_access && roster.IsEvicted(name))
       names.push_back(name);
   }
   return names;

@@ -1,17 +1,18 @@
 // Notices an evicted host that still writes its row in a shared ClusterMembers table.
 //
-// A host that only reads the database leaves no trace. Threads: every method from any thread.
+// The ledger keeps the findings across restarts. A host that only reads leaves no trace.
+// Threads: every method from any thread.
 #ifndef SOTTO_CMD_AGENT_KEYS_EVICTED_ROWS_H_
 #define SOTTO_CMD_AGENT_KEYS_EVICTED_ROWS_H_
 
 #include <cstdint>
 #include <map>
 #include <mutex>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/key_ledger.h"
 #include "crypto/pki/removal.h"
 #include "store/tables/key_rows.h"
 
@@ -19,9 +20,12 @@ namespace sotto {
 
 class EvictedRows {
  public:
+  // The ledger is borrowed.
+  explicit EvictedRows(KeyLedger* ledger) : ledger_(*ledger) {}
+
   // A changed removal, as from `sotto evict --access-removed`, clears what was seen of that host.
   void OnRecord(const ClusterRecord& record);
-  void Observe(const KeyRows& rows, int64_t now_ms);
+  void Observe(const KeyRows& rows, const Roster& roster, int64_t now_ms);
 
   // The evicted hosts whose access no operator has removed yet.
   std::vector<std::string> WithAccess() const;
@@ -31,13 +35,14 @@ class EvictedRows {
  private:
   struct Host {
     Removal removal;
-    int64_t version = 0;              // of the record's entry
-    std::optional<int64_t> since_ms;  // a row with a later time was written after `removal`
-    bool has_written = false;
+    KeyLedger::EvictedRow seen;
     int64_t row_ms = 0;  // the row's time at the last read
     int advances = 0;    // how often in a row that time has risen
   };
 
+  void Store();  // needs mutex_
+
+  KeyLedger& ledger_;
   mutable std::mutex mutex_;  // guards hosts_
   std::map<std::string, Host> hosts_;
 };

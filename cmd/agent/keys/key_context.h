@@ -81,7 +81,7 @@ struct KeyContext {
   const std::shared_ptr<KeyAgent> agent;
   KeyLedger ledger;
   TableOrders orders{&host, agent.get(), &ledger};
-  EvictedRows evicted_rows;
+  EvictedRows evicted_rows{&ledger};
   Roster roster;
   SharingWatch sharing;
 

@@ -315,6 +315,16 @@ void KeyLedger::NoteOwnRow() {
   has_own_row_ = true;
 }
 
+std::map<std::string, KeyLedger::EvictedRow> KeyLedger::evicted_rows() const {
+  const std::lock_guard lock(mutex_);
+  return evicted_rows_;
+}
+
+void KeyLedger::SetEvictedRows(std::map<std::string, EvictedRow> rows) {
+  const std::lock_guard lock(mutex_);
+  evicted_rows_ = std::move(rows);
+}
+
 // ---- between members ----------------------------------------------------------------------------
 
 std::string KeyLedger::ExportLabels() const {
@@ -519,6 +529,11 @@ void KeyLedger::ParseStored(const std::string& line) {
                    absl::SimpleAtoi(words[2], &leak.random)) {
     consent_ = {leak, {words.begin() + 3, words.end()}};
   }
+  if (EvictedRow row; words[0] == "evicted-row" && words.size() == 5 &&
+      absl::SimpleAtoi(words[2], &row.removal) && absl::SimpleAtoi(words[3], &row.since_ms) &&
+      absl::SimpleAtob(words[4], &row.has_written)) {
+    evicted_rows_[words[1]] = row;
+  }
   int64_t since_ms = 0;
   const std::optional<KeyId> id = ParseKeyId(words[1]);
   if (words[0] == "active" && id && absl::SimpleAtoi(words[2], &since_ms)) {
@@ -538,6 +553,10 @@ std::string KeyLedger::Format() const {
                     absl::StrJoin(consent_->lock_out, " "), "\n");
   }
   if (row_key_) absl::StrAppend(&text, "row ", ToString(row_key_->id), " ", row_key_->orders, "\n");
+  for (const auto& [name, row] : evicted_rows_) {
+    absl::StrAppend(&text, "evicted-row ", name, " ", row.removal, " ", row.since_ms,
+                    row.has_written ? " 1\n" : " 0\n");
+  }
   if (has_own_row_) text += "own-row\n";
   if (has_record_) text += "has-record\n";
   if (has_lost_record_) text += "lost-record\n";

@@ -93,6 +93,15 @@ class KeyLedger {
   bool has_own_row() const;
   void NoteOwnRow();
 
+  // The state of EvictedRows for one host.
+  struct EvictedRow {
+    uint64_t removal = 0;  // a hash of the host's removal in the cluster record
+    int64_t since_ms = 0;  // a row with a later time was written after the removal; 0: unknown
+    bool has_written = false;
+  };
+  std::map<std::string, EvictedRow> evicted_rows() const;
+  void SetEvictedRows(std::map<std::string, EvictedRow> rows);
+
   // ---- between members (KeyCourier) -------------------------------------------------------------
 
   // For a preamble: the labels of the active key and of the newest others.
@@ -161,6 +170,7 @@ class KeyLedger {
   KeyMarks marks_;
   std::map<KeyId, int64_t> active_since_;  // of keys in the ring
   std::optional<KeyId> first_active_;      // the active key at this start
+  std::map<std::string, EvictedRow> evicted_rows_;
   bool has_own_row_ = false;
   bool has_seen_record_ = false;
   bool has_lost_evictions_ = false;

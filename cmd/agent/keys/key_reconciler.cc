@@ -106,7 +106,7 @@ KeyLook KeyReconciler::Look(KeyTable& table) {
         context_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
     write_status_.Update(orders.Attach(table, if_foreign).RunHook());
   } else {
-    context_.evicted_rows.Observe(*rows, context_.host.UnixMs());
+    context_.evicted_rows.Observe(*rows, context_.roster, context_.host.UnixMs());
   }
   refresh_due_ = context_.ledger.ApplyToAgent() || refresh_due_;
   look.status = repair_.Check(*rows);
