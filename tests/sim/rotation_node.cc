@@ -23,11 +23,14 @@ constexpr int64_t kQueryCostMs = 250, kQueryBurst = 16;
 // More steps than this in a row, each less than 10 ms after the last, are a busy loop.
 constexpr int kHastyStepsMax = 200;
 
-std::shared_ptr<const AliveClaims> ClaimsOf(bool is_legacy) {
+std::shared_ptr<const AliveClaims> ClaimsOf(bool is_legacy, Role role) {
   static const auto legacy = std::make_shared<const AliveClaims>();
-  static const auto current =
+  static const auto unlabelled =
       std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kCapabilityState});
-  return is_legacy ? legacy : current;
+  static const auto current = std::make_shared<const AliveClaims>(
+      AliveClaims{.capabilities = kCapabilityState | kCapabilityBus});
+  if (is_legacy) return legacy;
+  return role == Role::kUnlabelled ? unlabelled : current;
 }
 
 Instant InstantAt(int64_t ms) { return Instant::FromNanos((ms - kStartMs) * 1'000'000); }
@@ -199,7 +202,7 @@ std::shared_ptr<const NodeView> SimNode::View() const {
       info.state = member.state;
       info.incarnation = Incarnation::Of(member.boot, 0);
       info.since = InstantAt(member.since_ms);
-      info.claims = ClaimsOf(member.is_legacy);
+      info.claims = ClaimsOf(member.is_legacy, world_.Find(name)->role);
       info.is_self = name == host_.name;
     }
     view_->leader = LeaderOf(view_->members);

@@ -10,6 +10,11 @@ namespace sotto {
 // Every release since 0.2.0 announces capabilities. An evicted member's claims are empty.
 inline bool HasCapabilities(const MemberInfo& member) { return member.claims->capabilities != 0; }
 
+// Leak orders and the bus both came with 0.3.0.
+inline bool KnowsLeakOrders(const MemberInfo& member) {
+  return (member.claims->capabilities & kCapabilityBus) != 0;
+}
+
 // Whether the member runs a release before 0.2.0, which ignores record entries and agent queries.
 // False for an evicted member.
 inline bool RunsEarlierRelease(const MemberInfo& member) {

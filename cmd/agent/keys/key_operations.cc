@@ -151,7 +151,7 @@ void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
     }
     if (is_exposed) out->exposed.push_back(member.name);
     const bool lacks_labels = answer != answers.end() && answer->second.claim.orders_digest == 0;
-    if (lacks_labels || !HasCapabilities(member) || programs.contains(member.name)) {
+    if (lacks_labels || !KnowsLeakOrders(member) || programs.contains(member.name)) {
       out->cannot_confirm.push_back(member.name);
     }
   }

@@ -137,17 +137,18 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
 std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
   std::unique_lock lock(mutex_);
   const bool is_informing = is_informing_;
-  const std::set<std::string> informed = informed_;
   lock.unlock();
   std::vector<std::string> names;
   if (is_informing) names = Unconfirmed(rows);
-  if (informed.empty()) return names;
+  const KeyLabels labels = context_.ledger.labels();
+  if (labels.leaks.size() == labels.OpenLeaks().size()) return names;
+  std::set<std::string> all(names.begin(), names.end());
   const std::shared_ptr<const NodeView> view = context_.host.View();
   for (const MemberInfo& member : view->members) {
-    const bool is_earlier = IsLiving(member.state) && !HasCapabilities(member);
-    if (is_earlier && informed.contains(member.name)) names.push_back(member.name);
+    if (member.is_self || !IsLiving(member.state) || KnowsLeakOrders(member)) continue;
+    if (!context_.roster.IsEvicted(member.name)) all.insert(member.name);
   }
-  return names;
+  return {all.begin(), all.end()};
 }
 
 void LeakCleanup::Finish(const KeyRows& rows) {
@@ -215,7 +216,6 @@ void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& lea
   for (const KeyId id : context_.ledger.Leaked()) destroyed.erase(id);
   if (destroyed.empty() && open.empty()) return;
   std::erase_if(known, [&](const auto& name) { return lock_out && lock_out->contains(name); });
-  informed_ = known;
   awaited_ = std::move(known);
   is_informing_ = true;
   context_.host.Log({LogLevel::kWarn,

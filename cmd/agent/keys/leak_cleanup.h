@@ -44,8 +44,8 @@ class LeakCleanup {
   // The members of this version that have not confirmed this node's orders, sorted: the live ones,
   // and those that this node's order was meant for.
   std::vector<std::string> Unconfirmed(const KeyRows& rows) const;
-  // The members that may not have carried out this node's order, including those that run an
-  // earlier release and cannot confirm it. Empty if this node gave no order since its start.
+  // The members that may still accept destroyed keys, sorted. They have not confirmed this node's
+  // order, or they are live and their release cannot enforce a leak order.
   std::vector<std::string> Uninformed(const KeyRows& rows) const;
 
  private:
@@ -58,7 +58,6 @@ class LeakCleanup {
   bool is_informing_ = false;
   // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
   std::set<std::string> awaited_;
-  std::set<std::string> informed_;  // the members that were live at that order
   KeyTimer timer_;                  // by the reconciler alone
 };
 
