@@ -255,6 +255,19 @@ TEST_F(JoinTest, InvitingAndJoiningRequireTheCaKey) {
   SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin));
 }
 
+// The status code decides between the exit codes 75 and 7.
+TEST_F(JoinTest, OnlyADatabaseProblemMakesTheRefusalTemporary) {
+  const InviteToken token = Invite();
+  for (const auto code : {absl::StatusCode::kUnavailable, absl::StatusCode::kPermissionDenied}) {
+    gift_ = [code]() -> absl::StatusOr<ClusterGift> {
+      return CodedError(code, "ISSUER_NOT_SYNCED", "not now");
+    };
+    const absl::Status status = AskToJoin(token, "gw-2", NewKey(), kWithin).status();
+    EXPECT_THAT(status, HasCode("ISSUER_NOT_SYNCED"));
+    EXPECT_EQ(status.code(), code);
+  }
+}
+
 TEST_F(JoinTest, EachRefusalHasACode) {
   const InviteToken token = Invite();
   gift_ = []() -> absl::StatusOr<ClusterGift> { return absl::UnknownError("who knows"); };

@@ -39,7 +39,7 @@ absl::StatusOr<invite::JoinAnswer> Ask(int fd, const InviteToken& token, const s
   SOTTO_ASSIGN_OR_RETURN(invite::JoinAnswer answer,
                          internal::Exchange(fd, token, request, key_pem, options, deadline));
   if (answer.code().empty()) return answer;
-  return CodedError(absl::StatusCode::kPermissionDenied, answer.code(), answer.message());
+  return CodedError(answer.is_temporary() ? absl::StatusCode::kUnavailable : absl::StatusCode::kPermissionDenied, answer.code(), answer.message());
 }
 
 void Take(invite::JoinAnswer answer, Joined* joined) {
@@ -114,7 +114,8 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
           now + (end - now) / static_cast<int>(std::min(left, kTokenAddressesMax));
       absl::StatusOr<invite::JoinAnswer> answer = Ask(fd, token, name, key_pem, options, deadline);
       const absl::Status status = answer.ok() ? CheckClock(*answer) : answer.status();
-      const bool is_refusal = status.code() == absl::StatusCode::kPermissionDenied;
+      const bool is_not_synced = ErrorCode(status) == codes::kIssuerNotSynced;
+      const bool is_refusal = is_not_synced || status.code() == absl::StatusCode::kPermissionDenied;
       if (status.ok()) {
         Take(*std::move(answer), &joined);
         round.outcome = std::move(joined);
@@ -124,7 +125,7 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
         round.busy_at = addresses[i];
       } else {
         if (is_refusal) round.refusal = status;
-        round.is_unanswered |= !is_refusal || ErrorCode(status) == codes::kIssuerNotSynced;
+        round.is_unanswered |= !is_refusal || is_not_synced;
       }
       why = std::string(status.message());
       if (ErrorCode(status) == codes::kGuestCut) {
