@@ -14,6 +14,8 @@
 #include "store/schema.h"
 #include "store/tables/key_table.h"
 #include "store/tables/store_copy.h"
+#include "store/systems_rows.h"
+#include "store/tables/order_rows.h"
 #include "tests/store/store_under_test.h"
 #include "tests/support/raw_sqlite.h"
 #include "tests/support/status_matchers.h"
@@ -249,6 +251,19 @@ TEST_F(StoreCopyConformance, LeavesTheRowOfOthersAndTakesItsOwn) {
   EXPECT_EQ(Raw()->Run(std::string("SELECT Value FROM Systems WHERE Name = '") + kCommonRow + "'"),
             kKeyB);
   EXPECT_EQ(Rows(Server()).row, kOwnRow);
+}
+
+TEST_F(StoreCopyConformance, KeepsTheOwnRowEvenIfTheSharedRowHasTheSameKey) {
+  Fill(File());
+  const std::string value = Rows(File()).value;
+  SOTTO_ASSERT_OK(File()->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) {
+    SOTTO_EXPECT_OK(AddSystemsRow(transaction, kOwnRow, value));
+    return WriteOwnRowMarker(transaction, "edge");
+  }));
+  Raw()->Run(std::string("INSERT INTO Systems VALUES ('") + kCommonRow + "', '" + value + "')");
+  SOTTO_ASSERT_OK(Copy(*File(), *Server()));
+  EXPECT_EQ(Rows(Server()).row, kOwnRow);
+  EXPECT_EQ(Rows(Server()).value, value);
 }
 
 TEST_F(StoreCopyConformance, TakesOtherClustersNowhere) {
