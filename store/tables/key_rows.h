@@ -64,7 +64,7 @@ struct KeyRows {
   std::vector<KeyMember> members;     // by name
   std::string moved_to;               // the store that took over; empty: none
   std::string malformed;              // a row of ours that is unreadable, and left out; or empty
-  bool has_own_row_marker = false;  // see order_rows.h
+  bool has_own_row_marker = false;    // see order_rows.h
   std::string labels;                 // encoded and not yet verified (order_rows.h); or empty
                                       // Not where the rows were locked:
   std::string foreign_row;            // the name of a row in Systems that is not ours; empty: none

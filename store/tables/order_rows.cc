@@ -29,9 +29,10 @@ absl::Status WriteOrderRow(SqlTransaction& transaction, std::string_view cluster
 absl::StatusOr<std::map<std::string, std::string>> EvictionRowsById(SqlTransaction& transaction,
                                                                     std::string_view cluster) {
   // Each eviction has two lines.
-  const std::string sql =
-      absl::StrCat("SELECT Id, Detail", kFromOrderRows, "Id NOT IN (?, ?) LIMIT ", 2 * Evictions::kMax);
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, kLabelsId, kOwnRowId}));
+  const std::string sql = absl::StrCat("SELECT Id, Detail", kFromOrderRows,
+                                       "Id NOT IN (?, ?) LIMIT ", 2 * Evictions::kMax);
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
+                         transaction.Run(sql, {cluster, kLabelsId, kOwnRowId}));
   std::map<std::string, std::string> rows;
   for (size_t i = 0; i < result.rows.size(); ++i) {
     const std::string *id = result.Text(i, 0), *line = result.Text(i, 1);

@@ -197,24 +197,25 @@ TEST(LateKeys, AFullRingOrAMistypedRowDoesNotBlockTheReplacement) {
 }
 
 TEST(LateKeys, AMemberOfVersion020IsReportedUntilItIsUpgradedOrGone) {
-  Play({{4, false, false, Role::kUnlabelled}}, [](World& world, Host& a, Host& b, Host&, Host& old) {
-    const auto warns = [&] {
-      Wait(world, 25);
-      EXPECT_EQ(Reports(*a.node, "KEY_NOT_DESTROYED"), Reports(*b.node, "KEY_NOT_DESTROYED"));
-      return Reports(*a.node, "KEY_NOT_DESTROYED");
-    };
-    EXPECT_FALSE(warns());
-    FinishRotateNow(world, a);
-    Restart(world, a);
-    EXPECT_TRUE(warns());
-    old.node = nullptr;
-    EXPECT_FALSE(warns());
-    StartHost(world, old);
-    EXPECT_TRUE(warns());
-    old.role = Role::kHonest;
-    Restart(world, old);
-    EXPECT_FALSE(warns());
-  });
+  Play({{4, false, false, Role::kUnlabelled}},
+       [](World& world, Host& a, Host& b, Host&, Host& old) {
+         const auto warns = [&] {
+           Wait(world, 25);
+           EXPECT_EQ(Reports(*a.node, "KEY_NOT_DESTROYED"), Reports(*b.node, "KEY_NOT_DESTROYED"));
+           return Reports(*a.node, "KEY_NOT_DESTROYED");
+         };
+         EXPECT_FALSE(warns());
+         FinishRotateNow(world, a);
+         Restart(world, a);
+         EXPECT_TRUE(warns());
+         old.node = nullptr;
+         EXPECT_FALSE(warns());
+         StartHost(world, old);
+         EXPECT_TRUE(warns());
+         old.role = Role::kHonest;
+         Restart(world, old);
+         EXPECT_FALSE(warns());
+       });
 }
 
 // ---- evictions ----------------------------------------------------------------------------------

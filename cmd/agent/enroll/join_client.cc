@@ -39,7 +39,9 @@ absl::StatusOr<invite::JoinAnswer> Ask(int fd, const InviteToken& token, const s
   SOTTO_ASSIGN_OR_RETURN(invite::JoinAnswer answer,
                          internal::Exchange(fd, token, request, key_pem, options, deadline));
   if (answer.code().empty()) return answer;
-  return CodedError(answer.is_temporary() ? absl::StatusCode::kUnavailable : absl::StatusCode::kPermissionDenied, answer.code(), answer.message());
+  return CodedError(
+      answer.is_temporary() ? absl::StatusCode::kUnavailable : absl::StatusCode::kPermissionDenied,
+      answer.code(), answer.message());
 }
 
 void Take(invite::JoinAnswer answer, Joined* joined) {

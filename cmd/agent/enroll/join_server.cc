@@ -153,7 +153,8 @@ void JoinServer::Serve(int fd) {
     // The host would take an answer without a code for an admission.
     if (refusal.code().empty()) refusal.set_code(codes::kInternal);
     refusal.set_message(std::string(answer.status().message()));
-    refusal.set_is_temporary(refusal.code() == codes::kIssuerNotSynced && absl::IsUnavailable(answer.status()));
+    refusal.set_is_temporary(refusal.code() == codes::kIssuerNotSynced &&
+                             absl::IsUnavailable(answer.status()));
     record.fields.emplace_back("code", refusal.code());
     record.fields.emplace_back("message", refusal.message());
     answer = std::move(refusal);

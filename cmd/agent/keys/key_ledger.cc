@@ -529,9 +529,9 @@ void KeyLedger::ParseStored(const std::string& line) {
                    absl::SimpleAtoi(words[2], &leak.random)) {
     consent_ = {leak, {words.begin() + 3, words.end()}};
   }
-  if (EvictedRow row; words[0] == "evicted-row" && words.size() == 5 &&
-      absl::SimpleAtoi(words[2], &row.removal) && absl::SimpleAtoi(words[3], &row.since_ms) &&
-      absl::SimpleAtob(words[4], &row.has_written)) {
+  if (EvictedRow row;
+      words[0] == "evicted-row" && words.size() == 5 && absl::SimpleAtoi(words[2], &row.removal) &&
+      absl::SimpleAtoi(words[3], &row.since_ms) && absl::SimpleAtob(words[4], &row.has_written)) {
     evicted_rows_[words[1]] = row;
   }
   int64_t since_ms = 0;

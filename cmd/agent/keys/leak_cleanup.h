@@ -58,7 +58,7 @@ class LeakCleanup {
   bool is_informing_ = false;
   // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
   std::set<std::string> awaited_;
-  KeyTimer timer_;                  // by the reconciler alone
+  KeyTimer timer_;  // by the reconciler alone
 };
 
 }  // namespace sotto

@@ -186,7 +186,8 @@ std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
 absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bool may_create) {
   return WriteOrCreate(table, may_create, [&] {
     return table.Restore(context_.agent->policy(), HeldKeys(),
-                         context_.options.rotation.retire_after_ms, actor, context_.ledger.has_own_row());
+                         context_.options.rotation.retire_after_ms, actor,
+                         context_.ledger.has_own_row());
   });
 }
 
