@@ -191,10 +191,25 @@ class AgentRun {
         Remove(world_, host);
       } else if (host.is_honest()) {
         if (&host != &issuer && !issuer.node->SeesAlive(host)) Dial(*host.node, issuer);
+        DropLostSeeds(host);
       } else if (cluster_.Of(host).ephemeral_s == 0 && world_.Pick(is_successor) == nullptr) {
         ForgetThrough(cluster_, issuer, host);
       }
     }
+  }
+
+  // A node rightly warns if none of its contacts exists any longer. The operator corrects
+  // gossip.join and restarts it.
+  void DropLostSeeds(Host& host) {
+    if (HealthOf(host) != "CONTACTS_UNREACHED") return;
+    const auto is_contact = [&](const Host& one) {
+      return one.is_honest() &&
+             std::ranges::count(AgentOf(host).env.contacts, cluster_.AddressOf(one)) > 0;
+    };
+    if (world_.Pick(is_contact) != nullptr) return;
+    cluster_.Of(host).seeds.clear();
+    host.node = nullptr;
+    StartHost(world_, host);
   }
 
   Cluster cluster_;
