@@ -75,6 +75,17 @@ TEST_F(AgentScenario, AFirstNodeThatWasKilledEarlyLearnsOfItsEviction) {
   EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
 }
 
+TEST_F(AgentScenario, ANodeThatMissedAnEvictionStopsDialingThatHost) {
+  cluster_.Run(5'000);
+  web_.node = nullptr;
+  EvictThrough(cluster_, first_, db_);
+  StartHost(world_, web_);
+  cluster_.Run(kSettleMs);
+  KillAndStart(web_);
+  EXPECT_THAT(AgentOf(web_).env.contacts,
+              ::testing::ElementsAre(cluster_.AddressOf(first_), cluster_.AddressOf(second_)));
+}
+
 TEST_F(AgentScenario, ARestartDoesNotEndAMinority) {
   Host& fifth = *JoinAs(cluster_, first_, *Invite(cluster_, first_, {}), "fifth");
   cluster_.Run(5'000);

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/host_verdicts.pb.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 
@@ -224,7 +225,14 @@ void KnownHosts::ApplyForgotten(const NodeView& view) {
       env_.Forget(member.name).IgnoreError();  // the table may have dropped the host meanwhile
     }
   }
+  if (names.empty()) return;
   for (const std::string& name : names) on_forgotten_(name);
+  // A host that the roster lacks gets no tombstone.
+  const MutexLock storing(store_mutex_);
+  for (const std::string& name : names) {
+    if (!IsLiving(StateInTable(view, name))) peers_->Remove(name);
+  }
+  SavePeers();
 }
 
 // ---- dead hosts ---------------------------------------------------------------------------------
@@ -336,6 +344,12 @@ void KnownHosts::Store() {
   NotePeers(*view, is_leaving);
   // The key code reports a roster that cannot be written.
   is_stored_ = roster_.Save().ok();
+  // A host that was evicted while this node was down is in neither the member table nor the roster.
+  for (const KnownPeer& peer : peers_->Peers()) {
+    if (roster_.IsEvicted(peer.name) && FindRemoval(env_.Trust()->record(), peer.name)) {
+      peers_->Remove(peer.name);
+    }
+  }
   SavePeers();
 }
 
