@@ -86,6 +86,18 @@ TEST_F(AgentScenario, ANodeThatMissedAnEvictionStopsDialingThatHost) {
               ::testing::ElementsAre(cluster_.AddressOf(first_), cluster_.AddressOf(second_)));
 }
 
+TEST_F(AgentScenario, AHostThatRejoinsAfterItsEvictionStaysHealthy) {
+  cluster_.Run(5'000);
+  EvictThrough(cluster_, first_, db_);
+  Remove(world_, db_);
+  Token& token = *Invite(cluster_, first_, {.name = db_.name});
+  const Host& rejoined = *JoinAs(cluster_, first_, token, db_.name);
+  cluster_.Run(5'000);
+  RotateOn(world_, first_);  // makes each node write its row
+  cluster_.Run(kSettleMs);
+  EXPECT_EQ(HealthOf(rejoined), "");
+}
+
 TEST_F(AgentScenario, ARestartDoesNotEndAMinority) {
   Host& fifth = *JoinAs(cluster_, first_, *Invite(cluster_, first_, {}), "fifth");
   cluster_.Run(5'000);

@@ -356,9 +356,10 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
   } else if (std::vector<std::string> names = cleanup_.Uninformed(rows); !names.empty()) {
     unmet.push_back(KeysNotConfirmed(std::move(names)));
   }
-  if (auto hosts = context_.evicted_rows.Writing(context_.roster); !hosts.empty()) {
-    unmet.push_back(StoreUsedByEvicted(std::move(hosts)));
-  }
+  std::vector<std::string> writers = context_.evicted_rows.Writing(context_.roster);
+  // A node cannot load its own eviction, so this one has rejoined under an evicted name.
+  std::erase(writers, context_.options.node);
+  if (!writers.empty()) unmet.push_back(StoreUsedByEvicted(std::move(writers)));
   if (auto hosts = context_.evicted_rows.WithAccess(); !hosts.empty()) {
     unmet.push_back(StoreStillReadable(std::move(hosts)));
   }
