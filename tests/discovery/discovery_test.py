@@ -359,6 +359,10 @@ class ThreeHosts(Processes):
         self.cluster.run(0, "wait", "--service", "late")
         self.assertEqual({row["id"] for row in self.cluster.data(0, "services", "--served")},
                          {"web", "ip", "host", "name", "skip", "late"})
+        os.remove(late)
+        self.cluster.run(0, "services", "add", "lost", port, "--tls", f"--tls-ca={late}",
+                         *FAST_CHECK)
+        self.cluster.run(0, "wait", "--service", "lost")
         self.cluster.run(0, "services", "add", "plain", str(self.webs[0].port), "--tls",
                          "--tls-skip-verify", *FAST_CHECK)
         wait_for("a server without TLS fails", lambda: self.cluster.data(

@@ -20,6 +20,8 @@ namespace {
 
 using CheckContext = std::shared_ptr<SSL_CTX>;
 
+CheckContext NewCheckContext() { return {SSL_CTX_new(TLS_client_method()), &SSL_CTX_free}; }
+
 bool TrustCertificates(const std::string& pem, X509_STORE* store) {
   const std::unique_ptr<BIO, decltype(&BIO_free)> input(
       BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
@@ -36,19 +38,26 @@ bool TrustCertificates(const std::string& pem, X509_STORE* store) {
   return has_one;
 }
 
-// A context that trusts the certificates in `pem`, or null if that text has none. An empty text
-// trusts nothing. Parsing a host's CA bundle is slow, so the checks share the results.
-CheckContext ContextTrusting(const std::string& pem) {
+// A context that trusts the certificates in the file, or null if the file never had any. The last
+// good context outlives a read error, so that a disk fault withdraws no healthy backend. Parsing a
+// host's CA bundle is slow, so the checks share the results.
+CheckContext ContextTrusting(const std::string& path) {
+  struct Loaded {
+    std::string pem;
+    CheckContext context;
+  };
   static std::mutex mutex;
-  static auto* const contexts = new std::map<std::string, CheckContext>();
+  static auto* const files = new std::map<std::string, Loaded>();
+  const std::string pem = ReadPlainFile(path).value_or("");
   const std::lock_guard lock(mutex);
-  if (const auto found = contexts->find(pem); found != contexts->end()) return found->second;
-  CheckContext context(SSL_CTX_new(TLS_client_method()), &SSL_CTX_free);
-  if (context == nullptr) return nullptr;
-  if (!pem.empty() && !TrustCertificates(pem, SSL_CTX_get_cert_store(context.get())))
-    return nullptr;
-  if (contexts->size() >= kServicesMax) contexts->clear();
-  contexts->emplace(pem, context);
+  const auto last = files->find(path);
+  if (last != files->end() && last->second.pem == pem) return last->second.context;
+  CheckContext context = NewCheckContext();
+  if (context == nullptr || !TrustCertificates(pem, SSL_CTX_get_cert_store(context.get()))) {
+    return last == files->end() ? nullptr : last->second.context;
+  }
+  if (last == files->end() && files->size() >= kServicesMax) files->clear();
+  (*files)[path] = {pem, context};
   return context;
 }
 
@@ -84,9 +93,8 @@ CheckTls::CheckTls(int fd, const ServiceCheck& check, const Endpoint& target)
     : ssl_(nullptr, &EndCheckSession) {
   const bool verifies = !check.tls_skip_verify;
   const std::string path = check.tls_ca.empty() ? SystemCaBundle() : check.tls_ca;
-  const std::string pem = verifies ? ReadPlainFile(path).value_or("") : "";
-  const CheckContext context = ContextTrusting(pem);
-  if (verifies && (pem.empty() || context == nullptr)) {
+  const CheckContext context = verifies ? ContextTrusting(path) : NewCheckContext();
+  if (verifies && context == nullptr) {
     // An application can name any path, so the message does not say what is there.
     setup_error_ = absl::StrCat(
         "cannot load CA certificates from ", path,
