@@ -357,7 +357,7 @@ constexpr KeySpec kSchema[] = {
         "sync.tls.key", kPath, "", "file with this node's private key (PEM); must have mode 0600")),
     Reloadable(Key<&Config::tls, &Tls::crl>(
         "sync.tls.crl", kPath, "",
-        "file with the certificate revocation list (PEM); default: none")),
+        "file with the certificate revocation list (PEM or DER); default: none")),
 
     Key<&Config::admin, &Admin::socket>(
         "admin.socket", kPath, "",
