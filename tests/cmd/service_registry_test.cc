@@ -325,6 +325,24 @@ TEST(RenderReportsTest, AProblemOrSilenceIsAFindingButACleanExitIsNot) {
   EXPECT_EQ(count_at(later), 0u);
 }
 
+TEST(RenderReportsTest, AnApplicationCannotRemoveAnotherUsersReport) {
+  RenderReports reports;
+  const RenderReports::Clock::time_point now;
+  reports.Set({"/operator", "DISK_FULL", 15}, now);
+  reports.Set({"/application", "DISK_FULL", 15}, now, 1000);
+  reports.Set({.file = "/operator"}, now, 1001);
+  reports.Set({.file = "/application"}, now, 1001);
+  for (size_t i = 0; i < RenderReports::kFilesMax; ++i) {
+    reports.Set({std::to_string(i), "", 60}, now, 1001);
+  }
+  std::vector<HealthNote> before, after;
+  reports.AddNotes(now, &before);
+  EXPECT_EQ(before.size(), 2u);
+  reports.Set({.file = "/application"}, now);
+  reports.AddNotes(now, &after);
+  EXPECT_EQ(after.size(), 1u);
+}
+
 TEST_F(Registry, ATtlExpiresWithoutReports) {
   Start();
   SOTTO_ASSERT_OK(registry_->Add(Named("job", 1, long_ttl_)));

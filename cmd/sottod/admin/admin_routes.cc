@@ -340,8 +340,8 @@ Answer GetOwner(const StateAdmin& state, const api::OwnerRequest& request) {
   return Respond(api::kGetOwner, StateObserver(state), owners);
 }
 
-Answer PostRenderReport(const StateAdmin& state, const api::RenderReport& report) {
-  state.renders->Set(report, RenderReports::Clock::now());
+Answer PostRenderReport(const StateAdmin& state, const api::RenderReport& report, AppUser user) {
+  state.renders->Set(report, RenderReports::Clock::now(), user);
   return Respond(api::kPostRenderReport, StateObserver(state), report);
 }
 

@@ -10,10 +10,12 @@
 #include <map>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cmd/agent/health_note.h"
 #include "cmd/api/services/messages.h"
+#include "cmd/sottod/services/local_service.h"
 
 namespace sotto {
 
@@ -22,7 +24,8 @@ class RenderReports {
   using Clock = std::chrono::steady_clock;
   static constexpr size_t kFilesMax = 256;
 
-  void Set(const api::RenderReport& report, Clock::time_point now);
+  // An application replaces or drops only its own reports.
+  void Set(const api::RenderReport& report, Clock::time_point now, AppUser user = {});
   void AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) const;
 
  private:
@@ -32,7 +35,7 @@ class RenderReports {
   };
 
   mutable std::mutex mutex_;
-  std::map<std::string, Report> reports_;  // by file
+  std::map<std::pair<std::string, AppUser>, Report> reports_;  // by file and user
 };
 
 }  // namespace sotto
