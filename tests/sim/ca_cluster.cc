@@ -143,9 +143,12 @@ void CaCluster::RotateCa(const Host& host, bool is_compromised) {
         SOTTO_ASSIGN_OR_RETURN(const CaRecovery next, node.ca().Prepare(is_compromised));
         const size_t key = next.text.rfind("-----BEGIN");
         recovery_files_[next.fingerprint] = {next.text.substr(0, key), next.text.substr(key)};
-        SOTTO_RETURN_IF_ERROR(node.ca().Rotate({next.fingerprint, {}}));
+        absl::Status status = node.ca().Rotate({next.fingerprint, {}});
+        refused_cas_.insert(next.fingerprint);
+        if (!status.ok()) return status;
+        refused_cas_.erase(next.fingerprint);
         replaced_cas_.insert(former);
-        return absl::OkStatus();
+        return status;
       });
 }
 
@@ -176,6 +179,12 @@ void CaCluster::EvictStranger(const Host& host) {
 
 void CaCluster::LockOut(const Host& host, const Host& absent) {
   Run(host, "lock_out", [&absent](CaNode& node) { return node.ca().Rotate({"", {absent.name}}); });
+  Expect(30'000, [&] {
+    return IsRotatingCa(*NodeOf(host.name)->Trust()) ? "finish: the lock-out has no effect" : "";
+  });
+  for (const Host& member : hosts) {
+    Run(member, "forget", [&absent](CaNode& node) { return node.Forget(absent.name); });
+  }
 }
 
 void CaCluster::DeleteKey(const Host& host) {
@@ -282,6 +291,7 @@ std::string CaCluster::Unfinished(const CaNode& node) const {
   const std::string& name = node.host().name;
   const TrustStoreRef trust = node.Trust();
   const Certificate& ca = *trust->authorities().front();
+  if (refused_cas_.contains(CaFingerprint(ca))) return "refusal: " + name + " trusts that CA";
   if (trust->authorities().size() > 1 || replaced_cas_.contains(CaFingerprint(ca))) {
     return "finish: " + name + " trusts an old CA";
   }

@@ -2,6 +2,7 @@
 //
 // A violation starts with the name of its invariant:
 //   finish    Without faults, an accepted CA replacement finishes, and no warning remains.
+//   refusal   A CA replacement that reported an error never takes effect.
 //   blocker   While one host prevents that, the issuers name it, and no member hides the rotation.
 //   lock-out  Every host that the operator did not name can still start and connect.
 //   eviction  An eviction that a member has stored outlasts the CA that signed it.
@@ -36,6 +37,7 @@ class CaCluster : public CaWorld {
   void AddIssuer(const Host& host, const Host& receiver);
   // Evicts a host that is not part of the simulation.
   void EvictStranger(const Host& host);
+  // Waits for the end of the rotation, then forgets `absent`, as the manual says.
   void LockOut(const Host& host, const Host& absent);
   void DeleteKey(const Host& host);
 
@@ -61,7 +63,7 @@ class CaCluster : public CaWorld {
 
   const PemPair first_ca_;
   std::map<std::string, PemPair> recovery_files_;  // by fingerprint
-  std::set<std::string> replaced_cas_, evicted_, issuers_;
+  std::set<std::string> replaced_cas_, refused_cas_, evicted_, issuers_;
   bool has_deleted_key_ = false;
 };
 

@@ -304,6 +304,14 @@ std::map<std::string, CertificateRef> CaNode::MemberCertificates() const {
   return all;
 }
 
+absl::Status CaNode::Forget(std::string_view name) {
+  members_.erase(std::string(name));
+  view_ = nullptr;
+  roster_->Forget(std::string(name));
+  ca_->Forget(name);
+  return roster_->Save();
+}
+
 CaNode* CaNode::Reach(const std::string& name) const {
   CaNode* peer = world_.NodeOf(name);
   return peer && peer->host_.side == host_.side && Accepts(*peer) && peer->Accepts(*this) ? peer

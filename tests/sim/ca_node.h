@@ -91,11 +91,11 @@ class CaNode final : public AgentEnv, public std::enable_shared_from_this<CaNode
                                             std::chrono::milliseconds timeout,
                                             ExtraTime extra) override;
   void SyncSoon() override;
+  absl::Status Forget(std::string_view name) override;
 
   // The certificate reconcilers do not use these.
   std::map<std::string, int64_t> EphemeralDelays() const override { return {}; }
   std::vector<Refusal> Refusals() const override { return {}; }
-  absl::Status Forget(std::string_view /*name*/) override { return Unmodelled(); }
   absl::Status SendEvent(std::string_view /*name*/, std::string_view /*payload*/) override {
     return Unmodelled();
   }

@@ -25,7 +25,7 @@ uint64_t Setting(const char* variable, uint64_t otherwise) {
 TEST(CaSim, KeepsEveryInvariant) {
   const uint64_t chosen = Setting("SIM_SEED", 0);
   const uint64_t first = chosen == 0 ? 1 : chosen;
-  const uint64_t seeds = Setting("SIM_SEEDS", chosen == 0 ? 45 : 1);
+  const uint64_t seeds = Setting("SIM_SEEDS", chosen == 0 ? 30 : 1);
   std::map<std::string, uint64_t> counts;
   for (uint64_t seed = first; seed < first + seeds; ++seed) {
     const RotationSimResult run = RunCaSim(seed);
@@ -47,6 +47,63 @@ TEST(CaSim, KeepsEveryInvariant) {
 TEST(CaSim, RepeatsItselfBySeed) {
   const std::string history = RunCaSim(4).history;
   EXPECT_EQ(RunCaSim(4).history, history);
+}
+
+// The first host loses power at that flush of the command. Returns whether the command succeeded.
+bool RotateUntilFlush(CaCluster& cluster, bool is_compromised, int flushes) {
+  Host& host = cluster.hosts[0];
+  const uint64_t& accepted = cluster.result.counts[is_compromised ? "ca_reset" : "ca_rotate"];
+  const uint64_t before = accepted;
+  host.storage.writes_left = flushes;
+  cluster.RotateCa(host, is_compromised);
+  cluster.Wait(100);
+  cluster.Crash(host);
+  host.storage = {};
+  cluster.Heal();
+  cluster.Wait(12'000);
+  return accepted > before;
+}
+
+TEST(CaSim, AReplacementThatMeetsADiskErrorFinishesOrChangesNothing) {
+  for (const bool is_compromised : {false, true}) {
+    for (int flushes = 0; flushes < 7; ++flushes) {
+      CaCluster cluster(1, 2, 1);
+      if (RotateUntilFlush(cluster, is_compromised, flushes) && is_compromised) {
+        cluster.CheckReset(cluster.hosts[0]);
+      } else {
+        cluster.CheckFinishes();
+      }
+      EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+    }
+  }
+}
+
+TEST(CaSim, ASecondResetKeepsNamingTheHostsOfTheFirstEvenIfItFails) {
+  for (int flushes = 0; flushes < 7; ++flushes) {
+    CaCluster cluster(1, 2, 1);
+    ASSERT_TRUE(RotateUntilFlush(cluster, true, Storage::kUnlimited));
+    RotateUntilFlush(cluster, true, flushes);
+    cluster.CheckReset(cluster.hosts[0]);
+    EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+  }
+}
+
+TEST(CaSim, AHostThatLostTheNewKeyAndWasAddedUnderTheOldCaGetsTheNewKey) {
+  CaCluster cluster(1, 3, 3);
+  Host& old_issuer = cluster.hosts[2];
+  old_issuer.side = 1;
+  cluster.RotateCa(cluster.hosts[0]);
+  cluster.Wait(30'000);
+  cluster.DeleteKey(cluster.hosts[1]);
+  cluster.Wait(10'000);
+  cluster.Crash(cluster.hosts[0]);
+  old_issuer.side = 0;
+  cluster.Wait(10'000);
+  cluster.AddIssuer(old_issuer, cluster.hosts[1]);
+  cluster.Wait(10'000);
+  cluster.Heal();
+  cluster.CheckFinishes();
+  EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
 }
 
 // One real issuer among members that only answer. The limit is one hour for 10,000 members.

@@ -82,6 +82,13 @@ bool CaKeeper::Step() {
 
 absl::Status CaKeeper::Continue(const CaHosts& hosts) {
   if (reset_.is_unfinished()) {
+    SOTTO_RETURN_IF_ERROR(host_.reload_tls());
+    SOTTO_ASSIGN_OR_RETURN(const CredentialsRef staged,
+                           StagedCa(context_.state_dir, CaChange::kCompromised).Read());
+    // Once the reset is committed, the hosts of an earlier reset must rejoin under this CA too.
+    if (const std::string ca = CaFingerprint(*staged->certificate()); FindCa(*env_.Trust(), ca)) {
+      SOTTO_RETURN_IF_ERROR(to_rejoin_.Set(ca, to_rejoin_.names()));
+    }
     SOTTO_RETURN_IF_ERROR(reset_.Finish());
     renew_soon_();  // this also lists the node as an issuer
     return absl::OkStatus();
@@ -303,7 +310,10 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
       if (removal.has_store_access) others.insert(removal.name);
     }
     others.erase(context_.name);
-    SOTTO_RETURN_IF_ERROR(to_rejoin_.Set(fingerprint, std::move(others)));
+    // The list of an earlier reset must stay valid if this one fails.
+    const bool is_rejoining = !to_rejoin_.names().empty() && FindCa(*env_.Trust(), to_rejoin_.ca());
+    SOTTO_RETURN_IF_ERROR(
+        to_rejoin_.Set(is_rejoining ? to_rejoin_.ca() : fingerprint, std::move(others)));
     SOTTO_RETURN_IF_ERROR(reset_.Begin(prepared_->ca));
   } else {
     SOTTO_RETURN_IF_ERROR(rotator_.CheckBegin(hosts));

@@ -36,11 +36,20 @@ absl::Status CaReset::Begin(const PemPair& ca) {
   WipeText(&configured.key_pem);
   SOTTO_ASSIGN_OR_RETURN(PemPair own, IssueOwn(ca, parts_.config, env_.UnixMs()));
   const absl::Cleanup wipe = [&own] { WipeText(&own.key_pem); };
-  SOTTO_RETURN_IF_ERROR(staged_.Write(ca));
+  if (absl::Status written = staged_.Write(ca); !written.ok()) {
+    staged_.Discard();
+    return written;
+  }
   // This write is the commit point.
-  const absl::Status status = KeepReplacedCa(parts_.config.node.state_dir, configured.ca_pem,
-                                             configured.cert_pem, ca.certificate_pem, own);
-  if (!status.ok()) staged_.Discard();
+  const std::string& state_dir = parts_.config.node.state_dir;
+  absl::Status status =
+      KeepReplacedCa(state_dir, configured.ca_pem, configured.cert_pem, ca.certificate_pem, own);
+  if (status.ok()) return status;
+  // If only the directory's flush failed, the next start uses the file. The reset must then finish.
+  PemPair unused;
+  UseReplacedCa(state_dir, &configured.ca_pem, &unused).IgnoreError();
+  if (configured.ca_pem.starts_with(ca.certificate_pem)) return absl::OkStatus();
+  staged_.Discard();
   return status;
 }
 

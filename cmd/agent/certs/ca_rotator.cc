@@ -77,7 +77,11 @@ absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
 absl::Status CaRotator::Begin(const PemPair& successor) {
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
                          Certificate::FromPem(successor.certificate_pem));
-  SOTTO_RETURN_IF_ERROR(staged_.Write(successor));
+  if (absl::Status written = staged_.Write(successor); !written.ok()) {
+    // If only the directory's flush failed, the next step would use the file all the same.
+    const absl::StatusOr<CredentialsRef> staged = staged_.Read();
+    if (!staged.ok() || (*staged)->certificate()->der() != certificate->der()) return written;
+  }
   const absl::Status status = Introduce(*certificate);
   if (!status.ok()) staged_.Discard();
   return status;
@@ -206,13 +210,19 @@ absl::StatusOr<std::vector<std::string>> CaRotator::CarryIssuers(const Credentia
     if (issuer.ca == key_id || issuer.name == context_.name || host == hosts.end()) continue;
     const CertificateRef& used = host->second.certificate;
     if (used != nullptr && AdmittedMs(*used) != issuer.admitted_ms) continue;
+    const RecordEntry* old = trust->record().Find(kIssuerKind, SubjectOf(issuer));
     issuer.ca = key_id;
-    issuer.state = IssuerState::kPending;
-    const std::optional<IssuerState> state = StateOf(issuer, env_.Trust()->record());
-    if (!state) {
+    const TrustStoreRef current = env_.Trust();
+    std::optional<IssuerState> state = StateOf(issuer, current->record());
+    // The host gave up the new key, and an issuer of the old CA has added it again since.
+    const bool is_added_again =
+        state == IssuerState::kWithdrawn && old != nullptr &&
+        current->record().Find(kIssuerKind, SubjectOf(issuer))->version < old->version;
+    if (!state || is_added_again) {
+      state = issuer.state = is_added_again ? IssuerState::kSent : IssuerState::kPending;
       SOTTO_ASSIGN_OR_RETURN(
           const std::string line,
-          SignRecordEntry(ca, trust->cluster(), EntryFor(issuer, env_.Trust()->record())));
+          SignRecordEntry(ca, trust->cluster(), EntryFor(issuer, current->record())));
       SOTTO_RETURN_IF_ERROR(env_.MergeRecord(line));
     }
     // An issuer that looks down may be on the other side of a partition, and sign evictions there.
