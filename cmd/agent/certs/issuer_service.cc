@@ -20,6 +20,8 @@ constexpr std::chrono::seconds kSpreadTimeout{2};
 // A node that has a CA key or a renewed certificate checks those files at every tick. Other nodes
 // check this often whether one has appeared.
 constexpr Duration kFileCheckInterval = Duration::Seconds(30);
+// A round that starts earlier would overlook members. The first round starts by itself.
+constexpr Duration kFindMembersTime = Duration::Seconds(3);
 
 std::string MessageOf(const absl::Status& status) { return std::string(status.message()); }
 
@@ -119,8 +121,7 @@ bool IssuerService::Step() {
   next_check_ = env_.Now() + kFileCheckInterval;
   const std::string former = std::exchange(fingerprint_, Fingerprint());
   if (fingerprint_ != former || NeedsMaintenance()) Maintain();
-  // The first round waits until the node has found its members.
-  if (fingerprint_ != former && !former.empty()) rounds_.Wake();
+  if (fingerprint_ != former && env_.Now() - started_ > kFindMembersTime) rounds_.Wake();
   // A member that misses this gets the record at its next TLS connection.
   if (must_spread_.exchange(false)) env_.SpreadRecord("", kSpreadTimeout).IgnoreError();
   if (has_ca_key_) SendToReceivers();
