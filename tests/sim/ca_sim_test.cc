@@ -106,6 +106,26 @@ TEST(CaSim, AHostThatLostTheNewKeyAndWasAddedUnderTheOldCaGetsTheNewKey) {
   EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
 }
 
+TEST(CaSim, AMemberThatIsEvictedDuringARoundIsNotRenewed) {
+  CaCluster cluster(1, 1, 1);
+  CaNode& node = *cluster.NodeOf("gw-0");
+  const Issuer issuer = Issuer::Open(node.host().directory).value();
+  for (const char* name : {"web-1", "web-2", "web-3"}) {
+    node.SetMember(name,
+                   {true, 1, *Certificate::FromPem(cluster.Issue(name, 500).certificate_pem)});
+  }
+  const std::string eviction =
+      *issuer.EvictUntil({kCluster, CertificateRole::kNode, "web-2"}, kStartMs);
+  cluster.answer_for_crowd = [&](const std::string& /*member*/, const QueryParams& query) {
+    if (query.name == kCertificateQueryName)
+      cluster.Require(node.MergeRecord(eviction), "evicting");
+    return *CreateCertificateRequest(*CreatePrivateKey(SigningKeyKind::kP256));
+  };
+  cluster.Wait(10'000);
+  EXPECT_EQ(issuer.LastIssued("web-2"), nullptr);
+  EXPECT_NE(issuer.LastIssued("web-3"), nullptr);
+}
+
 // One real issuer among members that only answer. The limit is one hour for 10,000 members.
 TEST(CaSim, ALargeClusterGetsThreeCertificatesASecondDespiteLoss) {
   const uint64_t size = Setting("SIM_MEMBERS", 300);

@@ -73,9 +73,8 @@ class CaKeeper final : public CaAdmin, public Reconciler {
   Mutex work_mutex_;  // held while a step or a command blocks
   CaReset reset_ ABSL_GUARDED_BY(work_mutex_);
   CaRotator rotator_ ABSL_GUARDED_BY(work_mutex_);
-  // Only CheckFile may be called on these two without work_mutex_.
-  AwaitedHosts to_rejoin_;  // after --compromised
-  AwaitedHosts to_renew_;   // in a planned rotation
+  AwaitedHosts to_rejoin_ ABSL_GUARDED_BY(work_mutex_);  // after --compromised
+  AwaitedHosts to_renew_ ABSL_GUARDED_BY(work_mutex_);   // in a planned rotation
   std::optional<Prepared> prepared_ ABSL_GUARDED_BY(work_mutex_);
   absl::Status problem_ ABSL_GUARDED_BY(work_mutex_);
   std::string summarized_ ABSL_GUARDED_BY(work_mutex_);  // the CAs in the certificate summary

@@ -96,7 +96,8 @@ bool IssuerRounds::RunRound() {
   for (auto renewal = renewals.begin(); renewal != renewals.end();) {
     send_at = send_at + kRenewalInterval;
     const Duration wait = std::max(send_at - env_.Now(), Duration());
-    if (!env_.Sleep(std::chrono::milliseconds(wait.millis()))) return false;
+    if (!env_.Sleep(std::chrono::milliseconds(wait.millis())) || context_.is_evicted())
+      return false;
     if (env_.Now() - start > kRoundMax || NewestCa(*env_.Trust())->sha256() != newest) return true;
     const absl::Status status = Renew(*issuer, *renewal);
     if (IsThrottled(status)) {
@@ -176,6 +177,9 @@ void IssuerRounds::SignEvictionsAgain(const Issuer& issuer) {
 
 absl::Status IssuerRounds::Renew(const Issuer& issuer, const Renewal& renewal) {
   const std::string& member = renewal.member;
+  // The member may have been evicted or revoked since the round began.
+  const auto verdict = env_.Trust()->Verify(*renewal.present, {}, CertificateRole::kNode, kAnyTime);
+  if (ErrorCode(verdict.status()) == codes::kCertRevoked) return absl::OkStatus();
   if (issuer.IsRevoked(*renewal.present, context_.cluster)) {
     return CodedError(absl::StatusCode::kPermissionDenied, codes::kCertRevoked,
                       "the certificate of " + member + " was revoked, and is not renewed");
