@@ -46,6 +46,12 @@ absl::Status FileError(const std::string& action, const std::string& path) {
                     absl::StrCat("cannot ", action, " ", path, ": ", std::strerror(errno)));
 }
 
+absl::Status DeleteStateFile(const StateDirectory& directory, StateFile file) {
+  const absl::Status status = directory.Remove(file);
+  if (status.ok()) return absl::OkStatus();
+  return CodedError(status.code(), codes::kFileUnwritable, std::string(status.message()));
+}
+
 absl::Status SyncDirectory(const std::string& path) {
   const Descriptor directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   return directory.ok() && fsync(directory.get()) == 0 ? absl::OkStatus() : FileError("sync", path);
@@ -294,7 +300,7 @@ absl::Status InstallIdentity(const AgentConfig& config, const Joined& joined,
   if (has_new_keys) SOTTO_RETURN_IF_ERROR(state->AcceptRollbackTo(0));
   for (const StateFileInfo& info : AllStateFiles()) {
     if (info.rejoin != StateFileInfo::Rejoin::kDelete) continue;
-    SOTTO_RETURN_IF_ERROR(directory.Remove(info.file));
+    SOTTO_RETURN_IF_ERROR(DeleteStateFile(directory, info.file));
   }
   SOTTO_RETURN_IF_ERROR(SetUntrustedCaAside(config, joined));
   SOTTO_RETURN_IF_ERROR(AddPeers(config, joined));
@@ -304,9 +310,9 @@ absl::Status InstallIdentity(const AgentConfig& config, const Joined& joined,
   // Members accept the node only after its old keys are gone.
   SOTTO_RETURN_IF_ERROR(WriteTlsFiles(config, joined, key_pem));
   // Until here, this file has kept the node from trusting a compromised CA in its configured files.
-  SOTTO_RETURN_IF_ERROR(directory.Remove(StateFile::kReplacedCa));
+  SOTTO_RETURN_IF_ERROR(DeleteStateFile(directory, StateFile::kReplacedCa));
   SOTTO_RETURN_IF_ERROR(SyncDirectory(state_dir));
-  SOTTO_RETURN_IF_ERROR(directory.Remove(StateFile::kRejoinUnfinished));
+  SOTTO_RETURN_IF_ERROR(DeleteStateFile(directory, StateFile::kRejoinUnfinished));
   return SyncDirectory(state_dir);
 }
 
