@@ -19,7 +19,8 @@ constexpr CodeInfo kMessagesPages[] = {
     {"MEMBER_UNREACHABLE",
      "The message was not delivered because no TCP connection to the member could be opened.",
      "The member is down, or a firewall blocks TCP to its gossip port. As a health warning, it "
-     "means that topic messages or subscriptions have waited 5 s for a member that is alive.",
+     "means that topic messages or subscriptions have waited 5 s for a member that is alive, or "
+     "that this node reaches the member only through other members.",
      "Test UDP and TCP with `sotto ping NAME`."},
     {"MESSAGES_EXHAUSTED", "This node's queue of outgoing messages is full.",
      "The application sends faster than the receivers can process, or it sends to unresponsive "

@@ -265,7 +265,7 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
     } else if (const auto* nack = std::get_if<Nack>(&message)) {
       from.answered = ctx.now;
       detector.prober().OnNack(from, nack->nonce);
-      detector.scan().OnNack(nack->nonce);
+      detector.scan().OnNack(from, nack->nonce);
     } else if (const auto* want = std::get_if<WantOwner>(&message)) {
       if (spend(wants)) gossip.OnWantOwner(from, want->name);
     } else if (const auto* datagram = std::get_if<AppDatagram>(&message)) {

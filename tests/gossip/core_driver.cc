@@ -114,7 +114,7 @@ void CoreDriver::AnswerPacket(const SendPacket& send) {
     } else if (const auto* ask = std::get_if<IndirectPing>(&message)) {
       if (answering_.contains(ask->target)) {
         answer.messages.push_back(Ack{ask->nonce, core.set_hash().low});
-      } else {
+      } else if (!without_nacks_.contains(to)) {
         answer.messages.push_back(Nack{ask->nonce});
       }
     }

@@ -73,6 +73,7 @@ class CoreDriver {
   void Answer(std::initializer_list<std::string> peers, bool yes = true) {
     Answer(std::vector<std::string>(peers), yes);
   }
+  void WithholdNacks(std::string_view peer) { without_nacks_.emplace(peer); }
 
   // ---- inputs, at `now`
   void Receive(std::string_view from, Packet packet, uint32_t life = 1);
@@ -152,6 +153,7 @@ class CoreDriver {
   void AnswerPacket(const SendPacket& send);
 
   std::set<std::string, std::less<>> answering_;
+  std::set<std::string, std::less<>> without_nacks_;
 };
 
 // Runs to the next probe of `peer`, and returns its nonce. `d.sent` then holds that step alone.

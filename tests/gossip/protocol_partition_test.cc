@@ -119,7 +119,14 @@ TEST_F(SmallSide, TheAccusationsOfAllItsMembersAreEnough) {
   EXPECT_EQ(d_.Count(EventKind::kDied), lost_.size());
 }
 
+TEST_F(SmallSide, NacksFromAllItsMembersAreEnough) {
+  AccuseLostMembers("a");
+  d_.RunFor(Duration::Seconds(6));
+  EXPECT_EQ(d_.Count(EventKind::kDied), lost_.size());
+}
+
 TEST_F(SmallSide, OneMemberCannotRemoveAWitnessByAccusingIt) {
+  d_.WithholdNacks("b");
   AccuseLostMembers("a");
   d_.RunFor(Duration::Seconds(6));
   d_.Accuse("a", "b", Inc(1));
@@ -128,6 +135,7 @@ TEST_F(SmallSide, OneMemberCannotRemoveAWitnessByAccusingIt) {
 }
 
 TEST_F(SmallSide, AWitnessThatFailsThisNodesCheckIsNoLongerNeeded) {
+  d_.WithholdNacks("b");
   AccuseLostMembers("a");
   d_.RunFor(Duration::Seconds(6));
   EXPECT_EQ(d_.Count(EventKind::kDied), 0U);
@@ -138,6 +146,7 @@ TEST_F(SmallSide, AWitnessThatFailsThisNodesCheckIsNoLongerNeeded) {
 }
 
 TEST_F(SmallSide, ASuspectsAccusationDoesNotReplaceThatOfAnUnsuspectedMember) {
+  d_.WithholdNacks("b");
   AccuseLostMembers("a");
   d_.Accuse("b", "a", Inc(1));
   d_.RunFor(Duration::Seconds(6));

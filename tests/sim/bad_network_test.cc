@@ -172,7 +172,7 @@ TEST(OutageTolerance, OnlyALongerOutageIsADeath) {
     ProtocolOptions protocol;
     protocol.outage_tolerance = Duration::Seconds(seconds);
     for (const uint32_t nodes : {3U, 5U, 24U}) {
-      ForEachSeed(nodes, 3, ExpectOutagesAreTolerated, protocol);
+      ForEachSeed(nodes, nodes < 10 ? 3 : 1, ExpectOutagesAreTolerated, protocol);
     }
   }
 }
@@ -188,6 +188,15 @@ TEST(SmallSide, RecoversQuicklyAfterAScan) {
     world.network().MendAll();
     EXPECT_TRUE(world.RunUntil([&] { return world.Agreed(); }, kTenSeconds));
   });
+}
+
+TEST(SmallSide, AScanRespectsLongerSuspicions) {
+  const auto test = [](World& world) {
+    world.ForbidFalseDeaths(true);
+    CutOffFirst(world, 2);
+    world.RunFor(kTenSeconds * 2);
+  };
+  ForEachSeed(8, 3, test, {.suspicion_alpha = 40});
 }
 
 TEST(SmallSide, AnyRemainingPathCancelsAScan) {

@@ -9,23 +9,27 @@
 namespace sotto::sim {
 namespace {
 
-// Partitions node 0 from all nodes except node 1.
-void ExpectNoDeath(uint32_t nodes, Duration span, uint64_t seed) {
+// Partitions node 0 from all nodes except node 1. Accusations stop once the members have found the relay, and
+// each brief repair between two `cuts` makes them start again.
+void ExpectNoDeath(uint32_t nodes, Duration span, uint64_t seed, int cuts = 1) {
   World world({.scenario = "one_link_test", .seed = seed, .nodes = nodes});
   world.StartAll();
   ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(60), "start")) << world.Report();
-  for (uint32_t i = 2; i < nodes; ++i) {
-    world.network().CutOneWay(0, i);
-    world.network().CutOneWay(i, 0);
+  for (int cut = 0; cut < cuts; ++cut) {
+    if (cut > 0) {
+      world.network().MendAll();
+      world.RunFor(Duration::Seconds(2));
+    }
+    for (uint32_t i = 2; i < nodes; ++i) world.network().CutBoth(0, i);
+    world.RunFor(span / cuts);
   }
-  world.RunFor(span);
   EXPECT_GT(world.core(0).counters().refutations, 8U) << "the cut must have been felt";
   EXPECT_EQ(world.counters().false_deaths, 0U) << "seed " << seed;
   EXPECT_FALSE(world.failed()) << world.Report();
 }
 
 TEST(OneLink, KeepsAMemberAliveAmongSix) {
-  for (uint64_t seed = 1; seed <= 3; ++seed) ExpectNoDeath(6, Duration::Minutes(10), seed);
+  for (uint64_t seed = 1; seed <= 3; ++seed) ExpectNoDeath(6, Duration::Minutes(10), seed, 20);
 }
 
 TEST(OneLink, KeepsAMemberAliveAmongTwenty) { ExpectNoDeath(20, Duration::Minutes(15), 1); }

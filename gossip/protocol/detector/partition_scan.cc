@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gossip/protocol/detector/relays.h"
+#include "gossip/protocol/probe_times.h"
 
 namespace sotto {
 namespace {
@@ -23,6 +24,14 @@ constexpr size_t kRecallsPerStep = 16;
 
 Duration ScanStepTime(const ProtocolOptions& options) {
   return options.probe_timeout / static_cast<int64_t>(kStepsPerPass);
+}
+
+// The wait after the search for witnesses. With any settings, the rest of the scan then lasts as
+// long as the shortest suspicion.
+Duration ScanDelay(const ProtocolOptions& options) {
+  const Duration patience = std::max(SilentPatience(options), RefusedPatience(options));
+  const auto steps = static_cast<int64_t>(kScanSteps - kWitnessSearchSteps);
+  return std::max(options.outage_tolerance, patience - ScanStepTime(options) * steps);
 }
 
 }  // namespace
@@ -51,8 +60,10 @@ void PartitionScan::OnAck(uint64_t nonce) {
   if (scan_ && nonce == scan_->relay_nonce) Cancel();
 }
 
-void PartitionScan::OnNack(uint64_t nonce) {
-  if (scan_ && nonce == scan_->relay_nonce) ++scan_->nacks;
+void PartitionScan::OnNack(const MemberEntry& from, uint64_t nonce) {
+  if (!scan_ || nonce != scan_->relay_nonce) return;
+  ++scan_->nacks;
+  scan_->unconfirmed.erase(from.number);
 }
 
 std::vector<MemberEntry*> PartitionScan::OnTimer() {
@@ -63,14 +74,15 @@ std::vector<MemberEntry*> PartitionScan::OnTimer() {
   if (is_plausible && scan.step < kScanSteps) {
     SendStep(scan);
     Duration pause = ScanStepTime(ctx_.options);
-    if (++scan.step == kWitnessSearchSteps) pause += ctx_.options.outage_tolerance;
+    if (++scan.step == kWitnessSearchSteps) pause += ScanDelay(ctx_.options);
     if (scan.step == kScanSteps) pause += ctx_.options.probe_timeout;  // for the last replies
     ctx_.Arm(TimerKind::kScan, ctx_.now + pause);
     return {};
   }
   std::vector<MemberEntry*> found;
   // Missing nacks mean that this node loses packets, which would explain the silence too.
-  if (is_plausible && scan.nacks * 3 > scan.requests * 2 && health_.MayAccuse()) {
+  const bool is_confirmed = scan.unconfirmed.empty() && scan.nacks * 3 > scan.requests * 2;
+  if (is_plausible && is_confirmed && health_.MayAccuse()) {
     cut_off_.clear();
     for (const Target& target : scan.silent) {
       found.push_back(members_.Find(target.member));
@@ -85,7 +97,10 @@ void PartitionScan::CollectWitnesses(Scan& scan) const {
   std::erase_if(scan.silent, [&](const Target& target) {
     const MemberEntry* member = members_.FindLiving(target.member);
     const bool is_witness = member && member->heard > scan.started;
-    if (is_witness) scan.witnesses.push_back(target.member);
+    if (is_witness) {
+      scan.witnesses.push_back(target.member);
+      scan.unconfirmed.insert(target.member);
+    }
     return is_witness || !member;
   });
 }

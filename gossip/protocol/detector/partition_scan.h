@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "gossip/protocol/context.h"
@@ -31,7 +32,7 @@ class PartitionScan {
   // Returns the members that are cut off, once the scan is complete.
   std::vector<MemberEntry*> OnTimer();
   void OnAck(uint64_t nonce);
-  void OnNack(uint64_t nonce);
+  void OnNack(const MemberEntry& from, uint64_t nonce);
 
   // A dead member has returned, so this pings the members that scans found to be cut off. They
   // were never accused, and learn only through their acks that they must refute.
@@ -52,6 +53,7 @@ class PartitionScan {
     size_t step = 0;
     size_t requests = 0;  // sent to witnesses
     size_t nacks = 0;
+    std::set<uint32_t> unconfirmed;  // witnesses that have sent no nack
   };
 
   void CollectWitnesses(Scan& scan) const;
