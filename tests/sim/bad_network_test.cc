@@ -177,6 +177,21 @@ TEST(OutageTolerance, OnlyALongerOutageIsADeath) {
   }
 }
 
+TEST(Isolation, TwoShortOnesDoNotAddUpToATimeout) {
+  ForEachSeed(8, 3, [](World& world) {
+    world.Watch([](uint32_t node, const Event& event) {
+      EXPECT_FALSE(node == 0 && event.kind == EventKind::kDied) << event.member;
+    });
+    CutOffFirst(world, 1);
+    world.RunFor(kTenSeconds * 2);
+    world.network().Mend(1, 0);
+    world.SendRaw(1, 0, {{Ping{1}}, {}});
+    world.RunFor(Duration::Millis(10));
+    CutOffFirst(world, 1);
+    world.RunFor(kTenSeconds * 2);
+  });
+}
+
 TEST(SmallSide, RecoversQuicklyAfterAScan) {
   ForEachSeed(100, 1, [](World& world) {
     CutOffFirst(world, 2);

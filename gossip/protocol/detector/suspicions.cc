@@ -145,6 +145,9 @@ Instant Suspicions::DeadlineOf(const MemberEntry& member) const {
   Instant end = suspicion.deadline();
   if (health_.hearing().hears_nobody() || health_.IsUnanswered()) {
     end = std::max(end, suspicion.latest());
+    // Two isolations must not add up to a timeout, so the time counts from the end of the first.
+    const Instant resumed = std::min(health_.hearing().resumed(), suspicion.start() + kExtendMax);
+    end = std::max(end, resumed + suspicion.bounds().max);
   }
   if (health_.HasKeyErrors()) {
     end = std::max(end, suspicion.start() + suspicion.bounds().min * ctx_.options.suspicion_beta);
