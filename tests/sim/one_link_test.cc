@@ -9,8 +9,8 @@
 namespace sotto::sim {
 namespace {
 
-// Partitions node 0 from all nodes except node 1. Accusations stop once the members have found the relay, and
-// each brief repair between two `cuts` makes them start again.
+// Cuts node 0 from all but node 1. Accusations stop once the members have found the relay. Each
+// brief repair between two `cuts` makes them start again.
 void ExpectNoDeath(uint32_t nodes, Duration span, uint64_t seed, int cuts = 1) {
   World world({.scenario = "one_link_test", .seed = seed, .nodes = nodes});
   world.StartAll();
