@@ -66,7 +66,7 @@ class SyncSession : public NodeTest {
             SyncReason reason) {
     const tcp::endpoint loopback(asio::ip::address_v4::loopback(), 0);
     tcp::acceptor door(server->parts().context.executor(), loopback);
-    door.async_accept([this, server](const boost::system::error_code& error, tcp::socket socket) {
+    door.async_accept([server](const boost::system::error_code& error, tcp::socket socket) {
       if (error) return;
       asio::co_spawn(server->parts().context.executor(),
                      ServeStream(server->parts().sessions.Hold(), &server->parts().bus,
