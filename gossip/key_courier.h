@@ -66,8 +66,7 @@ class KeyCourier {
   // A member asks what we hold, and knows of this generation (0: it does not say). As above.
   virtual bool OnKeysAsked(uint64_t generation) = 0;
 
-  // ---- where hosts have a store each (docs/internals/rotation.md)
-  // -----------------------------------------
+  // ---- where hosts have a store each (docs/internals/rotation.md) -------------------------------
 
   // Whether the key may pass to some member that lacks it.
   virtual bool MayPass(KeyId id) { return !Offer(id).empty(); }
