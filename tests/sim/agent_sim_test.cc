@@ -8,6 +8,8 @@
 #include <cstdlib>
 #include <iostream>
 
+#include "cmd/agent/enroll/invite.pb.h"
+#include "gossip/base/coded_error.h"
 #include "tests/sim/agent_checks.h"
 #include "tests/sim/agent_commands.h"
 #include "tests/sim/agent_process.h"
@@ -128,6 +130,27 @@ TEST_F(AgentScenario, AnIssuerThatNeverSawTheEvictedHostRefusesItsName) {
   EXPECT_EQ(TryToken(cluster_, second_, token, "web2", 2), "NAME_TAKEN");
   EXPECT_EQ(TryToken(cluster_, second_, *Invite(cluster_, second_, {.group = "web"}), "web2", 2),
             "admitted");
+}
+
+TEST_F(AgentScenario, AnEvictionOfAnUnknownHostStopsItsAdmission) {
+  cluster_.Run(5'000);
+  const Token& token = *Invite(cluster_, first_, {.group = "web"});
+  SimAgent& agent = AgentOf(first_);
+  // The issuer reads the cluster key after it has checked the request, and before it signs.
+  const auto evict = [&]() -> absl::StatusOr<ClusterGift> {
+    EXPECT_TRUE(agent.evictor.Evict({.name = "web2", .rekey = true}).ok());
+    return ClusterGift();
+  };
+  Admissions admissions(&agent.env, &agent.tokens, {kCluster, first_.directory, evict});
+  invite::JoinRequest request;
+  request.set_version(kEnrollVersion);
+  request.set_secret(std::string(token.value.secret.begin(), token.value.secret.end()));
+  request.set_name("web2");
+  request.set_certificate_request(CertificateRequest(2));
+  absl::Status status;
+  agent.Run([&] { status = admissions.Answer(request, kSession).status(); });
+  EXPECT_EQ(ErrorCode(status), "NAME_TAKEN");
+  EXPECT_EQ(TryToken(cluster_, first_, token, "web2", 2), "NAME_TAKEN");
 }
 
 }  // namespace

@@ -346,6 +346,10 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
     SOTTO_RETURN_IF_ERROR(desk_.Reconcile());
     SOTTO_RETURN_IF_ERROR(
         invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status());
+    // The grant predates Use. EvictedUntilMs ignores the replacement that this admission made.
+    if (!applicant.grant.is_for_name && applicant.preshared != JoinRole::kIssuer) {
+      SOTTO_RETURN_IF_ERROR(CheckTokenIsNew(applicant.grant, member.name, env_.Trust()->record()));
+    }
   }
   const Admission admission{applicant.guest.admitted_ms, applicant.grant.mark,
                             applicant.reuse.is_own && !is_repeat};
