@@ -200,6 +200,7 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
       parts.env.get(), parts.roster().Get().gone,
       [&parts](const std::string& name) { return parts.evictor->Forget(name); });
   parts.runner.Add(parts.hosts.get(), KnownHosts::kPause);
+  parts.runner.Add(&parts.hosts->first_peer_writer());
   parts.runner.Add(parts.reaper.get());
 }
 
@@ -228,7 +229,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
 
   consumers.log = log;
   consumers.on_view = [this](const std::shared_ptr<const NodeView>& view) {
-    hosts->OnView(*view);
+    if (hosts->NoteFirstPeer(*view)) runner.Wake(&hosts->first_peer_writer());
     eviction_guard->OnView(*view);
     runner.Wake(hosts.get());
   };

@@ -170,6 +170,16 @@ TEST_F(KnownHostsTest, AHostThatMissesARestartOfAllIsDead) {
   EXPECT_THAT(a_.Dead(), ElementsAre("x"));
 }
 
+TEST_F(KnownHostsTest, OnlyAStepWritesTheFirstPeer) {
+  FakeNode node("c");
+  node.table["a"] = MakeMember("a", kAlive, node.now);
+  EXPECT_TRUE(node.hosts->NoteFirstPeer(*node.View()));
+  EXPECT_FALSE(node.hosts->NoteFirstPeer(*node.View()));
+  EXPECT_THAT(node.StoredPeers(), IsEmpty());
+  node.hosts->first_peer_writer().Step();
+  EXPECT_THAT(node.StoredPeers(), ElementsAre("a"));
+}
+
 TEST_F(KnownHostsTest, LearnsOfADeathFromAMember) {
   b_.See("x", kDead);
   RestartA();

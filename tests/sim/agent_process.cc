@@ -101,7 +101,7 @@ void SimAgent::Wake(Reconciler* reconciler) {
 
 void SimAgent::PublishView() {
   After(1, [this] {
-    hosts.OnView(*env.View());
+    if (hosts.NoteFirstPeer(*env.View())) Wake(&hosts.first_peer_writer());
     guard.OnView(*env.View());
     Wake(&hosts);
   });

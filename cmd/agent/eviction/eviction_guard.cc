@@ -117,16 +117,18 @@ void EvictionGuard::Update() {
   wake_();
 }
 
-bool EvictionGuard::IsDue() {
-  if (!env_.IsResponsive()) return false;
+// Only a step may look at the token files, because a hung disk would block the timer thread.
+bool EvictionGuard::IsDue() { return env_.IsResponsive(); }
+
+bool EvictionGuard::HaveTokenInputsChanged() const {
   const std::string inputs = tokens_.ReconcileInputs();
   const MutexLock lock(mutex_);
-  return inputs != reconciled_inputs_ || self_.Text() != stored_text_ || !store_status_.ok();
+  return inputs != reconciled_inputs_;
 }
 
 bool EvictionGuard::Step() {
   Store();
-  ReconcileTokens();
+  if (HaveTokenInputsChanged()) ReconcileTokens();
   return false;
 }
 

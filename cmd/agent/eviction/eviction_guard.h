@@ -62,6 +62,7 @@ class EvictionGuard final : public Reconciler {
   absl::Status DatabaseRefusal() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void ApplyToDatabase() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::string TextToStore() const;
+  bool HaveTokenInputsChanged() const;  // blocks on the disk
 
   AgentEnv& env_;
   TokenDesk& tokens_;

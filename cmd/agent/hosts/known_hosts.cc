@@ -317,14 +317,18 @@ std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& vie
 
 // ---- storage ------------------------------------------------------------------------------------
 
-void KnownHosts::OnView(const NodeView& view) {
-  if (has_peer_) return;
+bool KnownHosts::NoteFirstPeer(const NodeView& view) {
+  if (has_peer_) return false;
   has_peer_ = std::ranges::any_of(
       view.members, [](const MemberInfo& one) { return !one.is_self && IsLiving(one.state); });
-  if (!has_peer_) return;
-  const MutexLock storing(store_mutex_);
-  NotePeers(view, /*is_leaving=*/true);  // the view may be old, so it must remove no peer
-  SavePeers();
+  return has_peer_;
+}
+
+bool KnownHosts::FirstPeerWriter::Step() {
+  const MutexLock storing(owner_.store_mutex_);
+  owner_.NotePeers(*owner_.env_.View(), /*is_leaving=*/true);  // removes no peer
+  owner_.SavePeers();
+  return false;
 }
 
 void KnownHosts::Store() {

@@ -43,9 +43,11 @@ class KnownHosts final : public Reconciler {
   // Wake it after each change of the member table, and after Answer.
   bool IsDue() override { return is_unfinished_; }
   bool Step() override;
-  // Stores the node's first peer without waiting for a step. A node that restarts without a peer
-  // dials nobody, and would never learn that it was evicted. One call at a time.
-  void OnView(const NodeView& view);
+  // Stores the node's first peer without waiting for kPause. A node that restarts without a peer
+  // dials nobody, and would never learn that it was evicted.
+  Reconciler& first_peer_writer() { return first_peer_writer_; }
+  // True once, when that writer must be woken. It does not block. One call at a time.
+  bool NoteFirstPeer(const NodeView& view);
   // Writes what has changed. Call it once more when the node stops.
   void Store();
 
@@ -75,6 +77,16 @@ class KnownHosts final : public Reconciler {
   void MarkLeft(bool has_left);
 
  private:
+  class FirstPeerWriter final : public Reconciler {
+   public:
+    explicit FirstPeerWriter(KnownHosts* owner) : owner_(*owner) {}
+    bool IsDue() override { return false; }
+    bool Step() override;
+
+   private:
+    KnownHosts& owner_;
+  };
+
   void NoteArrivals(const NodeView& view);
   // Returns the hosts whose death the members cannot confirm.
   std::set<std::string> Compare(const NodeView& view);
@@ -90,7 +102,8 @@ class KnownHosts final : public Reconciler {
   const std::vector<std::string> live_at_stop_;
   const std::map<std::string, int64_t> dead_at_stop_;
   std::set<std::string> repeated_;  // dead hosts that the member table suspects again
-  bool has_peer_;                   // only OnView uses it
+  bool has_peer_;                   // only NoteFirstPeer uses it
+  FirstPeerWriter first_peer_writer_{this};
 
   // Only steps use these.
   Instant wait_until_ = Instant::Never();
