@@ -173,15 +173,25 @@ void MakeCertificateServices(AgentParts& parts) {
   parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
 }
 
+void PostDeath(const MemberInfo& member, AgentParts& parts) {
+  parts.callbacks.Post([&parts, member] {
+    const std::lock_guard lock(parts.report_mutex);
+    if (parts.is_stopping || parts.eviction_guard->is_evicted()) return;
+    parts.events->ReportMissing(member);
+  });
+}
+
 void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
   const AgentConfig& config = parts.config;
   Node* const node = parts.node.get();
   KeyKeeper* const keeper = parts.keys->keeper().get();
-  parts.hosts = std::make_unique<KnownHosts>(parts.env.get(), &parts.roster(), std::move(peers),
-                                             [&parts, keeper](const std::string& name) {
-                                               keeper->Wake(KeyWake::kNow);
-                                               parts.ca->Forget(name);
-                                             });
+  parts.hosts = std::make_unique<KnownHosts>(
+      parts.env.get(), &parts.roster(), std::move(peers),
+      [&parts, keeper](const std::string& name) {
+        keeper->Wake(KeyWake::kNow);
+        parts.ca->Forget(name);
+      },
+      [&parts](const MemberInfo& member) { PostDeath(member, parts); });
   parts.evictor = std::make_unique<Evictor>(
       parts.env.get(),
       Evictor::Parts{config.node.state_dir, keeper->reconciler(), *parts.hosts, *parts.tokens,
@@ -270,6 +280,7 @@ AgentParts::~AgentParts() {
   if (events == nullptr) return;  // the start failed before the node ran
   events->Unsubscribe();
   {
+    const std::lock_guard reporting(report_mutex);
     const std::lock_guard lock(stop_mutex);
     is_stopping = true;
   }

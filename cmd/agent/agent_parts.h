@@ -65,6 +65,9 @@ struct AgentParts {
   // The node's callbacks can run until the node is destroyed. To use a part that is declared after
   // the node, they must hold the mutex and check the flag.
   std::mutex stop_mutex;
+  // Replaces stop_mutex for a callback that calls an event consumer, which may take stop_mutex.
+  // The flag changes with both held, this one first.
+  std::mutex report_mutex;
   bool is_stopping = false;
 
   // The node uses these.

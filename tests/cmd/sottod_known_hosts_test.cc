@@ -89,7 +89,8 @@ class FakeNode : public AgentEnv {
     roster = std::make_unique<Roster>(
         Roster::Options{.state_dir = directory.path(), .unix_ms = [this] { return UnixMs(); }});
     hosts = std::make_unique<KnownHosts>(
-        this, roster.get(), Book(), [this](const std::string& host) { forgotten.push_back(host); });
+        this, roster.get(), Book(), [this](const std::string& host) { forgotten.push_back(host); },
+        [this](const MemberInfo& host) { missing.push_back(host.name); });
   }
   void See(const std::string& member, MemberState state, uint32_t boot = 3) {
     table[member] = MakeMember(member, state, now);
@@ -125,7 +126,7 @@ class FakeNode : public AgentEnv {
   std::vector<FakeNode*> peers;
   bool is_earlier_release = false;
   int queries = 0;
-  std::vector<std::string> forgotten;
+  std::vector<std::string> forgotten, missing;
   std::unique_ptr<Roster> roster;
   std::unique_ptr<KnownHosts> hosts;
 };
@@ -178,6 +179,27 @@ TEST_F(KnownHostsTest, OnlyAStepWritesTheFirstPeer) {
   EXPECT_THAT(node.StoredPeers(), IsEmpty());
   node.hosts->first_peer_writer().Step();
   EXPECT_THAT(node.StoredPeers(), ElementsAre("a"));
+}
+
+TEST_F(KnownHostsTest, ReportsADeathDuringARestartOnce) {
+  b_.Restart();
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    RestartA();
+    a_.RunFor(30);
+    EXPECT_THAT(a_.missing, ElementsAre("x"));
+  }
+}
+
+TEST_F(KnownHostsTest, ReportsNoDeathWhileItIsCutOff) {
+  a_.See("late", kAlive);
+  a_.Restart();
+  a_.RunFor(30);
+  a_.Meet(b_);
+  a_.RunFor(5);
+  EXPECT_THAT(a_.missing, IsEmpty());
+  a_.See("late", kAlive);
+  a_.RunFor(10);
+  EXPECT_THAT(a_.missing, ElementsAre("x"));
 }
 
 TEST_F(KnownHostsTest, LearnsOfADeathFromAMember) {

@@ -1,5 +1,6 @@
 #include "cmd/agent/events/event_feed.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -53,6 +54,20 @@ void EventFeed::OnItem(const WatchItem& item) {
     const std::lock_guard lock(consumer_mutex_);
     if (consumers_.on_query) consumers_.on_query(*query);
   }
+}
+
+void EventFeed::ReportMissing(const MemberInfo& member) {
+  NodeView view = *node_->View();
+  const auto place = std::ranges::lower_bound(view.members, member.name, {}, &MemberInfo::name);
+  if (place != view.members.end() && place->name == member.name) return;
+  view.members.insert(place, member);  // handlers look up its address
+  OnEvent({EventKind::kDied,
+           Instant::FromNanos(SteadyNanos()),
+           member.name,
+           Incarnation(),
+           {},
+           "missing since this node restarted"},
+          view);
 }
 
 void EventFeed::OnEvent(const Event& event, const NodeView& view) {

@@ -40,6 +40,10 @@ class EventFeed {
   // Waits for a running consumer.
   void Unsubscribe() { subscription_.reset(); }
 
+  // Reports the death of a member, unless the member table lists it and thus reports it itself.
+  // Call it as a callback of the node.
+  void ReportMissing(const MemberInfo& member);
+
   // The members whose return is being held back. Do not call it from a consumer.
   std::vector<std::string> Flapping();
   // When frames of known members last failed to decrypt, by SteadyNanos(); 0: never.

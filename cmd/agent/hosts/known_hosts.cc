@@ -73,12 +73,14 @@ MemberState StateInTable(const NodeView& view, const std::string& name) {
 }  // namespace
 
 KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> peers,
-                       std::function<void(const std::string&)> on_forgotten)
+                       std::function<void(const std::string&)> on_forgotten,
+                       std::function<void(const MemberInfo&)> on_missing)
     : env_(*env),
       roster_(*roster),
       on_forgotten_(std::move(on_forgotten)),
+      on_missing_(std::move(on_missing)),
       live_at_stop_(roster->Awaited()),
-      dead_at_stop_(roster->DeadBeforeStart()),
+      reported_dead_(roster->DeadBeforeStart()),
       has_peer_(!peers->Peers().empty()),
       peers_(std::move(peers)) {
   ListDead();
@@ -104,9 +106,10 @@ bool KnownHosts::Step() {
   }
   if (ends_wait || compares) Store();
   ApplyForgotten(*env_.View());
+  const bool reports_soon = ReportMissing(*view);
   const MutexLock lock(store_mutex_);
   is_unfinished_ = !is_stored_ || !are_peers_stored_ || (must_compare_ && !live_.empty());
-  return awaited > 0 && !ends_wait;
+  return reports_soon || (awaited > 0 && !ends_wait);
 }
 
 // ---- comparing verdicts -------------------------------------------------------------------------
@@ -267,6 +270,25 @@ std::vector<MemberInfo> KnownHosts::Dead() const {
   return members;
 }
 
+bool KnownHosts::ReportMissing(const NodeView& view) {
+  if (!on_missing_) return false;
+  std::vector<MemberInfo> missing = Dead();
+  std::erase_if(missing, [&](const MemberInfo& one) { return !unreported_.contains(one.name); });
+  const bool is_outnumbered = !missing.empty() && roster_.Get().Voters().first < missing.size();
+  if (live_.empty() || view.standing.isolated || view.standing.minority || is_outnumbered) {
+    report_at_ = Instant::Never();
+    return false;
+  }
+  // The members of a healed partition do not all return at the same moment.
+  report_at_ = std::min(report_at_, env_.Now() + kWait);
+  if (env_.Now() < report_at_) return !missing.empty();
+  for (const MemberInfo& member : missing) {
+    unreported_.erase(member.name);
+    on_missing_(member);
+  }
+  return false;
+}
+
 void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const {
   const std::shared_ptr<const NodeView> view = env_.View();
   const Standing& standing = view->standing;
@@ -303,7 +325,11 @@ std::optional<MemberState> KnownHosts::DownState(const std::string& name) const 
 }
 
 std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& view) {
-  if (!dead_at_stop_.contains(event.member)) return event;
+  // A death that the member table never saw. Gossip about it can still arrive.
+  if (event.kind == EventKind::kDied && event.incarnation == Incarnation()) {
+    reported_dead_.try_emplace(event.member);
+  }
+  if (!reported_dead_.contains(event.member)) return event;
   const MemberState state = StateInTable(view, event.member);
   if (event.kind == EventKind::kJoined && state == MemberState::kSuspect) {
     repeated_.insert(event.member);

@@ -36,9 +36,12 @@ class KnownHosts final : public Reconciler {
   static constexpr std::chrono::seconds kPause{1};  // a burst of changes is written once
   static constexpr Duration kWait = Duration::Seconds(10);
 
-  // A step calls `on_forgotten` for each host that was forgotten on another node.
+  // A step calls `on_forgotten` for each host that was forgotten on another node. It calls
+  // `on_missing` once for each host that was live at the stop and is dead now, but not while this
+  // node is cut off.
   KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> peers,
-             std::function<void(const std::string&)> on_forgotten);
+             std::function<void(const std::string&)> on_forgotten,
+             std::function<void(const MemberInfo&)> on_missing = nullptr);
 
   // Wake it after each change of the member table, and after Answer.
   bool IsDue() override { return is_unfinished_; }
@@ -91,6 +94,8 @@ class KnownHosts final : public Reconciler {
   // Returns the hosts whose death the members cannot confirm.
   std::set<std::string> Compare(const NodeView& view);
   void Merge(const Roster::Verdict& verdict, const std::string& sender, const NodeView& view);
+  // Returns true if a report is due soon.
+  bool ReportMissing(const NodeView& view);
   void ApplyForgotten(const NodeView& view);
   void NotePeers(const NodeView& view, bool is_leaving) ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
   void ListDead() ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
@@ -99,15 +104,18 @@ class KnownHosts final : public Reconciler {
   AgentEnv& env_;
   Roster& roster_;
   const std::function<void(const std::string&)> on_forgotten_;
+  const std::function<void(const MemberInfo&)> on_missing_;
   const std::vector<std::string> live_at_stop_;
-  const std::map<std::string, int64_t> dead_at_stop_;
-  std::set<std::string> repeated_;  // dead hosts that the member table suspects again
-  bool has_peer_;                   // only NoteFirstPeer uses it
+  std::map<std::string, int64_t> reported_dead_;  // before the start, or through on_missing_
+  std::set<std::string> repeated_;                // dead hosts that the member table suspects again
+  bool has_peer_;                                 // only NoteFirstPeer uses it
   FirstPeerWriter first_peer_writer_{this};
 
   // Only steps use these.
   Instant wait_until_ = Instant::Never();
   Instant next_comparison_;
+  Instant report_at_ = Instant::Never();
+  std::set<std::string> unreported_{live_at_stop_.begin(), live_at_stop_.end()};
   std::vector<std::string> live_;  // at the last step, sorted, without this node
   bool must_compare_ = true;
   bool is_unfinished_ = true;
