@@ -180,6 +180,7 @@ class Daemon {
   std::unique_ptr<Agent> agent_;
   std::unique_ptr<ServiceRegistry> services_;
   std::unique_ptr<Node::Subscription> service_events_;
+  bool was_alone_ = false;  // no other member was alive at the last stop
   std::unique_ptr<StaleProber> stale_;
   std::unique_ptr<dns::Server> dns_;        // null if dns.bind is not set, or not bound yet
   std::unique_ptr<consul::Server> consul_;  // likewise for consul.bind
@@ -297,6 +298,7 @@ AgentOptions Daemon::OptionsOfAgent() {
     services_ = std::make_unique<ServiceRegistry>(loaded_.config.node.state_dir,
                                                   loaded_.config.services, log);
     node.services = services_->FirstOffers(node.state);
+    was_alone_ = node.expected_members.empty();
   };
   options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
     output_.OnEvent(agent, event, view);
@@ -318,20 +320,21 @@ void Daemon::BeginServices() {
                    DefaultCheckAddress(view->advertised, view->bound),
                    loaded_.config.catalog.check_networks);
   service_events_ = node->WatchState(RecordServiceEvents(output_.history()));
-  stale_ = std::make_unique<StaleProber>(*agent_, loaded_.config.catalog.never_stale, [this] {
-    asio::post(io_, [this] {
-      if (server_ != nullptr) server_->WakeStreams();
-      if (consul_ != nullptr) consul_->Wake();
-    });
-  });
+  stale_ = std::make_unique<StaleProber>(*agent_, loaded_.config.catalog.never_stale, was_alone_,
+                                         [this] {
+                                           asio::post(io_, [this] {
+                                             if (server_ != nullptr) server_->WakeStreams();
+                                             if (consul_ != nullptr) consul_->Wake();
+                                           });
+                                         });
 }
 
 void Daemon::StartDns() {
   if (dns_ == nullptr) return;
   const Config& config = loaded_.config;
   // A state that is not ready makes DNS answer SERVFAIL.
-  const auto state = [node = &agent_->node(), access = StateAccessOf(*agent_)] {
-    return access().ok() ? node->State() : std::make_shared<const ClusterState>();
+  const auto state = [this, access = StateAccessOf(*agent_)] {
+    return access().ok() ? stale_->State() : std::make_shared<const ClusterState>();
   };
   const auto stale = [this] { return stale_->Current(); };
   const auto view = [node = &agent_->node()] { return node->View(); };
@@ -365,7 +368,7 @@ void Daemon::StartConsul(int listener) {
                             .hosts = AcceptedHostNames(config),
                             .first_index = static_cast<uint64_t>(UnixMillis()) * 1000},
       [this, node, access = StateAccessOf(*agent_)] {
-        return consul::Snapshot{access(), node->State(), node->View(), stale_->Current()};
+        return consul::Snapshot{access(), stale_->State(), node->View(), stale_->Current()};
       });
   consul_watch_ = node->WatchState([this](const ClusterStateRef&) { consul_->Wake(); });
 }

@@ -240,6 +240,16 @@ class ThreeHosts(Processes):
         wait_for("gossip decides again", lambda: "NOERROR" in self.dig("db.sotto.internal"))
         self.assertEqual(stale(), [])
 
+    def test_a_node_that_was_alone_answers_dns_before_its_state_is_ready(self):
+        cluster = self.cluster
+        cluster.kill(1)
+        cluster.kill(2)
+        wait_for("both are dead", lambda: "2 dead" in cluster.attempt(0, "members").stdout)
+        cluster.stop_for_restart(0)
+        cluster.start_node(0)
+        cluster.wait_for_addresses("web", ALL, [0])
+        self.assertEqual(self.targets("?service=web")[0], 503)
+
     def test_a_node_that_starts_without_contact_probes_what_it_served_before(self):
         cluster = self.cluster
         cluster.run(0, "services", "add", "own", "80")

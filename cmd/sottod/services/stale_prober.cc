@@ -49,11 +49,12 @@ std::set<std::pair<std::string, Endpoint>> SignedAddresses(const NodeView& view)
 
 }  // namespace
 
-StaleProber::StaleProber(Agent& agent, std::vector<std::string> excluded,
+StaleProber::StaleProber(Agent& agent, std::vector<std::string> excluded, bool was_alone,
                          std::function<void()> on_change)
     : agent_(agent),
       node_(agent.node()),
       excluded_(std::move(excluded)),
+      was_alone_(was_alone),
       on_change_(std::move(on_change)),
       file_(agent.admin().config().node.state_dir),
       restored_(file_.Load()) {}
@@ -75,7 +76,8 @@ void StaleProber::Update() {
     Publish(nullptr);
   } else if (thread_ == nullptr || !thread_->started()) {
     if (Current() == nullptr) Publish(std::make_shared<const StaleSet>());
-    if (Candidates().empty() && (Restored().empty() || now < started_ + kFirstContactTime)) return;
+    const bool awaits_contact = now < started_ + kFirstContactTime && !MayServeEarly();
+    if (Candidates().empty() && (Restored().empty() || awaits_contact)) return;
     thread_ =
         std::make_unique<CheckThread>([this](const CheckThread& thread) { return Probe(thread); });
   }
@@ -114,6 +116,18 @@ void StaleProber::Store() {
 StaleSetRef StaleProber::Current() const {
   const std::lock_guard lock(mutex_);
   return current_;
+}
+
+ClusterStateRef StaleProber::State() const {
+  const StaleSetRef stale = Current();
+  const ClusterStateRef state = node_.State();
+  const bool is_early = !state->ready() && stale != nullptr && stale->is_served_early;
+  return is_early ? state->With({}, true) : state;
+}
+
+// A node announces itself after it has tried its contacts.
+bool StaleProber::MayServeEarly() const {
+  return was_alone_ && node_.View()->standing.announced && !node_.State()->ready();
 }
 
 bool StaleProber::MayBeStale(const ServiceInstance& instance) const {
@@ -158,6 +172,7 @@ StaleProber::Clock::time_point StaleProber::Probe(const CheckThread& thread) {
     if (!accepting.contains(instance.endpoint)) continue;
     result.accepting.emplace(instance.member, instance.service.name, instance.endpoint);
   }
+  result.is_served_early = !result.accepting.empty() && MayServeEarly();
   if (!thread.is_stopped()) Publish(std::make_shared<const StaleSet>(std::move(result)));
   return Clock::now() + kStaleProbePause;
 }

@@ -2,7 +2,7 @@
 // tell a blocked gossip port from the loss of all other hosts, but a connection to a backend can.
 //
 // Ownership: the agent outlives it. It has a thread only while the node is cut off.
-// Threads: one thread calls Update, and any may call Current. Errors: none.
+// Threads: one thread calls Update, and any may call Current and State. Errors: none.
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_STALE_PROBER_H_
 #define SOTTO_CMD_SOTTOD_SERVICES_STALE_PROBER_H_
 
@@ -27,7 +27,9 @@ class Agent;
 class StaleProber {
  public:
   // `excluded` has service names, or "*". `on_change` runs on any thread and must not block.
-  StaleProber(Agent& agent, std::vector<std::string> excluded, std::function<void()> on_change);
+  // `was_alone`: no other member was alive when this node stopped.
+  StaleProber(Agent& agent, std::vector<std::string> excluded, bool was_alone,
+              std::function<void()> on_change);
   // Stores the instances for the next start.
   ~StaleProber();
   StaleProber(const StaleProber&) = delete;
@@ -36,6 +38,8 @@ class StaleProber {
   // Call it after each membership event, and every few seconds.
   void Update();
   StaleSetRef Current() const;
+  // The node's state. It is marked as ready while StaleSet::is_served_early is set.
+  ClusterStateRef State() const;
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -43,6 +47,7 @@ class StaleProber {
   // Returns whether a member that was visible recently, or before the start, is not visible now.
   bool TrackMembers(Clock::time_point now, bool is_cut_off);
   void Store();
+  bool MayServeEarly() const;
   bool MayBeStale(const ServiceInstance& instance) const;
   std::vector<ServiceInstance> Candidates() const;
   std::vector<ServiceInstance> Restored() const;
@@ -52,6 +57,7 @@ class StaleProber {
   Agent& agent_;
   const Node& node_;
   const std::vector<std::string> excluded_;
+  const bool was_alone_;
   const std::function<void()> on_change_;
   bool was_cut_off_ = false;
   Clock::time_point probe_until_;

@@ -21,6 +21,8 @@ struct StaleSet {
   std::set<std::tuple<std::string, std::string, Endpoint>> accepting{};
   // The probed instances that the node knows only from before its start.
   std::vector<ServiceInstance> restored{};
+  // DNS and the Consul API answer from this set, although the node's state is not ready yet.
+  bool is_served_early = false;
 
   friend bool operator==(const StaleSet&, const StaleSet&) = default;
 };
