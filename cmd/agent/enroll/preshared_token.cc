@@ -91,15 +91,21 @@ absl::StatusOr<std::string> CertificateForHostKey(std::string_view key_pem) {
   return SignCertificateRequest(signer, request, issue);
 }
 
+bool IsIntactTokenList(const std::string& text) {
+  return text.ends_with('\n') && text.find_first_not_of("0123456789abcdef\n") == std::string::npos;
+}
+
 absl::Status RegisterPresharedTokens(const std::string& state_dir, const CertificateIdentity& self,
                                      const std::string& ca_pem,
                                      const std::vector<PresharedToken>& tokens) {
   const StateDirectory directory(state_dir);
   constexpr StateFile kFile = StateFile::kPresharedTokens;
-  const std::string seen = ReadPlainFile(directory.PathOf(kFile)).value_or("");
-  // The file has one hexadecimal id on each line. The agent reports a file that was set aside.
-  const bool is_whole =
-      seen.ends_with('\n') && seen.find_first_not_of("0123456789abcdef\n") == std::string::npos;
+  const absl::StatusOr<std::string> content = ReadPlainFile(directory.PathOf(kFile));
+  // A file that cannot be read may be intact, so it stays where it is.
+  if (!content.ok() && directory.Has(kFile)) return content.status();
+  const std::string seen = content.value_or("");
+  // The agent reports a file that was set aside.
+  const bool is_whole = IsIntactTokenList(seen);
   if (!is_whole && (directory.Has(kFile) || directory.HasLost(kFile))) {
     SOTTO_RETURN_IF_ERROR(directory.SetAside(kFile));
   }
@@ -111,10 +117,14 @@ absl::Status RegisterPresharedTokens(const std::string& state_dir, const Certifi
                    ca_pem + (issuer.ok() ? issuer->authority().certificate_pem : std::string()))
                    .value_or(std::vector<CertificateRef>()));
   std::string lines, ids;
+  for (size_t at = 0, end = 0; (end = seen.find('\n', at)) != std::string::npos; at = end + 1) {
+    const std::string entry = seen.substr(at, end + 1 - at);
+    if (IsIntactTokenList(entry)) ids += entry;
+  }
   for (const PresharedToken& token : tokens) {
     const std::string& id = token.mark().token;
     const bool was_seen = seen.find(id) != std::string::npos;
-    if (was_seen && is_whole) continue;
+    if (ids.find(id) != std::string::npos) continue;
     if (!was_seen && record.Find(kGroupTokenKind, id) == nullptr) {
       if (!issuer.ok()) continue;
       SOTTO_ASSIGN_OR_RETURN(const std::string line, PresharedTokenLine(*issuer, self, token));
@@ -123,7 +133,7 @@ absl::Status RegisterPresharedTokens(const std::string& state_dir, const Certifi
     absl::StrAppend(&ids, id, "\n");
   }
   if (!lines.empty()) SOTTO_RETURN_IF_ERROR(WriteEvicted(state_dir, lines + stored));
-  return ids.empty() ? absl::OkStatus() : directory.WriteBytes(kFile, is_whole ? seen + ids : ids);
+  return ids.empty() || ids == seen ? absl::OkStatus() : directory.WriteBytes(kFile, ids);
 }
 
 }  // namespace sotto

@@ -52,6 +52,9 @@ absl::Status RegisterPresharedTokens(const std::string& state_dir, const Certifi
                                      const std::string& ca_pem,
                                      const std::vector<PresharedToken>& tokens);
 
+// Whether the content of the file `preshared-tokens` has one hexadecimal id on each line.
+bool IsIntactTokenList(const std::string& text);
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_AGENT_ENROLL_PRESHARED_TOKEN_H_
