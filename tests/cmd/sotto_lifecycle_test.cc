@@ -17,7 +17,9 @@
 #include <thread>
 #include <vector>
 
+#include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/sotto/lifecycle/archive.h"
+#include "store/files/state_directory.h"
 #include "tests/cmd/fake_daemon.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
@@ -147,6 +149,54 @@ TEST_F(Lifecycle, ABackupIsPrivateAndReplacesOnlyABackup) {
   EXPECT_EQ(occupied.exit, 5);
   EXPECT_THAT(occupied.err, HasSubstr("sotto reset --dir"));
   EXPECT_EQ(Files("a"), before);
+}
+
+TEST_F(Lifecycle, ADamagedNodeDoesNotReplaceABackup) {
+  const StateDirectory state(Path("a/state"));
+  ASSERT_TRUE(state.Write(StateFile::kServices, "").ok());
+  ASSERT_TRUE(state.TakeInventory(1).ok());
+  const std::string good = Backup("a");
+  Write("backup", good);
+  const auto expect_refusal = [&] {
+    EXPECT_EQ(RunSotto({"backup", Path("backup"), "--dir", Path("a")}).exit, 5);
+    EXPECT_TRUE(ReadFile(Path("backup")) == good);
+    const RunResult partial = RunSotto({"backup", "-", "--dir", Path("a")});
+    EXPECT_EQ(partial.exit, 3);
+    EXPECT_THAT(partial.err, HasSubstr("STATE_FILE_DAMAGED"));
+  };
+  for (const std::string name : {"a/state/authority/ca.key", "a/state/authority/ca.crt",
+                                 "a/state/services", "a/pki/node.key"}) {
+    SCOPED_TRACE(name);
+    fs::rename(Path(name), Path("intact"));
+    if (name.starts_with("a/state/")) expect_refusal();
+    Write(name, "");
+    expect_refusal();
+    fs::rename(Path("intact"), Path(name));
+  }
+  ASSERT_TRUE(state.SetAside(StateFile::kServices).ok());
+  expect_refusal();
+}
+
+TEST_F(Lifecycle, ARestoredVoterDoesNotReportItsLeasesAsLost) {
+  const StateDirectory state(Path("a/state"));
+  ASSERT_TRUE(state.Write(StateFile::kLeases, "").ok());
+  ASSERT_TRUE(state.TakeInventory(1).ok());
+  Write("backup", Backup("a"));
+  ASSERT_EQ(Restore("b").exit, 0);
+  EXPECT_FALSE(StateDirectory(Path("b/state")).HasLost(StateFile::kLeases));
+}
+
+TEST_F(Lifecycle, ADamagedTokenListKeepsItsIntactLinesAndAnUnreadableOneStays) {
+  const std::string name = "a/state/preshared-tokens";
+  const CertificateIdentity self{"edge", CertificateRole::kNode, "a"};
+  Write(name, "0123\n?\nabcd\n45");
+  EXPECT_TRUE(RegisterPresharedTokens(Path("a/state"), self, "", {}).ok());
+  EXPECT_EQ(ReadFile(Path(name)), "0123\nabcd\n");
+  fs::remove(Path(name));
+  fs::remove(Path(name + ".corrupt"));
+  fs::create_directory(Path(name));
+  EXPECT_FALSE(RegisterPresharedTokens(Path("a/state"), self, "", {}).ok());
+  EXPECT_TRUE(fs::exists(Path(name)));
 }
 
 TEST_F(Lifecycle, ARestoreElsewhereUsesOnlyTheNewDirectoryAndKeepsSettingsFromVariables) {

@@ -15,12 +15,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/service_user.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/lifecycle/archive.h"
+#include "cmd/sotto/lifecycle/backup_damage.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "cmd/sotto/output/json_text.h"
@@ -188,7 +190,20 @@ void Report(Context& context, const BackupFlags& flags, const Config& config,
   if (!missing.empty()) context.Note("Back up separately: " + JoinWords(missing) + ".");
 }
 
-absl::Status Backup(Context& context, const BackupFlags& flags) {
+int ReportDamage(Context& context, const std::vector<std::string>& damage, bool is_written) {
+  const std::string outcome = is_written ? "the backup was written, but it is incomplete: "
+                                         : "the existing file was not replaced: ";
+  Complaint complaint{is_written ? kExitPartial : kExitRefused,
+                      codes::kStateFileDamaged,
+                      outcome + absl::StrJoin(damage, "; "),
+                      {}};
+  complaint.Add("do", "Keep your earlier backups. Repair the node, then back it up again.");
+  if (!is_written) complaint.Add("do", "To save the node as it is, choose a new file name.");
+  return context.Fail(complaint);
+}
+
+// Returns the exit code.
+absl::StatusOr<int> Backup(Context& context, const BackupFlags& flags) {
   if (flags.file.empty() || (flags.file == "-" && context.streams().out_is_terminal)) {
     return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                       "\"sotto backup\" needs a file name, or - with standard output redirected");
@@ -201,8 +216,14 @@ absl::Status Backup(Context& context, const BackupFlags& flags) {
   }
   SOTTO_ASSIGN_OR_RETURN(const LocalNode node, LoadNode(place));
   SOTTO_RETURN_IF_ERROR(CheckTarget(context, flags.dir, node.loaded.config.admin.socket));
-  SOTTO_ASSIGN_OR_RETURN(const Archive archive,
-                         Snapshot(node.loaded, place, context.TimeoutOr(30)));
+  SOTTO_ASSIGN_OR_RETURN(Archive archive, Snapshot(node.loaded, place, context.TimeoutOr(30)));
+  const std::vector<std::string> damage = FindBackupDamage(archive, node.loaded.config);
+  if (damage.empty()) {
+    // The inventory also lists files that no backup has. The restored node creates a new one.
+    archive.erase(EntryOf(StateFile::kInventory));
+  } else if (flags.file != "-" && FileExists(flags.file)) {
+    return ReportDamage(context, damage, false);
+  }
   const std::string bytes = EncodeArchive(archive);
   if (bytes.size() > kArchiveBytesMax) return InvalidBackup("it would be larger than 256 MiB");
   SOTTO_RETURN_IF_ERROR(DecodeArchive(bytes).status());
@@ -211,8 +232,9 @@ absl::Status Backup(Context& context, const BackupFlags& flags) {
   } else {
     SOTTO_RETURN_IF_ERROR(WriteBackup(flags.file, bytes));
   }
+  if (!damage.empty()) return ReportDamage(context, damage, true);
   Report(context, flags, node.loaded.config, archive);
-  return absl::OkStatus();
+  return kExitOk;
 }
 
 }  // namespace
@@ -230,8 +252,8 @@ void AddBackup(Verb& root) {
       .Text("--dir", &flags->dir, "DIR", "Back up the node that was set up with --dir DIR")
       .Example("sotto backup /var/backups/gw-1.backup", "Back up this node, as root")
       .Run([&context, flags] {
-        const absl::Status status = Backup(context, *flags);
-        return status.ok() ? kExitOk : context.Fail(status);
+        const absl::StatusOr<int> code = Backup(context, *flags);
+        return code.ok() ? *code : context.Fail(code.status());
       });
 }
 

@@ -101,30 +101,6 @@ absl::StatusOr<std::string> PemOf(const Archive& archive, const std::string& ent
   return std::string(pem->view().begin(), pem->view().end());
 }
 
-absl::Status CheckContent(const Archive& archive, const Config& config, const std::string& stage) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string ca, PemOf(archive, "pki/ca.crt"));
-  SOTTO_ASSIGN_OR_RETURN(const std::string certificate, PemOf(archive, "pki/node.crt"));
-  SOTTO_ASSIGN_OR_RETURN(std::string key, PemOf(archive, "pki/node.key"));
-  const absl::StatusOr<CredentialsRef> own = Credentials::FromPem(certificate, key);
-  WipeText(&key);
-  SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", own.status()));
-  const absl::StatusOr<CertificateIdentity> identity = (*own)->certificate()->Identity();
-  SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", identity.status()));
-  if (identity->cluster != config.node.cluster || identity->name != config.node.name) {
-    return InvalidBackup("its certificate and its configuration are for different nodes");
-  }
-  SOTTO_RETURN_IF_ERROR(Judge("pki/ca.crt", Certificate::AllFromPem(ca).status()));
-  const absl::Status state =
-      NodeState::Read(stage + "/state", config.node.cluster, config.node.name).status();
-  // sottod recovers from a damaged node.state.
-  if (ErrorCode(state) == codes::kStateOtherNode) {
-    return InvalidBackup("its state and its configuration are for different nodes");
-  }
-  const auto database = archive.find(EntryOf(StateFile::kDatabase));
-  if (database != archive.end()) return Judge(database->first, CheckSqliteImage(database->second));
-  return IsServerStore(config) ? absl::OkStatus() : InvalidBackup("its database is missing");
-}
-
 void AddFiles(const Archive& archive, const HostPlace& place, RestorePlan* plan) {
   constexpr std::string_view kState = "state/";
   for (const auto& [name, content] : archive) {
@@ -156,6 +132,31 @@ absl::StatusOr<std::string> MakeStagingDirectory(const HostPlace& place) {
 
 }  // namespace
 
+absl::Status CheckContent(const Archive& archive, const Config& config,
+                          const std::string& state_dir) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string ca, PemOf(archive, "pki/ca.crt"));
+  SOTTO_ASSIGN_OR_RETURN(const std::string certificate, PemOf(archive, "pki/node.crt"));
+  SOTTO_ASSIGN_OR_RETURN(std::string key, PemOf(archive, "pki/node.key"));
+  const absl::StatusOr<CredentialsRef> own = Credentials::FromPem(certificate, key);
+  WipeText(&key);
+  SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", own.status()));
+  const absl::StatusOr<CertificateIdentity> identity = (*own)->certificate()->Identity();
+  SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", identity.status()));
+  if (identity->cluster != config.node.cluster || identity->name != config.node.name) {
+    return InvalidBackup("its certificate and its configuration are for different nodes");
+  }
+  SOTTO_RETURN_IF_ERROR(Judge("pki/ca.crt", Certificate::AllFromPem(ca).status()));
+  const absl::Status state =
+      NodeState::Read(state_dir, config.node.cluster, config.node.name).status();
+  // sottod recovers from a damaged node.state.
+  if (ErrorCode(state) == codes::kStateOtherNode) {
+    return InvalidBackup("its state and its configuration are for different nodes");
+  }
+  const auto database = archive.find(EntryOf(StateFile::kDatabase));
+  if (database != archive.end()) return Judge(database->first, CheckSqliteImage(database->second));
+  return IsServerStore(config) ? absl::OkStatus() : InvalidBackup("its database is missing");
+}
+
 absl::StatusOr<RestorePlan> PlanRestore(const Archive& archive, const HostPlace& place) {
   std::error_code ignored;
   SOTTO_ASSIGN_OR_RETURN(const std::string stage, MakeStagingDirectory(place));
@@ -185,7 +186,7 @@ absl::StatusOr<RestorePlan> PlanRestore(const Archive& archive, const HostPlace&
           absl::StrCat("a file in conf.d that sorts after ", kRestoreDropIn, " sets ", value.key));
     }
   }
-  SOTTO_RETURN_IF_ERROR(CheckContent(archive, loaded.config, stage));
+  SOTTO_RETURN_IF_ERROR(CheckContent(archive, loaded.config, stage + "/state"));
   plan.config = std::move(loaded.config);
   AddFiles(archive, place, &plan);
   return plan;

@@ -23,6 +23,11 @@ struct RestorePlan {
   std::vector<std::string> notes;  // what differs from the backup
 };
 
+// Checks the certificates, the node's key and the database, and that `state_dir` belongs to the
+// same node. BACKUP_INVALID.
+absl::Status CheckContent(const Archive& archive, const Config& config,
+                          const std::string& state_dir);
+
 // BACKUP_INVALID.
 absl::StatusOr<RestorePlan> PlanRestore(const Archive& archive, const HostPlace& place);
 

@@ -1,0 +1,63 @@
+#include "cmd/sotto/lifecycle/backup_damage.h"
+
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/enroll/invitations.h"
+#include "cmd/agent/enroll/preshared_token.h"
+#include "cmd/config/service_user.h"
+#include "cmd/sotto/lifecycle/restore_plan.h"
+#include "crypto/pki/certificate.h"
+#include "store/files/checked_file.h"
+#include "store/files/file_info.h"
+#include "store/files/state_directory.h"
+
+namespace sotto::cli {
+namespace {
+
+bool IsIntactState(const StateDirectory& directory, StateFile file, const std::string& content) {
+  if (file == StateFile::kInvitations) return Invitations(directory.path()).List(0).ok();
+  if (file == StateFile::kPresharedTokens) return IsIntactTokenList(content);
+  // Earlier releases wrote the next two files without a checksum.
+  if (file == StateFile::kApart && content.starts_with("sotto-apart 1\n")) return true;
+  if (file == StateFile::kEvicted) {
+    absl::Status problem;
+    ReadEvicted(directory.path(), &problem);
+    return problem.ok();
+  }
+  return StripChecksum(content).has_value();
+}
+
+bool HasDamagedCa(const Archive& archive) {
+  const auto certificate = archive.find(EntryOf(StateFile::kAuthority) + "/ca.crt");
+  const auto key = archive.find(EntryOf(StateFile::kAuthority) + "/ca.key");
+  if (certificate == archive.end() && key == archive.end()) return false;
+  return certificate == archive.end() || key == archive.end() ||
+         !Credentials::FromPem(certificate->second, key->second).ok();
+}
+
+}  // namespace
+
+std::vector<std::string> FindBackupDamage(const Archive& archive, const Config& config) {
+  using Loss = StateFileInfo::Loss;
+  const ServiceUser as_service(config.node.state_dir);
+  const StateDirectory directory(config.node.state_dir);
+  std::vector<std::string> problems;
+  const absl::Status restorable = CheckContent(archive, config, directory.path());
+  if (!restorable.ok()) problems.emplace_back(restorable.message());
+  if (HasDamagedCa(archive)) {
+    problems.push_back("ca.key or ca.crt in " + directory.PathOf(StateFile::kAuthority) +
+                       " is damaged or missing (delete both if this node is no longer an issuer)");
+  }
+  for (const StateFileInfo& info : AllStateFiles()) {
+    if (info.loss < Loss::kRelearn && info.file != StateFile::kRenewed) continue;
+    const auto saved = archive.find(EntryOf(info.file));
+    if (saved == archive.end() ? directory.HasLost(info.file)
+                               : !IsIntactState(directory, info.file, saved->second)) {
+      problems.push_back(directory.PathOf(info.file) + " is damaged or missing");
+    } else if (info.loss >= Loss::kWarn && FileExists(directory.CorruptPathOf(info.file))) {
+      problems.push_back(directory.CorruptPathOf(info.file) + " marks an unresolved loss");
+    }
+  }
+  return problems;
+}
+
+}  // namespace sotto::cli
