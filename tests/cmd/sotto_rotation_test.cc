@@ -593,17 +593,6 @@ TEST_F(CurrentDaemon, NowNamesAMemberOfAnEarlierRelease) {
                                 HasSubstr("upgrade or restart gw-5")));
 }
 
-TEST_F(CurrentDaemon, ARecordedOrderOnARecoveringDatabaseIsATemporaryFailure) {
-  for (const char* code : {"KEY_ROLLBACK", "DB_READ_ONLY"}) {
-    const absl::Status status = CodedError(absl::StatusCode::kFailedPrecondition, code, "failover");
-    world_.Fail("replace", status, 2);
-    EXPECT_EQ(RunIt(world_, {.now = true}).exit, 75) << code;
-    EXPECT_EQ(RunIt(world_, {.after_eviction = true}).exit, 75) << code;
-    world_.Fail("prepare", status);
-    EXPECT_EQ(RunIt(world_, {}).exit, 5) << "a plain rotation records no order";
-  }
-}
-
 TEST_F(CurrentDaemon, NowDoesNotSucceedWithoutTheDatabase) {
   world_.store_code = "DB_REFUSED";
   const Shown shown = RunIt(world_, {.timeout_s = 2, .now = true});

@@ -316,13 +316,6 @@ void AddRemovalAdvice(const RotationRecord& record, Complaint* complaint) {
                            ShellQuote(needy[0]) + "` and then " + remove + "`");
 }
 
-// Whether the database is read-only or waits for a repair, as after a failover or a restore.
-bool IsDatabaseRecovering(const std::string& code) {
-  return code == codes::kDbReadOnly || code == codes::kDbTableMissing ||
-         code == codes::kKeyRollback || code == codes::kKeyReturns ||
-         code == codes::kKeyTableEmpty || code == codes::kKeyMissing;
-}
-
 Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint = ComplaintOf(record.status);
   // The database is down. A longer --timeout would not help.
@@ -330,9 +323,6 @@ Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& ord
   const bool is_started = record.to.generation != 0;
   const bool is_leak_recorded = record.is_leak_recorded && complaint.exit != kExitForbidden;
   if (!is_started && !is_leak_recorded && !order.after_eviction) return complaint;
-  // A recorded order is no refusal, because the members finish it.
-  const bool is_ordered = is_leak_recorded || order.after_eviction;
-  if (is_ordered && IsDatabaseRecovering(complaint.code)) complaint.exit = kExitTryAgain;
   // The code's own line describes only the failed call. The state of the rotation matters more.
   EraseLines("state", &complaint);
   complaint.Add("state", StateText(record, order));
