@@ -42,7 +42,8 @@ std::vector<Removal> Removals(const ClusterRecord& record) {
   std::vector<Removal> removals;
   for (const RecordEntry& entry : record.Entries(ClusterRecord::kRemovalKind)) {
     std::optional<Removal> removal = ParseRemoval(entry);
-    if (removal && record.evictions().UntilMs(removal->name) >= removal->until_ms) {
+    if (removal &&
+        record.evictions().UntilMs(removal->name) >= std::max<int64_t>(removal->until_ms, 1)) {
       removals.push_back(*std::move(removal));
     }
   }
