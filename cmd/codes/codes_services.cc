@@ -46,8 +46,8 @@ constexpr CodeInfo kServicePages[] = {
     {"STATE_FILE_DAMAGED", "A file in this node's state directory was damaged or missing.",
      "The node started without the file's content. It renames a damaged file to NAME.corrupt. For "
      "a missing file, it creates an empty NAME.corrupt.",
-     "If the file is unreadable, repair its owner and mode, and restart sottod. Otherwise follow "
-     "the advice in the message, then delete the .corrupt file."},
+     "If the file is unreadable, repair its owner and mode, and restart sottod. Otherwise do what "
+     "`sotto status` advises, then delete the .corrupt file."},
     {"STATE_KEY_INVALID", "The state key is invalid.",
      "A key has 1 to 128 characters: letters, digits and any of . _ : / -",
      "Choose another key, and put other text in the value."},
