@@ -228,7 +228,7 @@ class LockTest(WaitingTest):
         cluster.run(*target, "query", "load")
 
     def test_a_killed_command_is_not_released(self):
-        done = self.sotto("a", "lock", "crashed", "--ttl", "60s", "--", "sh", "-c", "kill -9 $$")
+        done = self.sotto("a", "lock", "crashed", "--ttl", "20s", "--", "sh", "-c", "kill -9 $$")
         self.assertEqual(done.returncode, 128 + signal.SIGKILL)
         self.assertIn("crashed", self.holders())
 
