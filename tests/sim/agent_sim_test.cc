@@ -134,14 +134,17 @@ TEST_F(AgentScenario, AnIssuerThatNeverSawTheEvictedHostRefusesItsName) {
 
 TEST_F(AgentScenario, AnEvictionOfAnUnknownHostStopsItsAdmission) {
   cluster_.Run(5'000);
-  const Token& token = *Invite(cluster_, first_, {.group = "web"});
-  SimAgent& agent = AgentOf(first_);
+  Token& token = *Invite(cluster_, first_, {.group = "web"});
+  first_.side = 1;
+  JoinAs(cluster_, first_, token, "web2")->is_evicted = true;
+  SimAgent& agent = AgentOf(second_);
+  ASSERT_TRUE(agent.admissions.HostKey(TokenIdOf(token.value)).ok());
   // The issuer reads the cluster key after it has checked the request, and before it signs.
   const auto evict = [&]() -> absl::StatusOr<ClusterGift> {
     EXPECT_TRUE(agent.evictor.Evict({.name = "web2", .rekey = true}).ok());
     return ClusterGift();
   };
-  Admissions admissions(&agent.env, &agent.tokens, {kCluster, first_.directory, evict});
+  Admissions admissions(&agent.env, &agent.tokens, {kCluster, second_.directory, evict});
   invite::JoinRequest request;
   request.set_version(kEnrollVersion);
   request.set_secret(std::string(token.value.secret.begin(), token.value.secret.end()));
@@ -150,7 +153,7 @@ TEST_F(AgentScenario, AnEvictionOfAnUnknownHostStopsItsAdmission) {
   absl::Status status;
   agent.Run([&] { status = admissions.Answer(request, kSession).status(); });
   EXPECT_EQ(ErrorCode(status), "NAME_TAKEN");
-  EXPECT_EQ(TryToken(cluster_, first_, token, "web2", 2), "NAME_TAKEN");
+  EXPECT_EQ(TryToken(cluster_, second_, token, "web2", 2), "NAME_TAKEN");
 }
 
 }  // namespace
