@@ -86,10 +86,10 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
     });
     for (const std::shared_ptr<Process>& server : owner_.processes_) {
       if (!server || server->boot_id_ != dial.boot_id) continue;
+      // The end owns this function, and is alive while it runs.
       Transmit(world_, end, server->node_,
-               [server, end, name = world_.name(node_), boot_id = boot_id_, dial] {
-                 server->Accept(end, name, boot_id, dial.session);
-               });
+               [server, client = std::weak_ptr(end), name = world_.name(node_), boot_id = boot_id_,
+                dial] { server->Accept(client.lock(), name, boot_id, dial.session); });
     }
   }
 
