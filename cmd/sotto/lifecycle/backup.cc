@@ -221,7 +221,8 @@ absl::StatusOr<int> Backup(Context& context, const BackupFlags& flags) {
   if (damage.empty()) {
     // The inventory also lists files that no backup has. The restored node creates a new one.
     archive.erase(EntryOf(StateFile::kInventory));
-  } else if (flags.file != "-" && FileExists(flags.file)) {
+  } else if (struct stat old{};
+             flags.file != "-" && stat(flags.file.c_str(), &old) == 0 && old.st_size > 0) {
     return ReportDamage(context, damage, false);
   }
   const std::string bytes = EncodeArchive(archive);

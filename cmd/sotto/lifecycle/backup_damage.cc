@@ -54,7 +54,8 @@ std::vector<std::string> FindBackupDamage(const Archive& archive, const Config& 
                                : !IsIntactState(directory, info.file, saved->second)) {
       problems.push_back(directory.PathOf(info.file) + " is damaged or missing");
     } else if (info.loss >= Loss::kWarn && FileExists(directory.CorruptPathOf(info.file))) {
-      problems.push_back(directory.CorruptPathOf(info.file) + " marks an unresolved loss");
+      problems.push_back(directory.CorruptPathOf(info.file) +
+                         " marks an unresolved loss (delete it after the repair)");
     }
   }
   return problems;
