@@ -451,6 +451,16 @@ void ExpectOnlyOwnRowRepaired(World& world, const Host& host, KeyId key) {
   EXPECT_EQ(Sql(host, select + ":sim'"), host.node->Rows()->active()->value);
 }
 
+TEST(SharedTable, AMistypedOwnRowCanBeDeleted) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    Sql(a, "INSERT INTO Systems VALUES ('ClusterEncryptionKey:sim', 'mistyped')");
+    Wait(world, 30);
+    Sql(a, kDeleteOwnRow);
+    Wait(world, 30);
+    EXPECT_EQ(a.node->Rows()->row, "ClusterEncryptionKey");
+  });
+}
+
 TEST(SharedTable, ALostOwnRowDoesNotOverwriteTheSharedRow) {
   Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
     Sql(a, kAddOwnRow);

@@ -14,8 +14,10 @@
 #include "cmd/agent/agent.h"
 #include "cmd/agent/enroll/enrollment_file.h"
 #include "cmd/agent/enroll/token.h"
+#include "cmd/agent/keys/key_startup.h"
 #include "gossip/base/descriptor.h"
 #include "store/files/node_state.h"
+#include "store/files/state_directory.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -138,6 +140,27 @@ TEST_F(AgentStart, ReadsItsEnrollmentFileAndDetectsDamage) {
   EXPECT_EQ(read->contacts, contacts);
   std::ofstream(dir() + "/enrollment", std::ios::app) << "name other\n";
   ExpectNotEnrolled("damaged");
+}
+
+TEST_F(AgentStart, TakesNoForeignKeyAfterTheOwnRowWasLost) {
+  options_.node.cluster = "k";
+  options_.store.url = "sqlite:" + folder_.File("shared.db");
+  std::filesystem::create_directory(dir());
+  std::filesystem::permissions(dir(), std::filesystem::perms::owner_all);
+  KeyStartup start{options_, NodeState::Open(dir(), "k", "app").value()};
+  // This leaves only the shared row, with a key that the state directory does not list.
+  const absl::StatusOr<FirstKeys> first = ReadFirstKeys(start, nullptr);
+  SOTTO_ASSERT_OK(first);
+  SOTTO_ASSERT_OK(first->database->Transact(SqlMode::kLocked, [](SqlTransaction& transaction) {
+    return transaction.Run("DELETE FROM ClusterKeys").status();
+  }));
+  SOTTO_ASSERT_OK(StateDirectory(dir()).Write(StateFile::kKeyHistory, "own-row\n"));
+  for (const bool is_read_only : {true, false}) {
+    start.is_read_only = is_read_only;
+    EXPECT_THAT(ReadFirstKeys(start, nullptr), HasCode("KEY_ROLLBACK"));
+  }
+  start.accept_rollback = true;
+  SOTTO_EXPECT_OK(ReadFirstKeys(start, nullptr));
 }
 
 }  // namespace

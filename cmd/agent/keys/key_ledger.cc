@@ -475,6 +475,11 @@ KeyLabels ReadStoredLabels(const std::string& state_dir) {
   return {};
 }
 
+bool ReadStoredOwnRow(const std::string& state_dir) {
+  const std::string body = StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or("");
+  return std::ranges::count(Split(body, '\n'), "own-row") > 0;
+}
+
 void KeyLedger::Load() {
   const std::string& folder = state_->folder();
   NoteDamage(state_->recovered());

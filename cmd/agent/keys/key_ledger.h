@@ -28,6 +28,8 @@ namespace sotto {
 
 // The labels in this state directory; none if the file is missing or damaged.
 KeyLabels ReadStoredLabels(const std::string& state_dir);
+// KeyLedger::has_own_row, as stored in this state directory.
+bool ReadStoredOwnRow(const std::string& state_dir);
 
 class KeyLedger {
  public:

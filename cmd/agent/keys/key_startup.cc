@@ -107,9 +107,20 @@ absl::StatusOr<StoredKey> KeyOfSystems(const KeyStartup& start, const FirstKeys&
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
   SystemsTable systems(keys.database);
-  if (start.is_read_only) return LoadClusterKey(systems, config.node.cluster, keys.policy);
   SOTTO_ASSIGN_OR_RETURN(StoredKey key,
-                         LoadOrCreateClusterKey(systems, config.node.cluster, keys.policy));
+                         start.is_read_only
+                             ? LoadClusterKey(systems, config.node.cluster, keys.policy)
+                             : LoadOrCreateClusterKey(systems, config.node.cluster, keys.policy));
+  const std::string& state_dir = start.state->folder();
+  if (key.row == kClusterKeyRow && !start.accept_rollback && ReadStoredOwnRow(state_dir) &&
+      !KeyLineage::Load(state_dir).Knows(key.key->id())) {
+    return CodedError(
+        absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
+        absl::StrCat("the Systems table has no row named ", ClusterKeyRowOf(config.node.cluster),
+                     ", and the key in ", key.row,
+                     " may belong to another program. The database was probably restored from an "
+                     "old backup"));
+  }
   if (key.created) {
     log({LogLevel::kInfo,
          "key_created",

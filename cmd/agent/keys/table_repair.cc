@@ -63,7 +63,12 @@ uint64_t LostGeneration(const KeyRows& rows) {
 }
 
 void TableRepair::KeepOwnRow(KeyRows* rows, KeyTable& table) {
-  if (rows->row != kClusterKeyRow) context_.ledger.NoteOwnRow();
+  // An operator can still delete a row that never held a valid key.
+  if (rows->row != kClusterKeyRow && !context_.ledger.has_own_row() &&
+      (rows->has_own_row_marker ||
+       ParseClusterKey(rows->value, table.cluster(), context_.agent->policy()).ok())) {
+    context_.ledger.NoteOwnRow();
+  }
   if (!context_.ledger.has_own_row() || !rows->moved_to.empty()) return;
   RequireOwnRow(table.cluster(), rows);
   // An empty table may be in the middle of a restore.
