@@ -145,6 +145,7 @@ TEST_F(AgentStart, ReadsItsEnrollmentFileAndDetectsDamage) {
 TEST_F(AgentStart, TakesNoForeignKeyAfterTheOwnRowWasLost) {
   options_.node.cluster = "k";
   options_.store.url = "sqlite:" + folder_.File("shared.db");
+  options_.store.create = true;
   std::filesystem::create_directory(dir());
   std::filesystem::permissions(dir(), std::filesystem::perms::owner_all);
   KeyStartup start{options_, NodeState::Open(dir(), "k", "app").value()};
