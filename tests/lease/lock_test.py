@@ -159,7 +159,7 @@ class LockTest(WaitingTest):
         self.assertEqual(done.returncode, 9)
 
     def test_a_finished_job_keeps_its_lock_and_the_loser_is_silent(self):
-        wrapper, shell = self.hold("a", "cron", "echo $$; exit 6; ", "60s",
+        wrapper, shell = self.hold("a", "cron", "echo $$; exit 6; ", "20s",
                                    ("--hold-at-least", "1h"))
         self.expect(lambda: not is_running(shell))
         done = self.sotto("b", "lock", "cron", "--no-wait", "--if-held", "9", "--", "echo", "ran")
