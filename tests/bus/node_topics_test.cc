@@ -100,7 +100,10 @@ TEST_F(NodeTopicsTest, RotationsAndRenewalsUnderLoadLoseNothing) {
   int sent = 0;
   const auto load = [&] {
     for (int i = 0; i < 200; ++i) Publish(500);
-    const auto done = [&](const absl::Status& status) { confirmed += status.ok(); };
+    const auto done = [&](const absl::Status& status) {
+      EXPECT_TRUE(status.ok()) << Describe(status);
+      confirmed += status.ok();
+    };
     EXPECT_TRUE(a_->SendAsync("b", std::to_string(sent++), seconds(30), done).ok());
   };
   for (uint8_t generation = 2; generation < 8; ++generation) {

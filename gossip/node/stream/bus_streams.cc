@@ -6,6 +6,7 @@
 #include <exception>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -19,6 +20,13 @@ namespace {
 // How often a busy stream checks that the peer's certificate has not expired.
 constexpr Duration kVerifyEvery = Duration::Seconds(1);
 constexpr Duration kReportPartialFrameEvery = Duration::Seconds(1);
+
+// The active key first.
+std::vector<KeyId> KeyIdsIn(const Keyring& ring) {
+  std::vector<KeyId> ids = {ring.sealing()->id()};
+  for (const ClusterKeyRef& key : ring.keys()) ids.push_back(key->id());
+  return ids;
+}
 
 }  // namespace
 
@@ -67,10 +75,14 @@ bool BusStreams::MayBlock() {
 
 void BusStreams::Dial(const bus::DialStream& dial) {
   streams_[dial.stream].dialed = dial.boot_id;
-  const auto report = [this, id = dial.stream](const std::exception_ptr& error,
-                                               const absl::Status& status) {
-    if (error) return Fail(id, absl::ResourceExhaustedError("out of resources"));
-    if (!status.ok()) Fail(id, status);
+  const auto report = [this, dial, keys = KeyIdsIn(sessions_.cipher.keyring())](
+                          const std::exception_ptr& error, const absl::Status& status) {
+    if (error) return Fail(dial.stream, absl::ResourceExhaustedError("out of resources"));
+    const auto it = streams_.find(dial.stream);
+    if (status.ok() || it == streams_.end()) return;
+    // A rotation can outdate the keys that the handshake has announced. That must fail no message.
+    if (!it->second.channel && keys != KeyIdsIn(sessions_.cipher.keyring())) return Dial(dial);
+    Fail(dial.stream, status);
   };
   boost::asio::co_spawn(context_.executor(), Connect(sessions_.Hold(), dial),
                         context_.IfRunning(report));
