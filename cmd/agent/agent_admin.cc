@@ -206,7 +206,8 @@ AgentStatus AgentAdmin::Status() const {
   out.view = parts_.node->View();
   out.dead_before_start = parts_.hosts->Dead();
   const int64_t now_ns = SteadyNanos();
-  out.up_s = static_cast<double>((now_ns - parts_.started_ns) / 1'000'000) / 1000;
+  const int64_t up_ms = (now_ns - parts_.started_ns) / 1'000'000;
+  out.up_s = static_cast<double>(up_ms) / 1000;
   out.unix_ms = UnixMillis();
   out.now = Instant::FromNanos(now_ns);
   out.locks = parts_.leases->Statistics();

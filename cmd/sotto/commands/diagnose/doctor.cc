@@ -222,7 +222,8 @@ class Doctor {
     if (!members.ok()) return FailureOf(members.status());
     std::vector<api::Member>& all = members->data;
     std::shuffle(all.begin(), all.end(), std::mt19937(std::random_device()()));
-    std::ranges::stable_partition(all, [](const api::Member& one) { return one.state != "dead"; });
+    std::stable_partition(all.begin(), all.end(),
+                          [](const api::Member& one) { return one.state != "dead"; });
     std::vector<std::pair<std::string, std::future<FullSegments>>> probes;
     for (const api::Member& member : all) {
       if (member.self || member.state == "left" || member.addresses.empty()) continue;
