@@ -1,6 +1,6 @@
 // One run of the agent simulator: the rotation simulator's world, with certificates and tokens.
 //
-// Each admission is a Host of its own, so several hosts can have one name. Threads: none.
+// Each admission creates a new Host, so several hosts can have one name. Threads: none.
 #ifndef SOTTO_TESTS_SIM_AGENT_CLUSTER_H_
 #define SOTTO_TESTS_SIM_AGENT_CLUSTER_H_
 

@@ -17,7 +17,7 @@
 
 namespace sotto::rotation_sim {
 
-// Thrown out of a command whose process has ended.
+// A command throws this if its simulated process has exited.
 struct ProcessEnded {};
 
 class SimEnv final : public AgentEnv {

@@ -1,6 +1,6 @@
 // Serves the connections of joining hosts: it limits them, runs TLS and logs each outcome.
 //
-// Threads: safe. A few threads of its own serve one host each, and excess hosts must retry.
+// Threads: safe. Each thread of a small pool serves one host, and excess hosts must retry.
 // Ownership: the handler is borrowed from Begin() to Stop().
 #ifndef SOTTO_CMD_AGENT_ENROLL_JOIN_SERVER_H_
 #define SOTTO_CMD_AGENT_ENROLL_JOIN_SERVER_H_
