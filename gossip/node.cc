@@ -81,6 +81,7 @@ class Node::Impl {
     if (courier_) courier_->Stop();
     if (core_) Run([this](NodeParts&) { core_->Stop(); });
     if (runner_) runner_->Stop();
+    if (core_) context().disk_runner()->Stop();
     if (log_) log_->Finish(kLogGrace);
     if (protocol_loop_) protocol_loop_->Stop();
     if (callbacks_loop_) callbacks_loop_->Stop();

@@ -147,6 +147,12 @@ struct NodeOptions {
   // The members that were alive when this node stopped. State() waits up to 10 s for them before it
   // is ready, unless a member that is ready supplies the state.
   std::vector<std::string> expected_members;
+  // Like `post_callback`, for the calls of `certificates` that write to the disk. They then run
+  // beside the callbacks, so a hung disk does not delay those. Null: they run as callbacks.
+  std::function<void(std::function<void()> work)> post_disk_work;
+  // For Agent: whether `on_agent_query` must answer this query as disk work. It is called under the
+  // node's lock, so it must neither block nor call the node. Null: never.
+  std::function<bool(const ReceivedQuery&)> agent_query_uses_disk;
 };
 
 // What the node has counted since it started.

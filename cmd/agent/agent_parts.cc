@@ -126,6 +126,8 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.courier = parts.keys->keeper()->courier();
   options.on_guest = [server = parts.join_server](int fd) { server->Receive(fd); };
   options.on_agent_query = std::bind_front(&AgentQueries::Answer, parts.queries);
+  options.agent_query_uses_disk = std::bind_front(&AgentQueries::UsesDisk, parts.queries);
+  options.post_disk_work = std::bind_front(&DiskQueue::Post, &parts.disk_queue);
   options.boot_number = parts.boot_number;
   options.persist_boot = std::bind_front(&NodeState::RaiseTo, parts.state);
   options.log = parts.log;
@@ -264,10 +266,10 @@ absl::Status AgentParts::Start(const AgentHost& host,
 
   ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
   join_server->Begin();
-  queries->Register(std::string(kRevokeTokensTopic),
-                    [this](const std::string&, const std::string& body) {
-                      return AnswerTokenRevocation(*env, *tokens, body);
-                    });
+  queries->RegisterDiskWork(std::string(kRevokeTokensTopic),
+                            [this](const std::string&, const std::string& body) {
+                              return AnswerTokenRevocation(*env, *tokens, body);
+                            });
   eviction_guard->ReconcileTokens();
   issuers->Begin(queries.get());
   if (timer_loop) timer_loop->Release();
@@ -288,6 +290,7 @@ AgentParts::~AgentParts() {
   env->Stop();
   queries->Clear();
   runner.Stop();
+  disk_queue.Step();
   hosts->Store();
   eviction_guard->Update();
   eviction_guard->Store();

@@ -21,6 +21,7 @@
 #include "cmd/agent/certs/ca_keeper.h"
 #include "cmd/agent/certs/issuer_service.h"
 #include "cmd/agent/certs/tls_identity.h"
+#include "cmd/agent/disk_queue.h"
 #include "cmd/agent/document/document_file.h"
 #include "cmd/agent/enroll/admissions.h"
 #include "cmd/agent/enroll/join_server.h"
@@ -73,6 +74,7 @@ struct AgentParts {
   // The node uses these.
   std::unique_ptr<NodeEnv> env;
   ReconcilerRunner runner;
+  DiskQueue disk_queue{&runner};
   std::shared_ptr<NodeState> state;
   std::vector<RecoverableFile> checked_files;
   std::unique_ptr<DocumentFile> document;

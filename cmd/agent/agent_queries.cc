@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/said.h"
@@ -10,21 +11,45 @@ namespace sotto {
 
 void AgentQueries::Register(std::string topic, Handler handler) {
   const MutexLock lock(mutex_);
-  handlers_[std::move(topic)] = std::move(handler);
+  routes_.emplace(std::move(topic), Route{std::move(handler), false});
+}
+
+void AgentQueries::RegisterDiskWork(std::string topic, Handler handler) {
+  const MutexLock lock(mutex_);
+  routes_.emplace(std::move(topic), Route{std::move(handler), true});
 }
 
 void AgentQueries::Clear() {
+  std::map<std::string, Route> removed;  // a handler's destructor may wait for the node
   const MutexLock lock(mutex_);
-  handlers_.clear();
+  removed.swap(routes_);
+  while (running_ > 0) finished_.wait(mutex_);
+}
+
+bool AgentQueries::UsesDisk(const ReceivedQuery& query) {
+  const MutexLock lock(mutex_);
+  const auto route = routes_.find(query.payload.substr(0, query.payload.find('\n')));
+  // A starting agent may register the topic before the query is answered.
+  return route == routes_.end() || route->second.uses_disk;
 }
 
 std::string AgentQueries::Answer(const ReceivedQuery& query) {
   const size_t end = query.payload.find('\n');
   if (end == std::string::npos) return {};
-  const MutexLock lock(mutex_);
-  const auto handler = handlers_.find(query.payload.substr(0, end));
-  if (handler == handlers_.end()) return {};
-  return handler->second(query.from, query.payload.substr(end + 1));
+  const Handler* handler = nullptr;
+  {
+    const MutexLock lock(mutex_);
+    const auto route = routes_.find(query.payload.substr(0, end));
+    if (route == routes_.end()) return {};
+    handler = &route->second.handler;
+    ++running_;
+  }
+  const absl::Cleanup finish = [this] {
+    const MutexLock lock(mutex_);
+    --running_;
+    finished_.notify_all();
+  };
+  return (*handler)(query.from, query.payload.substr(end + 1));
 }
 
 absl::StatusOr<std::map<std::string, std::string>> AskAgents(Node& node, std::string_view topic,

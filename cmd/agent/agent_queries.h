@@ -2,11 +2,12 @@
 //
 // The payload is "TOPIC\nBODY". An unknown topic gets an empty answer, and so does every such query
 // on an earlier release. Every member can read queries, and answers are signed but not secret.
-// Threads: safe. Handlers run as callbacks of the node: one at a time, and they may block briefly.
+// Threads: safe. Handlers run as callbacks of the node, or one at a time as its disk work.
 #ifndef SOTTO_CMD_AGENT_AGENT_QUERIES_H_
 #define SOTTO_CMD_AGENT_AGENT_QUERIES_H_
 
 #include <chrono>
+#include <condition_variable>
 #include <functional>
 #include <map>
 #include <stop_token>
@@ -25,15 +26,26 @@ class AgentQueries {
   // `from` is the name in the sender's certificate. Returns the answer, at most about 1,000 bytes.
   using Handler = std::function<std::string(const std::string& from, const std::string& body)>;
 
+  // A topic is registered once. The handler must be thread-safe, and must not use the disk.
   void Register(std::string topic, Handler handler);
-  // Waits for a running handler. No handler is called afterwards.
+  void RegisterDiskWork(std::string topic, Handler handler);
+  // Waits for the running handlers. No handler is called afterwards.
   void Clear();
   // For NodeOptions::on_agent_query.
   std::string Answer(const ReceivedQuery& query);
+  // For NodeOptions::agent_query_uses_disk.
+  bool UsesDisk(const ReceivedQuery& query);
 
  private:
-  Mutex mutex_;  // held while a handler runs
-  std::map<std::string, Handler> handlers_ ABSL_GUARDED_BY(mutex_);
+  struct Route {
+    Handler handler;
+    bool uses_disk = false;
+  };
+
+  Mutex mutex_;  // never held while a handler runs, because the node's thread takes it
+  std::map<std::string, Route> routes_ ABSL_GUARDED_BY(mutex_);
+  int running_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::condition_variable_any finished_;
 };
 
 // Asks the members in `names` (empty: all live members, this node included) and returns their

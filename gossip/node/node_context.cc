@@ -18,6 +18,8 @@ NodeContext::NodeContext(const NodeOptions& options, const boost::asio::any_io_e
       lock_(std::move(lock)),
       executor_(std::make_unique<boost::asio::any_io_executor>(executor)),
       runner_(std::move(runner)),
+      disk_runner_(options.post_disk_work ? std::make_shared<CallbackRunner>(options.post_disk_work)
+                                          : runner_),
       reporter_(options.log),
       cache_(std::move(trust), StatementCacheOptions(), options.shared_cache),
       protocol_(options_, std::move(self), static_cast<uint32_t>(options.join.size()), options.seed,
@@ -45,8 +47,16 @@ void NodeContext::Release(const std::vector<StatementRef>& statements) {
   if (!statements.empty()) RunActions();
 }
 
-void NodeContext::RunAsCallback(std::function<std::function<void()>()> work) const {
-  runner_->PostCall([this, owner = owner_, work = std::move(work)] {
+void NodeContext::RunAsDiskWork(Work work) const {
+  ++*disk_queue_size_;
+  RunOn(*disk_runner_, [size = disk_queue_size_, queued = std::move(work)] {
+    --*size;
+    return queued();
+  });
+}
+
+void NodeContext::RunOn(CallbackRunner& target, Work work) const {
+  target.PostCall([this, owner = owner_, work = std::move(work)] {
     // `work` may block or destroy the node, so the owner is locked only afterwards.
     std::function<void()> then = work();
     std::shared_ptr<void> held = owner.lock();

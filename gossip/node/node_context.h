@@ -9,6 +9,7 @@
 #ifndef SOTTO_GOSSIP_NODE_NODE_CONTEXT_H_
 #define SOTTO_GOSSIP_NODE_NODE_CONTEXT_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -59,6 +60,8 @@ class NodeContext {
   NodeReporter& reporter() { return reporter_; }
   NodeStats& stats() { return reporter_.stats(); }
   const std::shared_ptr<CallbackRunner>& runner() const { return runner_; }
+  // The same as runner() unless NodeOptions::post_disk_work is set.
+  const std::shared_ptr<CallbackRunner>& disk_runner() const { return disk_runner_; }
   // The strand. Each of its handlers holds lock().
   const boost::asio::any_io_executor& executor() const { return *executor_; }
   std::recursive_mutex& lock() const { return *lock_; }
@@ -96,15 +99,26 @@ class NodeContext {
 
   // Runs `work` as an application callback, without the node lock, and then the function that it
   // returns (if any) on the strand, unless the node has stopped. `work` must not use any part.
-  void RunAsCallback(std::function<std::function<void()>()> work) const;
+  using Work = std::function<std::function<void()>()>;
+  void RunAsCallback(Work work) const { RunOn(*runner_, std::move(work)); }
+  // The same on disk_runner().
+  void RunAsDiskWork(Work work) const;
+  // While this holds, drop requests that would add disk work. Their senders repeat them.
+  bool IsDiskQueueFull() const { return *disk_queue_size_ >= kDiskQueueMax; }
 
  private:
+  static constexpr int kDiskQueueMax = 64;
+
+  void RunOn(CallbackRunner& target, Work work) const;
+
   const std::string cluster_;
   const std::string name_;
   const ProtocolOptions options_;
   const std::shared_ptr<std::recursive_mutex> lock_;
   const std::unique_ptr<const boost::asio::any_io_executor> executor_;
   const std::shared_ptr<CallbackRunner> runner_;
+  const std::shared_ptr<CallbackRunner> disk_runner_;
+  const std::shared_ptr<std::atomic<int>> disk_queue_size_ = std::make_shared<std::atomic<int>>(0);
   NodeReporter reporter_;
   StatementCache cache_;
   Protocol protocol_;

@@ -112,7 +112,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       events(context, signer),
       keys(context, cipher, views, options.courier),
       trust(context, signer, keys, events, views, options, resources.tls),
-      responder(context, events, keys, trust, views, options.on_agent_query),
+      responder(context, events, keys, trust, views, options),
       joiner(context, views, options.join),
       commands(context, views),
       rtt(context, options.seed),

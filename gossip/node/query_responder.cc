@@ -29,11 +29,16 @@ std::optional<std::string> QueryResponder::AnswerOf(const ReceivedQuery& query) 
 
 std::optional<std::string> QueryResponder::AnswerAgentQuery(const ReceivedQuery& query) {
   if (!on_agent_query_) return std::string();
-  context_.RunAsCallback([this, handler = on_agent_query_, query] {
+  const auto work = [this, handler = on_agent_query_, query] {
     return [this, id = query.id, answer = handler(query)] {
       events_.Answer(id, answer).IgnoreError();  // the query may have timed out
     };
-  });
+  };
+  if (!uses_disk_ || !uses_disk_(query)) {
+    context_.RunAsCallback(work);
+  } else if (!context_.IsDiskQueueFull()) {
+    context_.RunAsDiskWork(work);
+  }
   return std::nullopt;
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "gossip/node.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/said.h"
 
@@ -25,15 +26,15 @@ class QueryResponder {
  public:
   using AgentHandler = std::function<std::string(const ReceivedQuery&)>;
 
-  // `on_agent_query` may be null.
   QueryResponder(NodeContext& context, AppEvents& events, KeyExchange& keys, TrustManager& trust,
-                 ViewPublisher& views, AgentHandler on_agent_query)
+                 ViewPublisher& views, const NodeOptions& options)
       : context_(context),
         events_(events),
         keys_(keys),
         trust_(trust),
         views_(views),
-        on_agent_query_(std::move(on_agent_query)) {}
+        on_agent_query_(options.on_agent_query),
+        uses_disk_(options.agent_query_uses_disk) {}
 
   void Perform(const DeliverQuery& action);
 
@@ -47,7 +48,8 @@ class QueryResponder {
   KeyExchange& keys_;
   TrustManager& trust_;
   ViewPublisher& views_;
-  const AgentHandler on_agent_query_;
+  const AgentHandler on_agent_query_;                          // may be null
+  const std::function<bool(const ReceivedQuery&)> uses_disk_;  // may be null
 };
 
 }  // namespace sotto

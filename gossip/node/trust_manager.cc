@@ -164,7 +164,8 @@ std::string TrustManager::AnswerCertificateQuery(const ReceivedQuery& query) {
     const Certificate& used = signer_.certificate();
     return courier_->Request(used, IsSuccessor(query.payload, used, store_->authorities()));
   }
-  context_.RunAsCallback([this, courier = courier_, certificate = query.payload,
+  if (context_.IsDiskQueueFull()) return {};
+  context_.RunAsDiskWork([this, courier = courier_, certificate = query.payload,
                           used = TlsInUse()]() -> std::function<void()> {
     std::optional<TlsMaterial> renewed = courier->Take(certificate, used);
     if (!renewed) return nullptr;
@@ -217,7 +218,7 @@ std::optional<std::string> TrustManager::AnswerRecordQuery(const ReceivedQuery& 
 
 void TrustManager::StoreRecord() {
   if (!record_writer_.BeginWrite()) return;
-  context_.RunAsCallback([this, courier = courier_, record = material_.evicted] {
+  context_.RunAsDiskWork([this, courier = courier_, record = material_.evicted] {
     return [this, status = courier->StoreRecord(record)] { OnRecordStored(status); };
   });
 }

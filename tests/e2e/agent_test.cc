@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <gmock/gmock.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -17,12 +18,30 @@
 #include <thread>
 #include <vector>
 
+#include "cmd/agent/agent_queries.h"
+#include "cmd/agent/hosts/known_hosts.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
+
+// In this process, the flush of a file hangs while its path contains this text.
+static std::atomic<const char*> hung_file{nullptr};
+static std::atomic<int> hung_flushes{0};
+
+// NOLINTNEXTLINE(readability-identifier-naming): it replaces the C library's function
+extern "C" int fsync(int fd) {
+  if (const char* const name = hung_file; name != nullptr) {
+    const std::string path = std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd));
+    if (path.find(name) != std::string::npos) {
+      ++hung_flushes;
+      hung_file.wait(name);
+    }
+  }
+  return static_cast<int>(syscall(SYS_fsync, fd));
+}
 
 namespace sotto {
 namespace {
@@ -182,6 +201,34 @@ TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
   EXPECT_NE(Key(), ToString(*second_key));
   for (int i = 0; i < 2; ++i) EXPECT_EQ(lab_->StatusText(i, "key.id"), Key());
   EXPECT_TRUE(Eventually([&] { return (*other)->is_evicted(); }));
+}
+
+TEST_F(EmbeddedAgent, AHungWriteDelaysNoCallback) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  const auto check = [&](const char* file, const std::vector<std::string>& words) {
+    SCOPED_TRACE(file);
+    hung_flushes = 0;
+    hung_file = file;
+    std::thread command([&] { Sotto(words); });
+    EXPECT_TRUE(Eventually([&] { return hung_flushes > 0; }));
+    // The query and its answer both pass through the callback thread.
+    EXPECT_TRUE(Eventually([&] {
+      const auto answers = AskAgents(agent_->node(), KnownHosts::kTopic, "", {"app"}, Seconds(5));
+      return answers.ok() && answers->contains("app");
+    }));
+    EXPECT_THAT(agent_->Problems(),
+                testing::Each(testing::Field(&HealthNote::level, testing::Ne(NoteLevel::kRed))));
+    hung_file = nullptr;
+    hung_file.notify_all();
+    command.join();
+  };
+  const std::string first_certificate = Certificate();
+  check("/.renewed.pem.", {"ca", "rotate"});
+  EXPECT_TRUE(Eventually([&] { return Certificate() != first_certificate; }));
+  check("/.evicted.", {"issuer", "add", lab_->name(1)});
+  check("/.ca.key.", {"issuer", "add", "app"});
+  EXPECT_TRUE(Eventually([&] { return agent_->Invite().ok(); }));
 }
 
 // A directory in the place of a file makes the enrollment fail after the token has been used.

@@ -39,10 +39,11 @@ std::string AnswerOf(const absl::StatusOr<std::string>& result) {
 }  // namespace
 
 void CaKeyExchange::Serve(AgentQueries* queries) {
-  queries->Register(kOfferTopic, [this](const std::string& /*from*/, const std::string& body) {
-    return AnswerOf(AnswerOffer(body));
-  });
-  queries->Register(kKeyTopic, [this](const std::string& from, const std::string& body) {
+  queries->RegisterDiskWork(kOfferTopic,
+                            [this](const std::string& /*from*/, const std::string& body) {
+                              return AnswerOf(AnswerOffer(body));
+                            });
+  queries->RegisterDiskWork(kKeyTopic, [this](const std::string& from, const std::string& body) {
     return AnswerOf(AnswerKey(from, body));
   });
 }
