@@ -257,11 +257,12 @@ bool AgentAdmin::IsRemoved(const std::string& name) const {
 std::vector<std::string> AgentAdmin::EvictedHosts() const { return parts_.roster().Evicted(); }
 
 void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
-  const std::unique_lock no_renewals = parts_.tls->Lock();
-  parts_.tls->SetPaths(reload(parts_.tls->files()));
+  parts_.tls->Reconfigure(reload);
 }
 
-absl::Status AgentAdmin::ApplyTls(const TlsFiles& files) { return parts_.tls->Apply(files); }
+absl::Status AgentAdmin::ApplyTls(const TlsFiles& files) {
+  return parts_.tls->ApplyReconfigured(files);
+}
 
 KekRingRef AgentAdmin::keks() const { return parts_.keys->keeper()->agent().policy().keks; }
 

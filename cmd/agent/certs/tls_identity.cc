@@ -25,16 +25,22 @@ TlsIdentity::~TlsIdentity() { WipeText(&files_.key_pem); }
 absl::Status TlsIdentity::Begin(AgentEnv* env) {
   env_ = env;
   keeper_->ApplyBy([this] { return UseRenewed(); });
+  const MutexLock change(change_mutex_);
   const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(summaries_, SummarizeCertificates(files_, config_.node.cluster));
   return absl::OkStatus();
 }
 
 absl::Status TlsIdentity::Reload() {
-  const std::lock_guard change(change_mutex_);
+  const MutexLock change(change_mutex_);
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
   const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
   return Apply(files);
+}
+
+void TlsIdentity::Reconfigure(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
+  const MutexLock change(change_mutex_);
+  config_.tls = reload(files_);
 }
 
 absl::Status TlsIdentity::UseRenewed() {

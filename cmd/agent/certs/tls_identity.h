@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -41,21 +40,26 @@ class TlsIdentity {
   // Never blocks.
   std::vector<CertificateSummary> Summaries() const;
 
-  // Delays renewals while the caller changes the files. The next three calls need this lock.
-  [[nodiscard]] std::unique_lock<std::mutex> Lock() { return std::unique_lock(change_mutex_); }
-  const TlsFiles& files() const { return files_; }
-  absl::Status Apply(const TlsFiles& files);
-  void SetPaths(const AgentConfig::Tls& paths) { config_.tls = paths; }
+  // Only before Begin, when no other thread can change them.
+  const TlsFiles& files() const ABSL_NO_THREAD_SAFETY_ANALYSIS { return files_; }
+
+  // Delays renewals while `reload` runs. It gets the files in use, and returns the new paths.
+  void Reconfigure(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload);
+  // Only from `reload`, which runs under the lock.
+  absl::Status ApplyReconfigured(const TlsFiles& next) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return Apply(next);
+  }
 
  private:
+  absl::Status Apply(const TlsFiles& files) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
   absl::Status UseRenewed();
 
   const std::shared_ptr<CertificateKeeper> keeper_;
   AgentEnv* env_ = nullptr;
 
-  std::mutex change_mutex_;  // guards the next two; held while the disk and the node work
-  AgentConfig config_;
-  TlsFiles files_;
+  Mutex change_mutex_;  // held while the disk and the node work
+  AgentConfig config_ ABSL_GUARDED_BY(change_mutex_);
+  TlsFiles files_ ABSL_GUARDED_BY(change_mutex_);
 
   mutable Mutex mutex_;
   std::vector<CertificateSummary> summaries_ ABSL_GUARDED_BY(mutex_);
