@@ -45,7 +45,7 @@ absl::StatusOr<std::shared_ptr<NodeState>> OpenState(const AgentConfig& config,
 // Only the host that created a cluster has the CA key before it has met another member.
 bool IsFirstNode(const AgentConfig& config, const PeerBook& peers) {
   return peers.recovered().ok() && !peers.left() && peers.Peers().empty() &&
-         access((AuthorityFolderIn(config.node.state_dir) + "/ca.key").c_str(), F_OK) == 0;
+         access(CaKeyPathIn(config.node.state_dir).c_str(), F_OK) == 0;
 }
 
 // Reads everything that the node needs from the disk and the database.

@@ -24,12 +24,21 @@ std::string AuthorityFolderIn(const std::string& state_dir) {
   return StateDirectory(state_dir).PathOf(StateFile::kAuthority);
 }
 
+std::string CaKeyPathIn(const std::string& state_dir) {
+  return AuthorityFolderIn(state_dir) + "/ca.key";
+}
+
+std::string CaCertificatePathIn(const std::string& state_dir) {
+  return AuthorityFolderIn(state_dir) + "/ca.crt";
+}
+
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority) {
   const std::string folder = AuthorityFolderIn(state_dir);
   SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
   const AuthorityLock lock(folder);
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(folder + "/ca.crt", authority.certificate_pem, 0644));
-  return AtomicWrite(folder + "/ca.key", authority.key_pem, 0600);
+  SOTTO_RETURN_IF_ERROR(
+      AtomicWrite(CaCertificatePathIn(state_dir), authority.certificate_pem, 0644));
+  return AtomicWrite(CaKeyPathIn(state_dir), authority.key_pem, 0600);
 }
 
 absl::Status SetFormerAside(const std::string& folder, const std::string& name) {
@@ -77,9 +86,9 @@ Issuer::~Issuer() { WipeText(&authority_.key_pem); }
 absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<uid_t> also_owner) {
   const std::string folder = AuthorityFolderIn(state_dir);
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes key,
-                         ReadSecretFile(folder + "/ca.key", {.also_owner = also_owner}));
+                         ReadSecretFile(CaKeyPathIn(state_dir), {.also_owner = also_owner}));
   PemPair authority;
-  SOTTO_ASSIGN_OR_RETURN(authority.certificate_pem, ReadPlainFile(folder + "/ca.crt"));
+  SOTTO_ASSIGN_OR_RETURN(authority.certificate_pem, ReadPlainFile(CaCertificatePathIn(state_dir)));
   authority.key_pem.assign(key.view().begin(), key.view().end());
   return Issuer(folder, ReadEvicted(state_dir), std::move(authority));
 }

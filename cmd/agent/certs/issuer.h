@@ -21,7 +21,10 @@
 
 namespace sotto {
 
+// StateFile::kAuthority, and the CA's two files in it.
 std::string AuthorityFolderIn(const std::string& state_dir);
+std::string CaKeyPathIn(const std::string& state_dir);
+std::string CaCertificatePathIn(const std::string& state_dir);
 
 // Makes this node an issuer, or replaces its CA. Codes of MakeFolders and AtomicWrite.
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority);

@@ -44,13 +44,13 @@ absl::Status WriteIssuerContact(const std::string& state_dir, const IssuerContac
 }
 
 bool MayHaveCaKey(const std::string& state_dir) {
-  return access((AuthorityFolderIn(state_dir) + "/ca.key").c_str(), F_OK) == 0 || errno != ENOENT;
+  return access(CaKeyPathIn(state_dir).c_str(), F_OK) == 0 || errno != ENOENT;
 }
 
 std::string CertificateFilesStamp(const std::string& state_dir) {
-  const std::string ca = AuthorityFolderIn(state_dir);
   std::string stamp;
-  for (const std::string& path : {ca + "/ca.key", ca + "/ca.crt", RenewedPairPath(state_dir)}) {
+  for (const std::string& path :
+       {CaKeyPathIn(state_dir), CaCertificatePathIn(state_dir), RenewedPairPath(state_dir)}) {
     absl::StrAppend(&stamp, FileStamp(path), ";");
   }
   return stamp;

@@ -15,7 +15,8 @@
 namespace sotto {
 
 StagedCa::StagedCa(const std::string& state_dir, CaChange change)
-    : directory_(AuthorityFolderIn(state_dir)),
+    : state_dir_(state_dir),
+      directory_(AuthorityFolderIn(state_dir)),
       path_(directory_ + (change == CaChange::kPlanned ? "/next-ca.pem" : "/emergency-ca.pem")) {}
 
 bool StagedCa::Exists() const { return access(path_.c_str(), F_OK) == 0; }
@@ -52,10 +53,10 @@ absl::Status StagedCa::Install() const {
   const absl::Cleanup wipe = [&ca] { WipeText(&ca.key_pem); };
   SOTTO_RETURN_IF_ERROR(ReadPair(&ca));
   const AuthorityLock lock(directory_);
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(directory_ + "/ca.key", ca.key_pem, 0600));
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(CaKeyPathIn(state_dir_), ca.key_pem, 0600));
   // The new CA cannot extend the old CA's revocation list. Most issuers have none.
   std::rename((directory_ + "/ca.crl").c_str(), (directory_ + "/former-ca.crl").c_str());
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(directory_ + "/ca.crt", ca.certificate_pem, 0644));
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(CaCertificatePathIn(state_dir_), ca.certificate_pem, 0644));
   Discard();
   return absl::OkStatus();
 }

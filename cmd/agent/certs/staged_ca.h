@@ -34,7 +34,7 @@ class StagedCa {
  private:
   absl::Status ReadPair(PemPair* ca) const;
 
-  const std::string directory_;
+  const std::string state_dir_, directory_;
   const std::string path_;
 };
 

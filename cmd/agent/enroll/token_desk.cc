@@ -187,9 +187,7 @@ absl::Status TokenDesk::Reconcile() {
   return absl::OkStatus();
 }
 
-std::string TokenDesk::CaKeyStamp() const {
-  return FileStamp(AuthorityFolderIn(state_dir_) + "/ca.key");
-}
+std::string TokenDesk::CaKeyStamp() const { return FileStamp(CaKeyPathIn(state_dir_)); }
 
 std::string TokenDesk::ReconcileInputs() const {
   const TrustStoreRef trust = env_.Trust();

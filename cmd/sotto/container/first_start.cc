@@ -154,7 +154,7 @@ absl::Status CheckNames(const RunFlags& flags, const ClusterAccess& access) {
 // If the file `creating-cluster` does not exist, the CA key means that a node has run here and has
 // lost its configuration.
 void WarnOfLostConfig(Context& context, const HostPlace& place) {
-  if (!FileExists(AuthorityFolderIn(place.state_dir) + "/ca.key")) return;
+  if (!FileExists(CaKeyPathIn(place.state_dir))) return;
   context.err() << Escape(
                        "warning: " + place.config +
                        " is missing, but the directory holds a node's state and the CA key. Do not "

@@ -70,7 +70,7 @@ absl::StatusOr<Host> FindHost(const Context& context, const std::string& dir) {
 
 // Empty unless this host has the CA key and no other live member is known to have it.
 std::string IssuerWarning(const Host& host) {
-  if (!FileExists(AuthorityFolderIn(host.config.node.state_dir) + "/ca.key")) return "";
+  if (!FileExists(CaKeyPathIn(host.config.node.state_dir))) return "";
   absl::StatusOr<api::Response<std::vector<api::MemberCertificate>>> certificates;
   if (host.daemon.pid != 0)
     certificates = ApiClient(host.config.admin.socket, 5).Call(api::kGetMemberCerts);

@@ -50,7 +50,7 @@ void PlanRecoveryFile(const HostPlace& place, const Config& config, ResetPlan* p
   const std::string directory = RecoveryDirectory(place);
   const std::string own_cas =
       ReadPemFile(config.tls.ca).value_or("") +
-      ReadPlainFile(AuthorityFolderIn(config.node.state_dir) + "/ca.crt").value_or("");
+      ReadPlainFile(CaCertificatePathIn(config.node.state_dir)).value_or("");
   for (const std::string& name : ListDirectory(directory).value_or(std::vector<std::string>())) {
     if (!name.ends_with(".recovery")) continue;
     const std::string path = absl::StrCat(directory, "/", name);

@@ -109,7 +109,7 @@ absl::Status Install(Context& context, const Config& config, const IssuerFlags& 
   SOTTO_RETURN_IF_ERROR(ReadAuthority(context, flags, &authority));
   SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));
   const std::string folder = AuthorityFolderIn(config.node.state_dir);
-  if (FileExists(folder + "/ca.key") && !flags.replace) {
+  if (FileExists(CaKeyPathIn(config.node.state_dir)) && !flags.replace) {
     return WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                                         folder + " already contains a CA key; nothing was changed"),
                              "do", "sotto certs ls --dir " + ShellQuote(folder)),

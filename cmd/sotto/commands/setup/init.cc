@@ -75,13 +75,14 @@ absl::Status CheckAuthorityOf(const std::string& cluster, const std::string& fol
 // Creates the issuer's CA in the state directory. A CA from an earlier attempt is kept.
 absl::Status MakeAuthority(const HostPlace& place, const std::string& cluster) {
   const std::string folder = AuthorityFolderIn(place.state_dir);
-  if (FileExists(folder + "/ca.crt")) return CheckAuthorityOf(cluster, folder);
+  if (FileExists(CaCertificatePathIn(place.state_dir))) return CheckAuthorityOf(cluster, folder);
   SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
   SOTTO_ASSIGN_OR_RETURN(PemPair pair,
                          CreateAuthority(cluster, SigningKeyKind::kP256, NowUnixMs() / 1000));
-  absl::Status written = AtomicWrite(folder + "/ca.key", pair.key_pem, 0600);
+  absl::Status written = AtomicWrite(CaKeyPathIn(place.state_dir), pair.key_pem, 0600);
   WipeText(&pair.key_pem);
-  if (written.ok()) written = AtomicWrite(folder + "/ca.crt", pair.certificate_pem, 0644);
+  if (written.ok())
+    written = AtomicWrite(CaCertificatePathIn(place.state_dir), pair.certificate_pem, 0644);
   return written;
 }
 
@@ -140,16 +141,15 @@ void RemoveUnfinishedWrites(const HostPlace& place, const InitFlags& flags) {
   RemoveFiles(UnfinishedSetupWrites(place));
   if (!flags.recovery.empty()) RemoveFiles(UnfinishedWritesOf(flags.recovery));
   if (place.keeps_config) return;  // sottod may be writing to the state directory
-  for (const char* file : {"/ca.key", "/ca.crt"}) {
-    RemoveFiles(UnfinishedWritesOf(AuthorityFolderIn(place.state_dir) + file));
-  }
+  RemoveFiles(UnfinishedWritesOf(CaKeyPathIn(place.state_dir)));
+  RemoveFiles(UnfinishedWritesOf(CaCertificatePathIn(place.state_dir)));
   RemoveFiles(UnfinishedWritesOf(StateDirectory(place.state_dir).PathOf(StateFile::kSetup)));
 }
 
 // A second CA on the database of an existing cluster would share that cluster's key.
 absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster,
                               const std::string& url, const std::string& password_file) {
-  const bool has_run_as_issuer = FileExists(AuthorityFolderIn(place.state_dir) + "/ca.crt") &&
+  const bool has_run_as_issuer = FileExists(CaCertificatePathIn(place.state_dir)) &&
                                  StateDirectory(place.state_dir).Has(StateFile::kNodeState);
   const absl::StatusOr<std::string> file = SqlitePath(url);
   if (url.empty() || has_run_as_issuer || (file.ok() && !FileExists(*file)))
@@ -222,9 +222,9 @@ std::vector<std::string> InitDifferences(const ConfiguredHost& host, const InitF
     return {"The command names cluster " + flags.cluster + "."};
   }
   // Release de741cc did not record the setup.
-  const bool is_founder = WasSetUpBy(config, RequestOf(flags)) ||
-                          (config.gossip.join.empty() &&
-                           FileExists(AuthorityFolderIn(config.node.state_dir) + "/ca.crt"));
+  const bool is_founder =
+      WasSetUpBy(config, RequestOf(flags)) ||
+      (config.gossip.join.empty() && FileExists(CaCertificatePathIn(config.node.state_dir)));
   if (!is_founder) return {"This host did not create the cluster with `sotto init`."};
   return Differences(host, RequestOf(flags));
 }
