@@ -310,13 +310,19 @@ absl::StatusOr<CertificateRef> Certificate::Native::Make(internal::X509Ptr parse
 
 CertificateRef Certificate::Compact(const CertificateRef& certificate,
                                     const std::shared_ptr<const std::string>& /*unused*/) {
+  return Native::Compact(certificate, nullptr);
+}
+
+CertificateRef Certificate::Native::Compact(const CertificateRef& certificate, CertificateRef ca) {
   const Native& native = certificate->native();
-  if (!native.x509 || native.summary.key_size == 0 || certificate->IsAuthority()) {
+  const bool is_new_signer = ca && (!native.signer || native.signer->sha256() != ca->sha256());
+  if ((!native.x509 && !is_new_signer) || native.summary.key_size == 0 ||
+      certificate->IsAuthority()) {
     return certificate;
   }
   struct Constructible : Certificate {};  // lets make_shared use the private constructor
   const std::shared_ptr<Certificate> compact = std::make_shared<Constructible>();
-  compact->native_ = std::make_unique<Native>(Native{nullptr, native.summary});
+  compact->native_ = std::make_unique<Native>(Native{nullptr, native.summary, std::move(ca)});
   compact->der_ = certificate->der_;
   compact->sha256_ = certificate->sha256_;
   compact->not_before_ = certificate->not_before_;

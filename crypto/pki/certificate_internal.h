@@ -32,15 +32,21 @@ struct Certificate::Native {
 
   // `parsed` was read from `der`. CERT_UNREADABLE: the key or the dates cannot be read.
   static absl::StatusOr<CertificateRef> Make(internal::X509Ptr parsed, std::string_view der);
+  // Certificate::Compact, which also sets `signer` unless `ca` is null.
+  static CertificateRef Compact(const CertificateRef& certificate, CertificateRef ca);
 
   // Null after Certificate::Compact. CAs and Credentials always have it; otherwise use X509Of.
   internal::X509Ptr x509;
   Summary summary{};
+  // The root CA whose signature VerifyMember has checked. Null if unknown, or if an intermediate CA
+  // signed the certificate.
+  CertificateRef signer{};
 };
 
 struct TrustStore::Native {
   internal::X509StorePtr store;
   internal::RevocationLists revoked;
+  Hash256 revoked_hash;  // of the lists' text
   // The bundle has an intermediate without the root above it, which then is where a chain ends.
   bool has_anchor_below_root = false;
 };
@@ -69,10 +75,13 @@ struct Refusal {
 };
 
 // TrustStore::Verify on OpenSSL's objects; `untrusted` may be null. `*refusal` is set on failure.
+// `*signer` is set if a root CA of `trust` has signed `leaf` directly.
 absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* leaf,
                                                STACK_OF(X509) * untrusted, CertificateRole role,
                                                int64_t now_unix_s, int64_t grace_s,
-                                               Refusal* refusal);
+                                               Refusal* refusal, CertificateRef* signer = nullptr);
+// Refuses a node that the cluster record has evicted or replaced.
+Refusal CheckEviction(const TrustStore& trust, const std::string& name, int64_t admitted_ms);
 
 // The one sotto URI of a certificate: CERT_NO_IDENTITY.
 absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509);

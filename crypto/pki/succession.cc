@@ -1,6 +1,7 @@
 #include "crypto/pki/succession.h"
 
 #include <openssl/err.h>
+#include <openssl/evp.h>
 #include <openssl/x509.h>
 
 #include <algorithm>
@@ -22,6 +23,14 @@ bool IsOlder(const Certificate& one, const Certificate& other) {
 
 CertificateRef SignerOf(const Certificate& certificate,
                         std::span<const CertificateRef> authorities) {
+  if (const CertificateRef& known = certificate.native().signer) {
+    const auto same = std::ranges::find_if(authorities, [&](const CertificateRef& ca) {
+      return EVP_PKEY_eq(X509_get0_pubkey(ca->native().x509.get()),
+                         X509_get0_pubkey(known->native().x509.get())) == 1;
+    });
+    ERR_clear_error();
+    return same == authorities.end() ? nullptr : *same;
+  }
   const internal::X509Ptr x509 = internal::X509Of(certificate);
   const auto signer = std::find_if(
       authorities.begin(), authorities.end(), [&x509](const CertificateRef& authority) {

@@ -157,21 +157,6 @@ Refusal CheckIdentity(const TrustStore& trust, CertificateRole role,
   return {};
 }
 
-Refusal CheckEviction(const TrustStore& trust, const X509* leaf,
-                      const CertificateIdentity& identity) {
-  if (identity.role != CertificateRole::kNode) return {};
-  const int64_t admitted_ms = AdmittedMsOf(leaf);
-  const int64_t until_ms = trust.evictions().UntilMs(identity.name);
-  const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
-  // cmd/agent/enroll/name_reuse.h describes this entry.
-  const RecordEntry* superseded = trust.record().Find("superseded", identity.name);
-  if (!is_evicted && (superseded == nullptr || admitted_ms > superseded->version)) return {};
-  return {CodedError(absl::StatusCode::kUnauthenticated, codes::kCertRevoked,
-                     absl::StrCat(identity.name, is_evicted ? " was evicted from the cluster"
-                                                            : " is now the name of another host")),
-          X509_V_ERR_CERT_REVOKED};
-}
-
 // One look for a chain from `leaf` to the bundle.
 X509StoreCtxPtr FindChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * untrusted,
                           Grace* grace, unsigned long flags, bool* found) {  // NOLINT(runtime/int)
@@ -258,10 +243,22 @@ X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * show
 
 }  // namespace
 
+Refusal CheckEviction(const TrustStore& trust, const std::string& name, int64_t admitted_ms) {
+  const int64_t until_ms = trust.evictions().UntilMs(name);
+  const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
+  // cmd/agent/enroll/name_reuse.h describes this entry.
+  const RecordEntry* superseded = trust.record().Find("superseded", name);
+  if (!is_evicted && (superseded == nullptr || admitted_ms > superseded->version)) return {};
+  return {CodedError(absl::StatusCode::kUnauthenticated, codes::kCertRevoked,
+                     absl::StrCat(name, is_evicted ? " was evicted from the cluster"
+                                                   : " is now the name of another host")),
+          X509_V_ERR_CERT_REVOKED};
+}
+
 absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* leaf,
                                                STACK_OF(X509) * untrusted, CertificateRole role,
                                                int64_t now_unix_s, int64_t grace_s,
-                                               Refusal* refusal) {
+                                               Refusal* refusal, CertificateRef* signer) {
   if (leaf == nullptr || (untrusted != nullptr && sk_X509_num(untrusted) > kChainMax)) {
     *refusal = {
         CodedError(absl::StatusCode::kUnauthenticated, codes::kCertUntrusted,
@@ -276,8 +273,15 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
   if (!refusal->status.ok()) return refusal->status;
   absl::StatusOr<CertificateIdentity> identity = IdentityOf(leaf);
   *refusal = CheckIdentity(trust, role, identity);
-  if (refusal->status.ok()) *refusal = CheckEviction(trust, leaf, *identity);
+  if (refusal->status.ok() && role == CertificateRole::kNode) {
+    *refusal = CheckEviction(trust, identity->name, AdmittedMsOf(leaf));
+  }
   if (!refusal->status.ok()) return refusal->status;
+  if (signer == nullptr || sk_X509_num(chain.get()) != 2) return identity;
+  for (const CertificateRef& ca : trust.authorities()) {
+    const bool is_signer = X509_cmp(ca->native().x509.get(), sk_X509_value(chain.get(), 1)) == 0;
+    if (is_signer && ca->IsSelfIssued()) *signer = ca;
+  }
   return identity;
 }
 
@@ -451,6 +455,7 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
   }
   if (!crl_pem.empty()) {
     SOTTO_RETURN_IF_ERROR(trust->native_->revoked.Read(crl_pem, trust->authorities_));
+    trust->native_->revoked_hash = Sha256(crl_pem);
   }
   // The lengths in front: the parts have one reading.
   trust->fingerprint_ = Sha256(

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <tuple>
 #include <utility>
 
+#include "crypto/pki/member_trust.h"
 #include "crypto/sha256.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
@@ -161,21 +163,25 @@ std::vector<StatementCache::Refused> StatementCache::SetTrust(TrustStoreRef trus
                                                               int64_t now_unix_s) {
   const std::shared_ptr<VerifiedStore> former = std::exchange(store_, StoreFor(trust));
   std::vector<Refused> refused;
+  std::set<Hash256> refused_hashes;
+  TrustChange change(*former->trust(), *trust, now_unix_s);
   for (const TrustedCertificate& held : former->Certificates()) {
-    absl::Status verdict;
-    if (!store_->AddCertificate(held.certificate, now_unix_s, &verdict)) {
-      refused.push_back({held.name, held.certificate->sha256(), verdict});
+    const std::optional<absl::Status> quick = change.QuickVerdict(*held.certificate, held.name);
+    absl::Status verdict = quick.value_or(absl::OkStatus());
+    if (!quick) {
+      store_->AddCertificate(held.certificate, now_unix_s, &verdict);
+    } else if (verdict.ok()) {
+      store_->Adopt(held);
     }
+    if (verdict.ok()) continue;
+    refused.push_back({held.name, held.certificate->sha256(), verdict});
+    refused_hashes.insert(held.certificate->sha256());
   }
   std::sort(refused.begin(), refused.end(), [](const Refused& a, const Refused& b) {
     return std::tie(a.name, a.certificate) < std::tie(b.name, b.certificate);
   });
-  const auto is_refused = [&refused](const Hash256& certificate) {
-    return std::any_of(refused.begin(), refused.end(),
-                       [&](const Refused& one) { return one.certificate == certificate; });
-  };
   for (const StatementRef& statement : former->Statements()) {
-    if (!is_refused(statement->certificate)) store_->Remember(statement);
+    if (!refused_hashes.contains(statement->certificate)) store_->Remember(statement);
   }
   return refused;
 }

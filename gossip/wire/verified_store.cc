@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "crypto/pki/member_trust.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/wire/statement_codec.h"
 
@@ -28,11 +29,10 @@ VerifiedStore::VerifiedStore(TrustStoreRef trust, VerifiedStoreOptions options)
 
 absl::StatusOr<TrustedCertificate> VerifiedStore::Judge(const CertificateRef& certificate,
                                                         int64_t now_unix_s) {
-  SOTTO_ASSIGN_OR_RETURN(
-      CertificateIdentity identity,
-      trust_->Verify(*certificate, {}, CertificateRole::kNode, now_unix_s, kCertificateGraceS));
+  SOTTO_ASSIGN_OR_RETURN(VerifiedMember member,
+                         VerifyMember(*trust_, certificate, now_unix_s, kCertificateGraceS));
   return TrustedCertificate{
-      Certificate::Compact(certificate), std::move(identity.name),
+      std::move(member.certificate), std::move(member.name),
       std::min(now_unix_s + kVerdictS, certificate->not_after_unix_s() + kCertificateGraceS)};
 }
 
@@ -73,9 +73,13 @@ std::optional<TrustedCertificate> VerifiedStore::AddCertificate(const Certificat
   absl::StatusOr<TrustedCertificate> trusted = Judge(certificate, now_unix_s);
   *why = trusted.status();
   if (!trusted.ok()) return std::nullopt;
-  const std::lock_guard lock(mutex_);
-  if (!certificates_.Contains(hash)) Keep(*trusted);
+  Adopt(*trusted);
   return *std::move(trusted);
+}
+
+void VerifiedStore::Adopt(const TrustedCertificate& trusted) {
+  const std::lock_guard lock(mutex_);
+  if (!certificates_.Contains(trusted.certificate->sha256())) Keep(trusted);
 }
 
 void VerifiedStore::Keep(const TrustedCertificate& trusted) {

@@ -58,6 +58,8 @@ class VerifiedStore {
   // Verifies and stores the certificate. Empty, with `*why` set, if the trust store refuses it.
   std::optional<TrustedCertificate> AddCertificate(const CertificateRef& certificate,
                                                    int64_t now_unix_s, absl::Status* why);
+  // Stores a verdict of another store that also holds under this trust store.
+  void Adopt(const TrustedCertificate& trusted);
   // Whatever its verdict's age; null if it is not held.
   CertificateRef FindCertificate(const Hash256& hash);
   bool HoldsCertificate(const Hash256& hash) const;

@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "crypto/pki/member_trust.h"
+#include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
@@ -315,6 +317,45 @@ TEST_F(StatementCacheTest, NewTrustRedoesEveryVerdict) {
   EXPECT_THAT(cache_.AddCertificate(Der(gw1_), kNow), HasCode("CERT_REVOKED"));
   EXPECT_TRUE(IsVerified(cache_.Resolve(two->bytes, kNow)));
   EXPECT_EQ(cache_.statements(), 1u);
+}
+
+TEST_F(StatementCacheTest, AChangeOfTrustVerifiesOnlyWhatItMayAffect) {
+  const TestPki next("edge-prod", kNow);
+  const std::string both = pki_.ca_pem() + next.ca_pem();
+  const auto evict = [&](const char* name) {
+    return *SignEviction(*pki_.Use(pki_.authority()), "edge-prod", name, kNow * 1'000);
+  };
+  const std::string crl = pki_.Revoke({gw1_.credentials->certificate()->SerialHex()}, kNow, kDayS);
+  const struct {
+    std::string name, cas, crl, record;
+    int64_t now;
+    bool is_quick, is_accepted;
+  } changes[] = {
+      {"a new CA", both, "", "", kNow + kDayS, true, true},
+      {"another's eviction", both, "", evict("gw-2"), kNow, true, true},
+      {"a retired CA", next.ca_pem(), "", "", kNow, true, false},
+      {"its eviction", both, "", evict("gw-1"), kNow, false, false},
+      {"its revocation", pki_.ca_pem(), crl, "", kNow, false, false},
+      {"its expiry", both, "", "", kNow + 400 * kDayS, false, false},
+  };
+  for (const auto& change : changes) {
+    SCOPED_TRACE(change.name);
+    StatementCache cache(pki_.Trust());
+    SOTTO_ASSERT_OK(cache.AddCertificate(Der(gw1_), kNow));
+    const CertificateRef held = cache.FindCertificate(HashOf(gw1_));
+    const Certificate& original = *gw1_.credentials->certificate();
+    const TrustStoreRef trust =
+        *TrustStore::Create(change.cas, change.crl, "edge-prod", 2, nullptr, change.record);
+    EXPECT_EQ(
+        TrustChange(*cache.trust(), *trust, change.now).QuickVerdict(*held, "gw-1").has_value(),
+        change.is_quick);
+    EXPECT_EQ(SignerOf(*held, trust->authorities()), SignerOf(original, trust->authorities()));
+
+    const auto refused = cache.SetTrust(trust, change.now);
+    EXPECT_EQ(cache.HoldsCertificate(HashOf(gw1_)), change.is_accepted);
+    EXPECT_EQ(refused.empty() ? absl::OkStatus() : refused[0].why,
+              trust->Verify(original, {}, CertificateRole::kNode, change.now).status());
+  }
 }
 
 TEST_F(StatementCacheTest, AListPastItsDateRefusesNobody) {
