@@ -48,6 +48,7 @@ absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
   std::stop_source all_answered;
   const auto on_answer = [&](const QueryReply& reply) {
     answers[reply.from] = reply.payload;
+    if (answers.size() < asked.size()) return;
     const auto has_answered = [&](const std::string& name) { return answers.contains(name); };
     if (std::all_of(asked.begin(), asked.end(), has_answered)) all_answered.request_stop();
   };

@@ -1,5 +1,6 @@
 #include "gossip/protocol/protocol.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "gossip/protocol/router.h"
@@ -109,9 +110,12 @@ void Protocol::HandleWallClock(Instant now, int64_t unix_s) {
 }
 
 void Protocol::HandleUntrusted(Instant now, std::span<const Hash256> certificates) {
-  router_->At(now).peers.OnUntrusted(certificates);
+  // The parts use binary search, because retiring a CA rejects one certificate for each member.
+  std::vector<Hash256> sorted(certificates.begin(), certificates.end());
+  std::sort(sorted.begin(), sorted.end());
+  router_->At(now).peers.OnUntrusted(sorted);
   router_->NotifyExtensions();
-  for (const auto& extension : router_->extensions) extension->OnUntrusted(certificates);
+  for (const auto& extension : router_->extensions) extension->OnUntrusted(sorted);
 }
 
 void Protocol::HandleRebooted(Instant now, const BootId& boot_id) {

@@ -176,8 +176,12 @@ absl::Status CaRotator::ContinueStaged() {
 }
 
 absl::Status CaRotator::SignAgain(const Credentials& ca) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRecordAgain(ca, *env_.Trust()));
-  return lines.empty() ? absl::OkStatus() : env_.MergeRecord(lines);
+  const TrustStoreRef trust = env_.Trust();
+  if (trust->record().Digest() == signed_digest_) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRecordAgain(ca, *trust));
+  if (!lines.empty()) return env_.MergeRecord(lines);
+  if (IsNewest(ca, *trust)) signed_digest_ = trust->record().Digest();
+  return absl::OkStatus();
 }
 
 absl::StatusOr<bool> CaRotator::Spread() {

@@ -62,6 +62,7 @@ class CaRotator {
   const StagedCa staged_;
   bool is_retiring_ = false;
   uint64_t stored_digest_ = 0;  // of the last record that all live members confirmed
+  uint64_t signed_digest_ = 0;  // of the last record that the newest CA had signed completely
   uint64_t spread_digest_ = 0;
   std::set<std::string> confirmed_;  // the members that have stored the record with that digest
   Instant next_round_;

@@ -9,7 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/certificate_request.h"
@@ -19,6 +21,22 @@
 #include "store/files/state_directory.h"
 
 namespace sotto {
+namespace {
+
+// The lines of the cluster record that can affect this member. Each line costs a signature check.
+std::string RecordLinesFor(const std::string& record, const std::string& name) {
+  const std::string eviction = name + " ", entry = " " + eviction;
+  std::string lines;
+  for (const absl::string_view line : absl::StrSplit(record, '\n')) {
+    if (absl::StartsWith(line, "+ca-") || absl::StartsWith(line, eviction) ||
+        absl::StrContains(line, entry)) {
+      absl::StrAppend(&lines, line, "\n");
+    }
+  }
+  return lines;
+}
+
+}  // namespace
 
 std::string AuthorityFolderIn(const std::string& state_dir) {
   return StateDirectory(state_dir).PathOf(StateFile::kAuthority);
@@ -117,7 +135,7 @@ absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
   SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,
                          Certificate::AllFromPem(authority_.certificate_pem));
   Evictions out;
-  out.Add(evicted_, member.cluster, authorities);
+  out.Add(RecordLinesFor(evicted_, member.name), member.cluster, authorities);
   admission.earliest_ms = PlanAdmissionMs(out.UntilMs(member.name), LastAdmittedMs(member.name),
                                           std::max(now_unix_ms, admission.earliest_ms));
   return SignFor(member, request, challenge, nullptr, admission, now_unix_ms / 1'000);
@@ -195,10 +213,11 @@ int64_t Issuer::LastAdmittedMs(const std::string& name) const {
 }
 
 absl::Status Issuer::Judge(const Certificate& certificate, const std::string& cluster) const {
+  const std::string name = certificate.Identity().value_or(CertificateIdentity()).name;
   const std::string revoked = ReadPlainFile(folder_ + "/ca.crl").value_or("");
-  SOTTO_ASSIGN_OR_RETURN(
-      const TrustStoreRef trust,
-      TrustStore::Create(authority_.certificate_pem, revoked, cluster, 1, nullptr, evicted_));
+  SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust,
+                         TrustStore::Create(authority_.certificate_pem, revoked, cluster, 1,
+                                            nullptr, RecordLinesFor(evicted_, name)));
   return trust->Verify(certificate, {}, CertificateRole::kNode, kAnyTime).status();
 }
 

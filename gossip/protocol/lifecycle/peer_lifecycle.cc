@@ -226,7 +226,7 @@ bool PeerLifecycle::Forget(std::string_view name) {
 void PeerLifecycle::OnUntrusted(std::span<const Hash256> certificates) {
   const auto is_rejected = [certificates](const StatementRef& statement) {
     return statement &&
-           std::ranges::find(certificates, statement->certificate) != certificates.end();
+           std::binary_search(certificates.begin(), certificates.end(), statement->certificate);
   };
   // This includes members that are dead or have left, whose datagrams would still be decrypted.
   for (const auto& member : members_.rows()) {

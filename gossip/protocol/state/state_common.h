@@ -47,8 +47,9 @@ inline bool SupportsState(const MemberEntry& member) {
   return member.alive && (member.alive->alive->capabilities & kCapabilityState) != 0;
 }
 
+// `certificates` is sorted.
 inline bool IsSignedByAny(const Statement& statement, std::span<const Hash256> certificates) {
-  return std::ranges::find(certificates, statement.certificate) != certificates.end();
+  return std::binary_search(certificates.begin(), certificates.end(), statement.certificate);
 }
 
 }  // namespace sotto
