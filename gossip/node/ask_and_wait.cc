@@ -25,12 +25,12 @@ struct Asking {
   bool is_over = false;
 };
 
+}  // namespace
+
 size_t CountLive(const NodeView& view) {
   return static_cast<size_t>(std::ranges::count_if(
       view.members, [](const MemberInfo& member) { return IsLiving(member.state); }));
 }
-
-}  // namespace
 
 bool IsLargeCluster(const NodeView& view) { return CountLive(view) > kUnpacedMembersMax; }
 

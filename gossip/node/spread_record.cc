@@ -6,9 +6,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/sha256.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
+#include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/said.h"
 
 namespace sotto {
@@ -63,6 +65,13 @@ absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
         .push_back(std::move(name));
   }
   return spread;
+}
+
+bool FetchesRecordFromSender(const std::string& member, const QueryId& query, size_t live_members) {
+  constexpr size_t kDirectFetches = 128;
+  if (live_members <= kUnpacedMembersMax) return true;
+  return PrefixOf(Sha256(absl::StrCat(member, " ", PrefixOf(query)))) % live_members <
+         kDirectFetches;
 }
 
 }  // namespace sotto

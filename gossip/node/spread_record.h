@@ -30,6 +30,10 @@ absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
                                           std::chrono::milliseconds timeout,
                                           ExtraTime extra = ExtraTime::kAwaited);
 
+// Whether `member` fetches a different record from the sender of `query`. In a large cluster about
+// 128 members do. The others sync with a random member, so the holders multiply with each query.
+bool FetchesRecordFromSender(const std::string& member, const QueryId& query, size_t live_members);
+
 }  // namespace sotto
 
 #endif  // SOTTO_GOSSIP_NODE_SPREAD_RECORD_H_

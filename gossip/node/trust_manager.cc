@@ -12,8 +12,10 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/node/app_events.h"
+#include "gossip/node/ask_and_wait.h"
 #include "gossip/node/key_exchange.h"
 #include "gossip/node/node_context.h"
+#include "gossip/node/spread_record.h"
 #include "gossip/node/statement_signer.h"
 #include "gossip/node/tls_material.h"
 #include "gossip/node/view_publisher.h"
@@ -208,7 +210,11 @@ std::optional<std::string> TrustManager::AnswerRecordQuery(const ReceivedQuery& 
   const std::string_view last = std::string_view(query.payload).substr(last_line);
   const bool is_same = last == absl::StrCat(std::string(kRecordDigestPrefix), record.Digest());
   const bool is_covered = is_same || record.Covers(query.payload);
-  if (!is_same && last.starts_with(kRecordDigestPrefix)) keys_.SeekKeys(query.from);
+  if (!is_same && last.starts_with(kRecordDigestPrefix)) {
+    const bool is_direct =
+        FetchesRecordFromSender(context_.name(), query.id, CountLive(*views_.View()));
+    keys_.SeekKeys(is_direct ? query.from : "");
+  }
   if (!is_covered) return std::string();
   if (record_writer_.is_durable()) return std::string(kEvictedAnswer);
   record_writer_.Hold(query.id);

@@ -12,6 +12,8 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/certificate_request.h"
+#include "crypto/sha256.h"
+#include "gossip/node/spread_record.h"
 #include "tests/sim/ca_cluster.h"
 
 namespace sotto::rotation_sim {
@@ -124,6 +126,21 @@ TEST(CaSim, AMemberThatIsEvictedDuringARoundIsNotRenewed) {
   cluster.Wait(10'000);
   EXPECT_EQ(issuer.LastIssued("web-2"), nullptr);
   EXPECT_NE(issuer.LastIssued("web-3"), nullptr);
+}
+
+TEST(CaSim, FewMembersOfALargeClusterFetchTheRecordFromTheIssuer) {
+  const auto direct = [](size_t size, const char* query) {
+    std::set<size_t> members;
+    for (size_t i = 0; i < size; ++i) {
+      if (FetchesRecordFromSender(absl::StrCat("web-", i), Sha256(std::string(query)), size))
+        members.insert(i);
+    }
+    return members;
+  };
+  EXPECT_EQ(direct(250, "first").size(), 250u);
+  EXPECT_GT(direct(10'000, "first").size(), 90u);
+  EXPECT_LT(direct(10'000, "first").size(), 170u);
+  EXPECT_NE(direct(10'000, "first"), direct(10'000, "second"));
 }
 
 // One real issuer among members that only answer. The limit is one hour for 10,000 members.

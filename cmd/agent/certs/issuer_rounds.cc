@@ -23,7 +23,7 @@ constexpr Duration kRoundPauseMax = Duration::Seconds(300);
 constexpr Duration kFailedRoundPause = Duration::Seconds(10);
 // A node may send 16 queries at once and then 4 a second. Renewals leave some for other work.
 constexpr int64_t kRenewalBurst = 8;
-constexpr Duration kRenewalInterval = Duration::Millis(300);
+constexpr Duration kRenewalInterval = Duration::Millis(280);
 // A round ends after this time, because its requests and its member list become stale.
 constexpr Duration kRoundMax = Duration::Seconds(300);
 // A query holds a kilobyte, and a line has at most 180 bytes.
