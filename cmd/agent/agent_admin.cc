@@ -238,7 +238,7 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   std::set<KeyId> former_keys = context.ledger.marks().With(KeyMark::kDestroyed);
   for (const auto& [generation, id] : context.agent->removed()) former_keys.insert(id);
   if (std::optional<HealthNote> lockout = FindLockout(*status, former_keys);
-      lockout && !FileExists(CaKeyPathIn(parts_.config.node.state_dir))) {
+      lockout && !parts_.issuers->has_ca_key_file()) {
     status->lasting_notes.push_back(*std::move(lockout));
   }
 }

@@ -153,6 +153,7 @@ void IssuerService::Maintain() {
   {
     const MutexLock lock(mutex_);
     has_ca_key_ = issuer.ok();
+    has_ca_key_file_ = !has_no_key;
     key_problem_ = has_no_key && !is_listed ? absl::OkStatus() : issuer.status();
     renewal_problem_ = renewed;
   }

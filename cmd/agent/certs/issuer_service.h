@@ -44,6 +44,9 @@ class IssuerService final : public Reconciler {
   bool IsDue() override;
   bool Step() override;
 
+  // As of the last step. The key may be unusable.
+  bool has_ca_key_file() const { return has_ca_key_file_; }
+
   // The next three wait for the node's strand.
   void AddNotes(std::vector<HealthNote>* notes) const;
   // Sets `ca_key` of each.
@@ -73,6 +76,7 @@ class IssuerService final : public Reconciler {
   IssuerRounds rounds_;
   CaKeyExchange exchange_;
   std::atomic<bool> has_ca_key_{false};
+  std::atomic<bool> has_ca_key_file_{false};
   std::atomic<bool> must_spread_{false};
 
   // As of the last step.
