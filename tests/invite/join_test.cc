@@ -502,14 +502,32 @@ TEST_F(JoinTest, StopWaitsOnlyForRequestsInProgress) {
 }
 
 TEST_F(JoinTest, RejectedHostsRetryUntilAllHaveJoined) {
-  const InviteToken token = Invite({.uses = 24});
+  const InviteToken token = Invite({.uses = 50});
   std::vector<std::future<absl::Status>> guests;
-  for (int i = 0; i < 24; ++i) {
+  for (int i = 0; i < 50; ++i) {
     guests.push_back(std::async(std::launch::async, [&, i] {
       return AskToJoin(token, absl::StrCat("web-", i), NewKey(), kWithin).status();
     }));
   }
   for (auto& guest : guests) SOTTO_EXPECT_OK(guest.get());
+}
+
+TEST_F(JoinTest, SlowHostsDoNotDelayAnother) {
+  const InviteToken token = Invite({.uses = 2});
+  std::promise<void> release;
+  std::atomic<bool> is_waiting{false};
+  gift_ = [&, released = release.get_future().share()] {
+    if (!is_waiting.exchange(true)) released.wait();
+    return absl::StatusOr<ClusterGift>(Gift());
+  };
+  auto slow = std::async(std::launch::async,
+                         [&] { return AskToJoin(token, "slow", NewKey(), kWithin).status(); });
+  EXPECT_TRUE(Eventually([&] { return is_waiting.load(); }));
+  const auto silent_after_handshake = Connect(token);
+  SOTTO_EXPECT_OK(silent_after_handshake);
+  SOTTO_EXPECT_OK(AskToJoin(token, "fast", NewKey(), kWithin));
+  release.set_value();
+  SOTTO_EXPECT_OK(slow.get());
 }
 
 TEST_F(JoinTest, AnIssuerThatStaysBusyIsReportedAsBusy) {
