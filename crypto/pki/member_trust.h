@@ -1,4 +1,4 @@
-// Verifies the certificates that a node keeps for all members. Each remembers the CA that signed it,
+// Verifies the certificates that a node keeps for all members. Each remembers its signing CA,
 // so SignerOf and a change of the trust store need not check 10,000 signatures again.
 //
 // Threads: VerifyMember is safe. Ownership: TrustChange borrows the new trust store.

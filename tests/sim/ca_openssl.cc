@@ -1,17 +1,19 @@
 #include "tests/sim/ca_openssl.h"
 
+#include <openssl/core_names.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 #include <openssl/x509.h>
 #include <sys/random.h>
 
+#include <array>
 #include <map>
 #include <string>
 #include <tuple>
-#include <utility>
 
 #include "crypto/openssl_internal.h"
 #include "crypto/pki/certificate_internal.h"
+#include "gossip/base/check.h"
 
 namespace sotto::rotation_sim {
 namespace {
@@ -21,9 +23,8 @@ using Byte = const unsigned char;
 struct OpenSslResults {
   std::map<std::string, internal::X509Ptr> certificates;
   std::map<std::string, internal::EvpPkeyPtr> keys;
-  // Each entry holds its key, so that no other key gets the same address.
-  std::map<std::tuple<EVP_PKEY*, std::string, std::string>, std::pair<internal::EvpPkeyPtr, int>>
-      signatures;
+  // By public key, signature and text.
+  std::map<std::tuple<std::string, std::string, std::string>, int> signatures;
 };
 
 // Never destroyed, because OpenSSL may shut down first.
@@ -80,12 +81,15 @@ EVP_PKEY* __wrap_d2i_PrivateKey(int kind, EVP_PKEY** out, Byte** in, long size) 
 int __wrap_EVP_DigestVerify(EVP_MD_CTX* context, Byte* signature, size_t signature_size, Byte* text,
                             size_t size) {
   EVP_PKEY* const key = EVP_PKEY_CTX_get0_pkey(EVP_MD_CTX_get_pkey_ctx(context));
-  auto& [held, verdict] =
-      Cached().signatures[{key, TextOf(signature, signature_size), TextOf(text, size)}];
-  if (held != nullptr) return verdict;
-  EVP_PKEY_up_ref(key);
-  held.reset(key);
-  return verdict = __real_EVP_DigestVerify(context, signature, signature_size, text, size);
+  std::array<unsigned char, 65> point{};  // a P-256 key has this size
+  size_t point_size = 0;
+  SOTTO_CHECK(EVP_PKEY_get_octet_string_param(key, OSSL_PKEY_PARAM_PUB_KEY, point.data(),
+                                              point.size(), &point_size) == 1);
+  const auto [verdict, is_new] = Cached().signatures.try_emplace(
+      {TextOf(point.data(), point_size), TextOf(signature, signature_size), TextOf(text, size)});
+  if (is_new)
+    verdict->second = __real_EVP_DigestVerify(context, signature, signature_size, text, size);
+  return verdict->second;
 }
 }
 // NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming)
