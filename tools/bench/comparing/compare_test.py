@@ -89,7 +89,7 @@ class Logs(InFolder):
         self.assertEqual(daemons.time_until([log], [{"n1"}], time.monotonic(), 0), ">0")
         with log.path.open("a") as file:
             file.write("0\ninfo member_died member=n2\n")
-        self.assertEqual((log.alive(), log.deaths), ({"n1", "n30"}, ["n2"]))
+        self.assertEqual(log.alive(), {"n1", "n30"})
         self.assertIsInstance(daemons.time_until([log], [{"n1", "n30"}], 0, 0), float)
 
 
@@ -118,9 +118,9 @@ class Page(InFolder):
         self.add("nodes", "sotto", "rss_bytes_per_node", [300e3] * 3)
         self.add("nodes", "memberlist", "rss_bytes_per_node", [400e3] * 3)
         text = self.text()
-        self.assertIn("| 0.40 s (0.30–0.90) | serf: 1.00 s | 0.40 × |", text)
-        self.assertIn("| 300 KB | memberlist: 400 KB | 0.75 × |", text)
-        self.assertIn("| – | serf: – | – |", text)
+        self.assertIn("| 0.40 s (0.30–0.90) | 1.00 s | 0.40 × |", text)
+        self.assertIn("| 300 KB | 400 KB | 0.75 × |", text)
+        self.assertIn("| Threads | – | – | – |", text)
         self.assertIn("memberlist one; serf one; sotto one.", text)
 
     def test_a_timeout_is_never_shown_as_a_time(self):
@@ -132,7 +132,7 @@ class Page(InFolder):
         self.assertIn("| sotto, shared cache | 3.00 s (3.00–over 120) |", text)
         self.assertIn("| memberlist | over 30 s |", text)
         self.assertEqual(cells.ratio_cell([3.0], [">30"]), cells.NONE)
-        self.assertIn("| over 120 s | memberlist: over 120 s | – |", text)
+        self.assertIn("| over 120 s | over 120 s | – |", text)
         found = page.problems(self.results, Plan())
         self.assertEqual(found["large", "sotto"], "reached the time limit in join_converge_s")
         self.assertNotIn(("large", "memberlist"), found)
@@ -145,14 +145,17 @@ class Page(InFolder):
         self.assertIn("The ratios therefore favour sotto", text)
         self.add("nodes", "memberlist", "join_converge_s", [2.0])
         text = self.text()
-        self.assertIn("| memberlist: 2.00 s | 1.50 × |", text)
+        self.assertIn("| 2.00 s | 1.50 × |", text)
         self.assertIn("stalled in 2 of 3 runs (70.0 s, 80.0 s)", text)
 
-    def test_a_serf_run_that_ended_early_is_reported(self):
-        self.add("daemons", "serf", "kill_all_s", [9.0, 9.0])
-        self.assertNotIn("serf reached a time limit", self.text())
-        self.add("daemons", "serf", "recovery_s", [">60"])
-        self.assertIn("serf reached a time limit in 1 of", self.text())
+    def test_the_readme_quotes_only_complete_runs_from_an_idle_machine(self):
+        self.add("mass/ten_lost", "sotto", "detected_s", [4.0, 9.0, 5.0])
+        self.add("mass/ten_lost", "serf", "detected_s", [30.0] * 3, is_busy=True)
+        self.add("mass/ten_lost", "memberlist-tuned", "detected_s", [">60"] * 3)
+        self.add("daemons", "sotto", "anonymous", [2e6] * 2)
+        page.write_readme(str(self.page), self.results, Plan())
+        self.assertIn("of 16 | 5.00 s | – | over 60 s |", self.page.read_text())
+        self.assertNotIn("memory", self.page.read_text())
 
     def test_missing_failed_and_disturbed_runs_are_marked(self):
         self.add("daemons", "sotto", "join_s", [1.0, 1.0])

@@ -1,4 +1,4 @@
-"""One run of sottod or serf as daemons: the join, idle cost, events, a partition and a kill.
+"""One run of sottod or serf as daemons: the join, idle cost and events.
 
 Membership is read from the log files. Polling the APIs would load the daemons, and serf's event
 stream delays member events by a second or more to coalesce them.
@@ -7,8 +7,10 @@ stream delays member events by a second or more to coalesce them.
 # mypy: allow-untyped-calls
 
 import contextlib
+import functools
 import os
 import pathlib
+import random
 import select
 import socket
 import subprocess
@@ -16,33 +18,20 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-from comparing import common, programs
+from comparing import common
 from comparing.common import Trouble
-from comparing.network import Network
 from comparing.peers import Api, SerfApi, SottoApi
 from comparing.plan import LIMIT_S, Plan
 from comparing.results import Figure, Run, median, over
-from comparing.session import Session
-from faulting import clusters
-from faulting.hosts import die_with_us
+from faulting import clusters, contenders
+from faulting.hosts import HostNetwork, die_with_us
 
 EVENTS = 10
 EVENT_LIMIT_S = 10
 POLL_S = 0.002
 _QUIET_S = 6  # ext4 without a journal creates files slowly for 5 s after a deletion
-KINDS: dict[str, type[clusters.Sotto] | type[clusters.Serf]] = {"sotto": clusters.Sotto,
-                                                                "serf": clusters.Serf}
-
-
-def programs_of(session: Session) -> Iterator[programs.Program]:
-    """Builds or fetches the chosen daemons, and makes faulting.clusters use them."""
-    if session.wants("sotto"):
-        clusters.Sotto.programs = programs.daemon(session.flags.programs)
-        yield programs.sotto(clusters.Sotto.programs[0])
-    if session.wants("serf"):
-        serf = programs.serf(session.say)
-        clusters.Serf.program = serf.path
-        yield serf
+_EVENT_GAP_S = (0.8, 1.0)  # closer events would share packets
+_EVENT_TAIL_S = 1  # nodes keep forwarding an event after all have received it
 
 
 class Log:
@@ -53,7 +42,6 @@ class Log:
         self.path, self._parse = path, parse
         self._offset = 0
         self._alive = {name}
-        self.deaths: list[str] = []
 
     def alive(self) -> set[str]:
         if self.path.stat().st_size > self._offset:
@@ -67,7 +55,6 @@ class Log:
                     self._alive.add(member)
                 elif kind == "dead":
                     self._alive.discard(member)
-                    self.deaths.append(member)
         return self._alive
 
 
@@ -97,7 +84,7 @@ def _high_priority() -> Iterator[None]:
 class Daemons:
     """The processes of one cluster. Call close() in the thread that called start()."""
 
-    def __init__(self, cluster: clusters.Sotto | clusters.Serf) -> None:
+    def __init__(self, cluster: contenders.Contender) -> None:
         self._cluster = cluster
         self.names: list[str] = cluster.names
         self.logs = [Log(pathlib.Path(cluster.folder, f"{name}.log"), name, cluster.parse)
@@ -150,12 +137,12 @@ def memory_bytes(pid: int, field: str) -> int:
         return next(int(line.split()[1]) * 1024 for line in file if line.startswith(f"{field}:"))
 
 
-def _idle(pids: Sequence[int], network: Network, seconds: float) -> Run:
-    cpu, received, began = cpu_seconds(pids), network.bytes(), time.monotonic()
+def _idle(pids: Sequence[int], network: HostNetwork, seconds: float) -> Run:
+    cpu, sent, began = cpu_seconds(pids), network.sent_bytes(), time.monotonic()
     time.sleep(seconds)
     node_seconds = (time.monotonic() - began) * len(pids)
     return {"idle_cpu_ms": (cpu_seconds(pids) - cpu) * 1000 / node_seconds,
-            "idle_bytes": (network.bytes() - received) / node_seconds,
+            "idle_bytes": (network.sent_bytes() - sent) / node_seconds,
             **{field.lower(): median(memory_bytes(pid, field) for pid in pids)
                for field in ("Rss", "Pss", "Anonymous")},
             "threads": median(len(os.listdir(f"/proc/{pid}/task")) for pid in pids)}
@@ -177,43 +164,24 @@ def _event(api: Api, streams: dict[socket.socket, bytearray], sender: int) -> li
     return times + [over(EVENT_LIMIT_S)] * len(waiting)
 
 
-def _events(api: Api, nodes: int) -> Run:
+def _events(api: Api, network: HostNetwork, idle_bytes: float) -> Run:
+    """`idle_bytes` is the idle traffic of a node per second, which is subtracted."""
+    nodes, events = network.count, []
     with contextlib.ExitStack() as stack:
         streams = {stack.enter_context(api.listen(node)): bytearray() for node in range(nodes)}
-        events = [_event(api, streams, sender) for sender in range(min(EVENTS, nodes))]
+        before, began = network.sent_bytes(), time.monotonic()
+        for sender in range(min(EVENTS, nodes)):
+            due = time.monotonic() + random.uniform(*_EVENT_GAP_S)
+            events.append(_event(api, streams, sender))
+            time.sleep(max(0, due - time.monotonic()))
+        time.sleep(_EVENT_TAIL_S)
+        sent = (network.sent_bytes() - before) / nodes - idle_bytes * (time.monotonic() - began)
     return {"event_one_s": median(seconds for times in events for seconds in times),
-            "event_all_s": median(times[-1] for times in events)}
+            "event_all_s": median(times[-1] for times in events),
+            "event_bytes": sent / len(events)}
 
 
-def _kill(daemons: Daemons) -> Run:
-    """This step is last, because sotto would delay the log line of the victim's second return."""
-    victim = len(daemons.names) - 1
-    name, others = daemons.names[victim], daemons.logs[:victim]
-    began = time.monotonic()
-    daemons.processes[victim].kill()
-    daemons.processes[victim].wait()
-    is_noticed = clusters.Cluster.wait(lambda: any(name not in log.alive() for log in others),
-                                       LIMIT_S)
-    run: Run = {"kill_first_s": time.monotonic() - began if is_noticed else over(LIMIT_S)}
-    run["kill_all_s"] = time_until(others, [set(daemons.names[:victim])] * victim, began)
-    return run
-
-
-def _partition(daemons: Daemons, network: Network) -> Run:
-    halves = [{name for name, other in zip(daemons.names, network.sides) if other == side}
-              for side in network.sides]
-    began = time.monotonic()
-    network.cut()
-    detected = time_until(daemons.logs, halves, began)
-    began = time.monotonic()
-    network.heal()
-    recovered = time_until(daemons.logs, [set(daemons.names)] * len(halves), began)
-    return {"partition_s": detected, "recovery_s": recovered,
-            "false_deaths": sum(name in half for log, half in zip(daemons.logs, halves)
-                                for name in log.deaths)}
-
-
-def _api(name: str, folder: str, network: Network) -> Api:
+def _api(name: str, folder: str, network: HostNetwork) -> Api:
     def connect_to_sottod(node: int) -> socket.socket:
         connection = socket.socket(socket.AF_UNIX)
         connection.settimeout(5)
@@ -222,15 +190,15 @@ def _api(name: str, folder: str, network: Network) -> Api:
 
     if name == "sotto":
         return SottoApi(connect_to_sottod)
-    return SerfApi(lambda node: network.connect(node, 7373))
+    return SerfApi(functools.partial(network.connect, port=7373))
 
 
 def measure(name: str, plan: Plan) -> Run:
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="sotto-compare."))
-        network = stack.enter_context(contextlib.closing(Network(plan.daemons)))
-        network.create()
-        cluster = KINDS[name](folder, network.addresses, network.command)
+        network = stack.enter_context(contextlib.closing(HostNetwork(plan.daemons)))
+        addresses = [network.ip(host) for host in range(plan.daemons)]
+        cluster = contenders.KINDS[name](folder, addresses, network.command)
         cluster.contacts = 1
         cluster.prepare()
         os.sync()  # otherwise the daemons' first fsync would also write the files of the setup
@@ -247,10 +215,6 @@ def measure(name: str, plan: Plan) -> Run:
         pids = [process.pid for process in daemons.processes]
         time.sleep(plan.daemon_rest_s)
         run.update(_idle(pids, network, plan.daemon_idle_s))
-        run.update(_events(api, plan.daemons))
-        run.update(_partition(daemons, network))
+        run.update(_events(api, network, float(run["idle_bytes"])))
         daemons.check()
-        if not isinstance(run["recovery_s"], str):
-            time.sleep(plan.daemon_rest_s)
-            run.update(_kill(daemons))
     return run

@@ -1,16 +1,15 @@
-"""Writes the summary and the comparisons in docs/internals/benchmarks.md from the saved results."""
+"""Writes the tables of docs/internals/benchmarks.md and README.md from the saved results."""
 
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from comparing import cells
 from comparing.common import write_section
-from comparing.plan import OPTIONAL, Plan
-from comparing.results import Figure, Results, Run, rank
-from faulting import report
+from comparing.plan import OPTIONAL, TITLES, Plan
+from comparing.results import Figure, Results, Run, median, rank
+from faulting import parts, report
 
-PEERS = {"daemons": "serf", "nodes": "memberlist", "large": "memberlist", "largest": "memberlist",
-         **dict.fromkeys(report.PARTS, "serf")}
+PEERS = {"daemons": "serf", "nodes": "memberlist", "large": "memberlist", "largest": "memberlist"}
 _MAY_BE_UNFINISHED = ("emptied_s",)  # an isolated node is slow to declare deaths, by design
 _STALL_S = 20  # a longer join of memberlist in the part "nodes" has waited for a state exchange
 
@@ -22,37 +21,34 @@ class Row(NamedTuple):
     unit: str = ""
 
 
-SUMMARY = [
+_HEADLINES = [
     Row("Private memory of a daemon", "daemons", "anonymous", "MB"),
     Row("Idle CPU of a daemon", "daemons", "idle_cpu_ms", "ms/s"),
-    Row("A user event reaches all {daemons} daemons", "daemons", "event_all_s", "s"),
-    Row("{daemons} daemons are split in halves, until each half knows", "daemons", "partition_s",
-        "s"),
-    Row("All detect a killed process, {many_hosts} nodes", "many/killed", "median_s", "s"),
-    Row("All detect a lost host, {many_hosts} nodes", "many/unplugged", "median_s", "s"),
-    Row("All detect a host that drops inbound traffic, {many_hosts} nodes", "many/deaf",
-        "median_s", "s"),
-    Row("All detect a host that refuses inbound traffic, {many_hosts} nodes", "many/refusing",
-        "median_s", "s"),
-    Row("All detect a stopped process, {many_hosts} nodes", "many/stopped", "median_s", "s"),
-    Row("{daemons} daemons start at once, until each lists all", "daemons", "join_s", "s"),
-    Row("{nodes} library nodes join, with a cache per node", "nodes", "join_converge_s", "s"),
-    Row("CPU time of that join", "nodes", "join_cpu_s", "s"),
-    Row("Resident memory of such a node", "nodes", "rss_bytes_per_node", "KB"),
+    Row("The survivors detect 10 lost hosts of 16", "mass/ten_lost", "detected_s", "s"),
+    Row("Both halves of 32 hosts detect a partition", "mass/halves", "detected_s", "s"),
+    Row("Both sides detect that 2 of 32 hosts are split off", "mass/two", "detected_s", "s"),
+    Row("All detect one lost host of {many_hosts}", "many/unplugged", "median_s", "s"),
+    Row("Longest host freeze survived (higher is better)", "freeze", "survived_s", "s"),
+    Row("Traffic per node for one user event", "daemons", "event_bytes", "B"),
+    Row("Traffic per node at 30% packet loss", "traffic/loss", "bytes", "B/s"),
 ]
 _DAEMONS = [Row(title, "daemons", field, unit) for title, field, unit in (
-    ("Resident memory (RSS)", "rss", "MB"),
+    ("Private memory", "anonymous", "MB"),
     ("Proportional memory (PSS)", "pss", "MB"),
+    ("Resident memory (RSS)", "rss", "MB"),
     ("Threads", "threads", ""),
-    ("Idle traffic, with headers", "idle_bytes", "B/s"),
+    ("Idle CPU", "idle_cpu_ms", "ms/s"),
+    ("Idle traffic", "idle_bytes", "B/s"),
+    ("Traffic per node for one user event", "event_bytes", "B"),
     ("A user event reaches the median node", "event_one_s", "s"),
-    ("The first node detects `kill -9`", "kill_first_s", "s"),
-    ("All nodes detect `kill -9`", "kill_all_s", "s"),
-    ("Recovery after the partition", "recovery_s", "s"),
-    ("False deaths, up to the end of that recovery", "false_deaths", ""))]
+    ("A user event reaches all nodes", "event_all_s", "s"),
+    ("All start at once, until each lists all", "join_s", "s"))]
 _NODES = [Row(title, "nodes", field, unit) for title, field, unit in (
+    ("Join", "join_converge_s", "s"),
+    ("CPU time of the join", "join_cpu_s", "s"),
+    ("Resident memory per node", "rss_bytes_per_node", "KB"),
     ("Idle CPU per node", "steady_cpu_ms_per_node_s", "ms/s"),
-    ("Idle traffic per node, with headers", "steady_bytes_per_node_s", "B/s"),
+    ("Idle traffic per node", "steady_bytes_per_node_s", "B/s"),
     ("Idle packets per node", "steady_packets_per_node_s", "a second"),
     ("A broadcast reaches 99% of the nodes", "broadcast_p99_s", "s"),
     ("A broadcast reaches all nodes", "broadcast_all_median_s", "s"),
@@ -70,6 +66,7 @@ def problems(results: Results, plan: Plan) -> dict[tuple[str, str], str]:
     """For each part and program: missing runs, and steps that sotto did not finish."""
     found = {}
     expected = [(part, program) for part, peer in PEERS.items() for program in ("sotto", peer)]
+    expected += [(key, name) for key, part in parts.of(plan).items() for name in part.programs]
     expected += [("frames", "sotto")]
     expected += [(part, "sotto") for part in OPTIONAL if f"{part}/sotto" in results.saved]
     for part, program in expected:
@@ -78,7 +75,7 @@ def problems(results: Results, plan: Plan) -> dict[tuple[str, str], str]:
                              if isinstance(figure, str) and field not in _MAY_BE_UNFINISHED})
         if len(runs) < plan.runs:
             found[part, program] = f"{len(runs)} of {plan.runs} runs"
-        elif unfinished and program == "sotto" and part not in OPTIONAL:
+        elif unfinished and program.startswith("sotto") and part not in OPTIONAL:
             found[part, program] = f"reached the time limit in {', '.join(unfinished)}"
     return found
 
@@ -116,9 +113,6 @@ def _warnings(results: Results, plan: Plan) -> Iterator[str]:
                   else "The ratios therefore favour sotto.")
         yield (f"- memberlist's join of {plan.nodes} nodes stalled in {len(stalled)} of {total} "
                f"runs ({times}). {effect}")
-    if cut_short := sum("kill_all_s" not in run for run in results.runs("daemons", "serf")):
-        yield (f"- serf reached a time limit in {cut_short} of its daemon runs. The later steps of "
-               "those runs are missing from its figures.")
     if plan != Plan():
         yield "- **Warning:** this is a smoke test, and too small to quote."
 
@@ -132,15 +126,8 @@ def _origins(results: Results) -> Iterator[str]:
 
 
 def summary(results: Results, plan: Plan) -> list[str]:
-    rows = []
-    for row in SUMMARY:
-        ours, theirs = _both(results, row)
-        rows.append([row.title.format(**plan._asdict()), cells.cell(ours, row.unit),
-                     f"{PEERS[row.part]}: {cells.cell(theirs, row.unit)}",
-                     cells.ratio_cell(ours, theirs)])
-    return [f"Each figure is the median of {plan.runs} runs, with the range in parentheses. Lower "
-            "is better. The ratio is sotto's median divided by the peer's.", "",
-            *cells.table(["Measure", "sotto", "Peer", "Ratio"], rows), "",
+    return [f"Each figure is the median of {plan.runs} runs, with the range in parentheses. A "
+            "ratio is sotto's median divided by the peer's.", "",
             *_warnings(results, plan), *_origins(results)]
 
 
@@ -179,7 +166,7 @@ def comparisons(results: Results, plan: Plan) -> list[str]:
     return [
         f"### {plan.daemons} daemons", "",
         f"The idle period starts {plan.daemon_rest_s} s after the join and lasts "
-        f"{plan.daemon_idle_s} s. Each run ends with one kill.", "",
+        f"{plan.daemon_idle_s} s.", "",
         *_comparison(results, _DAEMONS), "",
         f"### {plan.nodes} library nodes, with a cache per node", "",
         f"The idle period starts {plan.node_rest_s} s after the join and lasts "
@@ -202,3 +189,17 @@ def write(path: str, results: Results, plan: Plan) -> None:
                           ("faults", report.section)):
         write_section(path, f"<!-- {name}: begin -->", f"<!-- {name}: end -->",
                       section(results, plan))
+
+
+def write_readme(path: str, results: Results, plan: Plan) -> None:
+    """Writes the headline medians. A figure needs all its runs, from an idle machine."""
+    def figure(row: Row, program: str) -> str:
+        found = cells.values(results, row.part, program, row.field)
+        if len(found) < plan.runs or results.saved[f"{row.part}/{program}"]["busy"]:
+            return cells.NONE
+        return cells.cell([median(found)], row.unit)
+
+    rows = ([row.title.format(**plan._asdict()), *(figure(row, name) for name in parts.WITH_TUNED)]
+            for row in _HEADLINES if figure(row, "sotto") != cells.NONE)
+    write_section(path, "<!-- figures: begin -->", "<!-- figures: end -->",
+                  cells.table(["Measure", *(TITLES[name] for name in parts.WITH_TUNED)], rows))

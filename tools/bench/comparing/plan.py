@@ -2,9 +2,15 @@
 
 from typing import NamedTuple
 
-LIMIT_S = 60  # for the daemons' join, kill, partition and recovery
+LIMIT_S = 60  # for the daemons' join, and for the detection of a mass failure
 NETWORK_HOSTS = 6
+BATCH_HOSTS = 360  # the default of --hosts
 OPTIONAL = ("own-cache",)  # parts that run only on request, and may reach their limit
+TUNED = "memberlist-tuned"
+TOLERANT = "sotto-tolerant"
+TOLERANCE_S = 5
+TITLES = {"sotto": "sotto", "serf": "serf", TUNED: "memberlist, 500 ms probes",
+          TOLERANT: f"sotto, `gossip.outage_tolerance` of {TOLERANCE_S} s"}
 
 
 class Plan(NamedTuple):
@@ -21,12 +27,13 @@ class Plan(NamedTuple):
     own_cache_s: int = 60  # the same for sotto with a cache per node
     many_hosts: int = 20
     few_hosts: int = 5
+    traffic_hosts: int = 16
     trials: int = 8  # of each single-node fault in each run, at most one for each host
-    trials_s: int = 100  # no trial starts later than this
+    trials_s: int = 70  # no trial starts later than this
     fault_s: int = 70  # the duration of a network fault
     recovery_s: int = 65  # serf redials one failed member every 30 s
 
 
 QUICK = Plan(runs=1, daemons=6, daemon_rest_s=1, daemon_idle_s=2, nodes=12, node_rest_s=1,
              node_idle_s=2, large=20, largest=40, many_hosts=5, few_hosts=3, trials=1,
-             fault_s=15)
+             traffic_hosts=6, fault_s=15)

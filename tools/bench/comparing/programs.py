@@ -31,13 +31,13 @@ rm -r serf serf_*.deb
 _MEMBERLIST_SCRIPT = """
 library=golang-github-hashicorp-memberlist-dev
 DEBIAN_FRONTEND=noninteractive apt-get -qq install golang-go $library
-CGO_ENABLED=0 GO111MODULE=off GOPATH=/usr/share/gocode go build -o /out/program /src/main.go
+CGO_ENABLED=0 GO111MODULE=off GOPATH=/usr/share/gocode go build -o /out/program /src/SOURCE
 echo "memberlist $(dpkg-query -W -f='${Version}' $library) with $(go env GOVERSION)" > /out/version
 """
 
 
 class Program(NamedTuple):
-    name: str  # "sotto", "serf" or "memberlist"
+    name: str  # "sotto", "serf", "memberlist", or a variant such as "sotto-tolerant"
     path: str
     version: str
 
@@ -105,7 +105,7 @@ def serf(say: Callable[[str], None]) -> Program:
     return _peer("serf", _SERF_SCRIPT, b"", say)
 
 
-def memberlist(say: Callable[[str], None]) -> Program:
-    """tools/bench/memberlist/main.go, built with Debian's memberlist."""
-    return _peer("memberlist", _MEMBERLIST_SCRIPT, (_MEMBERLIST_SOURCE / "main.go").read_bytes(),
-                 say)
+def memberlist(say: Callable[[str], None], source: str = "main.go") -> Program:
+    """A program in tools/bench/memberlist, built with Debian's memberlist."""
+    return _peer("memberlist", _MEMBERLIST_SCRIPT.replace("SOURCE", source),
+                 (_MEMBERLIST_SOURCE / source).read_bytes(), say)

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from comparing import common, page, programs
-from comparing.plan import OPTIONAL, QUICK, Plan
+from comparing.plan import BATCH_HOSTS, OPTIONAL, QUICK, Plan
 from comparing.results import Results, Run, Series
 
 BUSY_SHARE = 0.2  # of all cores
@@ -43,7 +43,7 @@ class Session:
         self.is_busy = False
 
     def wants(self, program: str) -> bool:
-        return self.flags.side in (None, "sotto" if program == "sotto" else "peer")
+        return self.flags.side in (None, "sotto" if program.startswith("sotto") else "peer")
 
     def missing(self, chosen: Sequence[Series]) -> list[tuple[int, Series]]:
         """The runs to measure, with their numbers. All first runs come first."""
@@ -83,6 +83,8 @@ class Session:
             self.page.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(_PAGE, self.page)
         page.write(str(self.page), self.results, self.plan)
+        if self.page == _PAGE:
+            page.write_readme(str(programs.ROOT / "README.md"), self.results, self.plan)
 
 
 def parse(description: str, parts: Sequence[str], arguments: Sequence[str]) -> argparse.Namespace:
@@ -96,6 +98,9 @@ def parse(description: str, parts: Sequence[str], arguments: Sequence[str]) -> a
     parser.add_argument("--programs", metavar="DIR",
                         help="build nothing, and use sottod, sotto, cluster and frame from DIR. "
                         "The page attributes them to the current commit")
+    parser.add_argument("--hosts", metavar="N", type=int, default=BATCH_HOSTS,
+                        help="how many hosts tools/bench/faults runs at once (default: "
+                        "%(default)s). Lower it if a batch overloads the machine")
     parser.add_argument("--fresh", action="store_true",
                         help="discard the saved runs of the chosen parts and side")
     parser.add_argument("--render", action="store_true", help="only write the page")

@@ -16,10 +16,12 @@ from typing import Any, NamedTuple
 
 from comparing import common
 from comparing.results import Run
+from faulting import troubles
 from faulting.clusters import Cluster
 from faulting.hosts import HostNetwork
 
 SETTLE_S = 5
+START_LIMIT_S = 180
 _JOIN_BURST_S = 2  # a slower join waits for a timer, and needs no CPU
 
 Play = Callable[[Any, Any], Run]  # receives the running cluster and its HostNetwork
@@ -31,9 +33,11 @@ class Job(NamedTuple):
     play: Play
 
 
-def _start(job: Job, cleanup: contextlib.ExitStack,
-           turn: threading.Semaphore) -> tuple[Cluster, HostNetwork]:
+def _start(job: Job, cleanup: contextlib.ExitStack, turn: threading.Semaphore,
+           deadline: float) -> tuple[Cluster, HostNetwork]:
     with turn:
+        if time.monotonic() > deadline:
+            raise OSError(f"the batch took over {START_LIMIT_S} s to start. Lower --hosts.")
         folder = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="sotto-faults."))
         network = cleanup.enter_context(contextlib.closing(HostNetwork(job.hosts)))
         cluster = job.kind(folder, [network.ip(host) for host in range(job.hosts)],
@@ -41,7 +45,9 @@ def _start(job: Job, cleanup: contextlib.ExitStack,
         cleanup.callback(cluster.close)
         cluster.launch()
         cluster.wait(lambda: cluster.all_see(cluster.names), _JOIN_BURST_S)
-    cluster.await_join()
+    if not troubles.reunite(cluster):
+        cluster.check()
+        raise OSError(f"the cluster did not form in {troubles.HEAL_S_MAX} s")
     return cluster, network
 
 
@@ -54,6 +60,7 @@ def run(jobs: Sequence[Job], say: Callable[[str], None]
         ticks.append(common.cpu_ticks())
         say(phase)
 
+    deadline = time.monotonic() + START_LIMIT_S
     turn = threading.Semaphore(len(os.sched_getaffinity(0)))
     started = threading.Barrier(len(jobs), lambda: enter("measuring"))
     finished = threading.Barrier(len(jobs), lambda: enter("stopping"))
@@ -65,7 +72,7 @@ def run(jobs: Sequence[Job], say: Callable[[str], None]
         with cleanups[index]:
             try:
                 try:
-                    cluster, network = _start(jobs[index], cleanups[index], turn)
+                    cluster, network = _start(jobs[index], cleanups[index], turn, deadline)
                 finally:
                     started.wait()
                 time.sleep(SETTLE_S)

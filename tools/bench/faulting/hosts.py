@@ -5,14 +5,17 @@ names and go with the last process in them. Faults are nftables rules inside a h
 the switch if they separate hosts.
 """
 
+import concurrent.futures
 import ctypes
 import json
 import os
 import signal
+import socket
 import subprocess
 import time
 
 _PR_SET_PDEATHSIG = 1
+_CLONE_NEWNET = 0x40000000
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 
@@ -31,6 +34,7 @@ class HostNetwork:
         self.count = count
         self._resets = []
         self._cuts = []
+        self._losses = []
         self._applied = {}
         own = os.readlink("/proc/self/ns/net")
         for _ in range(count + 1):
@@ -65,6 +69,28 @@ class HostNetwork:
         """argv, to be run at `host`."""
         return ["nsenter", f"--net=/proc/{self._holders[host].pid}/ns/net", *argv]
 
+    def connect(self, host, port):
+        """A TCP connection to the host, made inside its namespace."""
+        def work():
+            with open(f"/proc/{self._holders[host].pid}/ns/net", "rb") as namespace:
+                if _LIBC.setns(namespace.fileno(), _CLONE_NEWNET):
+                    raise OSError(ctypes.get_errno(), "setns")
+            return socket.create_connection((self.ip(host), port), timeout=5)
+
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:  # setns changes only this thread
+            return thread.submit(work).result()
+
+    def sent_bytes(self):
+        """The size of all IP packets that the hosts have sent to each other, delivered or not."""
+        total = 0
+        for holder in self._holders[:self.count]:
+            with open(f"/proc/{holder.pid}/net/netstat", encoding="ascii") as file:
+                names, counts = (line.split() for line in file if line.startswith("IpExt:"))
+            with open(f"/proc/{holder.pid}/net/dev", encoding="ascii") as file:
+                loopback = next(line.split()[1] for line in file if line.split()[0] == "lo:")
+            total += int(counts[names.index("OutOctets")]) - int(loopback)
+        return total
+
     @staticmethod
     def _run(pid, argv, text=""):
         done = subprocess.run(["nsenter", f"--net=/proc/{pid}/ns/net", *argv], input=text,
@@ -88,11 +114,13 @@ class HostNetwork:
         return text + "}\n"
 
     def _rules_of_switch(self):
-        if not self._cuts:
+        rules = list(self._losses)
+        if self._cuts:
+            rules.append(f"iifname . oifname {{ {', '.join(self._cuts)} }}")
+        if not rules:
             return ""
         return ("table bridge faults {\nchain forward { type filter hook forward priority 0;\n"
-                f"ether type ip iifname . oifname {{ {', '.join(self._cuts)} }} counter drop\n"
-                "}\n}\n")
+                + "".join(f"ether type ip {rule} counter drop\n" for rule in rules) + "}\n}\n")
 
     def apply(self):
         """Loads the rules that have changed. All cuts between hosts begin at one instant."""
@@ -121,6 +149,14 @@ class HostNetwork:
             self._arriving[host].append(
                 f"iifname eth0 meta l4proto udp numgen random mod 100 < {percent}")
 
+    def lose_packets(self, percent, senders=None, receivers=None):
+        """The switch drops a share of the UDP and TCP packets. The default is all hosts."""
+        def ports(hosts):
+            return ", ".join(f'"port{host}"' for host in hosts or range(self.count))
+
+        self._losses.append(f"iifname {{ {ports(senders)} }} oifname {{ {ports(receivers)} }} "
+                            f"numgen random mod 100 < {percent}")
+
     def refuse_sends(self, host, protocols):
         """Sending fails at the sender, with EPERM. `protocols`: "udp" or "{ tcp, udp }"."""
         self._leaving[host].append(f"oifname eth0 meta l4proto {protocols}")
@@ -147,6 +183,7 @@ class HostNetwork:
     def heal(self):
         self._resets.clear()
         self._cuts.clear()
+        self._losses.clear()
         for host in range(self.count):
             self._arriving[host].clear()
             self._leaving[host].clear()

@@ -93,12 +93,17 @@ def measure(fault: Fault, plan: Plan, cluster: Any, network: Any) -> Run:
     time.sleep(plan.fault_s)
     if network.taken() == 0:
         raise OSError("the fault dropped no packet")
-    lifted = time.monotonic()
-    network.heal()
     run = figures(fault, cluster.names, cluster.events(began), began, plan.fault_s)
     if cluster.title == "serf":
         run.pop("isolated_s", None)  # serf has no such state
+    return {**run, "recovery_s": recover(plan, cluster, network)}
+
+
+def recover(plan: Plan, cluster: Any, network: Any) -> Figure:
+    """Ends the fault, and returns the seconds until all nodes list each other."""
+    lifted = time.monotonic()
+    network.heal()
     if not cluster.wait(lambda: cluster.all_see(cluster.names), plan.recovery_s, POLL_S):
-        return {**run, "recovery_s": over(plan.recovery_s)}
+        return over(plan.recovery_s)
     returns = (event.at - lifted for event in cluster.events(lifted) if event.kind == "alive")
-    return {**run, "recovery_s": max(returns, default=0)}
+    return float(max(returns, default=0))

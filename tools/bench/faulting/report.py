@@ -1,13 +1,11 @@
 """The section of docs/internals/benchmarks.md about faults."""
 
 from comparing import cells
-from comparing.plan import NETWORK_HOSTS, Plan
+from comparing.plan import NETWORK_HOSTS, TITLES, Plan
 from comparing.results import Results, rank
-from faulting import lasting, troubles
+from faulting import lasting, mass, parts, traffic, troubles
 
-PROGRAMS = ("sotto", "serf")
-PARTS = [*(f"{group}/{trouble.key}" for group in ("many", "few") for trouble in troubles.TROUBLES),
-         *(f"network/{fault.key}" for fault in lasting.FAULTS)]
+PROGRAMS = parts.DEFAULTS
 _COLUMNS = {"detected_s": "Detected", "isolated_s": "Reports ISOLATED",
             "emptied_s": "Lists all as dead", "recovery_s": "Recovery",
             "false_deaths": "False deaths", "victim_deaths": "Declared dead",
@@ -38,16 +36,53 @@ def _trouble_row(results: Results, part: str, is_harmless: bool) -> list[str]:
               for field in ("false_deaths", "trials"))]
 
 
+def _cell(results: Results, part: str, program: str, field: str) -> str:
+    unit = "s" if field.endswith("_s") else ""
+    return cells.cell(cells.values(results, part, program, field), unit)
+
+
+def _timers(results: Results, plan: Plan) -> list[str]:
+    head = [f"{plan.many_hosts} nodes", "All detect a lost host", "Longest host freeze survived"]
+    return cells.table(head, (
+        [TITLES[program], _cell(results, "many/unplugged", program, "median_s"),
+         _cell(results, "freeze", program, "survived_s")] for program in parts.ALL))
+
+
+def _mass(results: Results) -> list[str]:
+    columns = {"detected_s": "All lists are correct", "large_s": "On the large side",
+               "recovery_s": "Recovery", "false_deaths": "False deaths"}
+    return cells.table(["Fault", "Program", *columns.values()], (
+        [split.title if program == PROGRAMS[0] else "", TITLES[program],
+         *(_cell(results, f"mass/{split.key}", program, field) for field in columns)]
+        for split in mass.SPLITS for program in parts.WITH_TUNED))
+
+
+def _traffic(results: Results) -> list[str]:
+    rows = []
+    for fault in traffic.FAULTS:
+        part = f"traffic/{fault.key}"
+        rates = [cells.values(results, part, program, "bytes") for program in PROGRAMS]
+        rows.append([fault.title, *(cells.cell(rate, "B/s") for rate in rates),
+                     cells.ratio_cell(*rates),
+                     " / ".join(_cell(results, part, program, "deaths") for program in PROGRAMS)])
+    return cells.table(["Fault", *PROGRAMS, "Ratio", "Deaths, sotto / serf"], rows)
+
+
 def section(results: Results, plan: Plan) -> list[str]:
     single = [[trouble.title, str(hosts),
                *_trouble_row(results, f"{group}/{trouble.key}", trouble.seconds is not None)]
               for trouble in troubles.TROUBLES
               for group, hosts in (("few", plan.few_hosts), ("many", plan.many_hosts))]
     network = [[fault.title if program == PROGRAMS[0] else "", program,
-                *(cells.cell(cells.values(results, f"network/{fault.key}", program, field),
-                             "s" if field.endswith("_s") else "") for field in _COLUMNS)]
+                *(_cell(results, f"network/{fault.key}", program, field) for field in _COLUMNS)]
                for fault in lasting.FAULTS for program in PROGRAMS]
     return [
+        "### Mass failures", "", *_mass(results), "",
+        "### Detection time and freezes", "", *_timers(results, plan), "",
+        "### Bytes under faults", "",
+        f"The mean that each of {plan.traffic_hosts} nodes sends in the first {plan.fault_s} s of "
+        "a fault. All nodes keep running. Deaths are counted per observer.", "",
+        *_traffic(results), "",
         "### One faulty node", "",
         "The time until all other nodes have declared the node dead. A run's figure is the median "
         f"of its trials. A trial ends after {troubles.KNOWN_S_MAX} s. The last three columns show "

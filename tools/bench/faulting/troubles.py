@@ -12,6 +12,9 @@ from comparing.results import Figure, Run, median, over, rank
 
 KNOWN_S_MAX = 45
 HEAL_S_MAX = 60
+_REJOIN_S = 4
+_REJOINS_MAX = 2  # at a time; more would add load to a machine that is already behind
+WATCH_S = 4  # a node that was paused may be declared dead after it resumes
 POLL_S = 0.2  # the times come from the events, so slow polling does not change them
 
 
@@ -32,6 +35,7 @@ class Cluster(Protocol):
     def rejoin(self, node: int) -> None: ...
     def pid(self, node: int) -> int: ...
     def events(self, since: float) -> list[Event]: ...
+    def alive_at(self, observer: str) -> set[str]: ...
     def all_see(self, members: Sequence[str]) -> bool: ...
     def wait(self, condition: Callable[[], Any], limit_s: float, step_s: float) -> bool: ...
 
@@ -41,6 +45,7 @@ class Hosts(Protocol):
 
     def apply(self) -> None: ...
     def heal(self) -> None: ...
+    def partition(self, *groups: Sequence[int]) -> None: ...
     def drop_all(self, host: int, arriving: bool) -> None: ...
     def refuse_arriving(self, host: int) -> None: ...
     def plug(self, host: int, into_switch: bool) -> None: ...
@@ -108,28 +113,47 @@ TROUBLES = [
 ]
 
 
+def attempt(trouble: Trouble, cluster: Cluster, network: Hosts, node: int) -> Trial:
+    name = cluster.names[node]
+    others = [other for other in cluster.names if other != name]
+    time.sleep(random.uniform(2, 4))  # avoids being in step with any node's timers
+    began = time.monotonic()
+    trouble.begin(cluster, network, node)
+    if trouble.seconds:
+        time.sleep(trouble.seconds)
+    else:
+        cluster.wait(lambda: figures(cluster.events(began), began, name, others).known,
+                     KNOWN_S_MAX, POLL_S)
+    ended = time.monotonic()
+    trouble.end(cluster, network, node)
+    if trouble.seconds:
+        time.sleep(WATCH_S)
+    cluster.rejoin(node)
+    healed = reunite(cluster)
+    events = [event for event in cluster.events(began) if trouble.seconds or event.at < ended]
+    return figures(events, began, name, others)._replace(healed=healed)
+
+
+def reunite(cluster: Cluster) -> bool:
+    """Waits until all list all. A peer that missed a broadcast joins again, which saves 30 s."""
+    deadline = time.monotonic() + HEAL_S_MAX
+    while not cluster.wait(lambda: cluster.all_see(cluster.names), _REJOIN_S, POLL_S):
+        if time.monotonic() > deadline:
+            return False
+        lagging = [node for node, name in enumerate(cluster.names)
+                   if len(cluster.alive_at(name)) < len(cluster.names)]
+        for node in random.sample(lagging, min(len(lagging), _REJOINS_MAX)):
+            cluster.rejoin(node)
+    return True
+
+
 def play(trouble: Trouble, cluster: Cluster, network: Hosts, plan: Plan) -> list[Trial]:
     """Each trial has a new victim, because sotto delays the events of a member that flaps."""
     runs: list[Trial] = []
     deadline = time.monotonic() + plan.trials_s
-    for node, name in enumerate(cluster.names[:plan.trials]):
-        others = [other for other in cluster.names if other != name]
-        time.sleep(random.uniform(2, 4))  # avoids being in step with any node's timers
-        began = time.monotonic()
-        trouble.begin(cluster, network, node)
-        if trouble.seconds:
-            time.sleep(trouble.seconds)
-        else:
-            cluster.wait(lambda: figures(cluster.events(began), began, name, others).known,
-                         KNOWN_S_MAX, POLL_S)
-        ended = time.monotonic()
-        trouble.end(cluster, network, node)
-        cluster.rejoin(node)
-        healed = cluster.wait(lambda: cluster.all_see(cluster.names), HEAL_S_MAX, POLL_S)
-        # A node that was paused briefly may be declared dead after it resumes.
-        events = [event for event in cluster.events(began) if trouble.seconds or event.at < ended]
-        runs.append(figures(events, began, name, others)._replace(healed=healed))
-        if not healed or time.monotonic() > deadline:
+    for node in range(min(plan.trials, len(cluster.names))):
+        runs.append(attempt(trouble, cluster, network, node))
+        if not runs[-1].healed or time.monotonic() > deadline:
             break
     return runs
 
