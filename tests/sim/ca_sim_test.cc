@@ -108,6 +108,21 @@ TEST(CaSim, AHostThatLostTheNewKeyAndWasAddedUnderTheOldCaGetsTheNewKey) {
   EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
 }
 
+TEST(CaSim, TheLoserOfTwoRotationsKeepsTheWinnersKey) {
+  CaCluster cluster(1, 1, 1);
+  const std::string& directory = cluster.hosts[0].directory;
+  const PemPair loser = *CreateAuthority(kCluster, SigningKeyKind::kP256, kStartMs / 1'000);
+  const PemPair winner = *CreateAuthority(kCluster, SigningKeyKind::kP256, kStartMs / 1'000 + 1);
+  for (const CaChange change : {CaChange::kPlanned, CaChange::kCompromised}) {
+    const StagedCa staged(directory, change);
+    ASSERT_TRUE(staged.Write(loser).ok() && InstallAuthority(directory, winner).ok());
+    EXPECT_TRUE(staged.Install().ok());
+    EXPECT_FALSE(staged.Exists());
+    EXPECT_EQ(Issuer::Open(directory)->authority().key_pem,
+              (change == CaChange::kPlanned ? winner : loser).key_pem);
+  }
+}
+
 TEST(CaSim, AMemberThatIsEvictedDuringARoundIsNotRenewed) {
   CaCluster cluster(1, 1, 1);
   CaNode& node = *cluster.NodeOf("gw-0");

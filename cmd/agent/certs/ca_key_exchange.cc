@@ -5,6 +5,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_announcement.h"
+#include "cmd/agent/certs/staged_ca.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -168,8 +169,11 @@ absl::StatusOr<std::string> CaKeyExchange::AnswerKey(const std::string& from,
   const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef authority,
                          Certificate::FromPem(pair.certificate_pem));
+  // HeldCa is empty in the middle of a staged CA's installation.
+  const bool is_staged = StagedCa(context_.state_dir, CaChange::kPlanned).Exists();
   const std::string ca = CaKeyId(*authority), held = HeldCa();
-  if (!held.empty() && held != ca && !IsYoungest(*authority, trust->authorities())) {
+  const bool has_other = is_staged || (!held.empty() && held != ca);
+  if (has_other && !IsYoungest(*authority, trust->authorities())) {
     return Pending("it already has the key of a newer CA");
   }
   SOTTO_RETURN_IF_ERROR(InstallAuthority(context_.state_dir, pair));

@@ -8,16 +8,28 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "cmd/agent/certs/issuer.h"
+#include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
+namespace {
+
+constexpr char kPlannedCaFile[] = "/next-ca.pem";
+
+bool HasNewerCa(const std::string& state_dir, const Certificate& ca) {
+  const auto installed =
+      Certificate::AllFromPem(ReadPlainFile(CaCertificatePathIn(state_dir)).value_or(""));
+  return installed.ok() && !IsYoungest(ca, *installed);
+}
+
+}  // namespace
 
 StagedCa::StagedCa(const std::string& state_dir, CaChange change)
     : state_dir_(state_dir),
       directory_(AuthorityFolderIn(state_dir)),
-      path_(directory_ + (change == CaChange::kPlanned ? "/next-ca.pem" : "/emergency-ca.pem")) {}
+      path_(directory_ + (change == CaChange::kPlanned ? kPlannedCaFile : "/emergency-ca.pem")) {}
 
 bool StagedCa::Exists() const { return access(path_.c_str(), F_OK) == 0; }
 
@@ -48,11 +60,16 @@ absl::StatusOr<CredentialsRef> StagedCa::Read() const {
 }
 
 absl::Status StagedCa::Install() const {
-  SOTTO_RETURN_IF_ERROR(Read().status());
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef staged, Read());
   PemPair ca;
   const absl::Cleanup wipe = [&ca] { WipeText(&ca.key_pem); };
   SOTTO_RETURN_IF_ERROR(ReadPair(&ca));
   const AuthorityLock lock(directory_);
+  // A concurrent rotation may have won, and sent its key here, while the caller waited for members.
+  if (path_.ends_with(kPlannedCaFile) && HasNewerCa(state_dir_, *staged->certificate())) {
+    Discard();
+    return absl::OkStatus();
+  }
   SOTTO_RETURN_IF_ERROR(AtomicWrite(CaKeyPathIn(state_dir_), ca.key_pem, 0600));
   // The new CA cannot extend the old CA's revocation list. Most issuers have none.
   std::rename((directory_ + "/ca.crl").c_str(), (directory_ + "/former-ca.crl").c_str());
