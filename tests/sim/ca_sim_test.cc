@@ -123,6 +123,20 @@ TEST(CaSim, TheLoserOfTwoRotationsKeepsTheWinnersKey) {
   }
 }
 
+TEST(CaSim, AnIssuerThatLostItsKeyInAPartitionCanBeAddedAgain) {
+  for (const int64_t cut_off_ms : {100, 10'000}) {  // it looks alive, or dead
+    CaCluster cluster(1, 2, 2);
+    cluster.hosts[1].side = 1;
+    cluster.DeleteKey(cluster.hosts[1]);
+    cluster.Wait(cut_off_ms);
+    cluster.AddIssuer(cluster.hosts[0], cluster.hosts[1]);
+    cluster.Wait(20'000);
+    cluster.hosts[1].side = 0;
+    cluster.CheckFinishes();
+    EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+  }
+}
+
 TEST(CaSim, AMemberThatIsEvictedDuringARoundIsNotRenewed) {
   CaCluster cluster(1, 1, 1);
   CaNode& node = *cluster.NodeOf("gw-0");

@@ -1,6 +1,8 @@
 #include "cmd/agent/certs/ca_key_exchange.h"
 
+#include <algorithm>
 #include <chrono>
+#include <cstdint>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
@@ -54,7 +56,12 @@ bool CaKeyExchange::PauseForRetry(Instant deadline) const {
 }
 
 absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entry) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string line, Sign(issuer, entry));
+  RecordEntry next = EntryFor(entry, env_.Trust()->record());
+  // The entry must replace a withdrawal that the receiver has published beyond a partition.
+  if (entry.state == IssuerState::kSent && next.version < INT64_MAX / 2) {
+    next.version = std::max(next.version + 1, env_.UnixMs());
+  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string line, issuer.SignEntry(context_.cluster, next));
   return Store(line, env_.Now() + kRetryWithin);
 }
 

@@ -254,11 +254,10 @@ absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
     if (state && state != IssuerState::kPending) wanted.state = IssuerState::kSent;
     SOTTO_RETURN_IF_ERROR(exchange_.Record(issuer, wanted));
   }
-  const bool is_reachable = CanReceiveKey(Facts(), receiver);
-  if (is_reachable ? Transfer(issuer, receiver).ok() : state == IssuerState::kActive) {
+  if (CanReceiveKey(Facts(), receiver) && Transfer(issuer, receiver).ok()) {
     return IssuerOutcome{true, ""};
   }
-  if (is_reachable && state == IssuerState::kActive) {
+  if (state == IssuerState::kActive) {
     // The entry may be stale. This makes the daemons retry until the host confirms.
     IssuerEntry wanted = receiver;
     wanted.state = IssuerState::kSent;
