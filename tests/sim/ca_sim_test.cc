@@ -137,6 +137,17 @@ TEST(CaSim, AnIssuerThatLostItsKeyInAPartitionCanBeAddedAgain) {
   }
 }
 
+TEST(CaSim, AnAcceptedRotationSurvivesACrashAndTheLossOfTheKey) {
+  CaCluster cluster(1, 2, 1);
+  cluster.RotateCa(cluster.hosts[0]);
+  ASSERT_TRUE(cluster.Wait(5'000, [&] { return cluster.result.counts["ca_rotate"] > 0; }));
+  cluster.Crash(cluster.hosts[0]);
+  cluster.Start(cluster.hosts[0]);
+  cluster.DeleteKey(cluster.hosts[0]);
+  cluster.CheckFinishes();
+  EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+}
+
 TEST(CaSim, AMemberThatIsEvictedDuringARoundIsNotRenewed) {
   CaCluster cluster(1, 1, 1);
   CaNode& node = *cluster.NodeOf("gw-0");

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/ca_rotation.h"
@@ -34,6 +35,18 @@ bool HaveSameSteps(const CaStatus& a, const CaStatus& b) {
   return a.phase == b.phase &&
          std::equal(a.hosts.begin(), a.hosts.end(), b.hosts.begin(), b.hosts.end(),
                     [](auto& x, auto& y) { return x.name == y.name && x.step == y.step; });
+}
+
+// Until the record with the new CA is stored, only the staged key shows that a rotation has begun.
+// If the write fails or hangs, the next step still continues from that key.
+void AwaitStoredCa(const CertContext& context, const std::string& fingerprint) {
+  AgentEnv& env = *context.env;
+  const std::string line = env.Trust()->record().LineOf("ca-new", fingerprint);
+  const Instant end = env.Now() + Duration::Seconds(2);
+  while (ReadEvicted(context.state_dir).find(line) == std::string::npos) {
+    if (!env.View()->record_status.ok() || env.Now() >= end) return;
+    if (!env.Sleep(std::chrono::milliseconds(10))) return;
+  }
 }
 
 }  // namespace
@@ -275,20 +288,23 @@ absl::StatusOr<CaRecovery> CaKeeper::Prepare(bool is_compromised) {
 }
 
 absl::Status CaKeeper::Rotate(const CaRotateOrder& order) {
-  const MutexLock work(work_mutex_);
-  const CaHosts hosts = Hosts();
-  for (const std::string& name : order.lock_out) {
-    if (hosts.contains(name)) continue;
-    return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
-                      "no known host is named " + name + ", so nothing was changed");
+  absl::Status locked_out;
+  {
+    const MutexLock work(work_mutex_);
+    const CaHosts hosts = Hosts();
+    for (const std::string& name : order.lock_out) {
+      if (hosts.contains(name)) continue;
+      return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
+                        "no known host is named " + name + ", so nothing was changed");
+    }
+    if (!order.fingerprint.empty() && FindCa(*env_.Trust(), order.fingerprint) == nullptr) {
+      SOTTO_RETURN_IF_ERROR(Commit(order.fingerprint, hosts));
+    }
+    if (IsRotatingCa(*env_.Trust())) locked_out = rotator_.LockOut(order.lock_out);
+    Publish(hosts);
+    hurry_until_ = env_.Now() + kHurryFor;
   }
-  if (!order.fingerprint.empty() && FindCa(*env_.Trust(), order.fingerprint) == nullptr) {
-    SOTTO_RETURN_IF_ERROR(Commit(order.fingerprint, hosts));
-  }
-  const absl::Status locked_out =
-      IsRotatingCa(*env_.Trust()) ? rotator_.LockOut(order.lock_out) : absl::OkStatus();
-  Publish(hosts);
-  hurry_until_ = env_.Now() + kHurryFor;
+  AwaitStoredCa(context_, order.fingerprint);
   context_.wake(this);
   return locked_out;
 }
