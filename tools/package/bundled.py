@@ -43,11 +43,12 @@ LIBRARIES = (
     Component("toml++", "libtomlplusplus-dev"),
 )
 IN_PROGRAMS = (*LIBRARIES, Component("libstdc++", "libstdc++-12-dev"))
-IN_IMAGE = (*IN_PROGRAMS, Component("glibc", "libc6"), Component("libgcc", "libgcc-s1"))
+IN_IMAGE = (*IN_PROGRAMS, Component("glibc", "libc6"), Component("libgcc", "libgcc-s1"),
+            Component("libmnl", "libmnl0"))
 
-# Of the database clients and libmnl, only headers are used. libc-bin has the image's locale.
+# Of the database clients, only headers are used. libc-bin has the image's locale.
 SYSROOT_PACKAGES = (*(library.package for library in LIBRARIES), "libpq-dev", "libmariadb-dev",
-                    "libmnl-dev", "libc6", "libc-bin", "libgcc-s1")
+                    "libmnl-dev", "libmnl0", "libc6", "libc-bin", "libgcc-s1")
 
 
 def _archives(machine: Machine) -> list[str]:

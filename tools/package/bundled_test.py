@@ -30,6 +30,11 @@ int main(void) {
 
 
 class Image(unittest.TestCase):
+    def test_the_image_has_linked_and_loaded_libraries(self):
+        entries = image.files(machine.native(), {"true": "/bin/true"})
+        self.assertLessEqual({"libc.so.6", "libmnl.so.0"},
+                             {os.path.basename(entry.path) for entry in entries})
+
     def test_docker_finds_each_architecture(self):
         oci = image.Image("1.0")
         for architecture in ("arm64", "amd64"):

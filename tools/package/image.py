@@ -35,6 +35,8 @@ _ETC = {"passwd": f"root:x:0:0::/:/nonexistent\nsotto:x:{USER}:{USER}::{STATE}:/
         "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n"}
 # Tables need it for the widths of characters.
 _LOCALE = "usr/lib/locale/C.utf8/LC_CTYPE"
+# `sotto vip` loads it at run time, so no program lists it as needed.
+_LIBMNL = "libmnl.so.0"
 _MEDIA_TYPE = "application/vnd.oci.image."
 
 
@@ -65,7 +67,7 @@ def files(machine: Machine, programs: Mapping[str, str]) -> list[Entry]:
     entries.append(Entry(loader[1:], build.read(_find_library(machine, loader_name)), 0o755))
     seen = {loader_name}
     while pending:
-        for name in set(elf.needed(pending.pop())) - seen:
+        for name in {_LIBMNL, *elf.needed(pending.pop())} - seen:
             seen.add(name)
             pending.append(_find_library(machine, name))
             entries.append(Entry(f"lib/{machine.triplet}/{name}", build.read(pending[-1]), 0o755))
