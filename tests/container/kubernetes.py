@@ -124,7 +124,10 @@ def delete_pods(*pods: str, volumes: tuple[int, ...] = ()) -> None:
 class Story:
     """The steps, and what must stay true between them."""
 
-    def __init__(self) -> None:
+    def __init__(self, release: Path | None) -> None:
+        self.chart = next(release.glob("sotto-*-chart.tgz")) if release else CHART
+        self.sidecar_file = (release or ROOT / "docs/examples/kubernetes") / "sidecar.yaml"
+        self.compose_file = (release or ROOT / "docs/examples/compose") / "compose.yaml"
         self.values: dict[str, object] = {
             "image.repository": "localhost/sotto", "image.tag": "test", "issuers.replicas": 3,
             "members.replicas": 2, "members.forgetAfter": "10s",
@@ -136,7 +139,7 @@ class Story:
     def helm(self, command: str, changes: dict[str, object] | None = None,
              wait: bool = True) -> None:
         self.values |= changes or {}
-        run("helm", command, "sotto", CHART, *(["--wait"] if wait else []),
+        run("helm", command, "sotto", self.chart, *(["--wait"] if wait else []),
             *(f"--set={key}={value}" for key, value in self.values.items()))
 
     def check_one_cluster(self, issuers: int, members: int) -> None:
@@ -234,7 +237,7 @@ class Story:
     def sidecar(self) -> None:
         """No later step loses a volume, because this one names lock voters."""
         members = len(nodes()) - 3
-        example = (ROOT / "docs/examples/kubernetes/sidecar.yaml").read_text()
+        example = self.sidecar_file.read_text()
         lines = [line.partition("image: ")[0] + f"image: {IMAGE}" if " image: " in line else line
                  for line in example.splitlines()]
         sotto("sotto-0", "lock", "voters", "set", "sotto-0", "sotto-1", "sotto-2")
@@ -348,7 +351,7 @@ class Story:
             apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": role},
                    "stringData": {"secret": secrets.token_hex(32)}})
         for _ in range(2):
-            manifest = run("helm", "template", "sotto", CHART,
+            manifest = run("helm", "template", "sotto", self.chart,
                            *(f"--set={key}={value}" for key, value in values.items()))
             run("kubectl", "apply", "-f", "-", stdin=manifest)
             self.settle(1, 1)
@@ -364,8 +367,7 @@ class Story:
             services = json.loads(run(
                 "env", "-u", "SOTTO_BOOTSTRAP", *first_start, f"SOTTO_IMAGE={IMAGE}",
                 f"SOTTO_ISSUER_SECRET={self.secrets[0]}", "docker-compose",
-                "-f", ROOT / "docs/examples/compose/compose.yaml", "config",
-                "--format", "json"))["services"]
+                "-f", self.compose_file, "config", "--format", "json"))["services"]
             bootstrap = services["gw-1"]["environment"]["SOTTO_BOOTSTRAP"]
             expect(bootstrap == ("true" if first_start else "false"), f"bootstrap is {bootstrap}")
             apply(*(one for name in services for one in objects_of(name, services[name])))
@@ -405,9 +407,9 @@ STEPS = ("install", "founder_loses_its_volume", "one_volume_remains", "new_addre
          "replace_secret", "template_applies_twice", "compose")
 
 
-def run_steps(steps: list[str]) -> int:
+def run_steps(steps: list[str], release: Path | None) -> int:
     create_volumes()
-    story = Story()
+    story = Story(release)
     for step in steps:
         begin = time.monotonic()
         try:
@@ -443,14 +445,15 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--image", type=Path, help="an OCI archive of the image")
-    source.add_argument("--release", type=Path, help="a directory from tools/package/release")
+    source.add_argument("--release", type=Path,
+                        help="use the image, chart and examples from tools/package/release")
     parser.add_argument("--in-rig", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("steps", nargs="*", metavar="STEP", help=", ".join(STEPS))
     options = parser.parse_args()
     if unknown := set(options.steps) - set(STEPS):
         parser.error(f"unknown steps: {', '.join(unknown)}")
     if options.in_rig:
-        return run_steps(options.steps or list(STEPS))
+        return run_steps(options.steps or list(STEPS), options.release)
     if os.geteuid() != 0:
         sys.exit("This test needs root, to create namespaces and mounts.")
     find_programs()
@@ -466,7 +469,7 @@ def main() -> int:
             run(sys.executable, ROOT / "tools/package/image.py", image, "test",
                 built / "sotto/sotto", built / "sottod/sottod", built / "web/sotto-web")
         return subprocess.run([HERE / "kubernetes_rig.sh", image, "--", sys.executable,
-                               Path(__file__).resolve(), "--in-rig", *options.steps],
+                               Path(__file__).resolve(), "--in-rig", *sys.argv[1:]],
                               check=False).returncode
 
 
