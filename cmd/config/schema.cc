@@ -200,29 +200,29 @@ constexpr KeySpec kSchema[] = {
         "gossip.outage_tolerance", 0, kHour / 6,
         "longest freeze or network outage that must not count as a failure; real failures take "
         "longer than this to detect; use the same value on all nodes"),
-    Time<&P::probe_interval>("gossip.probe_interval", 10 * kMs, kHour,
+    Time<&P::probe_interval>("gossip.probe_interval", 10 * kMs, kHour / 6,
                              "time between probes; each probe checks one member"),
-    Time<&P::probe_timeout>("gossip.probe_timeout", kMs, kHour,
+    Time<&P::probe_timeout>("gossip.probe_timeout", kMs, kHour / 6,
                             "time to wait for a reply before asking other members to probe; must "
                             "exceed the usual round-trip time"),
     Count<&P::indirect_probes>(
         "gossip.indirect_probes", 0, 16,
         "number of members asked to probe a node that did not reply to a direct probe"),
     Count<&P::nack_percent>(
-        "gossip.nack_percent", 1, 100,
+        "gossip.nack_percent", 1, 99,
         "percentage of the probe timeout after which an indirect probe reports no reply (nack)"),
     Count<&P::suspicion_alpha>("gossip.suspicion_alpha", 1, 100,
                                "a suspect is declared dead after at least suspicion_alpha * "
                                "log10(members) * probe_interval"),
     Count<&P::suspicion_beta>("gossip.suspicion_beta", 1, 100,
                               "maximum suspicion timeout, as a multiple of the minimum"),
-    Count<&P::suspicion_confirmations>("gossip.suspicion_confirmations", 0, 100,
+    Count<&P::suspicion_confirmations>("gossip.suspicion_confirmations", 0, 16,
                                        "number of confirmations from other members that reduces "
                                        "the suspicion timeout to its minimum"),
-    Count<&P::health_score_max>("gossip.health_score_max", 0, 100,
+    Count<&P::health_score_max>("gossip.health_score_max", 0, 64,
                                 "maximum local health score; a degraded node multiplies its probe "
                                 "interval and timeout by its score + 1"),
-    Time<&P::gossip_interval>("gossip.gossip_interval", 5 * kMs, kHour,
+    Time<&P::gossip_interval>("gossip.gossip_interval", 5 * kMs, kHour / 60,
                               "time between gossip rounds"),
     Count<&P::gossip_fanout>("gossip.gossip_fanout", 1, 64,
                              "number of members to send to in each gossip round"),
@@ -235,8 +235,9 @@ constexpr KeySpec kSchema[] = {
         "gossip.gossip_to_dead", 0, kDay,
         "how long to keep gossiping to a dead member, so that it can prove it is alive"),
     {"gossip.datagram_bytes_max", kInteger, "",
-     "maximum UDP payload size in bytes; 1232 fits the minimum IPv6 MTU", "", 576,
-     static_cast<int64_t>(kDatagramBytesMax), false, true, &SetDatagram, &GetDatagram},
+     "maximum UDP payload size in bytes; 1232 fits the minimum IPv6 MTU", "",
+     1024 + int64_t{kFrameOverheadBytes}, static_cast<int64_t>(kDatagramBytesMax), false, true,
+     &SetDatagram, &GetDatagram},
     Time<&P::sync_interval>("gossip.sync_interval", 100 * kMs, 7 * kDay,
                             "time between routine full state syncs with a random member"),
     Time<&P::sync_settle>("gossip.sync_settle", 0, kHour,

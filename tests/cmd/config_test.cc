@@ -355,7 +355,7 @@ TEST(LoadConfig, TellsEveryErrorAtOnceWithItsPlace) {
           "f.toml:8:18: gossip.probe_interval is an integer; expected a duration in quotes, such "
           "as \"500ms\" or \"10s\"",
           "f.toml:9:11: gossip.profile: \"lann\" is not one of local, lan, wan",
-          "f.toml:10:17: gossip.probe_timeout: 1ns is outside the allowed range of 1ms to 1h",
+          "f.toml:10:17: gossip.probe_timeout: 1ns is outside the allowed range of 1ms to 10m",
           "f.toml:11:19: gossip.gossip_interval: expected a duration such as \"500ms\", \"10s\", "
           "\"1h30m\" or \"7d\", got \"3 lightyears\"",
           "f.toml:13:1: unknown setting \"log.cluster\"; did you mean \"node.cluster\"?",
@@ -658,12 +658,27 @@ TEST(ConfigReference, TellsDefaultValuesAndMeaningOfEveryKey) {
     EXPECT_FALSE(page.values.empty() || page.meaning.empty()) << page.key;
   }
   EXPECT_THAT(ConfigReference(),
-              HasSubstr("| `probe_interval` | 1s; local 500ms, wan 5s | duration, 10ms to 1h |"));
+              HasSubstr("| `probe_interval` | 1s; local 500ms, wan 5s | duration, 10ms to 10m |"));
   EXPECT_THAT(ConfigReference(),
               HasSubstr("| `name` | the host name | string | unique name of this node |"));
 }
 
 // `sotto config reference` writes what belongs there.
+TEST(ConfigReference, TheProtocolAcceptsBothEndsOfEachRange) {
+  for (const KeySpec& spec : ConfigSchema()) {
+    if (!spec.from_profile || spec.min == spec.max) continue;
+    for (const int64_t end : {spec.min, spec.max}) {
+      Config config;
+      spec.set(config,
+               spec.type == ValueType::kDuration ? Value(Duration::Nanos(end)) : Value(end));
+      // Only a rule that names another setting may refuse the value.
+      if (const auto error = config.gossip.protocol.Validate()) {
+        EXPECT_THAT(error->message, HasSubstr("_")) << spec.key << " = " << end;
+      }
+    }
+  }
+}
+
 TEST(ConfigReference, StandsInTheDocumentation) {
   const std::string page = ReadFile("docs/reference/configuration.md");
   EXPECT_NE(page.find(ConfigReference()), std::string::npos) << ConfigReference();
