@@ -179,6 +179,8 @@ class ViewsTest(SiteTest):
     def test_members_sort_filter_and_search(self):
         page = self.open("troubled", "members")
         self.expect_names(["web-2", "gw-1", "gw-2", "web-1", "web-10"])
+        page.expect("tr[data-name=gw-1]", "issuer, voter")
+        page.expect("tr[data-name=web-10]", "1 failing")
         page.click("th a", "Name")
         self.expect_names(NAMES)
         page.click("th a", "Name")
@@ -270,6 +272,7 @@ class ViewsTest(SiteTest):
         wait_for("two samples", lambda: len(self.fetch("troubled", "api/history")["t"]) > 1)
         page = self.open("troubled", "network")
         page.expect("#trips .legend", "median 0.5 ms", "maximum 0.7 ms")
+        page.expect("#trips .scale", "0 ms")
         page.expect("#reach", "gw-2 to web-1", "allow UDP port 7950")
         page.expect(".matrix tr", "gw-2 ● ◐ ● ✕")
         # The member died 10 minutes ago: a sixth of an hour, and all of 5 minutes.

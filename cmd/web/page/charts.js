@@ -99,7 +99,7 @@ export function lineChart(label, data, series, {unit = "", isStepped = false} = 
       name, h("b", {}, valueOf(key)))),
     pointer !== null && muted(clock(wanted))),
     h("div.scale", {"aria-hidden": "true"},
-      [top, top / 2, 0].map((v) => h("span", {}, rounded(v)))),
+      [top, top / 2, 0].map((v) => h("span", {}, rounded(v) + unit))),
     drawing({class: "plot", "aria-label": label, onpointermove: follow, onpointerleave: follow},
       h("path.grid", {d: [0, 0.5, 1].map((y) => `M0 ${y * HEIGHT}H${WIDTH}`).join("")}),
       // A line that is always zero would only hide the axis.

@@ -4,7 +4,7 @@ import {expiry, inState} from "./assess.js";
 import {h} from "./dom.js";
 import {NONE, capitalize, date, duration, roundTrip} from "./format.js";
 import {hrefWith} from "./router.js";
-import {isLiving, members, now} from "./store.js";
+import {currentLocks, isLiving, members, now, part, partError} from "./store.js";
 import {badge, card, chips, choice, empty, matchesSearch, memberLink, missing, mono, muted,
   outdated, page, search, stateBadge, table} from "./widgets.js";
 
@@ -19,6 +19,21 @@ export function expiryDate(end) {
   return level === "ok" ? date(end) : badge(level, date(end));
 }
 
+const current = (name) => (!partError(name) && part(name)) || [];
+
+function roles({name}) {
+  const isIssuer =
+    current("certificates").some((one) => one.member === name && one.ca_key === "yes");
+  const isVoter = currentLocks()?.voters?.some((voter) => voter.name === name);
+  return [isIssuer && "issuer", isVoter && "voter"].filter(Boolean).join(", ");
+}
+
+function failingServices(member) {
+  const failing = current("services").filter((one) =>
+    one.member === member.name && one.status === "failing");
+  return isLiving(member) && failing.length > 0 && badge("warning", `${failing.length} failing`);
+}
+
 const COLUMNS = [
   {title: "Name", sort: (member) => member.name,
     cell: (member) => [memberLink(member.name), member.self && muted(" this node")]},
@@ -26,6 +41,8 @@ const COLUMNS = [
     cell: (member) => stateBadge(member.state)},
   {title: "Since", class: "number", sort: (member) => -member.since,
     cell: (member) => duration((now() - member.since) / 1000)},
+  {title: "Checks", class: "wider", cell: failingServices},
+  {title: "Roles", class: "wider", cell: roles},
   {title: "RTT", class: "number wide", sort: liveRoundTrip,
     cell: (member) => roundTrip(liveRoundTrip(member))},
   {title: "Address", class: "wide", sort: (member) => member.addresses[0],
