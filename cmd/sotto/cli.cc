@@ -179,6 +179,7 @@ class Scan {
 
   std::optional<Complaint> Word(const std::string& word) {
     if (words_ == 0) {
+      first_word_ = word;
       for (const CLI::App* sub : verb_->get_subcommands(Any)) {
         if (sub->get_name() != word) continue;
         verb_ = sub;
@@ -217,8 +218,8 @@ class Scan {
                    (capacity == 0 ? "no arguments" : "at most " + Plural(capacity, "argument")) +
                    "; unexpected argument \"" + Escape(word) + "\"");
     }
-    std::string text = "\"" + PathOf(*verb_) + "\" has no command \"" + Escape(word) + "\"";
-    const std::string near = Nearest(word, known);
+    std::string text = "\"" + PathOf(*verb_) + "\" has no command \"" + Escape(first_word_) + "\"";
+    const std::string near = Nearest(first_word_, known);
     text += near.empty() ? "; its commands are " + JoinWords(known)
                          : "; did you mean \"" + near + "\"?";
     return Usage(text);
@@ -232,6 +233,7 @@ class Scan {
 
   const CLI::App* verb_;
   size_t words_ = 0;
+  std::string first_word_;  // after verb_
   bool wants_help_ = false;
   bool wants_version_ = false;
 };

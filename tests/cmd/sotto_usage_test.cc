@@ -44,6 +44,7 @@ void ExpectUsageErrors(std::span<const BadUsage> rows) {
 TEST(Usage, NamesTheWrongWordAndTheNearestRightOne) {
   const BadUsage rows[] = {
       {{"mebmers"}, "\"sotto\" has no command \"mebmers\"; did you mean \"members\"?"},
+      {{"services", "register", "web", "80"}, "has no command \"register\""},
       {{"members", "shwo"}, "\"sotto members\" has no command \"shwo\"; did you mean \"show\"?"},
       {{"members", "-o", "jsonl", "--al"}, "has no option \"--al\"; did you mean \"--all\"?"},
       {{"status", "json", "--outptu"}, "takes no arguments; unexpected argument \"json\""},

@@ -20,7 +20,8 @@ constexpr int64_t kFirstRenewalS = 20;
 constexpr size_t kNamesMax = 5;
 
 constexpr char kRecoveryAdvice[] =
-    "run `sotto issuer add --recovery FILE` on a member, with the recovery file from `sotto init`";
+    "run `sotto issuer add --recovery FILE` on a member, with a recovery file from `sotto init` or "
+    "`sotto ca export`";
 
 // The state of the best issuer, ordered from worst to best.
 enum class Presence : uint8_t { kNeverHadOne, kGone, kUnknown, kDown, kLive };

@@ -26,6 +26,12 @@ bool HasDesktop() {
   return std::getenv("DISPLAY") != nullptr || std::getenv("WAYLAND_DISPLAY") != nullptr;
 }
 
+std::string PortForwardCommand(const std::string& port) {
+  if (std::getenv("KUBERNETES_SERVICE_HOST") != nullptr)
+    return "kubectl port-forward THIS-POD " + port;
+  return "ssh -L " + port + ":127.0.0.1:" + port + " THIS-HOST";
+}
+
 int Show(Context& context, const DashboardFlags& flags) {
   std::vector<std::string> sockets = flags.sockets;
   if (sockets.empty()) {
@@ -48,7 +54,7 @@ int Show(Context& context, const DashboardFlags& flags) {
         out << link << "\n"
             << "The link works once, in one browser. To open it from another machine, forward the "
                "port first:\n"
-            << "  ssh -L " << port << ":127.0.0.1:" << port << " THIS-HOST\n";
+            << "  " << PortForwardCommand(port) << "\n";
       });
   context.out().flush();
   if (printed != kExitOk) return printed;
