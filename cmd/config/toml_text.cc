@@ -24,14 +24,6 @@ std::string Encode(CodePoint c) {
   return out;
 }
 
-std::string Decoded(std::string_view bytes) {
-  if (const std::optional<Utf16Text> wide = MarkedUtf16(bytes)) return ToUtf8(*wide);
-  if (bytes.starts_with(kUtf8Mark)) bytes.remove_prefix(kUtf8Mark.size());
-  std::string text(bytes);
-  if (text.find('\n') == std::string::npos) std::replace(text.begin(), text.end(), '\r', '\n');
-  return text;
-}
-
 // What a person can do about a character that stands outside quotes.
 std::string SuspectText(CodePoint c) {
   const bool is_blank = c == 0xa0 || c == 0x1680 || (c >= 0x2000 && c <= 0x200a) || c == 0x202f ||
@@ -157,9 +149,17 @@ class Scan {
 
 }  // namespace
 
+std::string DecodeTextFile(std::string_view bytes) {
+  if (const std::optional<Utf16Text> wide = MarkedUtf16(bytes)) return ToUtf8(*wide);
+  if (bytes.starts_with(kUtf8Mark)) bytes.remove_prefix(kUtf8Mark.size());
+  std::string text(bytes);
+  if (text.find('\n') == std::string::npos) std::replace(text.begin(), text.end(), '\r', '\n');
+  return text;
+}
+
 TomlText CleanToml(std::string_view bytes) {
   TomlText result;
-  result.text = Decoded(bytes);
+  result.text = DecodeTextFile(bytes);
   Scan(result.text).Run(&result);
   return result;
 }

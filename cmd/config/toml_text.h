@@ -28,7 +28,10 @@ struct TomlText {
   std::optional<TomlFault> suspect;
 };
 
-// UTF-16 with a byte-order mark and lines that end with a carriage return alone are converted.
+// Removes a byte order mark, converts UTF-16, and converts line endings that are only CR to LF.
+std::string DecodeTextFile(std::string_view bytes);
+
+// Applies DecodeTextFile first.
 TomlText CleanToml(std::string_view bytes);
 
 // The likely cause of an error that the parser reported for `clean.text`.

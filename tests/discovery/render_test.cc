@@ -73,6 +73,19 @@ TEST(ServiceTemplate, RemovesOnlyStandaloneLines) {
   EXPECT_EQ(Rendered("a\n{{#services.web}}\nb\n{{/services.web}}\nc", {}), "a\nc");
 }
 
+TEST(ServiceTemplate, ReadsTheEncodingsOfAConfigurationFile) {
+  const std::string text = "{{#services.web}}\n{{port}}\n{{/services.web}}\n";
+  std::string utf16 = "\xff\xfe";
+  std::string with_cr;
+  for (const char c : text) {
+    utf16 += {c, '\0'};
+    with_cr += c == '\n' ? '\r' : c;
+  }
+  for (const std::string& saved : {"\xef\xbb\xbf" + text, utf16, with_cr}) {
+    EXPECT_EQ(Rendered(saved, {Web("a")}), "80\n");
+  }
+}
+
 TEST(ServiceTemplate, LabelsAreOptionalAndNotEscaped) {
   EXPECT_EQ(Rendered("{{#services.web}}{{member}}{{#labels.u}} {{labels.u}}{{/labels.u}};"
                      "{{/services.web}}",

@@ -10,6 +10,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/config/toml_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/escape.h"
@@ -293,7 +294,8 @@ void Expand(const Component& parent, const TemplateScope& scope, std::string* ou
 
 }  // namespace
 
-absl::StatusOr<ServiceTemplate> ServiceTemplate::Parse(const std::string& text) {
+absl::StatusOr<ServiceTemplate> ServiceTemplate::Parse(const std::string& bytes) {
+  const std::string text = DecodeTextFile(bytes);
   SOTTO_RETURN_IF_ERROR(CheckLimits(text));
   Component root;
   SOTTO_RETURN_IF_ERROR(ParseTags(text, &root));
@@ -303,10 +305,7 @@ absl::StatusOr<ServiceTemplate> ServiceTemplate::Parse(const std::string& text) 
     return InvalidTemplate(
         "the template names no service; add {{#services.NAME}}, {{#services}} or {{#members}}");
   }
-  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-  const size_t skipped = text.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0;
-  return ServiceTemplate(TrimStandaloneTags(std::string_view(text).substr(skipped)),
-                         std::move(needs));
+  return ServiceTemplate(TrimStandaloneTags(text), std::move(needs));
 }
 
 absl::StatusOr<std::string> ServiceTemplate::Render(const InstanceLists& lists,

@@ -35,7 +35,7 @@ class ServiceTemplate {
   static constexpr size_t kBytesMax = size_t{256} * 1024;
   static constexpr size_t kSectionsMax = 256;
 
-  static absl::StatusOr<ServiceTemplate> Parse(const std::string& text);
+  static absl::StatusOr<ServiceTemplate> Parse(const std::string& bytes);
 
   const TemplateNeeds& needs() const { return needs_; }
 

@@ -11,6 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "crypto/pki/pem_text.h"
 #include "gossip/base/endpoint_text.h"
 #include "store/files/file_rules.h"
 #include "store/sql/store_url.h"
@@ -23,14 +24,26 @@ using CheckContext = std::shared_ptr<SSL_CTX>;
 CheckContext NewCheckContext() { return {SSL_CTX_new(TLS_client_method()), &SSL_CTX_free}; }
 
 bool TrustCertificates(const std::string& pem, X509_STORE* store) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> input(
-      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
-  if (input == nullptr) return false;
-  const auto no_password = [](char*, int, int, void*) { return -1; };
   bool has_one = false;
-  while (X509* certificate = PEM_read_bio_X509_AUX(input.get(), nullptr, no_password, nullptr)) {
-    has_one |= X509_STORE_add_cert(store, certificate) == 1;
+  const auto trust = [&](X509* certificate) {
+    has_one |= certificate != nullptr && X509_STORE_add_cert(store, certificate) == 1;
     X509_free(certificate);
+  };
+  const internal::PemText text(pem);
+  for (const internal::PemBlock& block : text.blocks()) {
+    if (!text.status().ok() || !block.IsCertificate()) continue;
+    const std::string der = internal::DecodePemBlock(block).value_or("");
+    const auto* next = reinterpret_cast<const unsigned char*>(der.data());
+    trust(d2i_X509(nullptr, &next, static_cast<int>(der.size())));
+  }
+  if (!text.status().ok()) {  // a host's bundle can have OpenSSL's own TRUSTED CERTIFICATE blocks
+    const std::unique_ptr<BIO, decltype(&BIO_free)> input(
+        BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), &BIO_free);
+    if (input == nullptr) return false;
+    const auto no_password = [](char*, int, int, void*) { return -1; };
+    while (X509* certificate = PEM_read_bio_X509_AUX(input.get(), nullptr, no_password, nullptr)) {
+      trust(certificate);
+    }
   }
   ERR_clear_error();
   // The file may hold an intermediate CA or the server's own certificate.
