@@ -37,6 +37,7 @@ enum class StateFile : uint8_t {
   kDocument,
   kServices,
   kLastServed,
+  kRenders,
   kHandledEvents,
   kLockVoters,
   kLeases,

@@ -307,40 +307,80 @@ TEST_F(Registry, TheLastServedInstancesAreValidatedAndExpire) {
 }
 
 TEST(RenderReportsTest, AProblemOrSilenceIsAFindingButACleanExitIsNot) {
-  RenderReports reports;
+  const TempDir dir;
   const RenderReports::Clock::time_point start;
+  RenderReports reports(dir.path(), start);
   const auto count_at = [&reports](RenderReports::Clock::time_point now) {
     std::vector<HealthNote> notes;
     reports.AddNotes(now, &notes);
     return notes.size();
   };
-  reports.Set({"/held", "DISK_FULL", 15}, start);
-  reports.Set({"/killed", "", 15}, start);
+  EXPECT_TRUE(reports.Set({"/held", "DISK_FULL", 15}, start).ok());
+  EXPECT_TRUE(reports.Set({"/killed", "", 15}, start).ok());
   EXPECT_EQ(count_at(start), 1u);
-  reports.Set({.file = "/held"}, start);
+  EXPECT_TRUE(reports.Set({.file = "/held"}, start).ok());
   EXPECT_EQ(count_at(start + std::chrono::seconds(14)), 0u);
   const auto later = start + std::chrono::hours(1);
   EXPECT_EQ(count_at(later), 1u);
-  reports.Set({"/killed", "", 15}, later);
+  EXPECT_TRUE(reports.Set({"/killed", "", 15}, later).ok());
   EXPECT_EQ(count_at(later), 0u);
 }
 
 TEST(RenderReportsTest, AnApplicationCannotRemoveAnotherUsersReport) {
-  RenderReports reports;
+  const TempDir dir;
   const RenderReports::Clock::time_point now;
-  reports.Set({"/operator", "DISK_FULL", 15}, now);
-  reports.Set({"/application", "DISK_FULL", 15}, now, 1000);
-  reports.Set({.file = "/operator"}, now, 1001);
-  reports.Set({.file = "/application"}, now, 1001);
-  for (size_t i = 0; i < RenderReports::kFilesMax; ++i) {
-    reports.Set({std::to_string(i), "", 60}, now, 1001);
-  }
+  RenderReports reports(dir.path(), now);
+  EXPECT_TRUE(reports.Set({"/operator", "DISK_FULL", 15}, now).ok());
+  EXPECT_TRUE(reports.Set({"/application", "DISK_FULL", 15}, now, 1000).ok());
+  EXPECT_TRUE(reports.Set({.file = "/operator"}, now, 1001).ok());
+  EXPECT_TRUE(reports.Set({.file = "/application"}, now, 1001).ok());
   std::vector<HealthNote> before, after;
   reports.AddNotes(now, &before);
   EXPECT_EQ(before.size(), 2u);
-  reports.Set({.file = "/application"}, now);
+  EXPECT_TRUE(reports.Set({.file = "/application"}, now).ok());
   reports.AddNotes(now, &after);
   EXPECT_EQ(after.size(), 1u);
+}
+
+TEST(RenderReportsTest, AnApplicationLeavesRoomForOthers) {
+  const TempDir dir;
+  RenderReports reports(dir.path(), {});
+  const auto fill = [&reports](const std::string& prefix, AppUser user) {
+    size_t count = 0;
+    while (count < 1000 && reports.Set({prefix + std::to_string(count), "", 15}, {}, user).ok())
+      ++count;
+    return count;
+  };
+  for (const int user : {1, 2, 3, 4})
+    EXPECT_EQ(fill("/app", user), RenderReports::kFilesPerUserMax);
+  EXPECT_EQ(fill("/app", 5), 0u);
+  EXPECT_EQ(fill("/operator", std::nullopt), RenderReports::kFilesMax);
+  EXPECT_EQ(fill("/app", 1), RenderReports::kFilesPerUserMax);  // renewals still work
+}
+
+TEST(RenderReportsTest, ARestartHidesNoMissingProcess) {
+  const TempDir dir;
+  const RenderReports::Clock::time_point start;
+  {
+    RenderReports reports(dir.path(), start);
+    EXPECT_TRUE(reports.Set({"/killed", "", 15}, start).ok());
+    for (const char* file : {"/running", "/stopped", "/killed-later"}) {
+      EXPECT_TRUE(reports.Set({file, "", 60}, start, 1000).ok());
+    }
+    EXPECT_TRUE(reports.Set({.file = "/stopped"}, start, 1000).ok());
+    std::vector<HealthNote> notes;
+    reports.AddNotes(start + std::chrono::seconds(15), &notes);
+  }
+  RenderReports reports(dir.path(), start);
+  const auto names = [](const char* file) {
+    return ::testing::Field(&HealthNote::text, HasSubstr(file));
+  };
+  std::vector<HealthNote> at_once, later;
+  reports.AddNotes(start, &at_once);
+  EXPECT_THAT(at_once, ElementsAre(names("/killed ")));
+  EXPECT_TRUE(reports.Set({"/running", "", 60}, start, 1000).ok());
+  reports.AddNotes(start + RenderReports::kStartGrace, &later);
+  EXPECT_THAT(later, ElementsAre(names("/killed "), names("/killed-later ")));
 }
 
 TEST_F(Registry, ATtlExpiresWithoutReports) {

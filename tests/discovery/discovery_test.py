@@ -360,6 +360,13 @@ class ThreeHosts(Processes):
                  "other-host": ("hostname mismatch", trust, "--header=Host: b.test"),
                  "other-ip": ("IP address mismatch", trust, "--tls-server-name=127.0.0.0"),
                  "late": ("cannot load CA certificates", f"--tls-ca={late}")}
+        export = ["openssl", "x509", "-in", key]
+        saved = {"utf16": read(key).encode("utf-16"),
+                 "der": subprocess.check_output([*export, "-outform", "DER"]),
+                 "trusted": subprocess.check_output([*export, "-trustout"])}
+        for name, content in saved.items():
+            pathlib.Path(self.folder, name).write_bytes(content)
+            cases[name] = ("HTTP 200", f"--tls-ca={self.folder}/{name}")
         for name, (result, *flags) in cases.items():
             self.cluster.run(0, "services", "add", name, port, "--tls", *flags, *FAST_CHECK)
             wait_for(f"{name}: {result}", lambda: any(
@@ -368,7 +375,7 @@ class ThreeHosts(Processes):
         os.link(key, late)
         self.cluster.run(0, "wait", "--service", "late")
         self.assertEqual({row["id"] for row in self.cluster.data(0, "services", "--served")},
-                         {"web", "ip", "host", "name", "skip", "late"})
+                         {"web", "ip", "host", "name", "skip", "late", *saved})
         os.remove(late)
         self.cluster.run(0, "services", "add", "lost", port, "--tls", f"--tls-ca={late}",
                          *FAST_CHECK)
@@ -399,6 +406,9 @@ class ThreeHosts(Processes):
         wait_for("the file is up to date", lambda: "RENDER_HELD" not in status())
         self.end(process)
         wait_for("health shows the kill", lambda: "was killed" in status())
+        cluster.stop_for_restart(0)
+        cluster.start_node(0)
+        wait_for("a restart keeps the finding", lambda: "has not reported" in status())
         self.spawn("render", argv)
         wait_for("a new process ends the finding", lambda: "RENDER_HELD" not in status())
 

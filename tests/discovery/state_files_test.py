@@ -13,7 +13,8 @@ import unittest
 
 from examples import PROGRAMS, ROOT
 
-sys.path += [f"{ROOT}/tools/bench"]
+sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/cmd/python"]
+import sotto_client  # noqa: E402
 from discovering.cluster import JoinedCluster, wait_for  # noqa: E402
 
 # The mode and the policy of each file. tools/reference keeps this page equal to the table.
@@ -84,7 +85,9 @@ class StateFiles(unittest.TestCase):
         cluster.run(0, "lock", "voters", "set", "n1", "--yes")
         cluster.run(0, "event", "deploy")
         cluster.run(0, "ca", "rotate", "--yes", "--recovery", f"{home}/planned")
-        self.sample(0, "apart", "handled-events", "last-served")
+        client = sotto_client.Client(cluster.socket_path(0))
+        client.call("POST", "/v1/render/report", {"file": "/rendered", "ttl_s": 3600})
+        self.sample(0, "apart", "handled-events", "last-served", "renders")
         self.start(0)
         cluster.run(0, "wait", "--members", "2", "--key-agreed")
         cluster.run(0, "evict", "n2", "--yes")

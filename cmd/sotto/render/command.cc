@@ -336,8 +336,12 @@ class RenderLoop {
   // An older sottod and the read-only socket refuse the report, which does not affect the file.
   void SendReport(std::optional<double> ttl_s) {
     if (is_report_refused_) return;
-    const std::string code = ErrorCode(
-        calls_.Call(api::kPostRenderReport, {ValidUtf8(file_.path()), problem_, ttl_s}).status());
+    const absl::Status status =
+        calls_.Call(api::kPostRenderReport, {ValidUtf8(file_.path()), problem_, ttl_s}).status();
+    const std::string code = ErrorCode(status);
+    if (code == codes::kApiTooLarge) {
+      Warn(status, "The file is still updated.", &report_warning_);
+    }
     is_report_refused_ = code == codes::kApiUnknownCall || code == codes::kNotPermitted;
   }
 
@@ -391,6 +395,7 @@ class RenderLoop {
   std::string stream_warning_;
   std::string file_warning_;
   std::string held_warning_;
+  std::string report_warning_;
   std::string template_warning_;
 };
 

@@ -74,7 +74,7 @@ struct StateAdmin {
   StateAccess access;
   StaleSource stale = NoStaleSet;
   std::function<std::vector<std::string>()> evicted = [] { return std::vector<std::string>(); };
-  std::shared_ptr<RenderReports> renders = std::make_shared<RenderReports>();
+  std::shared_ptr<RenderReports> renders;
 };
 
 class AdminBackend {

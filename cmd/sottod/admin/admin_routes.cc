@@ -341,7 +341,7 @@ Answer GetOwner(const StateAdmin& state, const api::OwnerRequest& request) {
 }
 
 Answer PostRenderReport(const StateAdmin& state, const api::RenderReport& report, AppUser user) {
-  state.renders->Set(report, RenderReports::Clock::now(), user);
+  SOTTO_RETURN_IF_ERROR(state.renders->Set(report, RenderReports::Clock::now(), user));
   return Respond(api::kPostRenderReport, StateObserver(state), report);
 }
 
@@ -590,9 +590,9 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     RealValues advice = own;
     const Answer answer = RunHandler(binding, {request, backend, events, &advice});
     // Heartbeats would flood the log. The registry logs each change of health.
-    const bool is_heartbeat = answer.ok() && (binding.route == &api::kPostServicePass ||
-                                              binding.route == &api::kPostServiceFail ||
-                                              binding.route == &api::kPostRenderReport);
+    const bool is_heartbeat = binding.route == &api::kPostRenderReport ||
+                              (answer.ok() && (binding.route == &api::kPostServicePass ||
+                                               binding.route == &api::kPostServiceFail));
     if (binding.route->HasBody() && !is_heartbeat)
       backend.Audit(target.path, request.peer_uid, request.peer_pid, answer.status());
     if (!answer.ok()) return Problem(answer.status(), advice);

@@ -9,17 +9,11 @@
 #include "cmd/sottod/services/service_json.h"
 #include "gossip/base/endpoint_text.h"
 #include "store/files/file_rules.h"
-#include "store/files/state_directory.h"
 
 namespace sotto {
 
-LastServedFile::~LastServedFile() {
-  writer_.Join();
-  if (is_dirty_) directory_.WriteBytes(StateFile::kLastServed, bytes_).IgnoreError();
-}
-
 std::vector<ServiceInstance> LastServedFile::Load() {
-  const std::string path = directory_.PathOf(StateFile::kLastServed);
+  const std::string path = file_.path();
   std::error_code error;
   const auto written = std::filesystem::last_write_time(path, error);
   if (error || written < std::filesystem::file_time_type::clock::now() - kAgeMax) return {};
@@ -50,19 +44,10 @@ void LastServedFile::Save(const std::vector<ServiceInstance>& instances) {
     by_service[instance.service].push_back(instance);
   std::string encoded = api::EncodeInstanceLists(by_service);
   const auto now = std::chrono::steady_clock::now();
-  if (encoded != bytes_ || now >= next_refresh_) is_dirty_ = true;
+  if (encoded == bytes_ && now < next_refresh_) return file_.Retry();
   bytes_ = std::move(encoded);
-  if (!is_dirty_ || is_writing_.exchange(true)) return;
-  is_dirty_ = false;
   next_refresh_ = now + std::chrono::hours(1);
-  const auto finish = [this](bool is_written) {
-    if (!is_written) is_dirty_ = true;
-    is_writing_ = false;
-  };
-  const auto write = [this, finish, bytes = bytes_] {
-    finish(directory_.WriteBytes(StateFile::kLastServed, bytes).ok());
-  };
-  if (!writer_.Post(write)) finish(false);
+  file_.Write(bytes_);
 }
 
 }  // namespace sotto

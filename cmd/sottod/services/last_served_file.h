@@ -6,14 +6,12 @@
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_LAST_SERVED_FILE_H_
 #define SOTTO_CMD_SOTTOD_SERVICES_LAST_SERVED_FILE_H_
 
-#include <atomic>
 #include <chrono>
 #include <string>
 #include <vector>
 
-#include "gossip/base/worker_pool.h"
+#include "cmd/sottod/services/background_file.h"
 #include "gossip/state/cluster_state.h"
-#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -22,11 +20,8 @@ class LastServedFile {
   // The addresses in an older file may belong to other hosts by now.
   static constexpr std::chrono::hours kAgeMax{24};
 
-  explicit LastServedFile(const std::string& state_dir) : directory_(state_dir) {}
-  // Completes the last Save.
-  ~LastServedFile();
-  LastServedFile(const LastServedFile&) = delete;
-  LastServedFile& operator=(const LastServedFile&) = delete;
+  explicit LastServedFile(const std::string& state_dir)
+      : file_(state_dir, StateFile::kLastServed) {}
 
   // The instances are passing but not served, and their members count as dead.
   std::vector<ServiceInstance> Load();
@@ -34,12 +29,9 @@ class LastServedFile {
   void Save(const std::vector<ServiceInstance>& instances);
 
  private:
-  const StateDirectory directory_;
+  BackgroundFile file_;
   std::string bytes_;  // of the last Load or Save
   std::chrono::steady_clock::time_point next_refresh_;
-  std::atomic<bool> is_dirty_ = false;
-  std::atomic<bool> is_writing_ = false;
-  WorkerPool writer_{"sotto-served", 1, std::chrono::milliseconds(1)};
 };
 
 }  // namespace sotto
