@@ -121,6 +121,14 @@ def delete_pods(*pods: str, volumes: tuple[int, ...] = ()) -> None:
     run("kubectl", "delete", "pod", *pods)
 
 
+def uninstall() -> None:
+    """Helm's own --wait can fail at once while an object is still terminating."""
+    run("helm", "uninstall", "sotto", "--ignore-not-found", "--cascade=foreground")
+    kinds = "statefulsets,deployments,daemonsets,jobs,pods,services,configmaps,pdb,networkpolicies"
+    eventually(lambda: expect(not get(kinds, "-l", "app.kubernetes.io/name=sotto"),
+                              "objects of the chart remain"))
+
+
 class Story:
     """The steps, and what must stay true between them."""
 
@@ -272,7 +280,7 @@ class Story:
 
     def reinstall(self) -> None:
         """The bootstrap Job runs again while the first issuer is empty."""
-        run("helm", "uninstall", "sotto", "--wait", "--cascade=foreground")
+        uninstall()
         run("kubectl", "delete", "pvc", "state-sotto-0", "state-sotto-1")
         self.helm("install")
         self.settle(3, 1)
@@ -338,7 +346,7 @@ class Story:
         self.settle(1, 1)
 
     def remove_everything(self) -> None:
-        run("helm", "uninstall", "sotto", "--ignore-not-found", "--wait", "--cascade=foreground")
+        uninstall()
         run("kubectl", "delete", "pods,pvc,secrets", "--all")
         self.ca = ""
 
