@@ -229,6 +229,10 @@ KnockAnswer Node::Knock(std::string_view address) {
   return impl_->Run([&](NodeParts& parts) { return parts.joiner.AddHint(address); });
 }
 
+void Node::CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) {
+  impl_->Run([&](NodeParts& parts) { parts.dialer.CheckRevocation(member, addresses); });
+}
+
 absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
   return impl_->Wait(timeout, absl::OkStatus(), [timeout](NodeParts& parts, auto done) {

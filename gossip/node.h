@@ -319,6 +319,9 @@ class Node {
   // database. A member of this cluster that answers there is joined as through a contact; anybody
   // else is forgotten, and dialled again only after a pause that grows. Never waits.
   KnockAnswer Knock(std::string_view address);
+  // For Agent: starts a TLS handshake with `member`, and does not join it. If the member rejects
+  // this node's certificate as revoked, Refusals() will list that. It never waits for the member.
+  void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses);
   // Says goodbye and waits until it was heard, or `timeout` passed (DEADLINE_EXCEEDED: it was still
   // sent). The node stays up, silent. Begun only: OK.
   absl::Status Leave(std::chrono::milliseconds timeout);

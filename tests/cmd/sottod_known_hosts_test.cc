@@ -62,6 +62,7 @@ class FakeNode : public AgentEnv {
     }
     return answers;
   }
+  void CheckRevocation(const std::string& member, const std::vector<Endpoint>&) override { checked.push_back(member); }
   // KnownHosts does not call these.
   bool Sleep(std::chrono::milliseconds) override { std::abort(); }
   std::vector<Refusal> Refusals() const override { std::abort(); }
@@ -126,7 +127,7 @@ class FakeNode : public AgentEnv {
   std::vector<FakeNode*> peers;
   bool is_earlier_release = false;
   int queries = 0;
-  std::vector<std::string> forgotten, missing;
+  std::vector<std::string> forgotten, missing, checked;
   std::unique_ptr<Roster> roster;
   std::unique_ptr<KnownHosts> hosts;
 };

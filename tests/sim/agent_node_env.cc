@@ -80,6 +80,14 @@ void SimEnv::NoteRejection(const Host& by) {
   refusals_.push_back({UnixMs(), "TLS_REFUSED_REVOKED", by.name, ""});
 }
 
+void SimEnv::CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) {
+  for (const Host& other : world_.hosts) {
+    if (other.name != member || cluster_.Of(other).claims->addresses != addresses) continue;
+    const bool is_reached = other.node && other.side == host_.side && !node_.Refuses(other);
+    if (is_reached && other.node->Refuses(host_)) NoteRejection(other);
+  }
+}
+
 bool SimEnv::Sleep(std::chrono::milliseconds pause) {
   SOTTO_CHECK(may_wait);
   const uint32_t boot = host_.boots;

@@ -44,6 +44,7 @@ class SimEnv final : public AgentEnv {
   absl::Status ReloadTls(const TlsMaterial& tls) override;
   absl::Status MergeRecord(std::string_view lines) override;
   void SyncSoon() override { node_.SeekKeys({}); }
+  void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) override;
   absl::Status SendEvent(std::string_view name, std::string_view payload) override;
   absl::Status Tell(QueryParams params) override;
   absl::StatusOr<PingResult> Ping(std::string_view member,

@@ -21,6 +21,7 @@
 #include "cmd/agent/certs/issuer_service.h"
 #include "cmd/agent/certs/tls_identity.h"
 #include "tests/sim/rotation_world.h"
+#include <cstdlib>
 
 namespace sotto::rotation_sim {
 
@@ -91,6 +92,8 @@ class CaNode final : public AgentEnv, public std::enable_shared_from_this<CaNode
                                             std::chrono::milliseconds timeout,
                                             ExtraTime extra) override;
   void SyncSoon() override;
+  // The certificate code does not call this.
+  void CheckRevocation(const std::string&, const std::vector<Endpoint>&) override { std::abort(); }
   absl::Status Forget(std::string_view name) override;
 
   // The certificate reconcilers do not use these.

@@ -570,6 +570,24 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
   co_return nullptr;
 }
 
+awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target) {
+  absl::StatusOr<tcp::socket> socket = co_await Connect(parts->context.executor(), target);
+  if (!socket.ok()) co_return;
+  ++parts->context.stats().tls_dialed;
+  const auto channel =
+      StreamChannel::Create(*std::move(socket), parts->trust.tls(), false, target.expected_name);
+  parts->trust.TrackStream(channel);
+  const absl::Status handshake = co_await channel->Handshake(target.handshake_timeout);
+  if (handshake.ok()) {
+    // In TLS 1.3, the server's verdict arrives after the client has finished its handshake.
+    const absl::StatusOr<std::string> preamble = co_await channel->ReadPreamble();
+    if (ErrorCode(preamble.status()) == codes::kTlsRefusedRevoked) {
+      parts->context.reporter().Refuse(preamble.status(), channel->peer().identity.name);
+    }
+  }
+  channel->Close();
+}
+
 awaitable<void> Finish(std::shared_ptr<Conversation> talk) {
   NodeStats& stats = talk->context().stats();
   talk->CountTraffic();

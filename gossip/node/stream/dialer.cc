@@ -59,6 +59,16 @@ void Dialer::Ping(const Statement& alive, std::function<void(std::optional<Durat
                         sessions_.context.IfAlive(report));
 }
 
+void Dialer::CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) {
+  NodeContext& context = sessions_.context;
+  StreamTarget target;
+  target.expected_name = target.text = member;
+  for (const Endpoint& address : addresses) AddRoute(address, &target);
+  if (context.stopped() || target.routes.empty()) return;
+  boost::asio::co_spawn(context.executor(), PresentCertificate(sessions_.Hold(), std::move(target)),
+                        [](const std::exception_ptr&) {});  // the caller repeats the check
+}
+
 void Dialer::FetchCertificates(const Statement& alive, std::vector<Hash256> hashes,
                                std::function<void()> done) {
   const auto report = [done = std::move(done)](const std::exception_ptr&) { done(); };

@@ -13,6 +13,7 @@
 #include "gossip/base/time.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/statement.h"
+#include <string>
 
 namespace sotto {
 
@@ -33,6 +34,8 @@ class Dialer {
   void Perform(const SendStreamPing& action);
   // The application's TCP ping.
   void Ping(const Statement& alive, std::function<void(std::optional<Duration> rtt)> done);
+  // As Node::CheckRevocation.
+  void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses);
   // Adds the certificates to the cache.
   void FetchCertificates(const Statement& alive, std::vector<Hash256> hashes,
                          std::function<void()> done);
