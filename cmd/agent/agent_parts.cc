@@ -180,6 +180,7 @@ void PostDeath(const MemberInfo& member, AgentParts& parts) {
     const std::lock_guard lock(parts.report_mutex);
     if (parts.is_stopping || parts.eviction_guard->is_evicted()) return;
     parts.events->ReportMissing(member);
+    parts.runner.Wake(parts.hosts.get());  // stores that the death was reported
   });
 }
 

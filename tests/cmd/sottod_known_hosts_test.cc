@@ -91,7 +91,11 @@ class FakeNode : public AgentEnv {
         Roster::Options{.state_dir = directory.path(), .unix_ms = [this] { return UnixMs(); }});
     hosts = std::make_unique<KnownHosts>(
         this, roster.get(), Book(), [this](const std::string& host) { forgotten.push_back(host); },
-        [this](const MemberInfo& host) { missing.push_back(host.name); });
+        [this](const MemberInfo& host) {
+          if (drops_events) return;
+          const Event death{EventKind::kDied, now, host.name, Incarnation(), {}, ""};
+          if (hosts->WithoutRepeats(death, *View())) missing.push_back(host.name);
+        });
   }
   void See(const std::string& member, MemberState state, uint32_t boot = 3) {
     table[member] = MakeMember(member, state, now);
@@ -126,6 +130,7 @@ class FakeNode : public AgentEnv {
   std::map<std::string, int64_t> delays_s;
   std::vector<FakeNode*> peers;
   bool is_earlier_release = false;
+  bool drops_events = false;  // as a node that stops before its callbacks run
   int queries = 0;
   std::vector<std::string> forgotten, missing, checked;
   std::unique_ptr<Roster> roster;
@@ -201,6 +206,70 @@ TEST_F(KnownHostsTest, ReportsNoDeathWhileItIsCutOff) {
   a_.See("late", kAlive);
   a_.RunFor(10);
   EXPECT_THAT(a_.missing, ElementsAre("x"));
+}
+
+TEST_F(KnownHostsTest, AnUnreportedDeathSurvivesRestarts) {
+  b_.See("x", kDead);
+  RestartA();
+  ASSERT_THAT(a_.Dead(), ElementsAre("x"));
+  for (const bool drops_events : {true, false, false}) {
+    a_.drops_events = drops_events;
+    RestartA();
+    a_.RunFor(12);
+    EXPECT_EQ(a_.missing.size(), drops_events ? 0u : 1u);
+  }
+}
+
+TEST_F(KnownHostsTest, TheTimeOfADeathSurvivesARestart) {
+  const Instant died = b_.now;
+  b_.See("x", kDead);
+  a_.now = b_.now = died + Duration::Minutes(7);
+  b_.Restart();
+  EXPECT_EQ(b_.hosts->Dead().at(0).since, died);
+  RestartA();
+  EXPECT_EQ(a_.hosts->Dead().at(0).since, died);
+  b_.now += Duration::Hours(10'000);
+  b_.Restart();
+  EXPECT_EQ(b_.hosts->Dead().at(0).since, b_.now) << "a wrong clock must not hide the host";
+}
+
+TEST_F(KnownHostsTest, ANewNodeListsADeadHostButDoesNotCountIt) {
+  a_.See("x", kDead);
+  FakeNode newcomer("c");
+  newcomer.Meet(a_);
+  a_.Meet(newcomer);
+  newcomer.RunFor(12);
+  newcomer.Restart();
+  EXPECT_THAT(newcomer.Dead(), ElementsAre("x"));
+  EXPECT_THAT(newcomer.missing, IsEmpty());
+  EXPECT_FALSE(newcomer.roster->Get().Knows("x"));
+  a_.hosts->AnnounceForgotten("x");
+  EXPECT_THAT(newcomer.Dead(), IsEmpty());
+}
+
+TEST_F(KnownHostsTest, AnOutdatedRosterDoesNotSpread) {
+  FakeNode newcomer("c"), settled("d");
+  settled.Meet(b_);
+  settled.RunFor(61);
+  a_.See("x", kDead);
+  b_.See("x", MemberState::kForgotten);
+  a_.Restart();
+  a_.peers = {&newcomer, &settled};
+  a_.Meet(b_);
+  EXPECT_FALSE(settled.roster->VerdictOn("x"));
+  for (FakeNode* node : {&a_, &newcomer}) node->RunFor(6);
+  EXPECT_THAT(newcomer.Dead(), IsEmpty());
+}
+
+TEST_F(KnownHostsTest, OnlyALoneMemberChecksItsRevocation) {
+  a_.See("x", MemberState::kLeft);
+  EXPECT_THAT(a_.checked, IsEmpty());
+  a_.See("b", MemberState::kLeft);
+  a_.RunFor(29);
+  EXPECT_THAT(a_.checked, ElementsAre("b", "x"));
+  a_.hosts->MarkLeft(true);
+  a_.RunFor(60);
+  EXPECT_EQ(a_.checked.size(), 2u);
 }
 
 TEST_F(KnownHostsTest, LearnsOfADeathFromAMember) {

@@ -15,7 +15,7 @@ from discovery_test import get
 from examples import PROGRAMS, ROOT
 
 sys.path += [f"{ROOT}/tools/bench"]
-from discovering.cluster import HTTP_PORT, ServiceCluster, wait_for  # noqa: E402
+from discovering.cluster import HTTP_PORT, JoinedCluster, ServiceCluster, wait_for  # noqa: E402
 
 
 class Restart(unittest.TestCase):
@@ -116,6 +116,12 @@ class Restart(unittest.TestCase):
         for node in (1, 2):
             self.cluster.run(node, "services", "add", "web", "8080")
         self.cluster.wait_for_addresses("web", [1, 2])
+        home = self.file(0, "roster").parents[1]
+        (home / "died").touch()
+        (home / "conf.d").mkdir(exist_ok=True)
+        (home / "conf.d/handler.toml").write_text(
+            '[[handler]]\non = ["member_died"]\n'
+            f'run = ["/bin/sh", "-c", "echo $SOTTO_MEMBER >>{home}/died"]\n')
         for node in range(3):
             self.cluster.stop_for_restart(node)
         for node in (0, 1):
@@ -126,6 +132,9 @@ class Restart(unittest.TestCase):
         self.assertGreaterEqual(self.cluster.data(0, "status")["up_s"], 9, "n1 waited for n3")
         self.wait_until_stored(is_dead=True)
         self.assert_dead(["n3"])
+        wait_for("the handler runs", (home / "died").read_text)
+        wait_for("n1 stores that", lambda: "unreported" not in self.file(0, "roster").read_text())
+        self.assertEqual((home / "died").read_text(), "n3\n")
 
     def test_a_host_that_returns_and_leaves_is_not_dead(self):
         self.kill_n3()
@@ -137,6 +146,24 @@ class Restart(unittest.TestCase):
         self.cluster.run(2, "leave", "--yes")
         self.restart(0, 1)
         self.assert_dead([])
+
+
+class LoneNode(unittest.TestCase):
+    def test_it_learns_of_its_eviction_from_a_host_that_left(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-lone-"))
+        cluster = JoinedCluster(directory, 2, PROGRAMS)
+        self.addCleanup(cluster.close)
+        cluster.start()
+        cluster.run(0, "issuer", "add", "n2", "--yes")
+        cluster.run(1, "leave", "--yes")
+        wait_for("n2 exits", lambda: cluster.exit_code(1) is not None)
+        wait_for("n1 drops n2", lambda: "n2" not in (cluster.home(0) / "state/peers").read_text())
+        cluster.stop_for_restart(0)
+        cluster.start_node(1)
+        wait_for("the API", lambda: cluster.attempt(1, "members").returncode == 0)
+        cluster.attempt(1, "evict", "n1", "--yes")
+        cluster.start_node(0)
+        wait_for("EVICTED", lambda: re.search(r"\bEVICTED\b", cluster.attempt(0, "status").stdout))
 
 
 if __name__ == "__main__":

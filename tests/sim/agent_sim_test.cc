@@ -14,6 +14,7 @@
 #include "tests/sim/agent_commands.h"
 #include "tests/sim/agent_process.h"
 #include "tests/sim/rotation_actions.h"
+#include "tests/sim/rotation_network.h"
 
 namespace sotto::rotation_sim {
 namespace {
@@ -74,6 +75,23 @@ TEST_F(AgentScenario, AFirstNodeThatWasKilledEarlyLearnsOfItsEviction) {
   EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
   first_.side = 1;
   KillAndStart(first_);
+  EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
+}
+
+TEST_F(AgentScenario, ANodeWhosePeersAllLeftLearnsOfItsEviction) {
+  cluster_.Run(5'000);
+  for (Host* host : {&second_, &db_, &web_}) {
+    SayGoodbye(*host->node);
+    host->node = nullptr;
+  }
+  cluster_.Run(5'000);
+  first_.side = 1;
+  StartHost(world_, second_);
+  EvictThrough(cluster_, second_, first_);
+  cluster_.Run(5'000);
+  ASSERT_EQ(HealthOf(first_), "");
+  first_.side = 0;
+  cluster_.Run(35'000);
   EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
 }
 

@@ -27,6 +27,9 @@ constexpr Duration kComparisonPause = Duration::Seconds(5);
 // With more awaited hosts, the whole cluster is starting and nobody knows about them yet.
 constexpr size_t kAwaitedToCompareMax = 16;
 constexpr size_t kNewlyForgottenMax = 1'024;
+constexpr Duration kNewNodePeriod = Duration::Minutes(1);
+constexpr Duration kRevocationCheckInterval = Duration::Seconds(30);
+constexpr size_t kRevocationChecksMax = 4;
 constexpr std::array kVerdictNames = {"missing", "dead", "left", "forgotten"};
 
 std::string EncodeVerdicts(std::span<const HostVerdict> verdicts, bool is_answer) {
@@ -37,6 +40,7 @@ std::string EncodeVerdicts(std::span<const HostVerdict> verdicts, bool is_answer
     out.set_name(verdict.name);
     out.set_boot(verdict.boot);
     out.set_forgotten_unix_ms(verdict.forgotten_unix_ms);
+    out.set_dead_ms(verdict.dead_ms);
     out.set_kind(static_cast<hosts::Verdict::Kind>(verdict.kind));
   }
   return message.SerializeAsString();
@@ -49,7 +53,7 @@ std::vector<HostVerdict> DecodeVerdicts(const std::string& bytes) {
   for (const hosts::Verdict& in : message.hosts()) {
     if (!IsValidMemberName(in.name()) || !hosts::Verdict::Kind_IsValid(in.kind())) continue;
     verdicts.push_back(
-        {in.name(), in.boot(), static_cast<HostVerdict::Kind>(in.kind()), in.forgotten_unix_ms()});
+        {in.name(), in.boot(), static_cast<HostVerdict::Kind>(in.kind()), in.forgotten_unix_ms(), in.dead_ms()});
   }
   return verdicts;
 }
@@ -83,6 +87,7 @@ KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> 
       reported_dead_(roster->DeadBeforeStart()),
       has_peer_(!peers->Peers().empty()),
       peers_(std::move(peers)) {
+  for (const std::string& name : unreported_) reported_dead_.erase(name);
   ListDead();
 }
 
@@ -106,10 +111,26 @@ bool KnownHosts::Step() {
   }
   if (ends_wait || compares) Store();
   ApplyForgotten(*env_.View());
+  CheckRevocation();
   const bool reports_soon = ReportMissing(*view);
   const MutexLock lock(store_mutex_);
   is_unfinished_ = !is_stored_ || !are_peers_stored_ || (must_compare_ && !live_.empty());
   return reports_soon || (awaited > 0 && !ends_wait);
+}
+
+// The members do not dial an evicted node, and a node does not dial the hosts that left. Those hosts
+// may be back by now. This node must not join them, because a host may also have left for good.
+void KnownHosts::CheckRevocation() {
+  const bool is_scheduled = next_revocation_check_ != Instant::Never();
+  if (is_scheduled && env_.Now() < next_revocation_check_) return;
+  next_revocation_check_ = Instant::Never();
+  if (const MutexLock lock(store_mutex_); !live_.empty() || peers_->left()) return;
+  const auto departed = roster_.Departed();
+  for (size_t i = 0; i < std::min(departed.size(), kRevocationChecksMax); ++i) {
+    const auto& [name, addresses] = departed[revocation_checks_++ % departed.size()];
+    env_.CheckRevocation(name, addresses);
+  }
+  if (!departed.empty()) next_revocation_check_ = env_.Now() + kRevocationCheckInterval;
 }
 
 // ---- comparing verdicts -------------------------------------------------------------------------
@@ -128,6 +149,7 @@ void KnownHosts::NoteArrivals(const NodeView& view) {
   }
   live_ = std::move(live);
   const MutexLock lock(mutex_);
+  if (has_arrival) new_until_ = std::min(new_until_, env_.Now() + kNewNodePeriod);
   must_compare_ |= std::exchange(has_unannounced_, false) || (has_arrival && is_first);
 }
 
@@ -148,7 +170,10 @@ std::set<std::string> KnownHosts::Compare(const NodeView& view) {
         std::ranges::all_of(answers, [](const auto& answer) { return answer.second.empty(); });
     for (const auto& [member, answer] : answers) {
       const std::vector<HostVerdict> theirs = DecodeVerdicts(answer);
-      for (const HostVerdict& verdict : theirs) Merge(verdict, member, *env_.View());
+      for (const HostVerdict& verdict : theirs) {
+        // A new member may have accepted the outdated verdict, so it needs the correction.
+        must_compare_ |= Merge(verdict, member, *env_.View()) && verdict.kind > HostVerdict::kDead;
+      }
       // A member that knew the host has dropped it, so it may have left cleanly long ago.
       const bool knew_them = !answer.empty() && std::ranges::binary_search(live_at_stop_, member);
       if (!knew_them && !are_all_earlier) continue;
@@ -162,10 +187,14 @@ std::set<std::string> KnownHosts::Compare(const NodeView& view) {
   return unconfirmed;
 }
 
-void KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
+bool KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
                        const NodeView& view) {
-  if (StateInTable(view, verdict.name) == MemberState::kAlive) return;
-  const bool has_changed = roster_.Merge(verdict);
+  const MemberState state = StateInTable(view, verdict.name);
+  if (state == MemberState::kAlive) return false;
+  mutex_.lock();
+  const bool may_add = state == MemberState::kForgotten && env_.Now() < new_until_;
+  mutex_.unlock();
+  const bool has_changed = roster_.Merge(verdict) || (may_add && roster_.AddUnverified(verdict));
   if (has_changed) {
     env_.Log({LogLevel::kInfo,
               "host_verdict",
@@ -175,9 +204,10 @@ void KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
   }
   // A CA replacement can wait for a host that the roster has dropped.
   const bool is_news = has_changed || verdict.boot == HostVerdict::kAnyBoot;
-  if (!is_news || verdict.kind != HostVerdict::kForgotten) return;
+  if (!is_news || verdict.kind != HostVerdict::kForgotten) return has_changed;
   const MutexLock lock(mutex_);
   if (newly_forgotten_.size() < kNewlyForgottenMax) newly_forgotten_.insert(verdict.name);
+  return has_changed;
 }
 
 std::string KnownHosts::Answer(const std::string& sender, const std::string& body) {
@@ -328,6 +358,7 @@ std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& vie
   // A death that the member table never saw. Gossip about it can still arrive.
   if (event.kind == EventKind::kDied && event.incarnation == Incarnation()) {
     reported_dead_.try_emplace(event.member);
+    roster_.MarkReported(event.member);
   }
   if (!reported_dead_.contains(event.member)) return event;
   const MemberState state = StateInTable(view, event.member);

@@ -5,7 +5,8 @@
 // - It lists the dead hosts that the member table lacks.
 // - It waits for the hosts that were live when this node stopped, and then declares them dead.
 // - It compares verdicts with the other members after a start or a partition. A node thus learns
-//   which hosts left or were forgotten in its absence.
+//   which hosts left or were forgotten in its absence. A new node learns which hosts are dead.
+// - While it is alone, it asks the hosts that left whether its certificate was revoked.
 //
 // Ownership: the environment and the roster are borrowed. Threads: any but the node's own.
 // Errors: a failed write is logged, and the next step tries again.
@@ -44,7 +45,7 @@ class KnownHosts final : public Reconciler {
              std::function<void(const MemberInfo&)> on_missing = nullptr);
 
   // Wake it after each change of the member table, and after Answer.
-  bool IsDue() override { return is_unfinished_; }
+  bool IsDue() override { return is_unfinished_ || env_.Now() >= next_revocation_check_; }
   bool Step() override;
   // Stores the node's first peer without waiting for kPause. A node that restarts without a peer
   // dials nobody, and would never learn that it was evicted.
@@ -93,9 +94,11 @@ class KnownHosts final : public Reconciler {
   void NoteArrivals(const NodeView& view);
   // Returns the hosts whose death the members cannot confirm.
   std::set<std::string> Compare(const NodeView& view);
-  void Merge(const Roster::Verdict& verdict, const std::string& sender, const NodeView& view);
+  // Returns whether the roster changed.
+  bool Merge(const Roster::Verdict& verdict, const std::string& sender, const NodeView& view);
   // Returns true if a report is due soon.
   bool ReportMissing(const NodeView& view);
+  void CheckRevocation();
   void ApplyForgotten(const NodeView& view);
   void NotePeers(const NodeView& view, bool is_leaving) ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
   void ListDead() ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
@@ -115,7 +118,9 @@ class KnownHosts final : public Reconciler {
   Instant wait_until_ = Instant::Never();
   Instant next_comparison_;
   Instant report_at_ = Instant::Never();
-  std::set<std::string> unreported_{live_at_stop_.begin(), live_at_stop_.end()};
+  std::set<std::string> unreported_ = roster_.Unreported();  // not passed to on_missing_ yet
+  Instant next_revocation_check_ = Instant::Never();
+  size_t revocation_checks_ = 0;
   std::vector<std::string> live_;  // at the last step, sorted, without this node
   bool must_compare_ = true;
   bool is_unfinished_ = true;
@@ -129,6 +134,8 @@ class KnownHosts final : public Reconciler {
   std::map<std::string, MemberInfo> dead_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> newly_forgotten_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<const NodeView> view_at_leave_ ABSL_GUARDED_BY(mutex_);  // not stored yet
+  // Only a new node adds hosts that it never met, so that an outdated roster cannot spread.
+  Instant new_until_ ABSL_GUARDED_BY(mutex_) = live_at_stop_.empty() ? Instant::Never() : Instant();
   bool is_leaving_ ABSL_GUARDED_BY(mutex_) = false;
   bool has_unannounced_ ABSL_GUARDED_BY(mutex_) = false;  // AnnounceForgotten could not ask
 };

@@ -10,6 +10,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 #include "store/files/state_directory.h"
+#include "gossip/base/endpoint_text.h"
 
 namespace sotto {
 namespace {
@@ -19,6 +20,8 @@ constexpr int64_t kAbsenceStepMs = 600'000;
 // One such host is enough to pause the schedule, and the key history must fit into one message.
 constexpr size_t kLegacyBytesMax = 1'024;
 constexpr size_t kTombstonesMax = 1'024;
+constexpr ptrdiff_t kUnverifiedMax = 256;
+constexpr size_t kLeftAddressesMax = 2;  // enough for a dual-stack host
 
 }  // namespace
 
@@ -41,8 +44,8 @@ Roster::Roster(Options options) : options_(std::move(options)) {
 }
 
 // Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT", and " ephemeral" for such a host.
-// The marks "dead", "live", "boot=NUMBER" and "returned=TIME" can follow. A tombstone is
-// "NAME forgotten BOOT AGE TIME". 0.2.0 ignores these marks and the tombstones.
+// More marks can follow. A tombstone is "NAME forgotten BOOT AGE TIME". 0.2.0 ignores those marks
+// and the tombstones.
 void Roster::Parse(const std::string& body) {
   on_disk_ = body;
   for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
@@ -65,21 +68,38 @@ void Roster::Parse(const std::string& body) {
     host.state = static_cast<State>(state);
     host.keys = static_cast<Keys>(keys);
     host.last_boot = host.asked_boot;
-    for (size_t i = 6; i < words.size(); ++i) {
-      host.is_ephemeral |= words[i] == "ephemeral";
-      host.was_declared_dead |= words[i] == "dead";
-      host.is_awaited |= words[i] == "live";
-      uint32_t boot = 0;
-      if (words[i].starts_with("boot=") && absl::SimpleAtoi(words[i].substr(5), &boot)) {
-        host.last_boot = boot;
-      }
-      int64_t time = 0;
-      if (words[i].starts_with("returned=") && absl::SimpleAtoi(words[i].substr(9), &time)) {
-        host.returned_unix_ms = time;
-      }
-    }
+    for (size_t i = 6; i < words.size(); ++i) ParseMark(words[i], &host);
     hosts_[words[0]] = host;
   }
+}
+
+void Roster::ParseMark(const std::string& mark, Host* host) {
+  host->is_ephemeral |= mark == "ephemeral";
+  host->was_declared_dead |= mark == "dead";
+  host->is_awaited |= mark == "live";
+  host->is_unreported |= mark == "unreported";
+  host->is_unverified |= mark == "unverified";
+  const std::pair<std::string, std::string> parts = absl::StrSplit(mark, '=');
+  const auto& [key, value] = parts;
+  if (uint32_t boot = 0; key == "boot" && absl::SimpleAtoi(value, &boot)) host->last_boot = boot;
+  if (int64_t time = 0; absl::SimpleAtoi(value, &time) && time > 0) {
+    if (key == "returned") host->returned_unix_ms = time;
+    if (key == "died") host->died_unix_ms = time;
+  }
+  if (key != "at") return;
+  if (const auto address = ParseEndpoint(value); address.ok()) host->left_from.push_back(*address);
+}
+
+void Roster::AppendMarks(const Host& host, std::string* text) {
+  if (host.state == State::kLive || host.is_awaited) *text += " live";
+  if (host.last_boot != host.asked_boot) absl::StrAppend(text, " boot=", host.last_boot);
+  if (host.returned_unix_ms != 0) absl::StrAppend(text, " returned=", host.returned_unix_ms);
+  if (host.is_unreported) *text += " unreported";
+  if (host.is_unverified) *text += " unverified";
+  if (host.was_declared_dead && host.died_unix_ms > 0) {
+    absl::StrAppend(text, " died=", host.died_unix_ms);
+  }
+  for (const Endpoint& address : host.left_from) absl::StrAppend(text, " at=", ToString(address));
 }
 
 void Roster::OnEvictions(const Evictions& evictions) {
@@ -176,7 +196,12 @@ void Roster::See(const MemberInfo& member) {
   if (host.was_declared_dead && host.boot == 0 && member.state == MemberState::kSuspect) return;
   host.boot = std::max<uint32_t>(member.incarnation.boot_number(), 1);
   host.last_boot = host.boot;
-  host.is_awaited = false;
+  host.is_awaited = host.is_unreported = host.is_unverified = false;
+  host.left_from.clear();
+  if (member.state == MemberState::kLeft && !host.is_ephemeral) {
+    host.left_from = member.claims->addresses;
+    host.left_from.resize(std::min(host.left_from.size(), kLeftAddressesMax));
+  }
   if (const auto tombstone = tombstones_.find(member.name);
       tombstone != tombstones_.end() &&
       (member.state == MemberState::kAlive || host.boot > tombstone->second.boot)) {
@@ -185,6 +210,9 @@ void Roster::See(const MemberInfo& member) {
   if (HasCapabilities(member)) {
     host.keys = Keys::kTakes;
     host.asked_boot = host.boot;
+  }
+  if (member.state == MemberState::kDead && !host.was_declared_dead) {
+    DeclareDead(host, (updated_ - member.since).millis());
   }
   host.was_declared_dead = member.state == MemberState::kDead;
   host.is_alive &= IsLiving(member.state);
@@ -200,6 +228,19 @@ void Roster::See(const MemberInfo& member) {
   // The member table cannot forget a member that left, so the roster remembers that decision.
   if (host.state == State::kForgotten) return;
   host.state = member.state == MemberState::kLeft ? State::kLeft : State::kDead;
+}
+
+void Roster::DeclareDead(Host& host, int64_t dead_ms) const {
+  host.was_declared_dead = true;
+  host.is_unreported |= std::exchange(host.is_awaited, false);
+  host.died_unix_ms = options_.unix_ms() - std::clamp<int64_t>(dead_ms, 0, options_.keep_dead_ms);
+}
+
+// Only the wall clock covers the time while this node was down. An implausible reading is ignored.
+int64_t Roster::DeadMs(const Host& host) const {
+  const int64_t dead_ms = options_.unix_ms() - host.died_unix_ms;
+  const bool is_plausible = host.died_unix_ms > 0 && dead_ms >= 0 && dead_ms <= options_.keep_dead_ms;
+  return is_plausible ? dead_ms : host.absent_ms;
 }
 
 // For a host that the member table does not show.
@@ -243,6 +284,7 @@ Roster::Census Roster::Get() const {
       census.gone.insert(name);
       continue;
     }
+    if (host.is_unverified) continue;
     if (host.is_ephemeral) census.ephemeral.insert(name);
     (is_live ? census.live : host.state == State::kLeft ? census.left : census.dead).insert(name);
     if (host.keys != Keys::kTakes) census.legacy.insert(name);
@@ -262,6 +304,7 @@ std::vector<std::string> Roster::Down() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, host] : hosts_) {
+    if (host.is_unverified) continue;
     if (host.state <= State::kLeft && !host.is_ephemeral && !IsEvictedLocked(name))
       names.push_back(name);
   }
@@ -274,7 +317,7 @@ std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
   for (const auto& [name, host] : hosts_) {
     if (host.was_declared_dead && host.boot == 0 && host.state == State::kDead &&
         !IsEvictedLocked(name)) {
-      dead[name] = host.absent_ms;
+      dead[name] = DeadMs(host);
     }
   }
   return dead;
@@ -293,19 +336,47 @@ std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirme
   const std::lock_guard lock(mutex_);
   std::vector<std::string> dead;
   for (auto& [name, host] : hosts_) {
-    if (!std::exchange(host.is_awaited, false) || host.is_ephemeral) continue;
-    if (unconfirmed.contains(name) || IsEvictedLocked(name)) continue;
-    host.was_declared_dead = true;
-    dead.push_back(name);
+    if (host.is_awaited && !host.is_ephemeral && !unconfirmed.contains(name) && !IsEvictedLocked(name)) {
+      DeclareDead(host, host.absent_ms);
+      dead.push_back(name);
+    }
+    host.is_awaited = false;
   }
   return dead;
+}
+
+std::set<std::string> Roster::Unreported() const {
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, host] : hosts_) {
+    if (host.is_awaited || host.is_unreported) names.insert(name);
+  }
+  return names;
+}
+
+void Roster::MarkReported(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  if (const auto host = hosts_.find(name); host != hosts_.end()) host->second.is_unreported = false;
+}
+
+std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::pair<std::string, std::vector<Endpoint>>> departed;
+  for (const auto& [name, host] : hosts_) {
+    if (host.state == State::kLeft && !host.left_from.empty() && !IsEvictedLocked(name)) {
+      departed.emplace_back(name, host.left_from);
+    }
+  }
+  std::ranges::stable_sort(departed, {}, [this](const auto& entry) { return hosts_.at(entry.first).absent_ms; });
+  return departed;
 }
 
 std::optional<Roster::Verdict> Roster::VerdictOnHost(const std::string& name,
                                                      const Host& host) const {
   if (host.state > State::kLeft || host.is_ephemeral || IsEvictedLocked(name)) return std::nullopt;
   if (host.state == State::kLeft) return Verdict{name, host.last_boot, Verdict::kLeft};
-  return Verdict{name, host.last_boot, host.was_declared_dead ? Verdict::kDead : Verdict::kMissing};
+  if (!host.was_declared_dead) return Verdict{name, host.last_boot, Verdict::kMissing};
+  return Verdict{name, host.last_boot, Verdict::kDead, 0, DeadMs(host)};
 }
 
 std::optional<Roster::Verdict> Roster::VerdictOn(const std::string& name) const {
@@ -327,7 +398,8 @@ std::vector<Roster::Verdict> Roster::VerdictsToCompare() const {
   }
   for (const auto& [name, host] : hosts_) {
     const std::optional<Verdict> verdict = VerdictOnHost(name, host);
-    if (verdict && host.boot == 0) by_age.emplace_back(host.absent_ms, *verdict);
+    if (!verdict || (host.boot != 0 && verdict->kind != Verdict::kDead)) continue;
+    by_age.emplace_back(host.absent_ms + (host.boot == 0 ? 0 : options_.keep_dead_ms), *verdict);
   }
   std::ranges::stable_sort(by_age, {}, [](const auto& entry) { return entry.first; });
   std::vector<Verdict> verdicts;
@@ -357,9 +429,32 @@ bool Roster::Merge(const Verdict& verdict) {
   if (!own || is_command || host.boot != 0 || verdict.kind == Verdict::kMissing) return false;
   if (verdict.boot == own->boot && verdict.kind <= own->kind) return false;
   host.state = verdict.kind == Verdict::kLeft ? State::kLeft : State::kDead;
+  if (verdict.kind == Verdict::kDead) DeclareDead(host, verdict.dead_ms);
   host.was_declared_dead = verdict.kind == Verdict::kDead;
   host.is_awaited = false;
   host.last_boot = verdict.boot;
+  return true;
+}
+
+bool Roster::AddUnverified(const Verdict& verdict) {
+  const std::lock_guard lock(mutex_);
+  const std::string& name = verdict.name;
+  if (verdict.kind != Verdict::kDead || verdict.boot == Verdict::kAnyBoot || verdict.dead_ms < 0 ||
+      verdict.dead_ms > options_.keep_dead_ms) {
+    return false;
+  }
+  if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name) || IsEvictedLocked(name)) {
+    return false;
+  }
+  const auto is_unverified = [](const auto& entry) { return entry.second.is_unverified; };
+  if (hosts_.size() >= kHostsMax || std::ranges::count_if(hosts_, is_unverified) >= kUnverifiedMax) {
+    return false;
+  }
+  Host& host = hosts_[name];
+  host.is_unverified = true;
+  host.last_boot = verdict.boot;
+  host.absent_ms = verdict.dead_ms;
+  DeclareDead(host, verdict.dead_ms);
   return true;
 }
 
@@ -380,6 +475,7 @@ void Roster::InheritLegacy(std::string_view history) {
     if (words.size() != 2 || words[0] != "legacy" || !IsValidMemberName(words[1])) continue;
     if (hosts_.size() >= kHostsMax) return;
     Host& host = hosts_[words[1]];
+    host.is_unverified = false;
     if (host.keys == Keys::kUnknown) host.keys = Keys::kTakesNone;
   }
 }
@@ -396,9 +492,7 @@ absl::Status Roster::Save() {
       absl::StrAppend(&text, name, " ", static_cast<int>(state), " ", static_cast<int>(host.keys),
                       " ", host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
                       host.readmitted_ms, " ", host.asked_boot, mark);
-      if (host.state == State::kLive || host.is_awaited) text += " live";
-      if (host.last_boot != host.asked_boot) absl::StrAppend(&text, " boot=", host.last_boot);
-      if (host.returned_unix_ms != 0) absl::StrAppend(&text, " returned=", host.returned_unix_ms);
+      AppendMarks(host, &text);
       text += '\n';
     }
     for (const auto& [name, tombstone] : tombstones_) {

@@ -43,7 +43,8 @@ class Roster {
     int64_t keep_left_ms = int64_t{2} * 86'400'000;
     // How long ago each known peer was seen. Used if there is no roster yet, as after an upgrade.
     std::map<std::string, int64_t> peers = {};
-    // Dates returns and tombstones. A wrong clock affects only which tombstones are accepted.
+    // Dates deaths, returns and tombstones. A wrong clock affects only the age of a death, and
+    // which tombstones are accepted.
     std::function<int64_t()> unix_ms = [] { return int64_t{0}; };
   };
 
@@ -78,6 +79,7 @@ class Roster {
     uint32_t boot = 0;  // the host's last known boot number
     Kind kind = kMissing;
     int64_t forgotten_unix_ms = 0;
+    int64_t dead_ms = 0;  // for how long a dead host has been dead
   };
   // When the host behind a member's certificate was admitted; 0 if that is unknown.
   using AdmittedAt = std::function<int64_t(const std::string& name)>;
@@ -104,19 +106,27 @@ class Roster {
   // The hosts in `dead` and `left` of the census, sorted.
   std::vector<std::string> Down() const;
   // The permanent hosts that count as dead, although the member table has not shown them since
-  // the start. The value is the length of the absence in milliseconds.
+  // the start. The value is the time since the death in milliseconds.
   std::map<std::string, int64_t> DeadBeforeStart() const;
   // The hosts that were live when this node stopped, and of which it has no news yet. Sorted.
   std::vector<std::string> Awaited() const;
   // Declares the awaited permanent hosts dead, except those in `unconfirmed`. Returns their names.
   std::vector<std::string> EndWait(const std::set<std::string>& unconfirmed);
+  // The awaited hosts, and those that were awaited and whose death has not been reported yet.
+  std::set<std::string> Unreported() const;
+  void MarkReported(const std::string& name);
+  // The permanent hosts that this node saw leave, with their addresses. The most recent come first.
+  std::vector<std::pair<std::string, std::vector<Endpoint>>> Departed() const;
 
   std::optional<Verdict> VerdictOn(const std::string& name) const;
   // The tombstones, and the hosts that the member table has not shown since the start. The most
-  // recent come first.
+  // recent come first. The dead hosts of the member table follow, for members that are new.
   std::vector<Verdict> VerdictsToCompare() const;
   // Applies a member's verdict on a known host. Returns whether it changed the host's state.
   bool Merge(const Verdict& verdict);
+  // Adds a dead host that this node never met, and returns whether it did. The only evidence is one
+  // member's verdict, so the host is listed as dead but is not part of the census.
+  bool AddUnverified(const Verdict& verdict);
 
   // Lines for the key history that name the hosts which cannot receive keys. The member table may
   // have dropped such a host before a new node joins.
@@ -137,6 +147,10 @@ class Roster {
     // The member table last showed it as dead. A host that was live is also stored as kDead.
     bool was_declared_dead = false;
     bool is_awaited = false;
+    bool is_unreported = false;  // it was awaited, and no event has reported its death
+    bool is_unverified = false;  // from AddUnverified
+    int64_t died_unix_ms = 0;  // 0: unknown
+    std::vector<Endpoint> left_from;  // its addresses, if it has left
     bool is_alive =
         false;  // not stored; `returned_unix_ms` is the start of its current live period
     int64_t absent_ms = 0;
@@ -154,6 +168,10 @@ class Roster {
   };
 
   void Parse(const std::string& body);
+  static void ParseMark(const std::string& mark, Host* host);
+  static void AppendMarks(const Host& host, std::string* text);
+  void DeclareDead(Host& host, int64_t dead_ms) const;
+  int64_t DeadMs(const Host& host) const;
   void AddTombstone(const std::string& name, const Host& host, uint32_t boot,
                     int64_t forgotten_unix_ms);
   std::optional<Verdict> VerdictOnHost(const std::string& name, const Host& host) const;
