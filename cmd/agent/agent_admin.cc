@@ -66,6 +66,15 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
   return notes;
 }
 
+// An operator who has deleted NAME.corrupt then does not wait for the next tick.
+void RecheckLosses(AgentParts& parts) {
+  const auto wake = [&parts](Reconciler& check) {
+    if (check.IsDue()) parts.runner.Wake(&check);
+  };
+  wake(parts.document->loss_check());
+  for (RecoverableFile& file : parts.checked_files) wake(file);
+}
+
 StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
   StoreSummary out;
   out.url = url;
@@ -200,6 +209,7 @@ const AgentConfig& AgentAdmin::config() const { return parts_.config; }
 uint32_t AgentAdmin::boot_number() const { return parts_.boot_number; }
 
 AgentStatus AgentAdmin::Status() const {
+  RecheckLosses(parts_);
   AgentStatus out;
   out.cluster = parts_.config.node.cluster;
   out.node = parts_.config.node.name;

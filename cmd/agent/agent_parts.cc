@@ -215,6 +215,8 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
   parts.runner.Add(parts.hosts.get(), KnownHosts::kPause);
   parts.runner.Add(&parts.hosts->first_peer_writer());
   parts.runner.Add(parts.reaper.get());
+  parts.runner.Add(&parts.document->loss_check());
+  for (RecoverableFile& file : parts.checked_files) parts.runner.Add(&file);
 }
 
 void TickServices(AgentParts& parts) {

@@ -38,6 +38,7 @@
 #include "cmd/agent/state_loss.h"
 #include "gossip/node.h"
 #include "store/files/node_state.h"
+#include <list>
 
 namespace sotto {
 
@@ -76,7 +77,7 @@ struct AgentParts {
   ReconcilerRunner runner;
   DiskQueue disk_queue{&runner};
   std::shared_ptr<NodeState> state;
-  std::vector<RecoverableFile> checked_files;
+  std::list<RecoverableFile> checked_files;
   std::unique_ptr<DocumentFile> document;
   std::unique_ptr<KeyService> keys;
   std::unique_ptr<TlsIdentity> tls;

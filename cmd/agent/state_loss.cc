@@ -46,7 +46,7 @@ void RecoverableFile::Load(const std::function<bool(const std::string&)>& parse,
                                      ". The node runs without this file. Repair it or its "
                                      "permissions, then restart the node"));
   }
-  has_copy_ = FileExists(directory_.CorruptPathOf(file_));
+  Step();
   std::vector<HealthNote> notes;
   AddNotes(&notes);
   for (const HealthNote& note : notes) LogLoss(log, note.text);
@@ -63,17 +63,22 @@ absl::Status RecoverableFile::Save(const std::string& body) {
   return written;
 }
 
+bool RecoverableFile::Step() {
+  has_copy_ = FileExists(directory_.CorruptPathOf(file_));
+  return false;
+}
+
 void RecoverableFile::AddNotes(std::vector<HealthNote>* notes) const {
   const std::string copy = directory_.CorruptPathOf(file_);
   if (!stuck_.ok()) {
     notes->push_back({codes::kStateFileDamaged, NoteLevel::kYellow, std::string(stuck_.message())});
-  } else if (has_copy_ && FileExists(copy)) {
+  } else if (has_copy_) {
     notes->push_back({codes::kStateFileDamaged, NoteLevel::kYellow,
                       absl::StrCat(LossText(directory_, file_), ". Then delete ", copy)});
   }
 }
 
-absl::StatusOr<std::vector<RecoverableFile>> CheckStateFiles(const NodeState& state,
+absl::StatusOr<std::list<RecoverableFile>> CheckStateFiles(const NodeState& state,
                                                              const LogSink& log) {
   using Loss = StateFileInfo::Loss;
   const StateDirectory directory(state.folder());
@@ -89,7 +94,7 @@ absl::StatusOr<std::vector<RecoverableFile>> CheckStateFiles(const NodeState& st
                                      directory.PathOf(StateFile::kInventory)));
     }
   }
-  std::vector<RecoverableFile> files;
+  std::list<RecoverableFile> files;
   for (const StateFileInfo& info : AllStateFiles()) {
     if (info.loss == Loss::kWarn) {
       files.emplace_back(state.folder(), info.file).Load([](auto&) { return true; }, log);

@@ -1,6 +1,7 @@
 // Applies the loss policies of store/files/state_files.h when an agent starts.
 //
-// Threads: AddNotes from any thread, the other calls one at a time. All can block on the disk.
+// Threads: Load and Save one at a time, the other calls from any thread. AddNotes and IsDue do not
+// touch the disk, so a hung disk does not delay a health report.
 #ifndef SOTTO_CMD_AGENT_STATE_LOSS_H_
 #define SOTTO_CMD_AGENT_STATE_LOSS_H_
 
@@ -14,12 +15,15 @@
 #include "gossip/base/log.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
+#include <atomic>
+#include <list>
+#include "cmd/agent/reconciler.h"
 
 namespace sotto {
 
 // A file whose loss does not stop the node. If it is damaged or has disappeared, a finding reports
 // that until the operator deletes NAME.corrupt.
-class RecoverableFile {
+class RecoverableFile final : public Reconciler {
  public:
   RecoverableFile(const std::string& state_dir, StateFile file)
       : directory_(state_dir), file_(file) {}
@@ -31,18 +35,22 @@ class RecoverableFile {
   absl::Status Save(const std::string& body);
   void AddNotes(std::vector<HealthNote>* notes) const;
 
+  // A step ends the finding if NAME.corrupt is gone.
+  bool IsDue() override { return has_copy_; }
+  bool Step() override;
+
  private:
   StateDirectory directory_;
   StateFile file_;
   std::string body_;       // as on disk
   bool is_dirty_ = false;  // a write failed, so the disk may hold either body
-  bool has_copy_ = false;  // NAME.corrupt existed after Load
+  std::atomic<bool> has_copy_ = false;  // NAME.corrupt existed at the last check
   absl::Status stuck_;     // the file cannot be read or renamed, and must not be overwritten
 };
 
 // Call it before the files are used. Returns those with the policy kWarn, for their findings.
 // STATE_CORRUPT: the node must not start. STATE_UNWRITABLE.
-absl::StatusOr<std::vector<RecoverableFile>> CheckStateFiles(const NodeState& state,
+absl::StatusOr<std::list<RecoverableFile>> CheckStateFiles(const NodeState& state,
                                                              const LogSink& log);
 
 }  // namespace sotto

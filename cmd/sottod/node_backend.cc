@@ -26,6 +26,7 @@ constexpr std::chrono::milliseconds kNodePatience = std::chrono::seconds(2);
 
 void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   constexpr double kReadyTimeoutS = 60;
+  state.services->RecheckLoss();
   out->services = state.services->Summary();
   for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
   state.renders->AddNotes(RenderReports::Clock::now(), &out->lasting_notes);

@@ -612,6 +612,13 @@ TEST(DocumentFile, KeepsAnyBytesAndReportsDamage) {
   damaged.AddNotes(&notes);
   ASSERT_EQ(notes.size(), 1u);
   EXPECT_THAT(notes[0].text, HasSubstr(dir.File("document.corrupt")));
+  std::filesystem::remove(dir.File("document.corrupt"));
+  damaged.AddNotes(&notes);
+  EXPECT_EQ(notes.size(), 2u) << "a health report must not read the disk";
+  damaged.loss_check().Step();
+  notes.clear();
+  damaged.AddNotes(&notes);
+  EXPECT_THAT(notes, IsEmpty());
   EXPECT_THAT(DocumentFile(dir.File("missing")).Save(entries), HasCode("STATE_UNWRITABLE"));
 }
 

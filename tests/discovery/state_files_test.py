@@ -136,7 +136,7 @@ class StateFiles(unittest.TestCase):
             expect(pattern)
             if policy == "warn":
                 os.unlink(f"{path}.corrupt")
-                self.assertNotIn(code, self.findings(node))
+                wait_for("the finding ends", lambda: code not in self.findings(node))
         self.assertEqual(cluster.exit_code(node) is not None, stops, cluster.log(node)[offset:])
 
     def test_every_loss_follows_its_policy(self):

@@ -24,6 +24,7 @@ class DocumentFile {
   StateEntries Load(const LogSink& log);
   absl::Status Save(const StateEntries& entries);
   void AddNotes(std::vector<HealthNote>* notes) const { file_.AddNotes(notes); }
+  Reconciler& loss_check() { return file_; }
 
  private:
   RecoverableFile file_;

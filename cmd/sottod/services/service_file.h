@@ -48,6 +48,7 @@ class ServiceFile {
   StoredServices Load(const LogSink& log);
   absl::Status Save(const StoredServices& services, bool with_health = false);
   void AddNotes(std::vector<HealthNote>* notes) const { file_.AddNotes(notes); }
+  Reconciler& loss_check() { return file_; }
 
  private:
   bool IsRecentRestart(const std::string& first_line) const;

@@ -357,6 +357,15 @@ ServiceSummary ServiceRegistry::Summary() const {
   return summary;
 }
 
+void ServiceRegistry::RecheckLoss() {
+  if (!file_.loss_check().IsDue() || is_loss_check_queued_.exchange(true)) return;
+  const bool is_posted = saver_.Post([this] {
+    is_loss_check_queued_ = false;
+    file_.loss_check().Step();
+  });
+  if (!is_posted) is_loss_check_queued_ = false;
+}
+
 absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
   std::unique_lock lock(mutex_);
   const StoredServices next{Edited(ServicesToStore().instances, edit), is_host_drained_};

@@ -73,6 +73,8 @@ class ServiceRegistry {
 
   LocalServices List() const;
   ServiceSummary Summary() const;
+  // Checks in the background whether the operator has deleted services.corrupt.
+  void RecheckLoss();
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -136,6 +138,7 @@ class ServiceRegistry {
 
   std::atomic<bool> is_save_queued_{false};
   std::atomic<bool> is_retry_queued_{false};
+  std::atomic<bool> is_loss_check_queued_{false};
   WorkerPool saver_{"sotto-services", 1};
   WorkerPool drain_saver_{"sotto-drains", 1};  // outlasts Stop(), as a request can
 };
