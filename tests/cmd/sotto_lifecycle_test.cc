@@ -23,6 +23,8 @@
 #include "tests/cmd/fake_daemon.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/certs/evicted_file.h"
 
 namespace sotto::testing {
 namespace {
@@ -175,6 +177,26 @@ TEST_F(Lifecycle, ADamagedNodeDoesNotReplaceABackup) {
   }
   ASSERT_TRUE(state.SetAside(StateFile::kServices).ok());
   expect_refusal();
+}
+
+TEST_F(Lifecycle, AFormerIssuerNeedsNoCaKeyIfAnotherIssuerExists) {
+  const std::string key = Path("a/state/authority/ca.key");
+  const CredentialsRef ca =
+      Credentials::FromPem(ReadFile(Path("a/state/authority/ca.crt")), ReadFile(key)).value();
+  const std::vector<CertificateRef> trusted = {ca->certificate()};
+  fs::remove(key);
+  ClusterRecord record;
+  const auto backup_after = [&](const std::string& name, IssuerState state) {
+    const RecordEntry entry = EntryFor({name, 1, CaKeyId(*ca->certificate()), state}, record);
+    record.Merge(SignRecordEntry(*ca, "edge", entry).value(), "edge", trusted);
+    EXPECT_TRUE(WriteEvicted(Path("a/state"), record.Text()).ok());
+    return RunSotto({"backup", Path("backup"), "--dir", Path("a")}).exit;
+  };
+  EXPECT_EQ(backup_after("b", IssuerState::kActive), 0);
+  EXPECT_EQ(backup_after("a", IssuerState::kActive), 5);
+  EXPECT_EQ(backup_after("a", IssuerState::kWithdrawn), 0);
+  EXPECT_EQ(backup_after("b", IssuerState::kWithdrawn), 5);
+  EXPECT_EQ(Restore("restored").exit, 0);
 }
 
 TEST_F(Lifecycle, ARestoredVoterDoesNotReportItsLeasesAsLost) {

@@ -9,6 +9,10 @@
 #include "store/files/checked_file.h"
 #include "store/files/file_info.h"
 #include "store/files/state_directory.h"
+#include <algorithm>
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/settings.h"
 
 namespace sotto::cli {
 namespace {
@@ -26,11 +30,23 @@ bool IsIntactState(const StateDirectory& directory, StateFile file, const std::s
   return StripChecksum(content).has_value();
 }
 
-bool HasDamagedCa(const Archive& archive) {
+// Whether the cluster record lists only other issuers. An issuer that loses its key also withdraws,
+// so without another issuer an earlier backup may have the only copy of that key.
+bool HasOnlyOtherIssuers(const Config& config) {
+  const absl::StatusOr<TlsFiles> files = ReadTlsFiles(config, ServiceOwner(config));
+  if (!files.ok()) return false;
+  const absl::StatusOr<TrustStoreRef> trust =
+      TrustStore::Create(files->ca_pem, "", config.node.cluster, 0, nullptr, files->evicted);
+  if (!trust.ok()) return false;
+  const std::vector<IssuerEntry> issuers = Issuers((*trust)->record());
+  return !issuers.empty() && std::ranges::count(issuers, config.node.name, &IssuerEntry::name) == 0;
+}
+
+bool HasDamagedCa(const Archive& archive, const Config& config) {
   const auto certificate = archive.find(EntryOf(StateFile::kAuthority) + "/ca.crt");
   const auto key = archive.find(EntryOf(StateFile::kAuthority) + "/ca.key");
-  if (certificate == archive.end() && key == archive.end()) return false;
-  return certificate == archive.end() || key == archive.end() ||
+  if (key == archive.end()) return certificate != archive.end() && !HasOnlyOtherIssuers(config);
+  return certificate == archive.end() ||
          !Credentials::FromPem(certificate->second, key->second).ok();
 }
 
@@ -43,7 +59,7 @@ std::vector<std::string> FindBackupDamage(const Archive& archive, const Config& 
   std::vector<std::string> problems;
   const absl::Status restorable = CheckContent(archive, config, directory.path());
   if (!restorable.ok()) problems.emplace_back(restorable.message());
-  if (HasDamagedCa(archive)) {
+  if (HasDamagedCa(archive, config)) {
     problems.push_back("ca.key or ca.crt in " + directory.PathOf(StateFile::kAuthority) +
                        " is damaged or missing (delete both if this node is no longer an issuer)");
   }
