@@ -53,7 +53,8 @@ class AgentEnv {
   virtual absl::Status MergeRecord(std::string_view lines) = 0;
   // Soon opens a TLS connection to some member. The connection carries the record and the keys.
   virtual void SyncSoon() = 0;
-  virtual void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) = 0;
+  virtual void CheckRevocation(const std::string& member,
+                               const std::vector<Endpoint>& addresses) = 0;
   // The event is not coalesced.
   virtual absl::Status SendEvent(std::string_view name, std::string_view payload) = 0;
   // Sends a query and ignores its answers.
@@ -100,7 +101,9 @@ class NodeEnv : public AgentEnv {
   absl::Status ReloadTls(const TlsMaterial& tls) override { return node_->ReloadTls(tls); }
   absl::Status MergeRecord(std::string_view lines) override { return node_->MergeRecord(lines); }
   void SyncSoon() override { node_->SeekKeys(); }
-  void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) override { node_->CheckRevocation(member, addresses); }
+  void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) override {
+    node_->CheckRevocation(member, addresses);
+  }
   absl::Status SendEvent(std::string_view name, std::string_view payload) override {
     return node_->SendEvent(name, payload, /*coalesce=*/false);
   }

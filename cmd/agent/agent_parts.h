@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <vector>
@@ -38,7 +39,6 @@
 #include "cmd/agent/state_loss.h"
 #include "gossip/node.h"
 #include "store/files/node_state.h"
-#include <list>
 
 namespace sotto {
 

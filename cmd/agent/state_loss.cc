@@ -79,7 +79,7 @@ void RecoverableFile::AddNotes(std::vector<HealthNote>* notes) const {
 }
 
 absl::StatusOr<std::list<RecoverableFile>> CheckStateFiles(const NodeState& state,
-                                                             const LogSink& log) {
+                                                           const LogSink& log) {
   using Loss = StateFileInfo::Loss;
   const StateDirectory directory(state.folder());
   if (IsDamaged(directory, StateFile::kInventory)) {

@@ -5,19 +5,19 @@
 #ifndef SOTTO_CMD_AGENT_STATE_LOSS_H_
 #define SOTTO_CMD_AGENT_STATE_LOSS_H_
 
+#include <atomic>
 #include <functional>
+#include <list>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/agent/health_note.h"
+#include "cmd/agent/reconciler.h"
 #include "gossip/base/log.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
-#include <atomic>
-#include <list>
-#include "cmd/agent/reconciler.h"
 
 namespace sotto {
 
@@ -42,16 +42,16 @@ class RecoverableFile final : public Reconciler {
  private:
   StateDirectory directory_;
   StateFile file_;
-  std::string body_;       // as on disk
-  bool is_dirty_ = false;  // a write failed, so the disk may hold either body
+  std::string body_;                    // as on disk
+  bool is_dirty_ = false;               // a write failed, so the disk may hold either body
   std::atomic<bool> has_copy_ = false;  // NAME.corrupt existed at the last check
-  absl::Status stuck_;     // the file cannot be read or renamed, and must not be overwritten
+  absl::Status stuck_;  // the file cannot be read or renamed, and must not be overwritten
 };
 
 // Call it before the files are used. Returns those with the policy kWarn, for their findings.
 // STATE_CORRUPT: the node must not start. STATE_UNWRITABLE.
 absl::StatusOr<std::list<RecoverableFile>> CheckStateFiles(const NodeState& state,
-                                                             const LogSink& log);
+                                                           const LogSink& log);
 
 }  // namespace sotto
 

@@ -17,14 +17,14 @@
 #include <thread>
 #include <vector>
 
+#include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/sotto/lifecycle/archive.h"
 #include "store/files/state_directory.h"
 #include "tests/cmd/fake_daemon.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
-#include "cmd/agent/certs/issuer_list.h"
-#include "cmd/agent/certs/evicted_file.h"
 
 namespace sotto::testing {
 namespace {

@@ -62,7 +62,9 @@ class FakeNode : public AgentEnv {
     }
     return answers;
   }
-  void CheckRevocation(const std::string& member, const std::vector<Endpoint>&) override { checked.push_back(member); }
+  void CheckRevocation(const std::string& member, const std::vector<Endpoint>&) override {
+    checked.push_back(member);
+  }
   // KnownHosts does not call these.
   bool Sleep(std::chrono::milliseconds) override { std::abort(); }
   std::vector<Refusal> Refusals() const override { std::abort(); }

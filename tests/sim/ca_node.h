@@ -9,6 +9,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <cstdlib>
 #include <functional>
 #include <map>
 #include <memory>
@@ -21,7 +22,6 @@
 #include "cmd/agent/certs/issuer_service.h"
 #include "cmd/agent/certs/tls_identity.h"
 #include "tests/sim/rotation_world.h"
-#include <cstdlib>
 
 namespace sotto::rotation_sim {
 

@@ -52,8 +52,8 @@ std::vector<HostVerdict> DecodeVerdicts(const std::string& bytes) {
   if (!message.ParseFromString(bytes)) return verdicts;
   for (const hosts::Verdict& in : message.hosts()) {
     if (!IsValidMemberName(in.name()) || !hosts::Verdict::Kind_IsValid(in.kind())) continue;
-    verdicts.push_back(
-        {in.name(), in.boot(), static_cast<HostVerdict::Kind>(in.kind()), in.forgotten_unix_ms(), in.dead_ms()});
+    verdicts.push_back({in.name(), in.boot(), static_cast<HostVerdict::Kind>(in.kind()),
+                        in.forgotten_unix_ms(), in.dead_ms()});
   }
   return verdicts;
 }

@@ -8,9 +8,9 @@
 #include "absl/strings/str_split.h"
 #include "cmd/agent/hosts/member_release.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/event.h"
 #include "store/files/state_directory.h"
-#include "gossip/base/endpoint_text.h"
 
 namespace sotto {
 namespace {
@@ -239,7 +239,8 @@ void Roster::DeclareDead(Host& host, int64_t dead_ms) const {
 // Only the wall clock covers the time while this node was down. An implausible reading is ignored.
 int64_t Roster::DeadMs(const Host& host) const {
   const int64_t dead_ms = options_.unix_ms() - host.died_unix_ms;
-  const bool is_plausible = host.died_unix_ms > 0 && dead_ms >= 0 && dead_ms <= options_.keep_dead_ms;
+  const bool is_plausible =
+      host.died_unix_ms > 0 && dead_ms >= 0 && dead_ms <= options_.keep_dead_ms;
   return is_plausible ? dead_ms : host.absent_ms;
 }
 
@@ -336,7 +337,8 @@ std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirme
   const std::lock_guard lock(mutex_);
   std::vector<std::string> dead;
   for (auto& [name, host] : hosts_) {
-    if (host.is_awaited && !host.is_ephemeral && !unconfirmed.contains(name) && !IsEvictedLocked(name)) {
+    if (host.is_awaited && !host.is_ephemeral && !unconfirmed.contains(name) &&
+        !IsEvictedLocked(name)) {
       DeclareDead(host, host.absent_ms);
       dead.push_back(name);
     }
@@ -367,7 +369,8 @@ std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() co
       departed.emplace_back(name, host.left_from);
     }
   }
-  std::ranges::stable_sort(departed, {}, [this](const auto& entry) { return hosts_.at(entry.first).absent_ms; });
+  std::ranges::stable_sort(departed, {},
+                           [this](const auto& entry) { return hosts_.at(entry.first).absent_ms; });
   return departed;
 }
 
@@ -443,11 +446,13 @@ bool Roster::AddUnverified(const Verdict& verdict) {
       verdict.dead_ms > options_.keep_dead_ms) {
     return false;
   }
-  if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name) || IsEvictedLocked(name)) {
+  if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name) ||
+      IsEvictedLocked(name)) {
     return false;
   }
   const auto is_unverified = [](const auto& entry) { return entry.second.is_unverified; };
-  if (hosts_.size() >= kHostsMax || std::ranges::count_if(hosts_, is_unverified) >= kUnverifiedMax) {
+  if (hosts_.size() >= kHostsMax ||
+      std::ranges::count_if(hosts_, is_unverified) >= kUnverifiedMax) {
     return false;
   }
   Host& host = hosts_[name];

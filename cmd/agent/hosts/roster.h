@@ -147,9 +147,9 @@ class Roster {
     // The member table last showed it as dead. A host that was live is also stored as kDead.
     bool was_declared_dead = false;
     bool is_awaited = false;
-    bool is_unreported = false;  // it was awaited, and no event has reported its death
-    bool is_unverified = false;  // from AddUnverified
-    int64_t died_unix_ms = 0;  // 0: unknown
+    bool is_unreported = false;       // it was awaited, and no event has reported its death
+    bool is_unverified = false;       // from AddUnverified
+    int64_t died_unix_ms = 0;         // 0: unknown
     std::vector<Endpoint> left_from;  // its addresses, if it has left
     bool is_alive =
         false;  // not stored; `returned_unix_ms` is the start of its current live period

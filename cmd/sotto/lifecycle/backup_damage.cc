@@ -1,18 +1,19 @@
 #include "cmd/sotto/lifecycle/backup_damage.h"
 
+#include <algorithm>
+
 #include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/enroll/invitations.h"
 #include "cmd/agent/enroll/preshared_token.h"
+#include "cmd/agent/settings.h"
 #include "cmd/config/service_user.h"
 #include "cmd/sotto/lifecycle/restore_plan.h"
 #include "crypto/pki/certificate.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_info.h"
 #include "store/files/state_directory.h"
-#include <algorithm>
-#include "cmd/agent/certs/issuer_list.h"
-#include "cmd/agent/certs/tls_files.h"
-#include "cmd/agent/settings.h"
 
 namespace sotto::cli {
 namespace {

@@ -7,13 +7,13 @@
 
 #include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/statement.h"
-#include <string>
 
 namespace sotto {
 
